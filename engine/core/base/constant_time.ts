@@ -1,4 +1,4 @@
-/** Compares secrets: how long it takes tells nothing of where they differ. */
+/** Compares secrets in constant time, so that timing does not reveal where they differ. */
 export function isSameSecret(one: Uint8Array, other: Uint8Array): boolean {
   if (one.length !== other.length) return false;
   let difference = 0;

@@ -1,17 +1,17 @@
 import { assert } from "./assert.ts";
 
-/** What a decision looks at, each a yes or a no. */
+/** The boolean inputs of a decision. */
 export type Facts = Readonly<Record<string, boolean>>;
 
-/** One row: what must be so, and what is done then. A fact that `when` leaves out does not matter. */
+/** A condition and the name of its outcome. A fact that `when` omits matches either value. */
 export interface Row<Name extends string, Known extends Facts> {
   readonly name: Name;
   readonly when: Partial<Known>;
 }
 
 /**
- * A decision that guards data, written as a table: every combination of facts meets exactly one row, so
- * that no case is forgotten and none depends on the order of the rows. `oddCombinations` proves it in a test.
+ * Evaluates a decision table. Every combination of facts must match exactly one row, so that no case is missing and row
+ * order is irrelevant. Tests verify this with `oddCombinations`.
  */
 export function decide<Name extends string, Known extends Facts>(
   table: readonly Row<Name, Known>[],
@@ -22,7 +22,7 @@ export function decide<Name extends string, Known extends Facts>(
   return row.name;
 }
 
-/** The combinations that meet no row, or more than one: none, in a table that is right. */
+/** Returns the combinations that match no row or several rows. A correct table has none. */
 export function oddCombinations<Name extends string, Known extends Facts>(
   table: readonly Row<Name, Known>[],
 ): { readonly facts: Known; readonly rows: readonly Name[] }[] {

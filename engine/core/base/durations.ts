@@ -1,14 +1,11 @@
-/** Quantiles are of the last one to two of these. */
+/** Quantiles cover the current window and the previous one. */
 const WINDOW_MS = 60_000;
 
-/**
- * Times are counted by their size: each power of two has so many classes of equal width. So what a quantile
- * says is at most an eighth too low.
- */
+/** Each power of two has 2^CLASS_BITS buckets of equal width, so a quantile is at most 1/8 too low. */
 const CLASS_BITS = 3;
 const CLASSES = 32 << CLASS_BITS;
 
-/** Durations: how long something took, in all and lately, in memory of a fixed size. Times are monotonic. */
+/** A fixed-size latency histogram with lifetime totals and recent quantiles. Times are monotonic. */
 export class Durations {
   count = 0;
   sumMs = 0;
@@ -16,7 +13,7 @@ export class Durations {
   #before = new Uint32Array(CLASSES);
   #windowEndsAtMs = -Infinity;
 
-  /** `weight`: it stands for so many. */
+  /** `weight` is the number of events that this sample represents. */
   add(tookMs: number, nowMs: number, weight = 1): void {
     if (nowMs >= this.#windowEndsAtMs) this.#beginWindow(nowMs);
     this.count += weight;
@@ -24,7 +21,7 @@ export class Durations {
     this.#recent[classOf(tookMs * 1000)]! += weight;
   }
 
-  /** NaN: nothing happened lately. */
+  /** Returns NaN if there are no recent samples. */
   quantileMs(quantile: number, nowMs: number): number {
     if (nowMs >= this.#windowEndsAtMs) this.#beginWindow(nowMs);
     let all = 0;
@@ -50,7 +47,7 @@ function classOf(micros: number): number {
   return (exponent - CLASS_BITS + 1 << CLASS_BITS) + (whole >>> exponent - CLASS_BITS) - (1 << CLASS_BITS);
 }
 
-/** The least time of a class. */
+/** Returns the lower bound of a bucket. */
 function microsOf(index: number): number {
   if (index < 1 << CLASS_BITS) return index;
   const shift = (index >> CLASS_BITS) - 1;

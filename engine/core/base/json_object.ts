@@ -1,4 +1,4 @@
-/** Null: the bytes are no JSON object. */
+/** Returns null unless the bytes are a JSON object or array. */
 export function parseJsonObject(bytes: Uint8Array): Record<string, unknown> | null {
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(bytes));

@@ -1,4 +1,4 @@
-/** Longer input is no typing mistake, and comparing it would cost its length times every known name's. */
+/** Longer input is not a typo, and its edit distance to every known name would be expensive to compute. */
 const TYPED_LENGTH_MAX = 200;
 
 /**

@@ -1,4 +1,4 @@
-/** What an ACL is about, who it is for, and what it says, in the numbers of the protocol. */
+/** The enums of an ACL, with their wire protocol codes. */
 
 export const ResourceType = {
   ANY: 1,
@@ -36,14 +36,14 @@ export const Operation = {
 } as const;
 export type Operation = (typeof Operation)[keyof typeof Operation];
 
-/** As a name it stands for every resource, as a host for every address. */
+/** Matches every resource name or every host. */
 export const WILDCARD = "*";
-/** Fits every principal, of any type. */
+/** Matches every principal, of any type. */
 export const ANY_PRINCIPAL = "User:*";
 /** The one resource of type CLUSTER. */
 export const CLUSTER_NAME = "kafka-cluster";
 
-/** One rule. Numbers may be such as this release does not know: they fit nothing then. */
+/** One ACL. It may contain codes that this release does not know. */
 export interface Acl {
   readonly resourceType: number;
   readonly resourceName: string;
@@ -56,13 +56,11 @@ export interface Acl {
   readonly permissionType: number;
 }
 
-/**
- * Operations as a set: bit n is operation n. The protocol's fields of authorized operations are such sets.
- */
+/** A bit set in which bit n is operation n, as in the protocol's authorized operations fields. */
 export type OperationSet = number;
 
 export const NO_OPERATIONS: OperationSet = 0;
-/** Everything that can be asked for: READ up to TWO_PHASE_COMMIT. */
+/** All concrete operations: READ through TWO_PHASE_COMMIT. */
 export const ALL_OPERATIONS: OperationSet = operationSet(
   ...Object.values(Operation).filter((code) => code > Operation.ALL),
 );
@@ -80,7 +78,7 @@ const DESCRIBE = operationSet(Operation.DESCRIBE);
 const IMPLY_DESCRIBE_CONFIGS = operationSet(Operation.ALTER_CONFIGS);
 const DESCRIBE_CONFIGS = operationSet(Operation.DESCRIBE_CONFIGS);
 
-/** What a rule for this operation is about. Who may change something may see it; a denial goes no further. */
+/** Returns the operations that an ACL covers. ALLOW may imply DESCRIBE or DESCRIBE_CONFIGS; DENY implies nothing. */
 export function coveredBy(operation: number, permissionType: number): OperationSet {
   if (operation === Operation.ALL) return ALL_OPERATIONS;
   if (operation < Operation.READ || operation > Operation.TWO_PHASE_COMMIT) return NO_OPERATIONS;

@@ -1,4 +1,4 @@
-/** One element in DER, in which certificates and their stores are written. Content: bytes [start, end). */
+/** An element of DER, the encoding of certificates and key stores. Its content is bytes [start, end). */
 export interface Element {
   readonly tag: number;
   readonly bytes: Uint8Array;
@@ -19,7 +19,7 @@ export function elementAt(bytes: Uint8Array, at: number, limit = bytes.length): 
   return { tag: bytes[at]!, bytes, at, start, end };
 }
 
-/** What it consists of. Throws RangeError, also for one that is not there. */
+/** Returns the child elements. Throws RangeError if the element is malformed or missing. */
 export function partsOf(element: Element | undefined): Element[] {
   if (element === undefined) throw new RangeError("an element that is missing");
   const { bytes, end, start } = element;
@@ -33,7 +33,7 @@ export function contentOf(element: Element | undefined): Uint8Array {
   return element.bytes.subarray(element.start, element.end);
 }
 
-/** An object identifier with its dots. */
+/** Decodes an OID to dotted notation. */
 export function identifierOf(element: Element | undefined): string {
   const numbers: number[] = [];
   let number = 0;
@@ -48,7 +48,7 @@ export function identifierOf(element: Element | undefined): string {
   return [top, first - top * 40, ...rest].join(".");
 }
 
-/** A small integer. */
+/** Decodes a small unsigned integer. */
 export function numberOf(element: Element | undefined): number {
   return contentOf(element).reduce((sum, byte) => sum * 256 + byte, 0);
 }

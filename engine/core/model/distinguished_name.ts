@@ -2,9 +2,8 @@ import { elementAt, identifierOf, partsOf } from "./der.ts";
 import type { Element } from "./der.ts";
 
 /**
- * The subject of a certificate as text, written as Java writes it (RFC 2253): what is most special first,
- * `CN=alice,OU=dev,O=Example`. Rules and ACLs of a Kafka cluster name people this way, so that each character
- * counts. Throws RangeError for what is no certificate.
+ * Formats a certificate's subject as Java does (RFC 2253), most specific attribute first: `CN=alice,OU=dev,O=Example`.
+ * Mapping rules and ACLs match this text, so it must be exact. Throws RangeError for an invalid certificate.
  */
 export function subjectOf(certificate: Uint8Array): string {
   const [signed] = partsOf(elementAt(certificate, 0));
@@ -34,7 +33,7 @@ const NAMES: Readonly<Record<string, string>> = {
   "0.9.2342.19200300.100.1.25": "DC",
 };
 
-/** Mostly of one attribute. */
+/** Formats a relative distinguished name, which usually has one attribute. */
 function textOfSet(set: Element): string {
   return partsOf(set).map((attribute) => {
     const [type, value] = partsOf(attribute);
@@ -58,7 +57,7 @@ function textOf({ bytes, end, start, tag }: Element): string | null {
     .map((point) => (point <= 0x10_ffff ? String.fromCodePoint(point) : "\ufffd")).join("");
 }
 
-/** Spaces at the edges count, and so are escaped like the signs that part names. */
+/** Leading and trailing spaces are significant, so they are escaped like separators. */
 function escaped(text: string): string {
   const marked = text.replace(/[,=+<>#;"\\]/g, "\\$&").replaceAll("\0", "\\00");
   return marked.replace(/^ +| +$/g, (spaces) => "\\ ".repeat(spaces.length));

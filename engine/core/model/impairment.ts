@@ -10,7 +10,7 @@ export interface ImpairedReplica {
   readonly partitionIndex: number;
   /** An `Impairment`, perhaps one that only a later release knows. */
   readonly impairment: number;
-  /** It cannot store records that it was given, so the high watermark waits for it. */
+  /** The replica cannot store records that it received, which holds back the high watermark. */
   readonly isBlocked: boolean;
 }
 

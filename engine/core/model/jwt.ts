@@ -1,19 +1,19 @@
-/** A signed token in its compact form, `header.claims.signature`, taken apart and not yet believed. */
+/** A token in compact form, `header.claims.signature`, parsed but not yet verified. */
 export interface Jwt {
   readonly algorithm: string;
-  /** Which key signed it; null: it does not say. */
+  /** The id of the signing key, or null if the header has none. */
   readonly keyId: string | null;
   readonly claims: Readonly<Record<string, unknown>>;
-  /** The bytes that the signature is about. */
+  /** The bytes that the signature covers. */
   readonly signed: Uint8Array;
   readonly signature: Uint8Array;
 }
 
-/** What a token must say to be taken. */
+/** The requirements that a token's claims must meet. */
 export interface JwtRules {
-  /** Null: any. */
+  /** Null accepts any issuer. */
   readonly issuer: string | null;
-  /** One of which it has to be for. Empty: it must be for nobody in particular. */
+  /** The token must name one of these. If the list is empty, the token must have no audience. */
   readonly audiences: readonly string[];
   readonly subjectClaim: string;
   readonly scopeClaim: string;
@@ -32,7 +32,7 @@ const TRIMMED = /[^\0- ](?:.*[^\0- ])?/s;
 /** Some providers pad the parts, or use plain base64; Kafka takes both. */
 const PART = /^[\w+/-]*={0,2}$/;
 
-/** Null: it is no token. `crit` names rules that nobody here knows. */
+/** Returns null if the token is malformed or has a `crit` header, since no extensions are supported. */
 export function parseJwt(token: string): Jwt | null {
   const parts = token.split(".");
   if (parts.length !== 3 || !parts.every((part) => PART.test(part))) return null;
@@ -59,7 +59,7 @@ function objectOf(part: string): Record<string, unknown> | null {
   }
 }
 
-/** Whom the claims are about; a text instead says what is wrong with them, for the log. */
+/** Validates the claims. Returns their subject, or the reason for rejection as text for the log. */
 export function judgeClaims(
   claims: Readonly<Record<string, unknown>>,
   rules: JwtRules,

@@ -4,7 +4,7 @@ import type { Uuid } from "../base/uuid.ts";
 export interface LogReport {
   readonly topicId: Uuid;
   readonly partitionIndex: number;
-  /** The partition's, in the broker's metadata. No log grows while this epoch lasts. */
+  /** The partition's leader epoch in the broker's metadata. No log grows during this epoch. */
   readonly leaderEpoch: number;
   /** -1: the log is not open, or is impaired. */
   readonly endOffset: number;

@@ -1,17 +1,16 @@
 /**
- * How a new node asks one that is alone to take others in: by AddRaftVoter, so that it needs the right to
- * change the voters. It names that node itself as the voter, and a listener of this name, which no other
- * sender of the request does.
+ * A new node asks a single node to form a cluster with AddRaftVoter, so it needs permission to change the voters. The
+ * request names the single node itself as the voter, with this listener name, which no other sender uses.
  */
 export const OPENING_LISTENER = "MILLRACE_JOIN";
 
 export interface OpeningWish {
-  /** The name by which the new node has reached this one, and the address that it came to. */
+  /** The host name that the new node dialed, and the address that it reached. */
   readonly askedHost: string;
   readonly reachedHost: string;
-  /** The new node wants it for itself, maybe on the same machine. */
+  /** The port that the new node needs for itself, possibly on the same machine. */
   readonly sparedPort: number;
 }
 
-/** Resolves when the node is about to take others in. Rejects with UsageError, which says why it cannot. */
+/** Resolves when the node is about to accept other nodes. Rejects with a UsageError that gives the reason. */
 export type OpenToOthers = (wish: OpeningWish) => Promise<void>;

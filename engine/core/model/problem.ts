@@ -1,6 +1,6 @@
 /**
- * What can be wrong with a node that runs, by names that stay. `error`: somebody is refused, or misses data;
- * `warn`: everything is served, but not as it should be.
+ * Stable names for the problems of a running node. `error` means that clients are refused or miss data; `warn` means
+ * that the node serves everything but is degraded.
  */
 export const PROBLEM_LEVELS = {
   disk_failed: "error",
@@ -27,10 +27,10 @@ export const PROBLEM_LEVELS = {
 
 export type ProblemKind = keyof typeof PROBLEM_LEVELS;
 
-/** Something that is wrong now. The log told of it when it began. */
+/** A current problem. It was logged when it began. */
 export interface Problem {
   readonly kind: ProblemKind;
-  /** For people. */
+  /** Human-readable text. */
   readonly reason: string;
   readonly topic?: string;
   readonly partition?: number;
@@ -38,7 +38,7 @@ export interface Problem {
   readonly path?: string;
 }
 
-/** A problem as machines read it: every one has every field. */
+/** The machine-readable form of a problem, with every field present. */
 export interface ToldProblem {
   readonly kind: ProblemKind;
   readonly level: "error" | "warn";
@@ -51,21 +51,20 @@ export interface ToldProblem {
 export type ProblemSource = () => Iterable<Problem>;
 
 /**
- * Problems: what is wrong with one node, asked of those who know whenever somebody wants to hear it. So
- * nothing is told that is over, and nobody has to take anything back.
+ * Collects a node's problems by polling their sources on demand, so a resolved problem never needs clearing.
  *
  * Owner: the Store. Errors: none.
  */
 export class Problems {
   readonly #sources = new Set<ProblemSource>();
 
-  /** Until the function that it returns is called. */
+  /** Registers a source and returns a function that unregisters it. */
   add(source: ProblemSource): () => void {
     this.#sources.add(source);
     return () => void this.#sources.delete(source);
   }
 
-  /** Errors first; of many as many as `max`, and how many there are. */
+  /** Returns up to `max` problems, errors first, and the total count. */
   list(max: number): { readonly count: number; readonly problems: readonly ToldProblem[] } {
     const all: ToldProblem[] = [];
     for (const source of this.#sources) {

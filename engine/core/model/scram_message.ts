@@ -1,6 +1,5 @@
 /**
- * The messages of SCRAM (RFC 5802), between bytes and fields. What is read comes from whoever connects: each
- * function gives null for what is no such message.
+ * Parsers for SCRAM messages (RFC 5802). The input is untrusted: each returns null for a malformed message.
  *
  *   client  n,,n=user,r=NONCE                    first
  *   server  r=NONCE+MORE,s=SALT,i=ITERATIONS
@@ -8,7 +7,7 @@
  *   server  v=SIGNATURE
  */
 export interface ClientFirst {
-  /** `n,,`: no binding to the channel; with the name for whom the user would act, if it is given. */
+  /** `n,,` (no channel binding), optionally with an authorization id. */
   readonly gs2Header: string;
   readonly actsFor: string;
   /** What the signatures cover. */
@@ -25,7 +24,7 @@ export interface ServerFirst {
 }
 
 export interface ClientFinal {
-  /** The gs2Header once more. */
+  /** Repeats the gs2Header. */
   readonly binding: string;
   readonly nonce: string;
   readonly proof: Uint8Array;
@@ -85,7 +84,7 @@ export function readServerFinal(message: Uint8Array): Uint8Array | null {
   return match === null ? null : Buffer.from(match[1]!, "base64");
 }
 
-/** A user's name as it stands in a message. */
+/** Escapes a user name for use in a message. */
 export function escapedName(name: string): string {
   return name.replaceAll("=", "=3D").replaceAll(",", "=2C");
 }
@@ -94,7 +93,7 @@ function plainName(escaped: string): string {
   return escaped.replaceAll("=2C", ",").replaceAll("=3D", "=");
 }
 
-/** Far more than any of them needs: strangers send them, and reading takes time. */
+/** Far above any real message. It bounds the parsing work that an unauthenticated client can cause. */
 const MESSAGE_BYTES_MAX = 4096;
 
 function matched(pattern: RegExp, message: Uint8Array): RegExpExecArray | null {

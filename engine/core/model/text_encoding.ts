@@ -1,7 +1,7 @@
-/** What the first bytes of a text file say about all others. */
+/** A text file's encoding, detected from its first bytes. */
 export interface TextEncoding {
   readonly name: "UTF-8" | "UTF-16LE" | "UTF-16BE" | "UTF-32";
-  /** Of the byte-order mark, 0 without one. */
+  /** The length of the byte-order mark, or 0. */
   readonly markBytes: number;
 }
 
@@ -14,8 +14,8 @@ const MARKS: readonly (readonly [TextEncoding["name"], readonly number[]])[] = [
 ];
 
 /**
- * The encoding that a byte-order mark names, or that the zeros of UTF-16 give away: the files read here begin
- * with a letter, a digit or a comment sign. Null: nothing tells.
+ * Detects the encoding from a byte-order mark or the zero bytes of UTF-16, or returns null. It assumes that the file
+ * begins with a letter, a digit or a comment character.
  */
 export function textEncodingOf(bytes: Uint8Array): TextEncoding | null {
   const marked = MARKS.find(([, mark]) => mark.every((byte, at) => bytes[at] === byte));

@@ -17,13 +17,13 @@ const DATE_TIME_FORMS: readonly string[] = [
 ];
 
 export interface DateTime {
-  /** Since 1970. */
+  /** Unix time. */
   readonly ms: number;
-  /** False: it was read as UTC. */
+  /** If false, the time was interpreted as UTC. */
   readonly hasZone: boolean;
 }
 
-/** How `parseDateTime` wants it, for messages and help. */
+/** The format that `parseDateTime` expects, for messages and help. */
 export const DATE_TIME_FORM = "YYYY-MM-DDTHH:mm:SS.sss, in UTC unless a zone such as +02:00 follows";
 
 /**
@@ -41,7 +41,7 @@ export function readDateTime(text: string): DateTime | null {
   const hour = hourOfDay(numberOf("hour"), parts["half"]);
   const fields = [numberOf("year"), month, numberOf("day"), hour, numberOf("minute"), numberOf("second")];
   const date = new Date(Date.UTC(numberOf("year"), month - 1, ...fields.slice(2)));
-  // What does not exist came out as another time.
+  // Date normalizes out-of-range fields, so an invalid time fails the round trip.
   const shown = [
     date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate(),
     date.getUTCHours(), date.getUTCMinutes(), date.getUTCSeconds(),
@@ -54,7 +54,7 @@ export function readDateTime(text: string): DateTime | null {
   return { ms, hasZone: zone !== undefined };
 }
 
-/** Milliseconds since 1970 of what `readDateTime` reads. */
+/** Like `readDateTime`, but returns only the Unix time in milliseconds. */
 export function parseDateTime(text: string): number | null {
   return readDateTime(text)?.ms ?? null;
 }
@@ -106,12 +106,12 @@ export function parseDuration(text: string): number | null {
   return days! * MS_PER_DAY + clock + msOfFraction(match[6]);
 }
 
-/** Of the digits behind a second's point. By digits: 1.001 * 1000 is less than 1001. */
+/** Converts fractional seconds as digits, because 1.001 * 1000 is less than 1001 in floating point. */
 function msOfFraction(digits = ""): number {
   return Number(digits.slice(0, 3).padEnd(3, "0"));
 }
 
-/** What `parseDuration` reads back: in the largest unit that leaves a whole number. */
+/** The inverse of `parseDuration`. It uses the largest unit that divides `ms`, or else seconds. */
 export function durationText(ms: number): string {
   if (ms % MS_PER_DAY === 0) return `P${ms / MS_PER_DAY}D`;
   if (ms % MS_PER_HOUR === 0) return `PT${ms / MS_PER_HOUR}H`;

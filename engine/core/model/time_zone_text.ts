@@ -33,7 +33,7 @@ export function parseZone(text: string, localMinutes: number): number | null {
   return (match[1] === "-" ? -1 : 1) * (hours * MINUTES_PER_HOUR + minutes);
 }
 
-/** For a time that was refused: what to do if it names a zone that `parseZone` may not know. */
+/** Returns advice for a rejected time that has an ambiguous zone abbreviation, or null. */
 export function zoneAdvice(text: string): string | null {
   const name = text.toUpperCase().split(/\s+/).find((word) => SHARED_NAMES.has(word));
   if (name === undefined) return null;

@@ -7,13 +7,13 @@ import type * as Controllers from "./access/controllers.ts";
 import type * as Table from "./access/table.ts";
 import type { Access, ListedApi } from "./call.ts";
 
-/** The metadata as it is whenever somebody asks. */
+/** A live view of the configuration and metadata. */
 interface Guarded {
   readonly config: BrokerConfig;
   readonly image: MetadataImage;
 }
 
-/** Null: no authorizer is set, and nothing of it is loaded. */
+/** Returns null, without loading the authorization modules, if no authorizer is configured. */
 export function accessTo(
   store: Guarded,
   place: "broker" | "controller",

@@ -14,7 +14,7 @@ import { decode } from "../../core/wire/codec.ts";
 import { shareSnapshotKey } from "../../core/wire/records/share_group_records.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 
-/** Of each partition: some thousands of keys, of which a few groups would do. */
+/** The scan limit per partition. It covers thousands of keys, although a few groups would suffice. */
 const KEY_BYTES_MAX = 4 * 1024 * 1024;
 
 const TYPE_BYTES = 2;
@@ -24,7 +24,7 @@ const utf8 = new TextDecoder();
 
 interface Keyed {
   readonly topic: InternalTopic;
-  /** What decides the partition of a record; null: not known. */
+  /** Extracts the name that determines a record's partition, or null if it is unknown. */
   readonly nameIn: (key: Uint8Array) => string | null;
 }
 
@@ -34,12 +34,12 @@ const KEYED: readonly Keyed[] = [
   { topic: SHARE_STATE_TOPIC, nameIn: sharePartition },
 ];
 
-/** For a start that makes topics of folders: those of the broker itself go on as they were. */
+/** Adopts partition directories as topics at startup, restoring the settings of internal topics. */
 export const adoptFolders: AppendStart = (start, parts) => appendAdopting(start, parts, knownTopic);
 
 /**
- * What the broker knows of a topic that only folders are left of: the configs of its own topics, and how many
- * partitions these had, since groups and transactional ids must be found where they are.
+ * Recovers an internal topic's configs and partition count when only its directories remain. The count must be the
+ * original one, so that groups and transactional ids hash to the partitions that hold them.
  */
 function knownTopic(
   { codecs, config, dir, disk }: AdoptionSource,

@@ -13,7 +13,7 @@ import { requesterOf } from "./requester.ts";
 export function topicCreatorFor(call: Call): CreateTopics {
   return async (requests) => {
     const { store } = call.services;
-    // In a cluster the controller keeps the account.
+    // In a cluster the controller enforces the quota.
     const quota = store.controller === null ? call.services.quotas?.mutationsOf(call) ?? null : null;
     const granted: TopicRequest[] = [];
     const refused: (Outcome & { readonly name: string })[] = [];
@@ -30,7 +30,7 @@ export function topicCreatorFor(call: Call): CreateTopics {
   };
 }
 
-/** For Metadata, which has no code for a quota: the topic is unknown for now, and the client asks again. */
+/** Metadata has no quota error code, so a throttled topic is reported as unknown and the client retries. */
 export async function ensureTopicFor(call: Call, name: string): Promise<Outcome> {
   const outcome = await call.services.store.ensureTopic(name, topicCreatorFor(call));
   const isThrottled = outcome.errorCode === OVER_QUOTA.errorCode;

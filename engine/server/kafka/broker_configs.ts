@@ -21,18 +21,15 @@ interface Resource {
 
 /** A request to alter configs, on its way to the controllers of a cluster. */
 export interface ConfigRequest {
-  /** Log levels are this process's own. */
+  /** The request changes only log levels, which are local to this process. */
   readonly isForThisBroker: boolean;
-  /**
-   * Configs of brokers that this one would not take: Apache Kafka's controllers leave that judgement to the
-   * broker that is asked.
-   */
+  /** The broker configs that this broker rejects. Apache Kafka's controllers leave their validation to it. */
   readonly refused: readonly AlteredResource[];
-  /** The whole request without what is refused; null: nothing is left of it. */
+  /** The encoded request without the rejected resources, or null if none remain. */
   readonly rest: Uint8Array | null;
 }
 
-/** Null: the request is about something else. */
+/** Returns null if the request does not alter configs. */
 export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): ConfigRequest | null {
   const { api, services: { access, random, store }, version } = call;
   const { bytes, end, start } = joinFrame(frame);
@@ -52,7 +49,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     bodyOf: (rest: readonly Asked[]) => Uint8Array,
   ): ConfigRequest => {
     const own = resources.filter(isJudged);
-    // Rights first: what is wrong with a value may tell of other values.
+    // Authorization comes first, because a validation error may reveal other values.
     const refused = own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
       ? judge(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
       : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));

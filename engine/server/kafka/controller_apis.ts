@@ -29,7 +29,7 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import type { DeathWatch } from "../../cluster/member/death_watch.ts";
 
-/** A controller as clients of the controllers' listener are told of it. */
+/** A controller as advertised to clients of the controller listener. */
 export interface ControllerNodeAnswer {
   readonly id: number;
   readonly host: string;
@@ -41,14 +41,14 @@ export interface ControllerApisOptions {
   readonly watch: DeathWatch;
   readonly clusterId: string;
   readonly controllers: () => readonly ControllerNodeAnswer[];
-  /** -1: nobody. */
+  /** Returns -1 if there is no leader. */
   readonly leaderId: () => number;
 }
 
 const EPOCHS_SINCE_VERSION = 3;
 const CONTROLLERS = 2;
 
-/** What brokers and other controllers ask of the active controller (KIP-631). */
+/** The APIs that the active controller serves to brokers and other controllers (KIP-631). */
 export function controllerApis(options: ControllerApisOptions): ServedApi<NodeServices>[] {
   const { clusterId, controllers, leaderId, role, watch } = options;
   return [
@@ -134,7 +134,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
   ];
 }
 
-/** The answer, or its code alone with what else the message needs. */
+/** Converts a KafkaError into a response with its code and the required fields in `rest`. */
 async function orCode<Answer extends { readonly errorCode: ErrorCode }, Rest extends object>(
   answer: () => Promise<Answer>,
   rest?: Rest,

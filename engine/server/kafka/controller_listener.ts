@@ -27,7 +27,7 @@ export interface ControllerListenerOptions {
   readonly logger: Logger;
   readonly store: MetadataAccess;
   readonly role: ControllerRole;
-  /** What the quorum and the controller answer, beside administrators' requests. */
+  /** The quorum and controller APIs, served in addition to the admin APIs. */
   readonly apis: readonly ControllerApi[];
   readonly requestMeter?: RequestMeter;
 }
@@ -35,9 +35,8 @@ export interface ControllerListenerOptions {
 /**
  * ControllerListener: where brokers, other controllers and tools reach this controller.
  *
- * Owner: the controller's process, from `listen` to `stop`. Errors: UsageError, by the constructor for keys
- * that cannot be read, by `listen` for an address that cannot be had. What goes wrong later ends a
- * connection.
+ * Owner: the controller's process, from `listen` to `stop`. Errors: UsageError from the constructor for unreadable
+ * keys, and from `listen` if it cannot bind. A later failure closes only its connection.
  */
 export class ControllerListener {
   readonly #options: ControllerListenerOptions;
@@ -57,7 +56,7 @@ export class ControllerListener {
     this.#cancelTokenSweep = sweepTokens(store, clock);
   }
 
-  /** By listener: those that authenticate or encrypt. */
+  /** The security settings of each listener that uses SASL or TLS. */
   get gates(): KafkaServer["gates"] {
     return this.#server.gates;
   }
@@ -80,7 +79,7 @@ export class ControllerListener {
     }
   }
 
-  /** Answers what is in flight, and closes every connection. */
+  /** Drains in-flight requests and closes every connection. */
   async stop(): Promise<void> {
     await this.#server.stop(STOP_ANSWERS_MS_MAX);
     this.#cancelTokenSweep();
@@ -88,8 +87,8 @@ export class ControllerListener {
 }
 
 /**
- * The limits of the properties, and those set at run time for a controller listener by name. A general limit
- * set at run time is for brokers: if it kept the voters apart, no quorum would be left to take it back.
+ * Uses the static limits, plus dynamic ones that name a controller listener. General dynamic limits apply only to
+ * brokers: if one disconnected the voters, there would be no quorum to revert it.
  */
 function limitsOf(store: MetadataAccess): ConnectionLimits {
   const fixed = store.config.withDynamic(new Map(), new Map());
@@ -101,12 +100,12 @@ function limitsOf(store: MetadataAccess): ConnectionLimits {
   };
 }
 
-/** The later ones take the place of those before. */
+/** Entries in `later` override those with the same API key. */
 function withLater(apis: readonly ControllerApi[], later: readonly ControllerApi[]): ControllerApi[] {
   return [...new Map([...apis, ...later].map((served) => [served.api.key, served])).values()];
 }
 
-/** Whoever is not answered by then asks another controller. */
+/** The drain timeout at shutdown. Clients without a response by then retry on another controller. */
 const STOP_ANSWERS_MS_MAX = 1_000;
 
 /** What a broker may send in an envelope. */

@@ -1,22 +1,21 @@
 import type { Cancel, Clock } from "../../io/clock.ts";
 
-/** Names remembered at most; of those before, a client that asks is given a new topic at once. */
+/** Beyond this limit the oldest names are evicted, and a request auto-creates them without delay. */
 export const DELETED_NAMES_MAX = 10_000;
 
-/** As long as Kafka takes, about: tools ask several times before they tell what they saw. */
+/** Roughly Kafka's delay. Tools send several requests before they report a result. */
 export const CREATED_AGAIN_MS = 500;
 
 /**
- * DeletedTopics: names whose deletion no client has seen yet. With automatic creation the question whether a
- * topic is gone brings it back. Whoever asks after a deletion is told that the topic is unknown, as by Kafka,
- * and it is created a moment after the first question.
+ * Tracks topics whose deletion no client has seen yet. With auto-creation, checking that a topic is gone recreates it.
+ * Like Kafka, the broker reports the topic as unknown and creates it shortly after the first request.
  *
  * Owner: the Broker, which calls `stop`.
  */
 export class DeletedTopics<Asker = void> {
   readonly #clock: Clock;
   readonly #create: (name: string, asker: Asker) => void;
-  /** Null: nobody has asked so far. */
+  /** Each name's creation timer, or null until a client requests the topic. */
   readonly #names = new Map<string, Cancel | null>();
 
   constructor(clock: Clock, create: (name: string, asker: Asker) => void) {
@@ -32,7 +31,7 @@ export class DeletedTopics<Asker = void> {
     this.#forget(oldest!);
   }
 
-  /** For a client that would have the topic created: true when it is unknown for now, and will come. */
+  /** Called before auto-creation. Returns true if creation is deferred and the topic must appear unknown. */
   hides(name: string, asker: Asker): boolean {
     const coming = this.#names.get(name);
     if (coming === undefined) return false;

@@ -15,9 +15,9 @@ import { Writer } from "../../core/wire/writer.ts";
 import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 
 /**
- * Envelope (58), version 0: a request of a client that a broker passes on, with who sent it (KIP-590). It is
- * served as if it had come here; its answer goes back as it is. When another controller has taken over
- * meanwhile, that is the answer, so that the broker asks there.
+ * Envelope (58), version 0: a client request that a broker forwards with the client's identity (KIP-590). It is served
+ * like a direct request, and its response is returned unchanged. After a controller change the response is
+ * NOT_CONTROLLER, so the broker retries on the new one.
  */
 export function envelopeApi(role: ControllerRole, router: Router<NodeServices>): ServedApi<NodeServices> {
   const api = findApi(envelopeRequest.apiKey);
@@ -46,14 +46,14 @@ export function envelopeApi(role: ControllerRole, router: Router<NodeServices>):
   });
 }
 
-/** In front of the principal's fields is the version in which they are. */
+/** A version number precedes the principal's fields. */
 const VERSION_BYTES = 2;
 
 function principalOf(bytes: Uint8Array | null): Principal {
   return bytes === null ? ANONYMOUS : decode(defaultPrincipalData, 0, bytes, VERSION_BYTES, bytes.length);
 }
 
-/** The client behind the broker. Null: its request has no answer. */
+/** Represents the original client. `answered` receives null if the request is aborted. */
 function callerFor(
   { endpoint }: Caller,
   { address, principal }: { readonly address: Uint8Array; readonly principal: Principal },
@@ -69,6 +69,6 @@ function callerFor(
     onceClosed: null,
     answered,
     abort: () => answered(null),
-    mute: () => {}, // the broker that passed it on does
+    mute: () => {}, // the forwarding broker throttles the client
   };
 }

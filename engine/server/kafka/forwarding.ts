@@ -15,7 +15,7 @@ import { MessageReply, failCall } from "./call.ts";
 import { configRequest } from "./broker_configs.ts";
 import { requesterOf } from "./requester.ts";
 
-/** The API as a broker serves it whose controller is another process: most as they are. */
+/** Wraps an API to forward its requests to a remote controller. Most APIs are returned unchanged. */
 export function besideController<S extends NodeServices>(
   served: ServedApi<S>,
   controller: RemoteController,
@@ -25,7 +25,7 @@ export function besideController<S extends NodeServices>(
   return {
     ...served,
     serve(call, frame, bodyAt) {
-      // Refused here: Kafka's controller leaves it to the broker to see that the client has logged in.
+      // The local handler rejects this: Kafka's controller relies on the broker to check authentication.
       if (isOfTokens && !mayAskForTokens(call.principal)) return served.serve(call, frame, bodyAt);
       const configs = configRequest(call, frame, bodyAt);
       const refused = configs?.refused ?? [];
@@ -42,7 +42,7 @@ function bytesOf(frame: Frame): Uint8Array {
   return bytes.slice(start, end);
 }
 
-/** `refused`: resources whose configs are not to be altered; they are told beside the controller's answer. */
+/** `refused` holds the config resources rejected locally. They are appended to the controller's response. */
 async function forward(
   call: NodeCall,
   bytes: Uint8Array,
@@ -53,7 +53,7 @@ async function forward(
     const answer = await controller.forward({ ...requesterOf(call), bytes });
     const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(call.api, call.version), reader);
-    // The controller does not make anybody wait: the client is connected here.
+    // This broker applies the controller's throttle time, because it has the client's connection.
     const told = decode(call.api.response, call.version, answer, reader.at, answer.length);
     call.throttle((told as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0);
     if (refused.length === 0) return call.answer(new ForwardedReply(answer.subarray(reader.at)));
@@ -63,16 +63,16 @@ async function forward(
     if (!(error instanceof KafkaError)) return failCall(call, error);
     const fields = { api: call.api.name, client: call.clientId };
     call.services.logger.warn(`a request was not forwarded: ${error.message}`, fields);
-    call.caller.abort("the controller does not respond"); // the client asks again
+    call.caller.abort("the controller does not respond"); // the client retries
   }
 }
 
-/** Both requests that alter configs are answered alike. */
+/** AlterConfigs and IncrementalAlterConfigs responses have the same fields. */
 function refusal({ api }: NodeCall, responses: readonly AlteredResource[]): Reply {
   return new MessageReply(api.response, { throttleTimeMs: 0, responses });
 }
 
-/** The body of another node's answer. */
+/** The body of another node's response. */
 class ForwardedReply implements Reply {
   readonly #body: Uint8Array;
 

@@ -18,20 +18,20 @@ import { NO_ANSWER } from "../net/exchange.ts";
 import type { SaslExchange, SaslStep } from "../security/sasl_exchange.ts";
 import type { Dispatcher, KafkaConnection } from "./kafka_connection.ts";
 
-/** How long a stranger may take to say who he is, from the connection on. */
+/** The authentication timeout, measured from the start of the connection. */
 const LOGIN_MS_MAX = 30_000;
-/** A client asks again when its version is too new. Each answer is fifty times as long as its question. */
+/** Clients retry ApiVersions if their version is too new. The cap limits a 50-fold traffic amplification. */
 const GREETINGS_MAX = 4;
 /** The shortest time between two logins on one connection. */
 const LOGIN_AGAIN_MS_MIN = 1_000;
 /**
- * Under TLS, Kafka's Java client (4.3.1) forgets what it has decrypted while it logs in again: if the answer
- * to the handshake comes with that of the request before, it waits until its request times out.
+ * Under TLS, Kafka's Java client (4.3.1) overlooks already decrypted bytes during re-authentication. If the handshake
+ * response arrives together with the previous response, the client waits until its request times out.
  */
 const LOGIN_AGAIN_PAUSE_MS = 100;
-/** A longer session is told as one without end: clients count nanoseconds, in 64 bits. */
+/** Longer sessions are reported as unlimited, because clients count nanoseconds in 64 bits. */
 const SESSION_MS_TOLD_MAX = 100 * 365 * 24 * 3_600_000;
-/** A credential that was made so far in the future shows a wrong clock, by which none would end in time. */
+/** A credential issued further in the future indicates a wrong clock, which would delay every expiry. */
 const CLOCK_OFF_MS_MAX = 10 * 60_000;
 
 /** Only an OAuth token needs a larger request. With TLS, any other client holds under 64 KiB. */
@@ -43,7 +43,7 @@ const SASL_AUTHENTICATE = 36;
 
 export interface Mechanism {
   readonly name: string;
-  /** How long a login holds; 0: for as long as the connection. */
+  /** The maximum session lifetime. 0 means unlimited. */
   readonly sessionMsMax: number;
   begin(): SaslExchange;
 }
@@ -57,24 +57,23 @@ export interface SaslRules {
 /** What all connections of one listener share. */
 export interface Gate {
   readonly listener: string;
-  /** Null: a certificate says who comes. */
+  /** Null if clients authenticate by certificate. */
   readonly sasl: SaslRules | null;
-  /** Whom a certificate of this subject is for; null: nobody. */
+  /** Maps a certificate subject to a user name, or to null if no rule matches. */
   userOf(subject: string): string | null;
 }
 
 /**
- * Guard: stands between one connection and the broker where clients say who they are. A listener that asks
- * nobody has none, so that its requests take no step more.
+ * Authenticates one connection. Listeners without authentication have no Guard, and so no overhead.
  *
  *   greeting: ApiVersions, SaslHandshake -> tokens: SaslAuthenticate, or bare -> open (-> tokens -> open)
  *
  * Invariants:
- *  G1  no handler but those of logins sees a request while the state is not "open"
+ *  G1  only the ApiVersions and SASL handlers see a request while the state is not "open"
  *  G2  `principal` of the connection is set before the state is "open" for the first time, and never after
- *  G3  a stranger holds no more than `requestBytesMax`, and is gone after LOGIN_MS_MAX
+ *  G3  an unauthenticated client holds at most `requestBytesMax`, and is disconnected after LOGIN_MS_MAX
  *
- * Owner: the Broker, as long as the connection. Errors: none; whoever does not keep to the order is closed.
+ * Owner: the Broker, for the connection's lifetime. Errors: none; an out-of-order request closes the connection.
  */
 export class Guard implements Dispatcher, Login {
   readonly #router: Dispatcher;
@@ -86,7 +85,7 @@ export class Guard implements Dispatcher, Login {
   #mechanism: Mechanism | null = null;
   #exchange: SaslExchange | null = null;
   #startedAt = -Infinity;
-  /** As clients are told: 0 is without end. */
+  /** The session lifetime reported to the client. 0 means unlimited. */
   #sessionMs = 0;
   #sessionEndsAt = Infinity;
   #hasLoggedIn = false;
@@ -100,7 +99,7 @@ export class Guard implements Dispatcher, Login {
     this.#cancelDeadline = gate.sasl === null ? () => {} : this.services.clock.after(LOGIN_MS_MAX, late);
   }
 
-  /** Before the first byte. */
+  /** Must be called before the connection receives data. */
   watch(connection: KafkaConnection): void {
     this.#connection = connection;
     connection.login = this;
@@ -134,7 +133,7 @@ export class Guard implements Dispatcher, Login {
       if (!isDue) return ILLEGAL_HANDSHAKE;
     }
     const mechanism = mechanisms.get(name);
-    // Nobody becomes somebody else on a connection, nor logs in in a weaker way.
+    // Re-authentication must use the same mechanism, which prevents a change of identity or a downgrade.
     if (mechanism === undefined || (this.#hasLoggedIn && name !== this.#mechanism!.name)) {
       const what = mechanism === undefined ? "a mechanism that is not offered" : "another mechanism now";
       this.#tellFailure(`the client asks for ${what}`);
@@ -162,7 +161,7 @@ export class Guard implements Dispatcher, Login {
     return { errorCode: ErrorCode.NONE, errorMessage: null, authBytes: step.token, sessionLifetimeMs };
   }
 
-  /** After a handshake of version 0: a token behind its length, no header, and the same back. */
+  /** After a version 0 handshake, both sides send length-prefixed tokens without a header. */
   #takeBareToken(connection: Caller, frame: Frame): NodeCall {
     const { bytes, end, start } = joinFrame(frame);
     const call = new BareCall(this.services, connection, {
@@ -190,7 +189,7 @@ export class Guard implements Dispatcher, Login {
     return step;
   }
 
-  /** The credential is right. Returns why it is not taken all the same, or null. */
+  /** Completes a login with a verified credential. Returns the reason if it is still rejected, or null. */
   #logIn({ expiresAtMs, issuedAtMs, owner, user }: SaslStep & { readonly kind: "done" }): string | null {
     const principal = owner ?? { type: USER, name: user };
     if (this.#hasLoggedIn && !isSameLogin(principal, this.#connection!.principal)) {
@@ -205,7 +204,7 @@ export class Guard implements Dispatcher, Login {
     return null;
   }
 
-  /** False: it would be over already. */
+  /** Returns false if the credential has already expired. */
   #beginSession(expiresAtMs: number): boolean {
     const { sessionMsMax } = this.#mechanism!;
     const leftMs = Math.floor(expiresAtMs - this.services.clock.wallMs());
@@ -228,7 +227,7 @@ export class Guard implements Dispatcher, Login {
     this.#connection!.restrict(null);
   }
 
-  /** The certificate was judged with the handshake; here it gets the name that others know. */
+  /** Maps the certificate, which the TLS handshake has validated, to a principal. */
   #seeCertificate(connection: Caller, frame: Frame): NodeCall | null {
     const subject = this.#socket.identity?.subject ?? null;
     if (subject !== null) {
@@ -243,7 +242,7 @@ export class Guard implements Dispatcher, Login {
     return this.#router.dispatch(connection, frame);
   }
 
-  /** Who guesses passwords waits; then the answer is the last one. */
+  /** Delays the failure to slow password guessing. The connection closes after the response. */
   async #failLate(): Promise<void> {
     await sleep(this.services.clock, this.#gate.sasl!.failureDelayMs);
     this.#connection!.end();
@@ -293,7 +292,7 @@ function isSameLogin(one: Principal, other: Principal): boolean {
   return isSameWay && formatPrincipal(one) === formatPrincipal(other);
 }
 
-/** -1: there is none. */
+/** Returns -1 if the frame is too short. */
 function apiKeyOf({ bytes, end, start }: Frame): number {
   return end - start < 2 ? -1 : readInt16(bytes, start);
 }

@@ -30,7 +30,7 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
   rights: Rights | null = null;
   onceClosed: (() => void) | null = null;
   readonly #dispatcher: Dispatcher;
-  /** Of the last request. */
+  /** The client id of the last request. */
   #clientId: string | null = null;
 
   constructor(host: ConnectionHost, socket: Socket, endpoint: Endpoint, dispatcher: Dispatcher) {

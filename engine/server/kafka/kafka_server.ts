@@ -18,7 +18,7 @@ export interface KafkaServerOptions
   /** All listeners of the node, and those of them that this server opens. */
   readonly settings: ListenerSettings;
   readonly opened: readonly ListenerConfig[];
-  /** With the configuration and the metadata of the moment. */
+  /** Provides the current configuration and metadata. */
   readonly store: { readonly config: BrokerConfig; readonly image: MetadataImage };
   readonly router: Dispatcher;
   readonly onSweep?: ServerOptions<KafkaConnection>["onSweep"];
@@ -39,7 +39,7 @@ export interface BoundListener {
  * Errors: the constructor throws UsageError for keys that cannot be read.
  */
 export class KafkaServer extends Server<KafkaConnection> {
-  /** By listener: those that authenticate or encrypt. */
+  /** The security settings of each listener that uses SASL or TLS. */
   readonly gates: ReadonlyMap<string, ListenerGate>;
   readonly #settings: ListenerSettings;
 
@@ -84,7 +84,7 @@ export class KafkaServer extends Server<KafkaConnection> {
   }
 }
 
-/** Most nodes have none, and start without loading TLS and SASL. */
+/** Loads TLS and SASL lazily, because most nodes have no secured listener. */
 function gatesOf({ clock, logger, opened, settings, store }: KafkaServerOptions): Map<string, ListenerGate> {
   const options = { clock, logger, image: () => store.image, configNow: () => store.config };
   return new Map(opened.filter(({ name }) => settings.security.has(name)).map(({ name }) => {
@@ -108,7 +108,7 @@ function connect(options: KafkaServerOptions, gate: ListenerGate | undefined, ar
   return connection;
 }
 
-/** Where clients are told to find this node: as configured, else where this one found it. */
+/** Returns the endpoint to advertise: the configured one, or else the one that this client connected to. */
 function endpointOf(
   { opened, settings }: KafkaServerOptions,
   gate: ListenerGate | undefined,
@@ -124,7 +124,7 @@ function endpointOf(
   const named = opened.find(({ name }) => name === listenerName)!.host;
   let host: string | undefined;
   return {
-    // The name that the client asks for is known only after the handshake.
+    // The SNI name is known only after the handshake.
     get host() {
       return (host ??= tls.hostFor(socket.identity?.serverName ?? null, socket.localAddress, named));
     },

@@ -17,8 +17,8 @@ const KRAFT_VERSION = "kraft.version";
 type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
 
 /**
- * The feature kraft.version among the others: it stands in the quorum's own records, not in the metadata, and
- * never goes back (KIP-853).
+ * Adds kraft.version to the feature APIs. It is stored in the quorum's control records, not in the metadata, and cannot
+ * be downgraded (KIP-853).
  */
 export function kraftVersionApis(quorum: Quorum): ServedApi<NodeServices>[] {
   return [

@@ -24,10 +24,10 @@ export type GateConfig = Pick<BrokerConfig, "effectiveText">;
 
 export interface GateOptions {
   readonly clock: Clock;
-  /** With the users of SCRAM, and delegation tokens. */
+  /** Provides SCRAM credentials and delegation tokens. */
   readonly image: () => MetadataImage;
   readonly logger: Logger;
-  /** Another object whenever a value was set while running. */
+  /** Returns a new object after each dynamic config change. */
   readonly configNow: () => GateConfig;
 }
 
@@ -35,8 +35,7 @@ export interface GateOptions {
  * ListenerGate: the keys, users and rules of one listener that encrypts or authenticates. Settings that are
  * changed at run time hold for each handshake and login from then on.
  *
- * Owner: a KafkaServer. Errors: the constructor throws UsageError for keys that cannot
- * be read.
+ * Owner: a KafkaServer. Errors: the constructor throws UsageError for unreadable keys.
  */
 export class ListenerGate implements Gate {
   readonly listener: string;
@@ -44,10 +43,10 @@ export class ListenerGate implements Gate {
   readonly #started: ListenerSecurity;
   readonly #options: GateOptions;
   #state: State;
-  /** Kept while their rules stay: the provider's keys must outlast a change of other settings. */
+  /** Reused while the token rules are unchanged, so the provider's cached keys survive other config changes. */
   #signers: { readonly rules: string; readonly signers: Signers } | null = null;
 
-  /** `started` is what the properties of the start say: values set since then win. */
+  /** `started` holds the static settings. Dynamic configs override them. */
   constructor(listener: string, started: ListenerSecurity, options: GateOptions) {
     this.listener = listener;
     this.#started = started;
@@ -65,12 +64,12 @@ export class ListenerGate implements Gate {
     return this.#current.sasl;
   }
 
-  /** Null: nobody is asked, and all are anonymous. */
+  /** Returns null if the listener has no authentication, so that all clients are anonymous. */
   guard(router: Dispatcher, socket: Socket): Guard | null {
     return this.asks ? new Guard(router, this, socket) : null;
   }
 
-  /** Whether clients say who they are. */
+  /** Whether the listener authenticates clients. */
   get asks(): boolean {
     return this.sasl !== null || (this.tls !== null && this.tls.clientAuth !== "none");
   }
@@ -79,7 +78,7 @@ export class ListenerGate implements Gate {
     return this.security.tls!.mapping(subject);
   }
 
-  /** What is due without any client: the provider's keys, and the notice of a certificate's expiry. */
+  /** Refreshes the OAuth provider's keys and checks for certificate expiry, even when no client connects. */
   sweep(): void {
     if (this.sasl?.mechanisms.has("OAUTHBEARER") === true) this.#signers!.signers.refresh();
     this.tls?.sweep();

@@ -5,8 +5,8 @@ import type { Call } from "./call.ts";
 import { nodesInService } from "./cluster_view.ts";
 
 /**
- * The broker that a consumer in this rack is to read from, instead of the leader here (KIP-392). Null: stay;
- * the leader is in the rack itself, or nobody there has what is at `from`.
+ * Returns the preferred read replica for a consumer in this rack (KIP-392). Null keeps the consumer on the leader, as
+ * when the leader is in that rack or no follower there has offset `from`.
  */
 export function replicaInRack(call: Call, partition: Partition, from: Offset, rack: string): number | null {
   const { leadership } = partition;

@@ -2,18 +2,18 @@ import type { Outcome } from "../../cluster/metadata/plans/plan.ts";
 import type { NodeCall } from "./call.ts";
 import { mapInTurns } from "./turns.ts";
 
-/** Planned in some milliseconds. */
+/** A chunk of this size takes a few milliseconds to plan. */
 const PART_PARTITIONS_MAX = 1_000;
 
-/** A topic as requests about single partitions name it. */
+/** A topic entry in a per-partition request. */
 interface AskedTopic<Asked> {
   readonly name: string;
   readonly partitions: readonly Asked[];
 }
 
 /**
- * Changes partitions of many topics part by part, each part in one commit, and lets other connections have
- * their turn in between. Resolves to the outcomes of each topic, in the order of the request.
+ * Changes partitions in chunks, one commit per chunk, and yields to the event loop between them. Resolves to the
+ * outcomes of each topic, in request order.
  */
 export async function changePartitions<Asked>(
   call: NodeCall,

@@ -1,14 +1,14 @@
-/** How a broker recognizes the connections of other brokers. It gives them no rights, only a connection. */
+/** Recognizes connections from other brokers. This affects only admission and grants no permissions. */
 import type { Store } from "../../cluster/store/store.ts";
 import { readInt16 } from "../../core/base/int64.ts";
 import type { Peers } from "../net/admission.ts";
 
-/** Behind the frame's length, the API key, the version and the correlation id. */
+/** The client id follows the frame length, API key, version and correlation id. */
 const CLIENT_ID_AT = 12;
 const CLIENT_ID_BYTES_MAX = 64;
 /** The client ids of Millrace's and Apache Kafka's brokers. */
 const PEER_CLIENT_ID = /^broker-\d+(-fetcher-\d+|-txn-marker-sender)?$|^AddPartitionsManager-client-\d+$/;
-/** Beside its fetchers, a broker connects for transactions, share groups and repairs. */
+/** In addition to its fetchers, a broker connects for transactions, share groups and repairs. */
 const OTHER_CONNECTIONS = 8;
 
 export function peersOf(store: Store): Peers | undefined {

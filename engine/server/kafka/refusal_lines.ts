@@ -2,7 +2,7 @@ import type { LogFields } from "../../io/logger.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 
-/** Somebody has to change a setting or a program. Most other codes are steps of the protocol. */
+/** These errors require a config or application change. Most other codes are part of normal operation. */
 const NEEDS_SOMEBODY: ReadonlySet<number | undefined> = new Set([
   ErrorCode.FENCED_INSTANCE_ID,
   ErrorCode.GROUP_MAX_SIZE_REACHED,
@@ -27,7 +27,7 @@ const NEEDS_SOMEBODY: ReadonlySet<number | undefined> = new Set([
   ErrorCode.UNSUPPORTED_ASSIGNOR,
 ]);
 
-/** The names that the messages of the protocol have in common. */
+/** Fields that many protocol messages share. */
 export interface CommonFields {
   readonly errorCode?: number;
   readonly errorMessage?: string | null;
@@ -43,12 +43,12 @@ export interface CommonFields {
 
 const isRefused = ({ errorCode }: CommonFields): boolean => errorCode !== 0 && NEEDS_SOMEBODY.has(errorCode);
 
-/** The first refusal in an answer that an operator should hear of; null: there is none. */
+/** Returns the first error in a response that an operator should see, or null. */
 export function refusalIn(answer: CommonFields, request: CommonFields): LogFields | null {
   const parts = answer.topics ?? answer.results ?? answer.responses;
   const refused = isRefused(answer) ? answer : parts?.find(isRefused);
   if (refused === undefined) return null;
-  // What is wrong with a config of a broker may quote a password.
+  // A broker config error may quote a password.
   const isSecret = refused.resourceType === ConfigResourceType.BROKER;
   return {
     code: errorName(refused.errorCode!),

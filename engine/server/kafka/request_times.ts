@@ -3,9 +3,8 @@ import type { Clock } from "../../io/clock.ts";
 import type { NodeCall, RequestMeter } from "./call.ts";
 
 /**
- * Two looks at the clock are a hundredth of what a small request costs. So between two sweeps only the first
- * requests of a kind are all timed; of the rest, one stands for several. A prime, because clients send in
- * rounds of even sizes.
+ * Two clock reads cost 1% of a small request. Between sweeps, the first ALL_TIMED requests of a kind are timed and the
+ * rest are sampled. The sampling interval is prime because clients send in even-sized rounds.
  */
 const ALL_TIMED = 64;
 const ONE_OF = 31;
@@ -17,7 +16,7 @@ export class Requests {
   readonly name: string;
   readonly times = new Durations();
   answered = 0;
-  /** Since the sweep at `sweptAt`. */
+  /** Requests started since the sweep at `sweptAt`. */
   begun = 0;
   sweptAt = -Infinity;
 
@@ -27,10 +26,10 @@ export class Requests {
 }
 
 /**
- * RequestTimes: how many requests of each kind were answered, and how long they took until the answer was
- * written: waiting for records, other brokers and the disk included.
+ * Counts requests by kind and times them until the response is written, including waits for records, other brokers and
+ * the disk.
  *
- * Owner: a node whose metrics somebody wants. Concurrency: none. Errors: none.
+ * Owner: a node whose metrics are in use. Concurrency: none. Errors: none.
  */
 export class RequestTimes implements RequestMeter {
   coldReads = 0;
@@ -63,7 +62,7 @@ export class RequestTimes implements RequestMeter {
     this.coldReads++;
   }
 
-  /** As in Kafka, a fetch is in two of them. */
+  /** As in Kafka, a fetch counts under Fetch and also under FetchConsumer or FetchFollower. */
   kinds(): Requests[] {
     return [...this.#byKey.filter((kind) => kind !== undefined), this.#ofConsumers, this.#ofFollowers];
   }

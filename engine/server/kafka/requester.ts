@@ -4,7 +4,7 @@ import { encode } from "../../core/wire/codec.ts";
 import { defaultPrincipalData } from "../../core/wire/records/principal.ts";
 import type { NodeCall } from "./call.ts";
 
-/** The controller's authorizer and quotas judge whoever asked this broker. */
+/** Identifies the original client, to which the controller applies ACLs and quotas. */
 export function requesterOf({ caller, clientId, principal }: NodeCall): Requester {
   const { name, tokenAuthenticated = false, type } = principal;
   const data = encode(defaultPrincipalData, 0, { type, name, tokenAuthenticated });

@@ -1,4 +1,4 @@
-/** Delegation tokens as requests and answers have them: for their handlers, and for the table of rights. */
+/** Helpers for delegation token messages, shared by the handlers and the access rules. */
 import type { ErrorCode } from "../../core/model/error_code.ts";
 import { USER, formatPrincipal } from "../../core/model/principal.ts";
 import type { Principal } from "../../core/model/principal.ts";
@@ -39,7 +39,7 @@ export function requesterFields({ name, type }: Principal, { version }: NodeCall
   return version >= REQUESTER_SINCE_VERSION ? fields : {};
 }
 
-/** The answer to CreateDelegationToken without a token in it. */
+/** Builds a CreateDelegationToken response without a token. */
 export function withoutToken(
   errorCode: ErrorCode,
   owner: Principal,

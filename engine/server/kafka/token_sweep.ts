@@ -4,10 +4,7 @@ import type { Store } from "../../cluster/store/store.ts";
 
 const SWEEP_MS_MAX = 24 * 3_600_000;
 
-/**
- * Takes delegation tokens that have expired out of the metadata, on the node that decides about it. Logins do
- * not depend on it: they look at a token's time.
- */
+/** Removes expired delegation tokens on the node that controls the metadata. Logins check expiry independently. */
 export function sweepTokens(store: Pick<Store, "change" | "config" | "controller">, clock: Clock): Cancel {
   if (store.controller !== null || !store.config.isSet("delegation.token.secret.key")) return () => {};
   const tokens = require("../security/delegation_tokens.ts") as typeof DelegationTokens;

@@ -1,6 +1,6 @@
 import type { ErrorCode } from "../../core/model/error_code.ts";
 
-/** What Kafka's answer to DescribeTransactions holds beside an error. */
+/** A DescribeTransactions error entry, with Kafka's default values. */
 export function undescribed(transactionalId: string, errorCode: ErrorCode) {
   return {
     errorCode,

@@ -10,10 +10,10 @@ type Resume = (hasTurn: boolean) => void;
 /** WriteQueue: bounds the unwritten bytes that producers have in one data directory. Requests take turns. */
 export class WriteQueue {
   unwrittenBytes = 0;
-  /** It has been full for long, and nothing was written: appends are rejected, and no request waits. */
+  /** The queue has been full without progress for too long. Appends are rejected instead of queued. */
   isStalled = false;
   readonly #limitBytes: number;
-  /** With their deadlines, in the order of arrival. */
+  /** Waiting requests and their deadlines, in FIFO order. */
   readonly #waiting = new Map<Resume, number>();
   /** When a sweep first saw it full, with no write since. */
   #fullSinceMs: number | null = null;
@@ -35,7 +35,7 @@ export class WriteQueue {
     this.#waiting.set(resume, deadlineMs);
   }
 
-  /** So many of `unwrittenBytes` have been written, or never will be. */
+  /** Releases bytes that have been written or never will be. */
   release(bytes: number): void {
     this.unwrittenBytes -= bytes;
     this.#fullSinceMs = null;

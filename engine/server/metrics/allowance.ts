@@ -1,4 +1,4 @@
-/** How many things of one kind may be on a page: each costs Prometheus memory for hours. */
+/** Limits the items of one kind in a scrape, because each series costs Prometheus memory for hours. */
 export class Allowance {
   #left: number;
   leftOut = 0;
@@ -7,7 +7,7 @@ export class Allowance {
     this.#left = countMax;
   }
 
-  /** False: this one is left out. */
+  /** Returns false if the item must be omitted. */
   take(): boolean {
     if (this.#left-- > 0) return true;
     this.leftOut++;

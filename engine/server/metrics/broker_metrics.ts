@@ -13,10 +13,10 @@ import { addUpkeep } from "./storage_metrics.ts";
 import { addTier } from "./tier_metrics.ts";
 import { TopicMetrics } from "./topic_metrics.ts";
 
-/** Of topics, of partitions, of groups and so on. The totals of the broker go on to tell of all. */
+/** The cardinality limit for each of topics, partitions, groups and so on. Broker totals still include all. */
 const OF_A_KIND_MAX = 20_000;
 
-/** BrokerMetrics: a broker's part of the pages of its node. Others have their turns while it is added. */
+/** Adds a broker's metrics to a scrape, yielding to the event loop as it goes. */
 export class BrokerMetrics {
   readonly #broker: Broker;
   readonly #ofAKindMax: number;
@@ -39,7 +39,7 @@ export class BrokerMetrics {
     const broker = this.#broker;
     const { store } = broker;
     this.#addCluster(page);
-    await turn.next(); // the list of problems looks at every log in one go
+    await turn.next(); // listing problems scans every log without yielding
     this.#addState(page);
     addQueues(page, broker.connections());
     addUpkeep(page, store.directoryFigures());
@@ -48,7 +48,7 @@ export class BrokerMetrics {
     const allowed = { topics: one(), partitions: one(), groups: one(), subscriptions: one(), offsets: one() };
     const ends = new PartitionEnds(store);
     await new TopicMetrics(page, store, allowed, ends).addAll(turn);
-    // Not before somebody uses groups: the coordinator takes memory.
+    // The coordinator takes memory, so a scrape must not create it before groups are in use.
     if (store.image.topic(OFFSETS_TOPIC.name) !== undefined) {
       await new GroupMetrics(page, store, allowed, ends).addAll(broker.groups, turn);
     }

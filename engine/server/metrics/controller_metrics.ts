@@ -4,16 +4,16 @@ import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { ImageListener } from "../../cluster/store/store.ts";
 import type { Exposition } from "./exposition.ts";
 
-/** One of the controllers of a cluster, or a node that is alone. */
+/** A controller in a cluster, or a single node. */
 export interface ControllerSource {
   readonly image: MetadataImage;
-  /** -1: nobody leads. */
+  /** -1 if there is no leader. */
   readonly leaderId: number;
   readonly epoch: number;
   onImage(listener: ImageListener): void;
 }
 
-/** ControllerMetrics: the cluster as one controller sees it. As in Kafka, each controller tells of all. */
+/** The cluster as one controller sees it. As in Kafka, every controller reports cluster-wide values. */
 export class ControllerMetrics {
   readonly #source: ControllerSource;
   readonly #nodeId: number;

@@ -5,12 +5,12 @@ export type MetricKind = "counter" | "gauge" | "summary" | "untyped";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
-/** Most metrics have one line, some have megabytes: each piece is larger than the one before. */
+/** Chunks grow geometrically, because most metrics have one line and some have megabytes. */
 const PIECE_BYTES_MIN = 512;
 const PIECE_BYTES_MAX = 256 * 1024;
 const PIECE_GROWTH = 8;
 
-/** Of a line, beside its name and labels: a partition and a value. */
+/** The space that a line needs for its partition and value, in addition to the name and labels. */
 const NUMBERS_BYTES_MAX = 64;
 
 const [LINE_FEED, QUOTE, COMMA, ZERO] = [10, 34, 44, 48];
@@ -18,14 +18,11 @@ const NO_BYTES = new Uint8Array(0);
 const QUANTILES = [0.5, 0.9, 0.99, 1];
 const UTF8 = new TextEncoder();
 
-/**
- * Exposition: a page in Prometheus' text format, version 0.0.4. All values of a metric stand together there,
- * whenever they were added.
- */
+/** A scrape in Prometheus text format 0.0.4. Samples are grouped by metric, regardless of insertion order. */
 export class Exposition {
   readonly #families: Family[] = [];
 
-  /** Declares a metric, once. What is added to it comes below. */
+  /** Declares a metric. Call it once per name, and add the samples to the result. */
   family(name: string, kind: MetricKind, help: string): Family {
     const family = new Family(name, `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`);
     this.#families.push(family);
@@ -40,16 +37,16 @@ export class Exposition {
     return this.family(name, "counter", help);
   }
 
-  /** Without metrics that have no values. */
+  /** Omits metrics that have no samples. */
   pieces(): Uint8Array[] {
     const all = this.#families.map((family) => family.pieces());
-    // Each piece is a write to the socket.
+    // Small metrics are concatenated, because each chunk costs a socket write.
     const small = Buffer.concat(all.filter((pieces) => pieces.length <= 2).flat());
     return [small, ...all.filter((pieces) => pieces.length > 2).flat()];
   }
 }
 
-/** Its lines are written as bytes: as strings, a hundred thousand are much garbage (bench/metrics.ts). */
+/** Writes samples as bytes, because 100,000 strings would create much garbage (bench/metrics.ts). */
 export class Family {
   readonly #name: Uint8Array;
   /** The name, and what follows it up to the number of a partition. */
@@ -81,17 +78,17 @@ export class Family {
     this.#putNumber(value, LINE_FEED);
   }
 
-  /** `others`: one label or more. */
+  /** `others` must contain at least one label. */
   addOfPartition(value: number, partition: number, others: Uint8Array): void {
     this.#makeRoom(others);
     this.#put(this.#partitionStart);
     this.#putNumber(partition, QUOTE);
     this.#put(others);
-    this.#piece[this.#at - others.length] = COMMA; // in place of their brace
+    this.#piece[this.#at - others.length] = COMMA; // overwrites the opening brace of `others`
     this.#putNumber(value, LINE_FEED);
   }
 
-  /** To a summary. */
+  /** Adds the quantiles, sum and count of a summary. */
   addSeconds(times: Durations, nowMs: number, labels: Labels = {}): void {
     for (const quantile of QUANTILES) {
       this.add(times.quantileMs(quantile, nowMs) / 1000, { ...labels, quantile });
@@ -130,7 +127,7 @@ export class Family {
   }
 }
 
-/** All that stands between the name of a family and a value. */
+/** Encodes the text between a metric's name and its value. */
 export function encodeLabels(labels: Labels, suffix = ""): Uint8Array {
   let text = "";
   for (const name in labels) text += `${text === "" ? "{" : ","}${name}="${escaped(labels[name]!)}"`;

@@ -9,10 +9,10 @@ import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
 import type { PartitionEnds } from "./partition_ends.ts";
 
-/** Clients choose it, up to 32 KB long, and it stands in every line of its group. */
+/** A client-chosen group id can be 32 KB long and is repeated in every sample of the group. */
 const GROUP_ID_LENGTH_MAX = 500;
 
-/** Offsets that are added before the clock is looked at. */
+/** The number of offsets added between clock checks. */
 const OFFSETS_A_LOOK = 16;
 
 export interface GroupAllowances {
@@ -22,13 +22,13 @@ export interface GroupAllowances {
   readonly offsets: Allowance;
 }
 
-/** The offsets of a group in one topic, as far as they are added. */
+/** The progress of exporting a group's offsets for one topic. */
 interface Subscription {
   readonly topic: string;
   readonly labels: Uint8Array;
   readonly left: Iterator<[partition: number, CommittedOffset], unknown>;
   offsetSum: number;
-  /** NaN where an end is not known: no sum is better than one that is too low. */
+  /** NaN if an end offset is unknown, so that the sum is omitted rather than understated. */
   lagSum: number;
 }
 
@@ -43,7 +43,7 @@ function familiesOf(page: Exposition) {
   };
 }
 
-/** GroupMetrics: what one page says of the groups that this broker coordinates. It waits for no write. */
+/** Adds the groups that this broker coordinates to one scrape. It never waits for a write. */
 export class GroupMetrics {
   readonly #of: ReturnType<typeof familiesOf>;
   readonly #store: Store;
@@ -84,7 +84,7 @@ export class GroupMetrics {
     }
   }
 
-  /** False: these were its last. */
+  /** Returns false when the subscription has no more offsets. */
   #addSome(subscription: Subscription): boolean {
     const { labels, left, topic } = subscription;
     const ends = this.#ends.knownOf(topic);

@@ -13,7 +13,7 @@ import type { DirectoryPlace } from "../../cluster/store/several_directories.ts"
 import type { Store } from "../../cluster/store/store.ts";
 import { ProcessMetrics } from "./process_metrics.ts";
 
-/** Requests that arrive during a scrape wait so long. */
+/** The time slice of a scrape, and so the delay that it adds to requests. */
 const TURN_MS = 1;
 
 export interface MeasuredNode {
@@ -21,13 +21,13 @@ export interface MeasuredNode {
   readonly nodeId: number;
   readonly directories: readonly DirectoryPlace[];
   readonly requests: RequestTimes;
-  /** Null: it does not have this role. */
+  /** Null if the node does not have this role. */
   readonly broker: Broker | null;
   readonly controller: ControllerSource | null;
   readonly gates: readonly ListenerGate[];
 }
 
-/** NodeMetrics: what `GET /metrics` answers. Made at the first scrape, and kept as long as the process. */
+/** Builds the `GET /metrics` response. It is created at the first scrape and lives as long as the process. */
 export class NodeMetrics {
   /** Adds the metrics of another service in this process. */
   addMore: (page: Exposition) => void = () => {};
@@ -44,7 +44,7 @@ export class NodeMetrics {
     this.#controller = node.controller && new ControllerMetrics(node.controller, node.nodeId);
   }
 
-  /** `quorum`: of a broker that is one of its cluster's controllers, too. */
+  /** `quorum` is set if the broker is also a controller. */
   static ofBroker(broker: Broker, quorum: ControllerSource | null, ofQuorum?: Broker["gates"]): NodeMetrics {
     const { clock, store } = broker;
     const { directories, nodeId } = store;
@@ -54,7 +54,7 @@ export class NodeMetrics {
     return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates });
   }
 
-  /** Whoever asks while a page is put together gets the same one: a flood costs no more. */
+  /** Concurrent scrapes share one result, so a flood causes no extra work. */
   page(): Promise<readonly Uint8Array[]> {
     this.#page ??= this.#putTogether().finally(() => {
       this.#page = null;
@@ -86,7 +86,7 @@ function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void
   }
 }
 
-/** A node that is alone decides for itself. */
+/** A single node is its own controller. */
 function ownController(store: Store): ControllerSource {
   return {
     get image() {

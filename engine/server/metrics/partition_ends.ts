@@ -4,7 +4,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 
-/** A broker that hangs must not take the metrics of the others with it. */
+/** This timeout keeps a hung broker from blocking the scrapes of other brokers. */
 const ANSWER_MS_MAX = 2_000;
 
 const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse };
@@ -13,8 +13,8 @@ const LATEST = -1;
 type Topics = Map<string, Set<number>>;
 
 /**
- * PartitionEnds: where partitions end for consumers, for one page. The coordinator of a group need not have
- * the partitions that the group reads: then their leaders are asked, each once.
+ * Collects high watermarks for one scrape. A coordinator may not host the partitions that its groups read, so it sends
+ * one request to each of their leaders.
  */
 export class PartitionEnds {
   readonly #store: Store;
@@ -25,14 +25,14 @@ export class PartitionEnds {
     this.#store = store;
   }
 
-  /** By partition, to read and to fill in. To go to a log a second time costs more than its lines. */
+  /** Returns a mutable cache by partition. A second log lookup would cost more than writing the samples. */
   knownOf(topic: string): (number | undefined)[] {
     let ends = this.#known.get(topic);
     if (ends === undefined) this.#known.set(topic, ends = []);
     return ends;
   }
 
-  /** Before `ask`. */
+  /** Registers partitions to query. Must be called before `ask`. */
   want(topic: string, indexes: Iterable<number>): void {
     const { image, nodeId } = this.#store;
     const partitions = image.topic(topic)?.partitions;
@@ -50,7 +50,7 @@ export class PartitionEnds {
     await within(this.#store.clock, ANSWER_MS_MAX, Promise.all(asked));
   }
 
-  /** Undefined: no replica here is in sync. */
+  /** Returns undefined if this broker has no in-sync replica. */
   ofReplica(topic: string, index: number): number | undefined {
     const { image, nodeId, partitions, peers } = this.#store;
     const isInSync = peers === null || image.topic(topic)?.partitions[index]?.isr.includes(nodeId) === true;

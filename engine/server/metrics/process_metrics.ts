@@ -5,10 +5,10 @@ import { processDescriptorLimit } from "../../io/system/disk_descriptors.ts";
 import { openDescriptors } from "../../io/system/open_descriptors.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
-/** Whatever holds the loop for longer is seen for sure; shorter holds are seen by chance. */
+/** Event loop stalls longer than this interval are always detected; shorter ones are sampled. */
 const LOOP_LOOK_MS = 50;
 
-/** ProcessMetrics: this process, by the names that all programs use, and how late its timers come. */
+/** The standard Prometheus process metrics, and event loop lag. */
 export class ProcessMetrics {
   readonly #clock: Clock;
   readonly #loopDelays = new Durations();

@@ -2,7 +2,7 @@ import type { KafkaConnection } from "../kafka/kafka_connection.ts";
 import type { Exposition } from "./exposition.ts";
 import type { RequestTimes } from "../kafka/request_times.ts";
 
-/** As the JMX exporter spells them. In a summary Prometheus would make "0.5" of the first. */
+/** Spelled as by the JMX exporter. In a summary, Prometheus would normalize "0.50" to "0.5". */
 const QUANTILES = ["0.50", "0.75", "0.95", "0.98", "0.99", "0.999"];
 
 export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number): void {
@@ -22,7 +22,7 @@ export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number
   }
 }
 
-/** Kafka has queues for a whole broker. Here requests and answers wait at their connections. */
+/** Kafka has broker-wide queues. Here requests and responses queue per connection, so they are summed. */
 export function addQueues(page: Exposition, connections: Iterable<KafkaConnection>): void {
   let [requests, responses] = [0, 0];
   const parked = new Map([["Produce", 0], ["Fetch", 0]]);

@@ -3,7 +3,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
 import type { Exposition } from "./exposition.ts";
 
-/** Each is a time series of its own. */
+/** Each range is a separate time series. */
 const DAMAGED_RANGES_MAX = 100;
 
 export function addDisks(page: Exposition, places: readonly DirectoryPlace[], nowMs: number): void {
@@ -17,7 +17,7 @@ export function addDisks(page: Exposition, places: readonly DirectoryPlace[], no
     try {
       free.add(disk.freeBytes(dir), { dir });
     } catch (error) {
-      if (!(error instanceof DiskFault)) throw error; // the rest of the page matters most just then
+      if (!(error instanceof DiskFault)) throw error; // the other metrics matter most when a disk fails
     }
   }
 }

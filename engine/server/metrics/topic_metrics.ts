@@ -8,7 +8,7 @@ import { encodeLabels } from "./exposition.ts";
 import type { Exposition } from "./exposition.ts";
 import type { PartitionEnds } from "./partition_ends.ts";
 
-/** Partitions that are added before the clock is looked at. */
+/** The number of partitions added between clock checks. */
 const PARTITIONS_A_LOOK = 16;
 
 const TRAFFIC = "kafka_server_brokertopicmetrics";
@@ -18,7 +18,7 @@ export interface TopicAllowances {
   readonly partitions: Allowance;
 }
 
-/** The names of kafka_exporter, and those that the JMX exporter gives to Kafka's own. */
+/** The metric names match kafka_exporter and the JMX exporter. */
 function familiesOf(page: Exposition) {
   const partition = (name: string, help: string) => page.gauge(`kafka_topic_partition_${name}`, help);
   const traffic = (name: string, help: string) => page.counter(`${TRAFFIC}_${name}_total`, help);
@@ -45,8 +45,8 @@ function familiesOf(page: Exposition) {
 }
 
 /**
- * TopicMetrics: what one page says of topics. The pages of all brokers together have each series of
- * kafka_exporter once: a partition is told by its leader, a topic with its first partition.
+ * Adds topic metrics to one scrape. Each kafka_exporter series appears once across all brokers: the leader reports a
+ * partition, and the broker that reports partition 0 reports the topic.
  */
 export class TopicMetrics {
   readonly #page: Exposition;
@@ -54,7 +54,7 @@ export class TopicMetrics {
   readonly #allowed: TopicAllowances;
   readonly #ends: PartitionEnds;
   readonly #of: ReturnType<typeof familiesOf>;
-  /** It tells of partitions without a leader. */
+  /** The broker that reports leaderless partitions. */
   readonly #firstBroker: number;
   readonly #counts = { held: 0, led: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 };
 
@@ -102,7 +102,7 @@ export class TopicMetrics {
     of.failedFetches.addLabelled(traffic.failedFetches, labels);
   }
 
-  /** Returns the partition to go on with. */
+  /** Returns the index of the next partition to add. */
   #addSome(topic: TopicImage, from: number, ofTopic: Uint8Array): number {
     const { nodeId, partitions } = this.#store;
     const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
@@ -117,7 +117,7 @@ export class TopicMetrics {
       const partition = opened ?? partitions.findById(topic.id, index);
       this.#addPartition(image, partition, index, ofTopic);
       if (image.leader === nodeId) ends[index] = partition?.highWatermark;
-      if (opened === undefined) return index + 1; // to open a log takes its time
+      if (opened === undefined) return index + 1; // opening a log is slow, so the caller may need to yield
     }
     return end;
   }
@@ -129,7 +129,7 @@ export class TopicMetrics {
     if (leader !== this.#store.nodeId) return;
     counts.led++;
     const minIsr = Math.min(minInsyncReplicas, replicas.length);
-    // Replicas that are being added are not missed yet.
+    // Replicas that are being added do not count as missing.
     if (isr.length < replicas.length - addingReplicas.length) counts.underReplicated++;
     if (isr.length < minIsr) counts.underMinIsr++;
     if (isr.length === minIsr) counts.atMinIsr++;

@@ -15,7 +15,7 @@ import { HeldConnection } from "./held_connection.ts";
 import { WaitingConnection } from "./waiting_connection.ts";
 import type { WaitingRoom } from "./waiting_connection.ts";
 
-/** One who was let in, for the counts. */
+/** An admitted connection, as the limits count it. */
 export interface Visitor {
   readonly address: string;
   readonly listener: string;
@@ -25,9 +25,9 @@ export interface Visitor {
 
 /** The other nodes of a cluster. */
 export interface Peers {
-  /** Connections that they may need. */
+  /** Returns the number of connections that peers may need. */
   connectionsMax(): number;
-  /** By the first bytes of a connection. Null: more are needed. */
+  /** Classifies a connection by its first bytes. Returns null if it needs more. */
   isPeer(start: Uint8Array): boolean | null;
 }
 
@@ -35,14 +35,14 @@ export interface AdmissionOptions {
   readonly net: Net;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** That of the moment: limits may change while running. */
+  /** Returns the current limits, which can change at run time. */
   readonly config: () => ConnectionLimits;
   readonly listeners: readonly string[];
   /** Begins to serve a connection, which is counted already. */
   readonly serve: (socket: Socket, visitor: Visitor) => SocketHandler;
-  /** Closes so many of those who have been idle for longest, but for visitors of one listener. */
+  /** Closes the `count` longest-idle connections, except those of the `spared` listener. */
   readonly closeIdlest: (count: number, spared: string | null) => void;
-  /** How long a connection of this address is held, to be closed then; 0: it is welcome. */
+  /** Returns how long to hold a connection from this address before closing it, or 0 to accept it. */
   readonly heldMs?: (address: string) => number;
   readonly peers?: Peers | undefined;
 }
@@ -59,21 +59,21 @@ const COUNT = "max.connections";
 const RATE = "max.connection.creation.rate";
 
 /**
- * Admission: which new connections are served at once, which wait, and which are turned away.
+ * Decides whether a new connection is admitted, queued or rejected.
  *
- *   new -> turned away: too many of its address, or no descriptors left
+ *   new -> rejected: too many from its address, or no descriptors left
  *       -> waits in its listener's queue, unanswered, while max.connections or the rate is reached
- *       -> in
+ *       -> admitted
  *
- * As with Kafka, where the listener that accepts stands still, a client sees a broker that takes its time,
- * and not one that refuses. And as there, the listener of the brokers among themselves is held up only by its
- * own limits, if there is another one: an administrator gets in that way, and who was idle for longest goes.
+ * As in Kafka, whose acceptor blocks, a queued client sees a slow broker rather than a refusal. Also as in Kafka, the
+ * inter-broker listener obeys only its own limits if there is another listener: an administrator can connect there, and
+ * the longest-idle connection is closed instead.
  *
  * A peer that would wait, or find no descriptor, gets a reserved connection when its first request arrives.
  *
  * Invariants:
- *  A1  of one listener, who came first is served first
- *  A2  `#visitors` counts who was let in and has not left, by listener and by address
+ *  A1  each listener admits connections in FIFO order
+ *  A2  `#byListener` and `#byAddress` count the admitted connections that are still open, except reserved ones
  *
  * Owner: the Server. Errors: none.
  */
@@ -87,7 +87,7 @@ export class Admission implements WaitingRoom {
   readonly #byAddress = new Map<string, number>();
   readonly #rate = new CreationRate();
   readonly #ratesByListener = new Map<string, CreationRate>();
-  /** Since the last sweep, by reason: a flood is told in one line. */
+  /** Rejections since the last sweep, by reason, so that a flood produces one log line. */
   readonly #turnedAway = new Map<string, number>();
   readonly #held = new Set<HeldConnection>();
   /** On reserved descriptors, and not yet known to be peers; the oldest first. */
@@ -113,7 +113,7 @@ export class Admission implements WaitingRoom {
     return count;
   }
 
-  /** For `Net`: null turns the connection away. */
+  /** The accept callback for `Net`. Null rejects the connection. */
   arrive(socket: Socket, listener: string): SocketHandler | null {
     const queue = this.#queues.get(listener)!;
     const hasReserve = this.#reservedCount < this.#reservedMax;
@@ -160,7 +160,7 @@ export class Admission implements WaitingRoom {
     return Math.min(peers?.connectionsMax() ?? 0, Math.floor(net.connectionsMax * RESERVED_SHARE));
   }
 
-  /** Clients have all their descriptors. Half of those stay with the ones that are served. */
+  /** Whether the descriptors for clients are exhausted. Queued connections may use at most half of them. */
   get #isFull(): boolean {
     const forClients = this.#options.net.connectionsMax - this.#reservedMax;
     const waiting = this.waitingCount;
@@ -195,7 +195,7 @@ export class Admission implements WaitingRoom {
     this.#queues.get(waiting.listener)!.delete(waiting);
   }
 
-  /** Limits may have changed, and what happened since the last time is told. */
+  /** Applies changed limits and logs the rejections since the last sweep. */
   sweep(): void {
     const { closeIdlest, config, logger } = this.#options;
     const excess = this.#visitorCount - config().number(COUNT);
@@ -211,7 +211,7 @@ export class Admission implements WaitingRoom {
     this.#tellWaiting();
   }
 
-  /** Nobody is let in any more. */
+  /** Stops admission and closes the connections that are not admitted yet. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();
@@ -231,7 +231,7 @@ export class Admission implements WaitingRoom {
     return reason !== null;
   }
 
-  /** Why one more connection from this address is too many, or null. */
+  /** Returns the reason to reject another connection from this address, or null. */
   #refusal(address: string): string | null {
     const { config } = this.#options;
     if (this.#isFull) return NO_DESCRIPTORS;
@@ -239,7 +239,7 @@ export class Admission implements WaitingRoom {
     return ofAddress < this.#addressLimits.of(address, config()) ? null : "max.connections.per.ip is reached";
   }
 
-  /** The config for which a connection to this listener has to wait now, or null. */
+  /** Returns the name of the limit that currently blocks this listener, or null. */
   #obstacle(listener: string): string | null {
     const config = this.#options.config();
     const ofListener = this.#byListener.get(listener) ?? 0;
@@ -249,7 +249,7 @@ export class Admission implements WaitingRoom {
     return isSpared || this.#visitorCount < config.number(COUNT) ? null : COUNT;
   }
 
-  /** Until neither the listener's rate nor that of all forbids it. */
+  /** Returns the time until both the listener's and the server's rate limits allow a connection. */
   #rateWaitMs(listener: string): number {
     const config = this.#options.config();
     const now = this.#nowMs;
@@ -259,7 +259,7 @@ export class Admission implements WaitingRoom {
     return Math.max(ownMs, this.#rate.waitMs(config.number(RATE), now));
   }
 
-  /** That of the brokers among themselves, where clients have another one. */
+  /** The inter-broker listener, or null if there is only one listener. */
   get #sparedListener(): string | null {
     if (this.#queues.size < 2) return null;
     const config = this.#options.config();
@@ -275,7 +275,7 @@ export class Admission implements WaitingRoom {
     return this.#options.serve(socket, visitor);
   }
 
-  /** A2. */
+  /** Maintains A2. */
   #count({ address, listener }: Visitor, delta: number): void {
     const key = addressKey(address);
     const ofAddress = (this.#byAddress.get(key) ?? 0) + delta;
@@ -286,7 +286,7 @@ export class Admission implements WaitingRoom {
   }
 
   #letIn(): void {
-    // Whoever comes in may leave at once, and so call for the next.
+    // An admitted connection may close synchronously and re-enter this method.
     if (this.#isLettingIn || this.#isStopped) return;
     this.#isLettingIn = true;
     try {
@@ -302,7 +302,7 @@ export class Admission implements WaitingRoom {
     this.#planNext();
   }
 
-  /** Who has waited for longest among the first of those listeners that may let somebody in. */
+  /** Returns the longest-waiting connection among the listeners that can admit one. */
   #next(): WaitingConnection | null {
     let next: WaitingConnection | null = null;
     for (const [listener, [first]] of this.#queues) {
@@ -312,7 +312,7 @@ export class Admission implements WaitingRoom {
     return next;
   }
 
-  /** A place is free when somebody leaves; for the rate the time must come. */
+  /** Only rate limits need a timer. Count limits are rechecked when a connection closes. */
   #planNext(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
@@ -324,7 +324,7 @@ export class Admission implements WaitingRoom {
     if (waitMs < Infinity) this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#letIn());
   }
 
-  /** Listeners at which somebody waits for a place for long. */
+  /** Reports listeners where a connection has been queued for too long. */
   *problems(): Generator<Problem, void, undefined> {
     for (const [listener, [first]] of this.#queues) {
       if (first === undefined || this.#nowMs - first.sinceMs < WAITING_MS_TOLD) continue;

@@ -4,15 +4,15 @@ import { clientHostOf } from "./client_host.ts";
 
 export type ConnectionLimits = Pick<BrokerConfig, "number" | "text" | "listenerNumber" | "effectiveText">;
 
-/** Kafka judges the rate of new connections over ten seconds: so many seconds' worth may come at once. */
+/** Kafka measures the connection rate over ten seconds, so a burst may use that much quota. */
 const BURST_SECONDS = 10;
 
-/** How many may come in now, as max.connection.creation.rate allows: a bucket that fills by itself. */
+/** A token bucket for max.connection.creation.rate. */
 export class CreationRate {
   #left = Infinity;
   #filledAt = 0;
 
-  /** How long the next one must wait, in milliseconds. */
+  /** Returns how long the next connection must wait. */
   waitMs(perSecond: number, nowMs: number): number {
     const earned = ((nowMs - this.#filledAt) / 1000) * perSecond;
     this.#left = Math.min(perSecond * BURST_SECONDS, this.#left + earned);
@@ -25,7 +25,7 @@ export class CreationRate {
   }
 }
 
-/** An address in one form, however it is written. */
+/** Returns the canonical form of an address. */
 export function addressKey(address: string): string {
   return clientHostOf(plainAddress(address));
 }
@@ -40,7 +40,7 @@ export class AddressLimits {
     this.#resolve = resolve;
   }
 
-  /** Connections that this address may have. */
+  /** Returns the connection limit for this address. */
   of(address: string, config: ConnectionLimits): number {
     const text = config.text("max.connections.per.ip.overrides") ?? "";
     if (text !== this.#text) this.#read(text);

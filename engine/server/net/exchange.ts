@@ -22,7 +22,7 @@ export interface Exchange {
   readonly write?: "queued" | "appended" | null;
   /** Where its frame begins in the byte stream of the connection. */
   streamAt: number;
-  /** For a handler that waits: respond now with what there is. */
+  /** Makes a parked handler respond immediately with the data that it has. */
   readonly onHurry: (() => void) | null;
   /** The connection has closed. */
   readonly onAbandoned: (() => void) | null;

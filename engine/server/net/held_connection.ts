@@ -1,7 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Socket, SocketHandler } from "../../io/net.ts";
 
-/** A connection too many: nobody listens to it, and later it is closed. That slows its client down. */
+/** An over-quota connection. The server ignores its data and closes it after a delay, to slow the client. */
 export class HeldConnection implements SocketHandler {
   readonly #socket: Socket;
   readonly #onGone: () => void;
@@ -11,7 +11,7 @@ export class HeldConnection implements SocketHandler {
   constructor(socket: Socket, clock: Clock, heldMs: number, onGone: () => void) {
     this.#socket = socket;
     this.#onGone = onGone;
-    if (socket.identity === null) socket.pause(); // no TLS handshake for it
+    if (socket.identity === null) socket.pause(); // skips the TLS handshake
     this.#cancel = clock.after(heldMs, () => this.close());
   }
 

@@ -2,7 +2,7 @@ import { SystemClock } from "../../io/clock.ts";
 import type { Listener, Net, Socket, SocketHandler, TlsListening } from "../../io/net.ts";
 import { SOCKET_CLOSED, SYSTEM_BUFFERS } from "../../io/net.ts";
 
-/** So much of an answer is written before others have a turn. */
+/** The number of response bytes written before yielding to the event loop. */
 const TURN_BYTES = 512 * 1024;
 const HEAD_END = "\r\n\r\n";
 
@@ -10,7 +10,7 @@ export interface HttpRequest {
   readonly method: string;
   /** Without the query. */
   readonly path: string;
-  /** By name in small letters. */
+  /** Keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Uint8Array;
   readonly remoteAddress: string;
@@ -29,13 +29,13 @@ export interface HttpOptions {
   readonly host: string;
   readonly port: number;
   readonly tls?: TlsListening;
-  /** Beyond it the oldest connection makes room for a new one. */
+  /** At this limit, a new connection evicts the oldest one. */
   readonly connectionsMax: number;
-  /** Who sends a longer request line and headers is closed. */
+  /** The server closes a connection whose request line and headers exceed this size. */
   readonly headBytesMax: number;
-  /** 0: no body is waited for or read. */
+  /** If 0, request bodies are ignored. */
   readonly bodyBytesMax: number;
-  /** What it rejects with is told with the status 500. */
+  /** A rejection becomes a 500 response with the error text. */
   readonly answer: (request: HttpRequest) => HttpAnswer | Promise<HttpAnswer>;
 }
 
@@ -69,8 +69,8 @@ export function serveHttp(net: Net, options: HttpOptions): Listener {
 }
 
 /**
- * Any site can make its own name point to this machine (DNS rebinding); none can do that with an address.
- * The port is not looked at: tunnels and containers change it.
+ * Prevents DNS rebinding: any site can point its name at this machine, but an IP address cannot be rebound. The port is
+ * ignored because tunnels and containers remap it.
  */
 export function isForOwnHost({ headers }: HttpRequest, names: readonly string[]): boolean {
   const host = (headers.get("host") ?? "").toLowerCase().replace(/:\d+$/, "");
@@ -157,7 +157,7 @@ class HttpConnection implements SocketHandler {
       .map(([name, value]) => `${name}: ${value}\r\n`);
     const head = Buffer.from(`HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`);
     const all = this.#head!.method === "HEAD" ? [head] : [head, ...pieces];
-    // Simple health checks read once, and expect all of a short answer.
+    // Simple health checks read only once, so a short response goes out in one write.
     this.#unsent = length < TURN_BYTES ? [Buffer.concat(all)] : all.reverse();
     this.#send();
   }

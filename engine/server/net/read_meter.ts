@@ -6,11 +6,11 @@ import type { Socket } from "../../io/net.ts";
 const COPIED_BYTES_MAX = 128 * 1024;
 
 export interface MeteredConnection extends Applicant {
-  /** Of the whole stream. */
+  /** The total received on this connection. */
   readonly receivedBytes: number;
   /** Received and not yet answered. */
   readonly heldBytes: number;
-  /** Of dispatched requests that have no response and are in no log. */
+  /** Bytes of dispatched requests that have no response and are not appended to a log. */
   readonly dispatchedBytes: number;
   /** `head` is the start of a request. */
   laneOf(head: Uint8Array): LaneKey;
@@ -27,7 +27,7 @@ export class ReadMeter {
   #readLimit = Infinity;
   #socketBytes = Infinity;
   #grant: Grant | null = null;
-  /** Positions in the stream: where the request of the grant ends, and what had arrived at the last look. */
+  /** Stream positions: the end of the granted request, and the bytes received at the last check. */
   #grantEnd = 0;
   #seenBytes = 0;
 
@@ -38,7 +38,7 @@ export class ReadMeter {
     this.#splitter = splitter;
   }
 
-  /** For other connections. */
+  /** Whether this connection waits for others to release memory. */
   get isWaiting(): boolean {
     return this.#grant?.state === "waiting";
   }

@@ -1,15 +1,15 @@
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 
-/** What a connection may buffer without a grant. Heartbeats, Metadata and most fetches fit the least. */
+/** What a connection may buffer without a grant. Heartbeats, Metadata and most fetches fit the minimum. */
 const WINDOW_BYTES_MIN = 2 * 1024;
 const WINDOW_BYTES_MAX = 32 * 1024;
 /** About the fixed receive buffer of Apache Kafka. */
 const SOCKET_BYTES_MIN = 128 * 1024;
 /** A request that holds its grant for longer has a slow sender, or is parked. */
 const GRANT_MS_MAX = 1_000;
-/** How long it may keep others waiting when there is no memory to set it aside. */
+/** How long a request may block others when there is no memory to let its grant lapse. */
 const OBSTRUCTION_MS_MAX = 5_000;
-/** What a slow sender had queued in the kernel while it waited. So much can always be set aside. */
+/** What a slow sender may have queued in the kernel while waiting. A grant that buffers no more can always lapse. */
 const SLOW_START_BYTES_MAX = 2 * SOCKET_BYTES_MIN;
 
 /** The data directory that a request writes to; null for all other requests. */
@@ -27,7 +27,7 @@ export interface Applicant {
   onGrantChanged(): void;
 }
 
-/** The right to read the rest of one request. A lapsed one has lost that right, but still holds memory. */
+/** Permission to read the rest of one request. A lapsed grant has lost it, but still holds memory. */
 export interface Grant {
   readonly lane: Lane;
   state: "waiting" | "held" | "lapsed";
@@ -58,7 +58,7 @@ export class RequestMemory {
   /** Received and not yet answered, in memory or not. */
   unansweredBytes = 0;
   connectionCount = 0;
-  /** One each for windows, grants and slow senders. The fourth is for unwritten records. */
+  /** Windows, grants, slow senders and unwritten records each get a quarter of the limit. */
   readonly #quarterBytes: number;
   readonly #onPressureChanged: () => void;
   readonly #lanes = new Map<LaneKey, Lane>();
@@ -148,7 +148,7 @@ export class RequestMemory {
     }
   }
 
-  /** Slow holders give way to those who wait, for as long as there is memory for what they have sent. */
+  /** Lapses slow senders' grants in favor of waiting connections, while there is memory for their partial requests. */
   #makeWay(nowMs: MonotonicMs): Applicant[] {
     const grants = [...this.#grants];
     const lapsed = grants.filter(([, { lane, state }]) => state === "lapsed" || lane === this.#slowLane);

@@ -31,8 +31,8 @@ export type ServerMemory =
 const NEVER = -Infinity as MonotonicMs;
 
 /**
- * Server: listens, admits connections, bounds their memory, watches their deadlines, and drains them. It
- * knows no request: each protocol brings its own kind of Connection.
+ * Listens, admits connections, bounds their memory, enforces their timeouts, and drains them. It is
+ * protocol-independent: each protocol supplies its own Connection subclass.
  *
  *   listener -> admission -> connection -> the protocol's handlers
  *
@@ -53,7 +53,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
   readonly #admission: Admission;
   readonly #listeners: Listener[] = [];
   readonly #connections = new Map<Served, Visitor>();
-  /** Bad requests by kind: when one was logged last, and how many have not been since. */
+  /** Bad requests by kind: when one was last logged, and how many were suppressed since. */
   readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
   readonly #cancelSweep: Cancel;
   #allClosed: (() => void) | null = null;

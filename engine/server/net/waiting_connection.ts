@@ -1,18 +1,17 @@
 import type { Socket, SocketHandler } from "../../io/net.ts";
 
-/** What is asked of whoever lets connections in. */
+/** The interface that admission control provides to queued connections. */
 export interface WaitingRoom {
-  /** Bytes held, by all who wait: false when no more should come from this one, who holds `ownBytes`. */
+  /** Adds to the total buffered bytes. Returns false if the caller, which holds `ownBytes`, must stop reading. */
   hold(bytes: number, ownBytes: number): boolean;
-  /** May admit or close the connection by its first bytes. False: ask again when there are more. */
+  /** May admit or close the connection by its first bytes. Returns false if it needs more. */
   identify(waiting: WaitingConnection, start: Uint8Array): boolean;
   gone(waiting: WaitingConnection): void;
 }
 
 /**
- * WaitingConnection: a client that has connected, and for whom there is no place yet. What it sends is kept
- * for the connection that it becomes; from then on everything is handed on. It is listened to, because a
- * paused socket does not tell that its peer has given up.
+ * A connection queued for admission. It buffers incoming data, and delegates to the real handler once admitted. It
+ * keeps reading because a paused socket does not report that its peer has disconnected.
  */
 export class WaitingConnection implements SocketHandler {
   readonly socket: Socket;
@@ -32,16 +31,16 @@ export class WaitingConnection implements SocketHandler {
     this.sinceMs = sinceMs;
   }
 
-  /** A TLS handshake waits, too: it is the work that limits are to spare. Its own deadline still holds. */
+  /** Defers the TLS handshake, the work that the limits exist to bound. The handshake timeout still applies. */
   delayHandshake(): void {
     this.#isPaused = this.socket.identity === null;
     if (this.#isPaused) this.socket.pause();
   }
 
-  /** Its turn has come. */
+  /** Hands the admitted connection and its buffered data to `inner`. */
   enter(inner: SocketHandler): void {
     this.#isIdentified = true;
-    // What comes while it is resumed is still kept, behind the rest.
+    // Data delivered during `resume` is still buffered, which preserves its order.
     if (this.#isPaused) this.socket.resume();
     const chunks = this.#chunks;
     this.#release();
@@ -72,7 +71,7 @@ export class WaitingConnection implements SocketHandler {
     this.#inner?.onSendFailed?.(error);
   }
 
-  /** Who gives up ends its side; nobody else does before the first answer. */
+  /** A client that half-closes before its first response has given up. */
   onEnd(): void {
     if (this.#inner === null) this.socket.close();
     else this.#inner.onEnd();

@@ -4,7 +4,7 @@ import { START, WHOLE, lengthBit } from "./pattern_table.ts";
 import type { PatternKind, PatternTable } from "./pattern_table.ts";
 import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 
-/** What ACLs say together: allowed operations in the low half, denied in the high. 0: no ACL fits. */
+/** The combined effect of ACLs: allowed operations in the low half, denied in the high. 0 means no ACL matches. */
 export type Verdict = number;
 
 const DENIED_SHIFT = 16;
@@ -15,23 +15,23 @@ export function deniedBy(verdict: Verdict): OperationSet {
   return verdict >>> DENIED_SHIFT;
 }
 
-/** A denial wins. */
+/** DENY overrides ALLOW. */
 export function allowedBy(verdict: Verdict): OperationSet {
   return verdict & (FITS - 1) & ~deniedBy(verdict);
 }
 
-/** The ACLs for one type of resource that hold for one principal, at one host or at all. */
+/** One principal's ACLs for one resource type, for one host or for all hosts. */
 export class Grants {
-  /** In those for all hosts: what is said to single ones besides. Null for most. */
+  /** Additional host-specific ACLs. Only an all-hosts instance has them, and most have none. */
   hosts: Map<string, Grants> | null = null;
   readonly #table: PatternTable;
   readonly #id: number;
   #ofEveryName: Verdict = 0;
-  /** Also of prefixes that are gone. */
+  /** A bit mask of prefix lengths. Removing a prefix does not clear its bit. */
   #prefixLengths = 0;
   readonly #byPattern = new Map<string, StoredAcl[]>();
 
-  /** No others in `table` have this `id`. */
+  /** `id` must be unique within `table`. */
   constructor(table: PatternTable, id: number) {
     this.#table = table;
     this.#id = id;
@@ -45,12 +45,12 @@ export class Grants {
     return [...this.#byPattern.values()].flat();
   }
 
-  /** About the resource of this name. */
+  /** Returns the verdict for the named resource. */
   about(name: string): Verdict {
     return this.#ofEveryName | this.#table.covering(this.#id, name, WHOLE, this.#prefixLengths);
   }
 
-  /** About every resource that the pattern of `acl` fits. */
+  /** Returns the verdict that applies to every resource matching the pattern of `acl`. */
   aboutAllOf(acl: Acl): Verdict {
     const [name, kind] = [acl.resourceName, kindOf(acl)];
     if (kind === WHOLE && name === WILDCARD) return this.#ofEveryName;
@@ -79,7 +79,7 @@ export class Grants {
   }
 }
 
-/** No other pattern than a literal or a prefix can be created. */
+/** Only literal and prefixed patterns can be created. */
 function kindOf({ patternType }: Acl): PatternKind {
   return patternType === PatternType.PREFIXED ? START : WHOLE;
 }
@@ -90,6 +90,6 @@ function patternOf(acl: Acl): string {
 
 function verdictOf({ operation, permissionType }: Acl): Verdict {
   const covered = coveredBy(operation, permissionType);
-  // What is neither ALLOW nor DENY is of a later release: a rule that is not understood opens nothing.
+  // An unknown permission type, from a later release, is treated as DENY to fail closed.
   return FITS | (permissionType === Permission.ALLOW ? covered : covered << DENIED_SHIFT);
 }

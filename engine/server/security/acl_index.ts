@@ -17,7 +17,7 @@ import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import { aclOfFrame, isAclKey } from "../../cluster/metadata/preserved.ts";
 import type { SharedMap } from "../../cluster/metadata/shared_map.ts";
 
-/** Who asks: `Type:name`, and the address as Kafka writes it. */
+/** The client to authorize: its principal as `Type:name`, and its address in Kafka's format. */
 export interface Asker {
   readonly principal: string;
   readonly host: string;
@@ -31,8 +31,8 @@ export interface Asker {
  *
  * Invariants:
  *  X1  it holds the ACLs of the image that it was given last, each once
- *  X2  a denial wins over every permission, whatever their patterns
- *  X3  `#patterns` are those of all ACLs, for whomever, when it matters that a resource has none
+ *  X2  DENY overrides ALLOW, regardless of their patterns
+ *  X3  if resources without ACLs are open to all, `#patterns` holds the patterns of every principal's ACLs
  *
  * Owner: an authorizer. Concurrency: none. Errors: none.
  */
@@ -48,7 +48,7 @@ export class AclIndex {
     this.#isAllowedWithoutAcl = isAllowedWithoutAcl;
   }
 
-  /** Takes up what changed since the last image. True: ACLs did. */
+  /** Applies the changes since the last image. Returns whether any ACL changed. */
   follow(image: MetadataImage): boolean {
     const { preserved } = image.parts;
     if (preserved === this.#followed) return false;
@@ -63,7 +63,7 @@ export class AclIndex {
     return isChanged;
   }
 
-  /** What `asker` may do with the resource of this very name. */
+  /** Returns the operations that `asker` may perform on the named resource. */
   allowed(asker: Asker, type: ResourceType, name: string): OperationSet {
     if (this.#isAllowedWithoutAcl && !this.#hasPattern(type, name)) return ALL_OPERATIONS;
     const byPrincipal = this.#byType.get(type);
@@ -73,11 +73,11 @@ export class AclIndex {
   }
 
   /**
-   * Whether `asker` may do it with some resource of the type, be it there or not: what an idempotent
-   * producer needs before it names a topic (KIP-679). Only ACLs for the operation itself count.
+   * Whether `asker` may perform the operation on some resource of the type, existing or not. An idempotent producer
+   * needs this before it names a topic (KIP-679). Only ACLs for the operation itself, or ALL, count.
    */
   isAllowedOnAny({ host, principal }: Asker, type: ResourceType, operation: Operation): boolean {
-    // A name that nobody uses: what holds for it holds for everything.
+    // An arbitrary name probes for rules that apply to every resource.
     if (includesOperation(this.allowed({ host, principal }, type, "hardcode"), operation)) return true;
     const byPrincipal = this.#byType.get(type);
     const sides = [principal, ANY_PRINCIPAL]
@@ -102,7 +102,7 @@ export class AclIndex {
     this.#change(acl, (grants) => grants.remove(acl));
   }
 
-  /** In each place where the ACL belongs. */
+  /** Applies `change` to every index entry that the ACL belongs to. */
   #change({ host, principal, resourceType }: StoredAcl, change: (grants: Grants) => void): void {
     const byPrincipal = this.#byType.get(resourceType) ?? new Map<string, Grants>();
     this.#byType.set(resourceType, byPrincipal);

@@ -11,7 +11,7 @@ import type { StoredAcl } from "../../cluster/metadata/preserved.ts";
 import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import { AclLookup } from "./acl_lookup.ts";
 
-/** Which ACLs are meant: null and ANY stand for everything. */
+/** Selects ACLs. Null and ANY match everything. */
 export interface AclFilter {
   readonly resourceTypeFilter: number;
   readonly resourceNameFilter: string | null;
@@ -26,10 +26,10 @@ export interface AclDeletion extends Outcome {
   readonly deleted: readonly Acl[];
 }
 
-/** Of one request, as for Kafka's controller. */
+/** The limit per request, as in Kafka's controller. */
 export const ACL_CHANGES_MAX = 10_000;
 
-/** CreateAcls (30): each with a result of its own. One that is there is granted, and not written again. */
+/** CreateAcls (30). Each ACL has its own result. An existing ACL succeeds without being written again. */
 export function planAclCreation(
   { image, newId }: PlanContext,
   creations: readonly Acl[],
@@ -53,10 +53,7 @@ export function planAclCreation(
   return { records: [], results: creations.map(() => refused(ErrorCode.POLICY_VIOLATION, text)) };
 }
 
-/**
- * DeleteAcls (31). Throws a KafkaError when more match than a request may delete: nobody would notice that
- * only a part of them went.
- */
+/** DeleteAcls (31). Throws a KafkaError if too many ACLs match, since a partial deletion would go unnoticed. */
 export function planAclDeletion(
   { image }: PlanContext,
   filters: readonly AclFilter[],
@@ -90,7 +87,7 @@ export function findAcls(
   return [...lookup.candidates(image, name, filter.principalFilter)].filter((acl) => matches(filter, acl));
 }
 
-/** Whether this release knows every number in it. */
+/** Whether this release knows every enum code in the filter. */
 export function isKnownFilter(filter: AclFilter): boolean {
   const { operation, patternTypeFilter, permissionType, resourceTypeFilter } = filter;
   return (
@@ -101,7 +98,7 @@ export function isKnownFilter(filter: AclFilter): boolean {
   );
 }
 
-/** Whether this release knows every number in it. */
+/** Whether this release knows every enum code in the ACL. */
 export function isKnownAcl({ operation, patternType, permissionType, resourceType }: Acl): boolean {
   return (
     isBetween(resourceType, ResourceType.ANY, ResourceType.USER) &&

@@ -19,13 +19,13 @@ import type { Principal } from "../../core/model/principal.ts";
 import { formatPrincipal } from "../../core/model/principal.ts";
 import { clientHostOf } from "../net/client_host.ts";
 
-/** What somebody must be allowed to do with a resource. */
+/** A required permission: an operation on a resource type. */
 export interface Need {
   readonly operation: Operation;
   readonly type: ResourceType;
 }
 
-/** What whoever lacks a right to such a resource is told. */
+/** The authorization error code for each resource type. */
 export const DENIED: Readonly<Record<Need["type"], ErrorCode>> = {
   [ResourceType.ANY]: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
   [ResourceType.TOPIC]: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -36,16 +36,16 @@ export const DENIED: Readonly<Record<Need["type"], ErrorCode>> = {
   [ResourceType.USER]: ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
 };
 
-/** Names of which a connection remembers what it may do with them; beyond it, it begins anew. */
+/** The number of topics whose permissions a connection caches. The cache is cleared when full. */
 const REMEMBERED_NAMES_MAX = 1_000;
 
 const LOGGED_LENGTH_MAX = 500;
 const NOT_LOADED = -1;
 
 /**
- * Authorizer: decides by the ACLs of the store's metadata, as they are when somebody asks.
+ * Authorizes operations against the ACLs in the store's current metadata.
  *
- * Owner: the Broker; none where everybody may do everything. Concurrency: none. Errors: none.
+ * Owner: the Broker, if authorization is enabled. Concurrency: none. Errors: none.
  */
 export class Authorizer {
   readonly #image: () => MetadataImage;
@@ -63,17 +63,14 @@ export class Authorizer {
     this.#logger = logger;
   }
 
-  /** For as long as the principal of a connection is the same. */
+  /** The result is valid until the connection's principal changes. */
   rightsOf(principal: Principal, remoteAddress: string): Rights {
-    // "/10.0.0.1" as Kafka tells clients' addresses, without the slash.
+    // Kafka formats a client address as "/10.0.0.1"; ACL hosts have no slash.
     const host = clientHostOf(plainAddress(remoteAddress)).slice(1);
     return new Rights(this, principal, host);
   }
 
-  /**
-   * What was found out before holds while this is the same. Below 0: there is no metadata yet, and nobody but
-   * super users may do anything.
-   */
+  /** A change invalidates cached results. It is negative until metadata loads; only super users have access then. */
   get generation(): number {
     const image = this.#image();
     if (image === this.#followed) return this.#generation;
@@ -87,7 +84,7 @@ export class Authorizer {
     return this.#superUsers.has(principal);
   }
 
-  /** By the ACLs alone. */
+  /** The index considers only ACLs, not super users. */
   get index(): AclIndex {
     return this.#index;
   }
@@ -110,8 +107,8 @@ function namesOf(codes: Readonly<Record<string, number>>): ReadonlyMap<number, s
 }
 
 /**
- * Rights: what the principal of one connection may do. Answers are remembered until ACLs change, so that a
- * producer's next request costs one lookup for each topic.
+ * The permissions of one connection's principal. Results are cached until ACLs change, so that a producer's next
+ * request costs one lookup per topic.
  *
  * Owner: the connection. Errors: none.
  */
@@ -132,14 +129,14 @@ export class Rights {
     this.#isSuperUser = authorizer.isSuperUser(this.#asker.principal);
   }
 
-  /** For what somebody asks to do: a denial is logged. */
+  /** Checks an operation that the client requested, and logs a denial. */
   allow(need: Need, name: string = CLUSTER_NAME): boolean {
     if (this.has(need, name)) return true;
     this.#authorizer.tellDenied(this.#asker, need.operation, need.type, name);
     return false;
   }
 
-  /** For what is left out or told less of without the right. */
+  /** Checks without logging, as for filtering a response. */
   has({ operation, type }: Need, name: string = CLUSTER_NAME): boolean {
     return includesOperation(this.operations(type, name), operation);
   }
@@ -147,7 +144,7 @@ export class Rights {
   operations(type: ResourceType, name: string): OperationSet {
     if (this.#isSuperUser) return ALL_OPERATIONS;
     const { generation } = this.#authorizer;
-    // Most clients write to one topic for long.
+    // Most clients write to the same topic repeatedly.
     const isLast = name === this.#lastTopic && generation === this.#generation && type === ResourceType.TOPIC;
     return isLast ? this.#lastAllowed : this.#lookUp(type, name, generation);
   }
@@ -167,7 +164,7 @@ export class Rights {
     return allowed;
   }
 
-  /** Whether there may be a resource of the type with which it is allowed. */
+  /** Whether the operation is allowed on at least one possible resource of the type. */
   hasSomewhere({ operation, type }: Need): boolean {
     if (this.#isSuperUser) return true;
     if (this.#authorizer.generation === NOT_LOADED) return false;

@@ -20,7 +20,7 @@ export interface TokenSettings {
   readonly secret: string;
   /** How long a token can be renewed. */
   readonly lifetimeMsMax: number;
-  /** How long it holds without being renewed. */
+  /** How long a token stays valid without renewal. */
   readonly periodMsMax: number;
   readonly sweepMs: number;
 }
@@ -40,14 +40,14 @@ export interface TokenChange {
 }
 
 export interface TokenOutcome extends Outcome {
-  /** As it is afterwards; null in a refusal. */
+  /** The token after the change, or null on error. */
   readonly token: StoredToken | null;
 }
 
-/** So many go with one sweep: their records are one batch. */
+/** The limit per sweep, whose removal records form one batch. */
 const SWEPT_TOKENS_MAX = 10_000;
 
-/** Null: there is no secret, and so there are no tokens. */
+/** Returns null if no secret is configured, which disables tokens. */
 export function tokenSettings(config: Pick<BrokerConfig, "effectiveText">): TokenSettings | null {
   const text = (name: string) => config.effectiveText(`delegation.token.${name}`);
   const secret = text("secret.key") ?? "";
@@ -59,7 +59,7 @@ export function tokenSettings(config: Pick<BrokerConfig, "effectiveText">): Toke
   };
 }
 
-/** Requests name a token by its HMAC alone, so that all are looked through. */
+/** HMACs are cached because requests identify a token only by its HMAC, so a lookup scans all tokens. */
 const HMACS = new WeakMap<StoredToken, { readonly secret: string; readonly bytes: Uint8Array }>();
 
 export function tokenHmac(token: StoredToken, { secret }: TokenSettings): Uint8Array {
@@ -70,7 +70,7 @@ export function tokenHmac(token: StoredToken, { secret }: TokenSettings): Uint8A
   return bytes;
 }
 
-/** Who has to do with a token, and sees it without an ACL. */
+/** Returns the principals that may describe a token without an ACL. */
 export function partiesOf({ owner, renewers, requester }: StoredToken): string[] {
   return [owner, requester, ...renewers];
 }
@@ -80,7 +80,7 @@ export function planTokenCreation(
   { lifetimeMs, owner, renewers, requester }: TokenOrder,
   nowMs: number,
 ): Plan<TokenOutcome> {
-  // A colon in the type would make the stored `Type:name` somebody else's.
+  // With a colon in the type, the stored `Type:name` would parse as a different principal.
   if (renewers.some(({ type }) => type !== USER) || owner.type.includes(":")) {
     return refusal(ErrorCode.INVALID_PRINCIPAL_TYPE);
   }
@@ -153,7 +153,7 @@ function granted(wantedMs: number, msMax: number): number {
   return wantedMs > 0 ? Math.min(wantedMs, msMax) : msMax;
 }
 
-/** Settings say "for ever" with the largest number that there is. */
+/** Saturates, because settings use the maximum integer to mean "forever". */
 function later(nowMs: number, ms: number): number {
   return Number.isSafeInteger(nowMs + ms) ? nowMs + ms : INT64_MAX;
 }

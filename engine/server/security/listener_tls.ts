@@ -14,15 +14,14 @@ export interface ListenerTlsOptions {
   readonly listener: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Those of the start, whose stores stand in for stored ones that cannot be loaded. */
+  /** The startup rules. Their stores are the fallback if dynamically configured ones fail to load. */
   readonly started: TlsRules;
-  /** Another object whenever the configuration has changed. */
+  /** Returns a new object after each config change. */
   readonly rulesNow: () => TlsRules;
 }
 
 /**
- * ListenerTls: the key, the trusted certificates and the TLS rules in force for one listener, and what the
- * operator has to know about them.
+ * Holds one listener's current key, trusted certificates and TLS rules, and reports problems with them.
  *
  * Owner: a ListenerGate. Errors: the constructor throws UsageError if there is no key store that works.
  */
@@ -62,10 +61,7 @@ export class ListenerTls implements TlsListening {
     logger.warn(`a TLS handshake failed: ${reason}`, { listener, peer });
   };
 
-  /**
-   * The host to advertise to a client that has reached `address`, where none is configured: the first that
-   * its check of the certificate will pass.
-   */
+  /** Picks the host to advertise if none is configured: the first that passes the client's hostname verification. */
   hostFor(serverName: string | null, address: string, listenerHost: string): string {
     const candidates = [serverName ?? "", address, listenerHost];
     return candidates.find((host) => this.#identity.isValidFor(host)) ?? address;
@@ -85,7 +81,7 @@ export class ListenerTls implements TlsListening {
     this.#logExpiry();
   }
 
-  /** Once a day while the certificate is about to expire, or has. */
+  /** Logs once a day while the certificate is expired or about to expire. */
   #logExpiry(): void {
     const problem = this.#expiryProblem();
     if (problem === null) return;

@@ -1,7 +1,7 @@
 import { Operation, ResourceType } from "../../core/model/acl.ts";
 import type { Need } from "./authorizer.ts";
 
-/** The rights that requests need. Those of the cluster are for its one resource, which needs no name. */
+/** The permissions that requests require. Cluster permissions need no resource name. */
 
 const need =
   (type: ResourceType) =>

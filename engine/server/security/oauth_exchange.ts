@@ -4,20 +4,20 @@ import { judgeClaims, parseJwt } from "../../core/model/jwt.ts";
 import type { JwtRules, TokenHolder } from "../../core/model/jwt.ts";
 import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";
 
-/** What the client has to answer with one byte before the login fails (RFC 7628). */
+/** The error challenge, which the client acknowledges with one byte before authentication fails (RFC 7628). */
 const INVALID_TOKEN = Buffer.from('{"status":"invalid_token"}');
 const REASON =
   "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
 
 export type Signers = Pick<Jwks, "hasSigned" | "refresh">;
 
-/** For tests: takes exactly the tokens that say that nobody has signed them. */
+/** For tests: accepts only unsigned tokens, with the algorithm "none". */
 export const UNSIGNED: Signers = {
   refresh() {},
   hasSigned: ({ algorithm, signature }) => Promise.resolve(algorithm === "none" && signature.length === 0),
 };
 
-/** OAUTHBEARER (RFC 7628): a token that an identity provider has signed says who comes, and until when. */
+/** OAUTHBEARER (RFC 7628): a token signed by an identity provider gives the user and the expiry time. */
 export class OauthExchange implements SaslExchange {
   readonly #keys: Signers;
   readonly #rules: JwtRules;
@@ -41,14 +41,14 @@ export class OauthExchange implements SaslExchange {
     return { kind: "goesOn", token: INVALID_TOKEN };
   }
 
-  /** `n,a=NAME,` then fields, each behind a byte 1: of them `auth=Bearer TOKEN` counts. */
+  /** The message is `n,a=NAME,` followed by fields delimited by 0x01. Only `auth=Bearer TOKEN` is used. */
   async #judge(message: string): Promise<TokenHolder | string> {
     const match = /^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[^\x01]*\x01)+)\x01$/.exec(message);
     const [, token] = /(?:^|\x01)auth=bearer +([^\x01]+)\x01/i.exec(match?.[2] ?? "") ?? [];
     const jwt = token === undefined ? null : parseJwt(token.trim());
     const isUnsigned = jwt?.signature.length === 0 && this.#keys !== UNSIGNED;
     if (jwt === null || isUnsigned) return "the SASL message has no signed token";
-    // First of all: nothing that a token says is worth anything before.
+    // No claim can be trusted until the signature is verified.
     if (!(await this.#keys.hasSigned(jwt))) return "the token is not signed by a trusted key";
     const holder = judgeClaims(jwt.claims, this.#rules, this.#clock.wallMs());
     if (typeof holder === "string") return `the token is refused: ${holder}`;

@@ -1,19 +1,18 @@
 /**
- * PatternTable: 32 bits for each pattern of each owner. A pattern is a whole name, or the start of names.
- * It lies in two flat arrays, because maps of objects and strings cost a lookup twenty misses of the
- * processor's cache (bench/micro/acl.bench.ts).
+ * A hash table from (owner, pattern) to 32 bits, where a pattern is a literal name or a prefix. It uses two flat arrays
+ * because maps of objects and strings cost twenty CPU cache misses per lookup (bench/micro/acl.bench.ts).
  *
- *   slots    | hash, place | 0, 0 | hash, place | ...       open addressing, at most half full
- *   entries  | 0 | owner, bits as a whole name, bits as a start, length, characters (two in a number) | ...
+ *   slots    | hash, index | 0, 0 | hash, index | ...       open addressing, at most half full
+ *   entries  | 0 | owner, literal bits, prefix bits, length, characters (two per word) | ...
  *
- * An entry whose bits are all 0 counts as absent, and is left out when the arrays are made anew.
+ * An entry whose bits are all 0 counts as absent, and is dropped at the next rehash.
  *
  * Owner: an AclIndex. Concurrency: none. Errors: none.
  */
 export class PatternTable {
   #slots = new Int32Array(2 * SLOTS_MIN);
   #entries = new Int32Array(1);
-  /** The bytes of `#entries`. */
+  /** A 16-bit view of `#entries`. */
   #characters = new Uint16Array(this.#entries.buffer);
   #end = 1;
   #count = 0;
@@ -23,8 +22,8 @@ export class PatternTable {
   }
 
   /**
-   * The bits of all patterns that fit every name which the pattern of `name` and `kind` fits. `lengths` holds
-   * `lengthBit` of each start that the owner has.
+   * Returns the union of the bits of all patterns that subsume the pattern (`name`, `kind`). `lengths` holds the
+   * `lengthBit` of each of the owner's prefixes.
    */
   covering(owner: number, name: string, kind: PatternKind, lengths: number): number {
     const end = name.length;
@@ -58,7 +57,7 @@ export class PatternTable {
     return place === 0 ? 0 : this.#entries[place + kind]!;
   }
 
-  /** The place of the entry for the first `length` characters of `name`, or 0. */
+  /** Returns the index of the entry for the first `length` characters of `name`, or 0. */
   #find(hash: number, owner: number, name: string, length: number): number {
     const slots = this.#slots;
     const mask = slots.length - 2;
@@ -77,7 +76,7 @@ export class PatternTable {
     return true;
   }
 
-  /** A slot, and a place for an entry of `size` numbers. */
+  /** Allocates a slot and an entry of `size` words. */
   #take(hash: number, size: number): number {
     const mask = this.#slots.length - 2;
     let slot = spread(hash) & mask;
@@ -90,7 +89,7 @@ export class PatternTable {
     return place;
   }
 
-  /** With room for as much again, and for an entry of `size` numbers. */
+  /** Rehashes into arrays with twice the space for the live entries plus a new one of `size` words. */
   #renew(size: number): void {
     const kept: { readonly hash: number; readonly entry: Int32Array }[] = [];
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
@@ -118,7 +117,7 @@ const NAME = 4;
 
 export type PatternKind = typeof WHOLE | typeof START;
 
-/** Lengths that differ by 32 share a bit, which costs a lookup in vain. */
+/** Lengths that differ by 32 share a bit, which only costs an extra lookup. */
 export function lengthBit(length: number): number {
   return 1 << (length & 31);
 }

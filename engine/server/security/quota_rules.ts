@@ -11,23 +11,23 @@ export type QuotaKind =
   | "connection_creation_rate";
 
 export interface QuotaLimit {
-  /** Everybody under this key shares the limit. */
+  /** All clients with this key share the limit. */
   readonly sharedBy: string;
   readonly limit: number;
 }
 
-/** Null: for all that have no rule of their own. Undefined: the rule leaves this side open. */
+/** An entity name. Null is the default entity; undefined means that the rule omits this entity type. */
 type Side = string | null | undefined;
 
 /**
- * QuotaRules: the client quotas of the metadata, and which of them holds for whom.
+ * Indexes the client quotas in the metadata and resolves which one applies to a client.
  *
- *   user + client id, user + any client id, user,                     the first that there is
+ *   user + client id, user + any client id, user,                     the first match wins
  *   any user + client id, any user + any client id, any user,
  *   client id, any client id
  *
- * A rule with both sides is for each pair, one with a user for all of his clients together, one with a client
- * id for all who use it.
+ * A rule with a user and a client id applies to each pair separately. A user rule is shared by all of that user's
+ * clients, and a client id rule by all clients with that id.
  *
  * Invariants:
  *  Q1  it holds the quotas of the image that it was given last
@@ -39,7 +39,7 @@ export class QuotaRules {
   readonly #counts = new Map<string, number>();
   #followed: SharedMap<Uint8Array> | null = null;
 
-  /** Takes up what changed since the last image. True: quotas did. */
+  /** Applies the changes since the last image. Returns whether any quota changed. */
   follow(image: MetadataImage): boolean {
     const { preserved } = image.parts;
     if (preserved === this.#followed) return false;
@@ -59,7 +59,7 @@ export class QuotaRules {
     return (this.#counts.get(kind) ?? 0) > 0;
   }
 
-  /** Of a user's client; null: there is none. */
+  /** Returns the quota for this user and client id, or null. */
   ofClient(kind: QuotaKind, user: string, clientId: string): QuotaLimit | null {
     if (!this.has(kind)) return null;
     const both = JSON.stringify([user, clientId]);
@@ -76,7 +76,7 @@ export class QuotaRules {
     return null;
   }
 
-  /** Of an address, however it is written; null: there is none. */
+  /** Returns the connection rate quota for an address, given all its spellings, or null. */
   ofAddress(forms: readonly string[]): number | null {
     const kind = "connection_creation_rate";
     if (!this.has(kind)) return null;
@@ -102,6 +102,6 @@ export class QuotaRules {
 }
 
 function ruleKey(kind: string, user: Side, clientId: Side, address: Side): string {
-  // A side that is left open is told from any other by its place: JSON has no undefined.
+  // JSON has no undefined, so 0 distinguishes an omitted entity from the default one.
   return JSON.stringify([kind, ...[user, clientId, address].map((side) => (side === undefined ? 0 : side))]);
 }

@@ -6,16 +6,16 @@ import type { Principal } from "../../core/model/principal.ts";
 import type { ClientFirst } from "../../core/model/scram_message.ts";
 import { readClientFinal, readClientFirst } from "../../core/model/scram_message.ts";
 
-/** What a token of the client led to. A reason is told to him, and holds nothing that he did not know. */
+/** The result of processing a client token. `reason` is sent to the client and must reveal nothing new. */
 export type SaslStep =
   | { readonly kind: "goesOn"; readonly token: Uint8Array }
   | {
     readonly kind: "done";
     readonly token: Uint8Array;
     readonly user: string;
-    /** Whom the connection speaks for, where `user` is the id of a delegation token. */
+    /** The token's owner, if `user` is the id of a delegation token. */
     readonly owner?: Principal;
-    /** When the credential was made, by the clock of its maker. */
+    /** When the credential was issued, by the issuer's clock. */
     readonly issuedAtMs?: number;
     /** By the wall clock. Absent: for as long as the listener allows. */
     readonly expiresAtMs?: number;
@@ -23,25 +23,25 @@ export type SaslStep =
   | {
     readonly kind: "failed";
     readonly reason: string;
-    /** For the log alone. */
+    /** Logged, but never sent to the client. */
     readonly detail?: string;
   };
 
-/** One client's way through one mechanism. Tokens may hold anything. */
+/** The server side of one SASL exchange. Tokens are untrusted input. */
 export interface SaslExchange {
   take(token: Uint8Array): SaslStep | Promise<SaslStep>;
 }
 
 const NOTHING = new Uint8Array(0);
 
-/** Of each run its own: what is derived from it cannot be computed beforehand. */
+/** Random for each process, so values derived from it cannot be precomputed. */
 const runSecret = secretBytes(32);
 
 function fingerprint(password: string): Uint8Array {
   return hmac("sha256", runSecret, password);
 }
 
-/** PLAIN (RFC 4616): the password as it is, which an unencrypted listener shows to everybody on the way. */
+/** PLAIN (RFC 4616) sends the password in clear text, so a listener without TLS exposes it. */
 export class PlainUsers {
   readonly #fingerprints: ReadonlyMap<string, Uint8Array>;
   readonly #nobody = fingerprint("");
@@ -54,7 +54,7 @@ export class PlainUsers {
     return { take: (token: Uint8Array) => this.#judge(token) };
   }
 
-  /** The same work for a user who does not exist. */
+  /** Does the same work for an unknown user, so that timing does not reveal which users exist. */
   #judge(token: Uint8Array): SaslStep {
     const parts = Buffer.from(token.buffer, token.byteOffset, token.length).toString().split("\0");
     const [actsFor, user = "", password = ""] = parts;
@@ -78,7 +78,7 @@ export interface ScramCredential {
   readonly storedKey: Uint8Array;
   readonly serverKey: Uint8Array;
   readonly iterations: number;
-  /** Of a delegation token alone. */
+  /** Set only for delegation tokens. */
   readonly delegation?: {
     readonly owner: Principal;
     readonly issuedAtMs: number;
@@ -92,10 +92,7 @@ export type CredentialOf = (name: string, isToken: boolean) => ScramCredential |
 const NONCE_BYTES = 24;
 export const SALT_BYTES = 24;
 
-/**
- * SCRAM (RFC 5802). A user who does not exist is asked for his proof like any other, with a salt that stays
- * the same: only who knows a password learns that its user is there.
- */
+/** SCRAM (RFC 5802). An unknown user gets a normal challenge with a stable salt, to prevent user enumeration. */
 export class ScramExchange implements SaslExchange {
   readonly #name: string;
   readonly #hash: HashName;

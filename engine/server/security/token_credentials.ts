@@ -9,8 +9,8 @@ import { SALT_BYTES } from "./sasl_exchange.ts";
 import type { ScramCredential } from "./sasl_exchange.ts";
 
 /**
- * What SCRAM checks a login with a delegation token against; the password is the HMAC in base64.
- * Deriving keys takes milliseconds, so it is done at a token's first login, and kept as long as its record.
+ * Derives SCRAM credentials for delegation tokens; the password is the HMAC in base64. Derivation takes milliseconds,
+ * so it runs at a token's first login and is cached for the lifetime of the token's record.
  */
 export function tokenCredentials(
   hash: HashName,

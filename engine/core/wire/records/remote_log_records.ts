@@ -1,4 +1,4 @@
-/** The values of `__remote_log_metadata` (KIP-405), behind a frame as that of KRaft's records. */
+/** The record values of `__remote_log_metadata` (KIP-405). They are framed like KRaft records. */
 import { array, bool, int32, int64, int8, message, nullableBytes, string, struct, uuid } from "../schema.ts";
 
 const segmentId = () =>

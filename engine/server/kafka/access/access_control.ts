@@ -12,21 +12,21 @@ export interface AccessOptions {
   readonly settings: AuthorizerSettings;
   readonly image: () => MetadataImage;
   readonly logger: Logger;
-  /** By the name of the API. */
+  /** Keyed by API name. */
   readonly guards: Readonly<Record<string, Guard | undefined>>;
   readonly apis: readonly ListedApi[];
 }
 
 /**
- * AccessControl: the table of rights before the handlers, for a broker with an authorizer.
+ * Authorizes requests before they reach their handlers, on a node that has an authorizer.
  *
- * Owner: the Broker. Errors: what the handlers reject with.
+ * Owner: the Broker. Errors: handler rejections propagate.
  */
 export class AccessControl implements Access {
   readonly #authorizer: Authorizer;
   readonly #guards: Readonly<Record<string, Guard | undefined>>;
 
-  /** Every API that is served has its row, or nothing is. */
+  /** Asserts that every served API has an access rule. */
   constructor({ apis, guards, image, logger, settings }: AccessOptions) {
     this.#authorizer = new Authorizer(settings, image, logger);
     this.#guards = guards;
@@ -40,7 +40,7 @@ export class AccessControl implements Access {
   }
 
   rightsOf({ caller }: NodeCall): Rights {
-    // Whoever logs in is somebody else from then on.
+    // Authentication changes the principal, which invalidates the cached permissions.
     if (caller.rights?.principal === caller.principal) return caller.rights;
     return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));
   }

@@ -1,4 +1,4 @@
-/** Rights for the APIs of the cluster as a whole, its brokers, and configs of all kinds. */
+/** Authorization for the cluster, broker and config APIs. */
 import { ConfigResourceType } from "../../../cluster/metadata/image.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -124,7 +124,7 @@ interface ConfigResource {
   readonly resourceName: string;
 }
 
-/** Before anything about the resource is looked at: values, too, are for those who may set them. */
+/** Authorization precedes any lookup or validation of the resource, which could reveal config values. */
 function mayUse({ cluster, group, topic }: ConfigNeeds) {
   return ({ resourceName, resourceType }: ConfigResource, rights: Rights): boolean => {
     if (resourceType === ConfigResourceType.TOPIC) return rights.allow(topic, resourceName);
@@ -177,7 +177,7 @@ const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersRespon
       topic,
       partitionResult: partitions.map((partitionId) => ({ partitionId, ...CLUSTER_DENIED })),
     }));
-    // Version 0 has no place for it but the partitions.
+    // Version 0 has only per-partition error codes.
     return call.version === 0 ? { replicaElectionResults } : { errorCode: DENIED, replicaElectionResults };
   },
 );
@@ -239,7 +239,7 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
   () => ({ ...CLUSTER_DENIED, results: [] }),
 );
 
-/** Anybody may ask for the brokers; what he may do is told to who may see the cluster. */
+/** Any client may list the brokers. Seeing its authorized operations requires DESCRIBE on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
   async (request, { go, rights }) => {
     const answer = await go(request);

@@ -1,4 +1,4 @@
-/** Rights on the listener of a controller: nearly all that is asked there alone is for other nodes. */
+/** Authorization on the controller listener, where nearly all controller-only APIs are restricted to nodes. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type {
   describeClusterRequest, describeClusterResponse,
@@ -8,7 +8,7 @@ import { CLUSTER_DENIED, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";
 import { ACCESS } from "./table.ts";
 
-/** `nothing` is what the answer needs beside its code. */
+/** `nothing` holds the required fields of the error response, other than its code. */
 function forNodes(nothing: object = {}): Guard {
   return (request, { go, rights }) =>
     rights.allow(ACT_IN_CLUSTER)
@@ -23,7 +23,7 @@ const describeCluster = guard<typeof describeClusterRequest, typeof describeClus
 
 export const CONTROLLER_ACCESS = {
   ...ACCESS,
-  Produce: forNodes({ responses: [] }), // of the znodes: its entries name their clients' identities
+  Produce: forNodes({ responses: [] }), // forwarded znode writes, whose entries carry client identities
   Fetch: forNodes({ responses: [] }),
   Vote: forNodes({ topics: [] }),
   BeginQuorumEpoch: forNodes({ topics: [] }),

@@ -1,4 +1,4 @@
-/** Rights for the APIs of groups and committed offsets. */
+/** Authorization for the group and committed offset APIs. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { Rights } from "../../security/authorizer.ts";
@@ -72,7 +72,7 @@ const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitRespon
   },
 );
 
-/** A topic by id may be unknown: that is for the handler to say. */
+/** An unknown topic id passes, so that the handler reports it. */
 function mayUse(rights: Rights, need: typeof READ_TOPIC, image: MetadataImage) {
   return ({
     name,
@@ -147,7 +147,7 @@ async function fetchOffsets(
     return { ...answer, topics: await inTurns(services, answer.topics, isSeen) };
   }
   const { allowed, refused } = await judge(services, asked.topics, mayUse(rights, DESCRIBE_TOPIC, image));
-  // The group is asked even when no topic is left: it may have an error of its own.
+  // The handler runs even if no topic is left, because there may be a group-level error.
   const answer = await go({ ...asked, topics: allowed });
   if (answer.errorCode !== undefined && answer.errorCode !== ErrorCode.NONE) return answer;
   return {

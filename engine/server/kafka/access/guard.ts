@@ -4,17 +4,17 @@ import type { Rights } from "../../security/authorizer.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
 import { mapInTurns } from "../turns.ts";
 
-/** What a guard works with. `go` is the handler: it is given what is allowed of the request. */
+/** A guard's context. `go` calls the handler with the authorized part of the request. */
 export interface Guarded<Request, Answer> {
   readonly call: NodeCall;
   readonly rights: Rights;
   readonly go: (request: Request) => Promise<Answer>;
 }
 
-/** Stands before the handler of one API, and answers in its place what is not allowed. */
+/** Runs before an API's handler and builds the error response for whatever is not authorized. */
 export type Guard = (request: unknown, guarded: Guarded<unknown, unknown>) => Promise<unknown>;
 
-/** A guard in the types of its API's messages. */
+/** Creates a guard that is typed by its API's messages. */
 export function guard<Request, Response>(
   check: (
     request: ValueOf<Request>,
@@ -25,12 +25,10 @@ export function guard<Request, Response>(
     check(request as ValueOf<Request>, guarded as unknown as Guarded<ValueOf<Request>, AnswerOf<Response>>);
 }
 
-/** Nothing is asked for: what anybody may do who has a connection. */
+/** The API requires no permission. */
 export const FREE: Guard = (request, { go }) => go(request);
 
-/**
- * The handler asks by itself: a guard would cost it too much, or its decisions need what it alone finds out.
- */
+/** The handler authorizes the request, because a guard would be too slow or lack the necessary information. */
 export const IN_HANDLER: Guard = FREE;
 
 export const CLUSTER_DENIED = {
@@ -55,7 +53,7 @@ export interface Judged<Item> {
   readonly refused: Item[];
 }
 
-/** Requests may name thousands of things: others have their turn meanwhile. */
+/** Splits items into allowed and refused. It yields to the event loop, since a request may have thousands. */
 export async function judge<Item>(
   { clock }: NodeCall["services"],
   items: Iterable<Item>,
@@ -68,7 +66,7 @@ export async function judge<Item>(
   return judged;
 }
 
-/** What is allowed of a request goes on together, if anything is; the rest is answered behind it. */
+/** Passes the allowed items to the handler in one call, then appends error results for the rest. */
 export async function eachAllowed<Item, Answer>(
   services: NodeCall["services"],
   items: readonly Item[],
@@ -82,12 +80,12 @@ export async function eachAllowed<Item, Answer>(
   },
 ): Promise<Answer[]> {
   const { allowed, refused } = await judge(services, items, isAllowed);
-  // Many a request asks for everything when it names nothing.
+  // Many APIs treat an empty list as "all", so the handler is skipped if every item was refused.
   const answers = allowed.length === 0 && refused.length > 0 ? [] : await go(allowed);
   return [...answers, ...(await mapInTurns(services.clock, refused, refuse))];
 }
 
-/** Of lists that may be long, too. */
+/** Filters a possibly long list, yielding to the event loop. */
 export async function inTurns<Item>(
   services: NodeCall["services"],
   items: Iterable<Item>,

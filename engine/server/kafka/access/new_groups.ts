@@ -1,4 +1,4 @@
-/** Rights for the APIs of groups whose members the broker assigns, and of share groups. */
+/** Authorization for the APIs of groups with broker-side assignment: consumer, streams and share groups. */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic, topicNameInvalidReason } from "../../../core/model/topic_name.ts";
@@ -132,7 +132,7 @@ const streamsGroupHeartbeat = guard<
   };
   if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
   const topics = topicsOf(request.topology);
-  // The handler says what is wrong with a name that no topic can have.
+  // The handler rejects invalid and internal topic names.
   const isBad = topics.some((topic) => isInternalTopic(topic) || topicNameInvalidReason(topic) !== null);
   return isBad || mayDescribe(rights, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
 });
@@ -147,7 +147,7 @@ const NO_DESCRIPTION =
 
 type GroupOf<Response> = AnswerOf<Response> extends { groups: readonly (infer Group)[] } ? Group : never;
 
-/** A group is described to whoever may see it and all of its topics. */
+/** Describing a group requires DESCRIBE on the group and on all of its topics. */
 function describing<Group extends DescribedGroup>(
   denied: Group,
   topicsIn: (group: Group) => readonly string[],
@@ -189,7 +189,7 @@ const streamsGroupDescribe = onEach<
   ({ topology }) => topicsOf(topology),
 ));
 
-/** Topics are judged by the handler, one acknowledgement after the other. */
+/** The handler authorizes the topic of each acknowledgement. */
 const shareAcknowledge = guard<typeof shareAcknowledgeRequest, typeof shareAcknowledgeResponse>(
   (request, { go, rights }) => {
     if (request.groupId === null || rights.allow(READ_GROUP, request.groupId)) return go(request);
@@ -197,7 +197,7 @@ const shareAcknowledge = guard<typeof shareAcknowledgeRequest, typeof shareAckno
   },
 );
 
-/** The state of share groups is for brokers alone. */
+/** Only brokers may access share group state. */
 interface StateRequest {
   readonly topics: readonly {
     readonly topicId: typeof ZERO_UUID;

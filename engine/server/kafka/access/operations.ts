@@ -3,7 +3,7 @@ import type { OperationSet } from "../../../core/model/acl.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import { OPERATIONS_NOT_ASKED } from "../cluster_view.ts";
 
-/** A field of authorized operations: the handler puts in all that there are. */
+/** Restricts an authorized operations field, which the handler fills with all operations, to the permitted ones. */
 export function narrowed(
   all: OperationSet | undefined,
   rights: Rights,

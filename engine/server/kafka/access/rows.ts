@@ -1,11 +1,11 @@
-/** The forms that most rows of the table of rights have. */
+/** Builders for the common kinds of access rule. */
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Need, Rights } from "../../security/authorizer.ts";
 import type { AnswerOf } from "../call.ts";
 import { eachAllowed, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";
 
-/** All or nothing, by one right on the cluster. */
+/** Allows or denies the whole request by one cluster permission. */
 export function onCluster<Request, Response>(
   need: Need,
   refuse: (request: ValueOf<Request>) => AnswerOf<Response>,
@@ -24,8 +24,8 @@ export interface ItemRule<Item, Result> {
 }
 
 /**
- * For a request with a list, `asked`, whose answer is a list, `answered`: each item is judged by itself.
- * Two calls, so that the compiler is told the messages and finds the lists.
+ * Authorizes each item of the request's list `asked`; the results go in the response's list `answered`. The function is
+ * curried so that callers give the message types and the compiler infers the lists.
  */
 export function onEach<Request, Response>() {
   return <Asked extends keyof ValueOf<Request>, Answered extends keyof AnswerOf<Response>>(

@@ -7,10 +7,7 @@ import { TOKEN_ACCESS } from "./tokens.ts";
 import { TOPIC_ACCESS } from "./topics.ts";
 import { TRANSACTION_ACCESS } from "./transactions.ts";
 
-/**
- * What every API needs, by its name: the one place that says who may ask for what. `apis.ts` takes only APIs
- * that have a row here, so that nobody can serve one and forget it.
- */
+/** The access rule of every API, by name. `apis.ts` accepts only APIs listed here, so none is served without one. */
 export const ACCESS = {
   ...TOPIC_ACCESS,
   ...GROUP_ACCESS,
@@ -24,11 +21,11 @@ export const ACCESS = {
   Fetch: IN_HANDLER,
   // READ on the group and on the topics.
   ShareFetch: IN_HANDLER,
-  // Who he is, and what there is to talk about.
+  // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,
   SaslAuthenticate: FREE,
-  // Of metrics that go nowhere.
+  // The broker discards client metrics.
   GetTelemetrySubscriptions: FREE,
   PushTelemetry: FREE,
 } as const satisfies Readonly<Record<string, Guard>>;

@@ -1,4 +1,4 @@
-/** Rights to delegation tokens. Nobody needs an ACL for a token of his own. */
+/** Authorization for delegation tokens. A user needs no ACL for their own tokens. */
 import { partiesOf } from "../../security/delegation_tokens.ts";
 import { storedToken } from "../../../cluster/metadata/preserved.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -17,7 +17,7 @@ import { FREE, guard, inTurns } from "./guard.ts";
 
 const create = guard<typeof createDelegationTokenRequest, typeof createDelegationTokenResponse>(
   (request, { call, go, rights }) => {
-    // The handler's refusal comes first.
+    // The handler's error takes precedence.
     if (!mayAskForTokens(call.principal)) return go(request);
     const owner = ownerOf(request, call);
     const name = formatPrincipal(owner);
@@ -32,7 +32,7 @@ const describe = guard<typeof describeDelegationTokenRequest, typeof describeDel
   async (request, { call: { principal, services }, go, rights }) => {
     const answer = await go(request);
     const tokens = await inTurns(services, answer.tokens, ({ tokenId }) => {
-      // Older versions of the answer do not name the requester.
+      // Older response versions omit the requester.
       const token = storedToken(services.store.image, tokenId);
       if (token === null) return false;
       return partiesOf(token).includes(formatPrincipal(principal)) ||
@@ -44,7 +44,7 @@ const describe = guard<typeof describeDelegationTokenRequest, typeof describeDel
 
 export const TOKEN_ACCESS = {
   CreateDelegationToken: create,
-  // For owners and renewers, whatever the ACLs say.
+  // The handlers allow only owners and renewers, regardless of ACLs.
   RenewDelegationToken: FREE,
   ExpireDelegationToken: FREE,
   DescribeDelegationToken: describe,

@@ -1,4 +1,4 @@
-/** Rights for the APIs of topics, their partitions and their configs. */
+/** Authorization for the topic and partition APIs. */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { UNKNOWN_TOPIC_NAME } from "../../../cluster/metadata/plans/plan.ts";
 import { CLUSTER_NAME, ResourceType } from "../../../core/model/acl.ts";
@@ -67,7 +67,7 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
       ? { refused: [], rest: topics }
       : await judgeTopics(topics, request, call, rights);
     const answer = await go({ ...request, topics: rest });
-    // An empty list asks for everything in version 0, also when nothing is left of those that were named.
+    // In version 0 an empty list means all topics, even if it is empty because every topic was denied.
     const isNothing = !isAll && rest?.length === 0;
     const isSeen = ({ name }: { readonly name: string | null }): boolean =>
       !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
@@ -95,7 +95,7 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
 
 type AskedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_UUID };
 
-/** Nobody learns whether a topic exists that he may not see. */
+/** A client must not learn whether a topic exists unless it may describe it. */
 async function judgeTopics<Asked extends AskedTopic>(
   topics: readonly Asked[],
   { allowAutoTopicCreation }: { readonly allowAutoTopicCreation: boolean },
@@ -127,7 +127,7 @@ async function judgeTopics<Asked extends AskedTopic>(
         isInternal,
         partitions: [],
       });
-    // An id that is not known, or not taken in this version: for the handler to say.
+    // The handler reports ids that are unknown, or unsupported in this version.
     if (known === undefined || (isById && version < TOPIC_IDS_SINCE)) rest.push(topic);
     else if (!rights.allow(DESCRIBE_TOPIC, known)) refuse(false);
     else if (isCreated && store.image.topic(known) === undefined && !rights.allow(CREATE_TOPIC, known)) {
@@ -178,7 +178,7 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
       refuse: (topic) => {
         const known = nameOf(topic)!;
         if (!rights.has(DESCRIBE_TOPIC, known)) return { ...topic, ...TOPIC_DENIED };
-        // Not left to the handler: by then the topic may be there.
+        // This must not reach the handler, because the topic could be created in the meantime.
         const outcome = image.topic(known) === undefined ? UNKNOWN_TOPIC_NAME : TOPIC_DENIED;
         return { ...topic, ...outcome, name: known };
       },
@@ -235,7 +235,7 @@ const describeTopicPartitions = guard<
   typeof describeTopicPartitionsResponse
 >(async (request, { call, go, rights }) => {
   const isAll = request.topics.length === 0;
-  // All that there are are named, so that a page holds as many as are seen and the cursor names one of them.
+  // Expanding "all" to the visible topics keeps pages full and keeps hidden topics out of the cursor.
   const { services } = call;
   const named: { readonly name: string }[] = isAll
     ? await inTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
@@ -254,7 +254,7 @@ const describeTopicPartitions = guard<
         }));
   let { cursor } = request;
   if (cursor !== null && isAll && !names.has(cursor.topicName)) {
-    // One that was deleted since, or may not be seen: the page begins at the next one.
+    // The cursor's topic is deleted or hidden, so the page starts at the next one.
     const { topicName } = cursor;
     const next = [...names].filter((name) => name > topicName).sort()[0];
     if (next === undefined) return { topics: [] };

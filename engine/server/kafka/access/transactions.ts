@@ -1,4 +1,4 @@
-/** Rights for the APIs of transactions and idempotent producers. */
+/** Authorization for the transaction and idempotent producer APIs. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
 import type {
@@ -68,7 +68,7 @@ const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerId
         (!enable2Pc || rights.allow(TWO_PHASE_ID, transactionalId));
       return isAllowed ? go(request) : refuse(NO_ID);
     }
-    // Who may write anywhere may do so idempotently (KIP-679).
+    // WRITE on any topic permits idempotent writes (KIP-679).
     const isAllowed =
       rights.has(IDEMPOTENT_WRITE) || rights.hasSomewhere(WRITE_TOPIC) || rights.allow(IDEMPOTENT_WRITE);
     return isAllowed ? go(request) : refuse(NO_CLUSTER);
@@ -79,7 +79,7 @@ const MANY_SINCE = 4;
 
 const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPartitionsToTxnResponse>(
   (request, { call, go, rights }) => {
-    // Brokers ask so among themselves.
+    // Only brokers send these versions.
     if (call.version >= MANY_SINCE)
       return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
     const topics = request.v3AndBelowTopics;
@@ -99,7 +99,7 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
         .filter((name) => isInternalTopic(name) || !rights.allow(WRITE_TOPIC, name)),
     );
     if (denied.size === 0) return go(request);
-    // One that cannot be added keeps out the others.
+    // One denied topic fails the whole request.
     const { image } = call.services.store;
     return answer((name, index) => {
       if (denied.has(name)) return NO_TOPIC;

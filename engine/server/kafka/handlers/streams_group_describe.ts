@@ -1,6 +1,5 @@
 /**
- * StreamsGroupDescribe (89), version 0: groups of Kafka Streams applications with their topology, their
- * members, and the tasks of these.
+ * StreamsGroupDescribe (89), version 0: describes the topology, members and tasks of Kafka Streams groups.
  *
  * GROUP_ID_NOT_FOUND for a group that does not exist, or is of another protocol; INVALID_GROUP_ID for "".
  */

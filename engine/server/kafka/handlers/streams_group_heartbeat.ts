@@ -1,13 +1,12 @@
 /**
- * StreamsGroupHeartbeat (88), version 0: a thread of a Kafka Streams application (KIP-1071) joins with the
- * application's topology, is alive, has given tasks up, leaves. Answered when what changed is durable.
+ * StreamsGroupHeartbeat (88), version 0: a Kafka Streams thread (KIP-1071) joins with its topology, stays alive,
+ * reports revoked tasks, or leaves. The broker responds once the changes are durable.
  *
  * - Without streams.version 1 among the cluster's features: UNSUPPORTED_VERSION.
  * - As with Kafka 4.3, these are refused with INVALID_REQUEST: static members, patterns of source topics,
  *   warm-up tasks, offsets of tasks.
- * - Internal topics of the topology that are missing are created; the answer does not wait for them, and
- *   says so in its statuses.
- * - The tasks come when they changed, and when the member joins.
+ * - Missing internal topics are created in the background; the response reports them in its statuses.
+ * - The response includes the tasks when they change and when the member joins.
  * - Codes: INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY, GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED,
  *   UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, and those of a coordinator that loads or is not here.
  */
@@ -40,7 +39,7 @@ export const streamsGroupHeartbeat = servedApi(
   handle,
 );
 
-/** Whether the cluster has agreed on streams groups; a directory of an older cluster may not have. */
+/** Whether streams groups are enabled. A data directory from an older cluster may lack the feature. */
 export function hasStreamsGroups({ services }: Call): boolean {
   const level = services.store.image.features.get(STREAMS_VERSION_FEATURE) ?? 0;
   const protocols = services.store.config.list("group.coordinator.rebalance.protocols") ?? [];
@@ -73,7 +72,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
   };
 }
 
-/** What the protocol has, and Kafka 4.3 does not serve yet. */
+/** Detects protocol features that Kafka 4.3 does not support yet. */
 function unservedReason({
   instanceId,
   taskEndOffsets,
@@ -104,7 +103,7 @@ function topicRefusal({ topology }: Request): string | null {
   return null;
 }
 
-/** Null: some kinds of tasks are told, and others not. */
+/** Returns null if the request reports only some of the task types. */
 function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | null {
   const { activeTasks: active, clientTags, standbyTasks: standby, warmupTasks: warmup } = request;
   let reported: ReportedTasks | null = null;

@@ -12,15 +12,15 @@ import { Credit } from "./credit.ts";
 import { WindowedRate } from "./windowed_rate.ts";
 import type { Windows } from "./windowed_rate.ts";
 
-/** Pairs of user and client id whose quotas are remembered; beyond it, all are looked up anew. */
+/** The number of (user, client id) pairs whose quotas are cached. The cache is cleared when full. */
 const ACCOUNTS_MAX = 10_000;
-/** Shares that are measured. Whoever invents more client ids shares one with the others who do. */
+/** The number of separate meters. Clients beyond it share an overflow meter. */
 const SHARES_MAX = 100_000;
 const KEY_LENGTH_MAX = 256;
 const FORGET_EVERY_MS = 10_000;
 
 const PRODUCE = 0;
-/** Brokers among themselves; and fetches, which followers send, too: what they carry is charged. */
+/** Brokers send these, so `charge` does not throttle them. Consumer fetches are charged with their response. */
 const EXEMPT: ReadonlySet<string> = new Set(["WriteTxnMarkers", "Fetch"]);
 
 interface Limited<Meter> {
@@ -28,7 +28,7 @@ interface Limited<Meter> {
   readonly meter: Meter;
 }
 
-/** What holds for a client id of a user. */
+/** The quotas of one (user, client id) pair. */
 interface Account {
   readonly produced: Limited<WindowedRate> | null;
   readonly fetched: Limited<WindowedRate> | null;
@@ -42,10 +42,9 @@ export interface QuotaEnvironment {
 }
 
 /**
- * ClientQuotas: measures what clients with a quota do, and says how long they have to wait. By Kafka's
- * arithmetic, what is over the limit is let through, and paid for with time.
+ * Measures client usage and computes throttle times. As in Kafka, excess is accepted and repaid by a delay.
  *
- * Owner: the Broker; asked only while there are quotas. Concurrency: none. Errors: none.
+ * Owner: the Broker, which calls it only while quotas exist. Concurrency: none. Errors: none.
  */
 export class ClientQuotas implements Quotas {
   readonly #clock: Clock;
@@ -137,11 +136,11 @@ export class ClientQuotas implements Quotas {
 
   worked(caller: Caller, clientId: string | null, workedMs: number): void {
     const { time } = this.#accountOf(caller, clientId);
-    // In percent of a second of one processor.
+    // The unit is one percent of a CPU second.
     time?.meter.record(workedMs / 10, this.#clock.monotonicMs());
   }
 
-  /** How long a new connection of this address has to wait, and is in vain then; 0: it is welcome. */
+  /** Returns how long to hold a new connection from this address before closing it, or 0 to accept it. */
   connectionWaitMs(address: string): number {
     const plain = plainAddress(address);
     const forms = [plain, clientHostOf(plain).slice(1), ...(isLoopback(plain) ? ["localhost"] : [])];
@@ -202,7 +201,7 @@ export class ClientQuotas implements Quotas {
     return rate;
   }
 
-  /** Those that have seen nothing for long are as good as new ones. */
+  /** Evicts idle meters, which are equivalent to new ones. */
   #forgetIdle(): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#forgotAtMs < FORGET_EVERY_MS) return;
@@ -211,12 +210,12 @@ export class ClientQuotas implements Quotas {
     for (const [key, { limit, meter }] of this.#credits) {
       if (meter.isOver(limit, nowMs)) this.#credits.delete(key);
     }
-    // They hold on to what was forgotten.
+    // Cached accounts still reference the evicted meters.
     this.#forgetAccounts();
   }
 }
 
-/** A client id may have 32 KiB, which the maps must not keep. */
+/** Hashes long keys to bound memory, since a client id can be 32 KiB. */
 function keyOf(text: string): string {
   return text.length <= KEY_LENGTH_MAX ? text : `\0${sha256(text)}`;
 }

@@ -1,8 +1,8 @@
 import type { Windows } from "./windowed_rate.ts";
 
 /**
- * Credit: a bucket that fills by itself, as Kafka has it for changes of topics. As long as something is in
- * it, one change may take more than there is, and the next ones wait until that is paid back.
+ * A token bucket, like Kafka's for topic mutations. One mutation may overdraw it; later ones wait until the debt is
+ * repaid.
  *
  * Owner: a quota. Concurrency: none. Errors: none.
  */
@@ -20,7 +20,7 @@ export class Credit {
     this.#left -= amount;
   }
 
-  /** Until something may be taken again; 0: now. */
+  /** Returns the time until the bucket is out of debt, or 0. */
   waitMs(perSecond: number, nowMs: number): number {
     this.#fill(perSecond, nowMs);
     return this.#left >= 0 ? 0 : Math.round((-this.#left / perSecond) * 1000);
@@ -34,7 +34,7 @@ export class Credit {
   #fill(perSecond: number, nowMs: number): void {
     const burst = perSecond * this.#burstSeconds;
     const earned = ((nowMs - this.#filledAtMs) / 1000) * perSecond;
-    // It begins full.
+    // The bucket starts full.
     this.#left = this.#left === -Infinity ? burst : Math.min(burst, this.#left + earned);
     this.#filledAtMs = nowMs;
   }

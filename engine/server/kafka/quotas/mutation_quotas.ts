@@ -4,8 +4,8 @@ import { ClientQuotas } from "./client_quotas.ts";
 import type { QuotaEnvironment } from "./client_quotas.ts";
 
 /**
- * MutationQuotas: those that a controller enforces, on changes of topics. Everything else is between a client
- * and its broker, which also does the waiting: a controller goes on to listen.
+ * Enforces topic mutation quotas on a controller. Brokers enforce all other quotas and apply the throttle delay, so the
+ * controller keeps reading requests.
  *
  * Owner: the controller's listener. Errors: none.
  */

@@ -12,8 +12,8 @@ export interface WithinQuota<Change> {
 }
 
 /**
- * Which changes controller_mutation_rate lets through (KIP-599). Clients that do not know the refusal get
- * their change, and have to wait afterwards. `partitionsOf` is 0 for a change that is refused anyway.
+ * Applies controller_mutation_rate (KIP-599). Clients too old to know the quota error get their change and are
+ * throttled afterwards. `partitionsOf` returns 0 for a change that will fail anyway.
  */
 export function withinQuota<Change>(
   call: NodeCall,

@@ -1,4 +1,4 @@
-/** How a rate is measured: in so many windows of so many milliseconds. */
+/** The number and length of the sample windows. */
 export interface Windows {
   readonly count: number;
   readonly ms: number;
@@ -11,8 +11,7 @@ interface Sample {
 }
 
 /**
- * WindowedRate: how much a second, over the last windows, as Kafka measures it for quotas. Time that has not
- * passed yet counts as if nothing had happened in it, so that a short burst is let through.
+ * A per-second rate over recent windows, as Kafka measures it. Missing windows count as empty, to allow bursts.
  *
  *   [ 5 MB | 0 | 3 MB | ... | 1 MB ...now ]   sum of the windows / their time, at least count - 1 windows
  *
@@ -37,7 +36,7 @@ export class WindowedRate {
     this.#samples.push({ startMs: nowMs, lastMs: nowMs, sum: amount });
   }
 
-  /** How long nothing may come for the rate to be `limit` again; 0 while it is not above. */
+  /** Returns the idle time needed to bring the rate down to `limit`, or 0 if it is within the limit. */
   waitMs(limit: number, nowMs: number): number {
     this.#forget(nowMs);
     const elapsedMs = this.#elapsedMs(nowMs);
@@ -45,13 +44,13 @@ export class WindowedRate {
     return rate <= limit ? 0 : Math.round(((rate - limit) / limit) * elapsedMs);
   }
 
-  /** Nothing that it has seen matters any more. */
+  /** Whether all samples have expired. */
   isOver(nowMs: number): boolean {
     this.#forget(nowMs);
     return this.#samples.length === 0;
   }
 
-  /** A window that ends within the time that is looked at is kept whole. */
+  /** A window that ends within the measured period is kept whole. */
   #forget(nowMs: number): void {
     const keptMs = this.#windows.count * this.#windows.ms;
     while (this.#samples[0] !== undefined && nowMs - this.#samples[0].lastMs >= keptMs) this.#samples.shift();
