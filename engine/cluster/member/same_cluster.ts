@@ -61,8 +61,7 @@ export class SameCluster {
         const answer = await client.call(
           { request: describeClusterRequest, response: describeClusterResponse },
           { includeClusterAuthorizedOperations: false, endpointType: CONTROLLERS },
-        );
-        client.close();
+        ).finally(() => client.close());
         if (answer.errorCode === ErrorCode.NONE && answer.clusterId !== clusterId) {
           this.#meetStranger(address, answer.clusterId);
         }

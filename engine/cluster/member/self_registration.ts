@@ -73,8 +73,7 @@ export class SelfRegistration {
       await client.call(
         { request: controllerRegistrationRequest, response: controllerRegistrationResponse },
         { ...rest, controllerId, listeners },
-      );
-      client.close();
+      ).finally(() => client.close());
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
     } finally {

@@ -131,8 +131,7 @@ export class VoterChanges {
     try {
       const client = await this.#options.connect(address);
       const self = { clientSoftwareName: "millrace", clientSoftwareVersion: "0" };
-      const answer = await client.call(API_VERSIONS, self);
-      client.close();
+      const answer = await client.call(API_VERSIONS, self).finally(() => client.close());
       const feature = answer.supportedFeatures.find(({ name }) => name === KRAFT_VERSION);
       // Kafka omits features whose range starts at 0 if the request version cannot express that.
       const versions = { min: feature?.minVersion ?? 0, max: feature?.maxVersion ?? 0 };
