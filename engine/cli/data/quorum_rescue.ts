@@ -39,7 +39,7 @@ All sessions end, and writes that had not reached this node are lost. Before the
 move their folders ${ZNODE_LOG_DIRECTORY} out of their data directories. Then start this node first.
 An ensemble serves again when a majority runs. If an emptied server asks for the file initialize, create it.
 
-If there is any hope for the others, wait. Else run this again with --force.
+Wait if the other nodes may recover. Otherwise run this again with --force.
 `;
 
 /** `millrace quorum rescue`. */

@@ -55,7 +55,7 @@ function readCredentials(textOf: SettingText): Credentials {
   if (typeof entry === "string") throw new UsageError(`sasl.jaas.config: ${entry}`);
   const [user, password] = [entry.options.get("username"), entry.options.get("password")];
   if (user === undefined || password === undefined) {
-    const advice = 'write username="..." and password="..." behind the word required';
+    const advice = 'write username="..." and password="..." after the word required';
     throw new UsageError(`sasl.jaas.config: ${advice}`);
   }
   const isToken = entry.options.get("tokenauth")?.toLowerCase() === "true";

@@ -261,7 +261,7 @@ export class ClusterMember {
         this.#mustRegister = false;
       } else if (this.#isDisplaced()) {
         this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
-        this.#options.logger.warn("registered again: a late request of an earlier process took this place");
+        this.#options.logger.warn("registered again: a previous process had replaced the registration");
       }
       const answer = await controller.heartbeat({
         brokerId: nodeId,

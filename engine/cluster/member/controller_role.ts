@@ -99,7 +99,7 @@ export class ControllerRole implements LeadershipListener {
   #tellFailure(appended: Promise<unknown>): void {
     appended.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
-      this.#options.logger.warn("the first metadata was not written", { reason: error.message });
+      this.#options.logger.warn("the initial metadata was not written", { reason: error.message });
     });
   }
 }

@@ -10,7 +10,7 @@ export class QuorumLeader {
   #epoch = 0;
   #leaderId = -1;
   #known: ServerAddress | null = null;
-  #whyUnknown = "none was asked yet";
+  #whyUnknown = "none has been contacted yet";
   #waiting: ((address: ServerAddress) => void)[] = [];
   readonly #listeners: ((address: ServerAddress) => void)[] = [];
 

@@ -414,7 +414,7 @@ export class ReplicaFetcher {
     const endOfEpoch = (epoch: LeaderEpoch): Promise<Offset> => this.#endOfEpoch(partition, epoch);
     await partition.beginFromRemote({ logStartOffset, localStartOffset, endOfEpoch });
     const fields = { topic: partition.topic, partition: partition.index, offset: partition.logEndOffset };
-    this.#options.logger.info("replica starts behind the records in remote storage", fields);
+    this.#options.logger.info("replica starts after the records in remote storage", fields);
   }
 
   async #endOfEpoch({ index, leaderEpoch, topic }: FollowedPartition, epoch: LeaderEpoch): Promise<Offset> {

@@ -184,7 +184,7 @@ function* controllerListenerProblems(config: ConfigTexts, role: ClusterRole): Ge
   }
   const own = config.listeners.controllers;
   if (role === "broker" && own.length > 0) {
-    const text = "belongs to the controllers, and this node is none: leave it out";
+    const text = "belongs to the controllers, and this node is not a controller: leave it out";
     yield [["listeners"], `listeners: ${name} ${text}`];
   }
   if (role !== "broker" && own.length === 0) {

@@ -36,7 +36,7 @@ export function parsePropertiesFile(bytes: Uint8Array): PropertiesFile {
 /** Formats a warning that shows both decodings and how to get the UTF-8 one. */
 export function misreadingText({ asUtf8, read }: Misreading): string {
   if (asUtf8 !== null && SECRET_NAME.test(asUtf8[0])) {
-    const rule = "write characters beyond ASCII as \\uXXXX, or other programs know another secret";
+    const rule = "write characters beyond ASCII as \\uXXXX, or other programs will read a different secret";
     return `${shown([read[0], "..."])} is read as Latin-1, as Java does, and not as UTF-8: ${rule}`;
   }
   const meant = asUtf8 === null ? "no property" : shown(asUtf8);

@@ -37,7 +37,7 @@ const NAMES: Readonly<Record<string, string>> = {
 function textOfSet(set: Element): string {
   return partsOf(set).map((attribute) => {
     const [type, value] = partsOf(attribute);
-    if (type === undefined || value === undefined) throw new RangeError("a name without its parts");
+    if (type === undefined || value === undefined) throw new RangeError("a name attribute lacks its type or value");
     const identifier = identifierOf(type);
     const name = NAMES[identifier];
     const text = name === undefined ? null : textOf(value);

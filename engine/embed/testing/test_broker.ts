@@ -209,7 +209,7 @@ class Kit implements TestBroker {
 
   async #until(what: string, knows: (store: Store) => boolean): Promise<void> {
     for (let look = 0; !this.#stores.every(knows); look++) {
-      if (look === LOOKS_MAX) throw new Error(`the brokers do not learn of ${what}: a logger shows why`);
+      if (look === LOOKS_MAX) throw new Error(`timed out waiting for the brokers to see ${what}: pass a logger for details`);
       await pause(1);
     }
   }

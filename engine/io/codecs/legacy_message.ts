@@ -145,7 +145,7 @@ export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8A
     at += size;
   }
   const last = records.at(-1);
-  if (last === undefined) throw new RecordsError("a compressed message holds none");
+  if (last === undefined) throw new RecordsError("a compressed message contains no messages");
   const wrapperOffset = readInt64(wrapper, start);
   // Some producers used relative offsets but left the wrapper's offset at 0.
   if (!hasCounted || wrapperOffset === 0) return records;

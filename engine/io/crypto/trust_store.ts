@@ -88,7 +88,7 @@ function certificatesOf(bags: readonly Bag[]): Uint8Array[] {
 function decrypted(encrypted: Element | undefined, password: string): Uint8Array {
   const [, algorithm, content] = partsOf(encrypted);
   const [scheme, parameters] = partsOf(algorithm);
-  if (identifierOf(scheme) !== PBES2) throw new RangeError("encrypted in an old way");
+  if (identifierOf(scheme) !== PBES2) throw new RangeError("encrypted with an unsupported legacy algorithm");
   const [derivation, encryption] = partsOf(parameters);
   const [derivedBy, derivedFrom] = partsOf(derivation);
   const [salt, iterations, ...others] = partsOf(derivedFrom);
@@ -99,7 +99,7 @@ function decrypted(encrypted: Element | undefined, password: string): Uint8Array
   const count = numberOf(iterations);
   const isKnown = identifierOf(derivedBy) === PBKDF2 && count <= ITERATIONS_MAX;
   if (!isKnown || hash === undefined || name === undefined) {
-    throw new RangeError("encrypted in an unknown way");
+    throw new RangeError("encrypted with an unsupported algorithm or parameters");
   }
   const { createDecipheriv, pbkdf2Sync } = require("node:crypto") as typeof Crypto;
   const key = pbkdf2Sync(password, contentOf(salt), count, keyBytes!, hash);

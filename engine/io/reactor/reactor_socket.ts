@@ -100,7 +100,7 @@ export class ReactorSocket implements Socket, Member {
     this.#slot = reactor.join(this, fd, false);
     this.#inbox = new Inbox(reactor.slabs);
     this.#outbox = new Outbox(reactor, this.#slot);
-    // A handshake takes a millisecond: it never runs on the loop.
+    // A handshake takes a millisecond, so it runs on a network thread if there is one.
     this.#lane = tls === null ? this.#wantedLane(reactor.loop) : reactor.nextThread(threads.forSockets);
   }
 

@@ -44,7 +44,7 @@ function lookUp({ allowedPaths, allowedVariables, kind }: Provider, path: string
     if (!allowedVariables.test(key)) throw new UsageError(`${key} does not match its allowlist.pattern`);
     return found(process.env[key], `the environment has no variable ${key}`);
   }
-  if (kind === "directory" && key.includes(sep)) throw new UsageError(`${key} is no name of a file`);
+  if (kind === "directory" && key.includes(sep)) throw new UsageError(`${key} is not a file name`);
   const isInside = (allowed: string) => join(resolve(path), sep).startsWith(join(resolve(allowed), sep));
   if (allowedPaths?.some(isInside) === false) throw new UsageError(`${path} is outside its allowed.paths`);
   if (kind === "directory") return readFileSync(join(path, key), "utf8");

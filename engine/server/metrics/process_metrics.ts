@@ -23,7 +23,7 @@ export class ProcessMetrics {
   addTo(page: Exposition): void {
     const { system, user } = process.cpuUsage();
     const build = { version: this.#version, bun: process.versions.bun };
-    page.gauge("millrace_build_info", "What runs").add(1, build);
+    page.gauge("millrace_build_info", "Millrace and Bun versions").add(1, build);
     page.counter("process_cpu_seconds_total", "Processor time").add((user + system) / 1e6);
     page.gauge("process_resident_memory_bytes", "Memory in use").add(process.memoryUsage.rss());
     page.gauge("process_start_time_seconds", "Start, since 1970").add(performance.timeOrigin / 1000);

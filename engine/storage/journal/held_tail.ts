@@ -57,7 +57,7 @@ export class HeldTail implements FileTail {
   }
 
   viewAt(position: number, length: number): Uint8Array {
-    assert(position >= this.from && position + length <= this.to, "a read beside the tail", position, length);
+    assert(position >= this.from && position + length <= this.to, "a read outside the tail", position, length);
     const at = (position - this.#base) | 0;
     const start = at % CHUNK_BYTES;
     const chunk = this.chunks[(at / CHUNK_BYTES) | 0]!;

@@ -148,7 +148,7 @@ export class Leadership {
   fetched(fetch: FollowerFetch, { nowMs, written }: LogEnds): boolean {
     const { brokerEpoch, brokerId, logStartOffset, offset, source = null } = fetch;
     const follower = this.#followers.get(brokerId);
-    assert(follower !== undefined, "a stranger follows", brokerId);
+    assert(follower !== undefined, "a fetch from an unknown follower", brokerId);
     const isReplaced = brokerEpoch !== -1 && brokerEpoch < (follower.brokerEpoch ?? -1);
     if (isReplaced) return false;
     if (offset >= written) follower.caughtUpMs = nowMs;

@@ -60,7 +60,7 @@ export class Visitors {
       throw new Refusal("bad", `this broker takes no password${name === "" ? "" : ` by ${name}`}`);
     }
     // PLAIN separates fields with NUL, so the broker could otherwise authenticate a different user name.
-    if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "no name or password holds a NUL");
+    if (`${user}${password}`.includes("\0")) throw new Refusal("bad", "user name and password must not contain NUL");
     const link = await this.#linkOf(user, password, mechanisms);
     if (this.#logins.size >= LOGINS_MAX) {
       const all = [...this.#logins];

@@ -136,7 +136,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     const isUnsafe = this.session === 0
       ? nowMs - this.openedAt > Math.min(HANDSHAKE_MS_MAX, (this.#connect?.timeoutMs ?? Infinity) / 3)
       : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > silenceMsMax;
-    if (isUnsafe) this.abort(this.session === 0 ? "it has no session in time" : "this server has no leader");
+    if (isUnsafe) this.abort(this.session === 0 ? "its handshake timed out" : "this server has no leader");
     return isUnsafe;
   }
 

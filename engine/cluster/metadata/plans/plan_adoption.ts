@@ -84,7 +84,7 @@ export function planAdoption(context: AdoptionContext, folders: Iterable<FoundFo
   return { operations, adopted, left };
 }
 
-const OTHER_TOPIC = "it was another topic's of this name, which was deleted";
+const OTHER_TOPIC = "it belongs to a deleted topic of the same name";
 
 /** The topic id in the metadata, else the one that most folders have, else a new one. */
 function idOf({ image, newId }: AdoptionContext, folders: readonly FoundFolder[]): Uuid {

@@ -53,7 +53,7 @@ const PAUSE_MS_MAX = 1_000;
 
 const GIVEN_UP: Refusal = {
   errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  message: "it is not worked on here any more",
+  message: "this broker no longer serves the share partition",
 };
 
 type Summary = Pick<ShareState, "deliveryCompleteCount" | "leaderEpoch" | "startOffset">;

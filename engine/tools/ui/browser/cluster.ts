@@ -93,7 +93,7 @@ export function clusterView(view: View): Child {
   return [
     heading("Cluster", null),
     top.element,
-    h("h2", {}, "Who leads what"),
+    h("h2", {}, "Partition leaders"),
     h("div.row", {}, filterBox("Filter topics", map.refresh), legend),
     map.element,
   ];

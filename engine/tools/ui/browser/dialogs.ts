@@ -42,7 +42,7 @@ export function form(content: Child, action: HTMLButtonElement, submit: () => Pr
 
 export function tokenField(): { readonly content: Child; readonly check: () => Promise<void> } {
   const input = h("input", { type: "password", required: true, autocomplete: "off" });
-  const hint = "It ends the address that the broker printed at its start, or is MILLRACE_PAGE_TOKEN.";
+  const hint = "Use the token at the end of the URL that the broker printed at startup, or MILLRACE_PAGE_TOKEN.";
   const check = async () => {
     keepToken(input.value.replace(/.*#token=/, ""));
     if (!(await renewSession()).mayChange) throw new Error("This is not the token of this broker.");

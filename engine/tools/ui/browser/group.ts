@@ -25,7 +25,7 @@ export function groupView(view: View, group: string): Child {
     const place = h("small", {}, coordinator);
     return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place });
   });
-  const remove = () => deleteDialog(group, "Its offsets are lost. The messages stay.", async () => {
+  const remove = () => deleteDialog(group, "This deletes the group's offsets. Messages are not affected.", async () => {
     await call("deleteGroup", { group });
     location.hash = linkTo("groups");
   });

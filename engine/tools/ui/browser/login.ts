@@ -11,7 +11,7 @@ export function loginView(session: Session): Child {
 
 function loginForm({ entry, mechanisms }: Session): Child {
   if (entry === "none") {
-    return notice("warn", "This broker knows its clients by certificates or signed tokens. ",
+    return notice("warn", "This broker authenticates clients with certificates or signed tokens. ",
       "The web UI needs a listener that accepts passwords: SASL with PLAIN or SCRAM.");
   }
   const action = h("button.primary", {}, "Sign in");
@@ -23,7 +23,7 @@ function loginForm({ entry, mechanisms }: Session): Child {
   const password = h("input", { type: "password", required: true, autocomplete: "current-password" });
   const mechanism = select([["", "Automatic"], ...mechanisms.map((name) => [name, name] as const)]);
   return form([
-    h("p.faint", {}, "As a Kafka client would. You see and change what your ACLs allow."),
+    h("p.faint", {}, "Use your Kafka credentials. Your ACLs determine what you can see and change."),
     field("User", user),
     field("Password", password),
     mechanisms.length > 1 && field("Mechanism", mechanism),

@@ -53,7 +53,7 @@ const SECTIONS: readonly Section[] = [
 const KEYS = [
   ["1 … 5", "Go to a section"],
   ["/", "Filter or search"],
-  ["j, k", "Next row, row before"],
+  ["j, k", "Next row, previous row"],
   ["Enter", "Open"],
   ["Esc", "Close"],
 ];
@@ -147,7 +147,7 @@ function showKeys(): void {
     table<string[]>(
       [
         { title: "Key", cell: ([key]) => h("code", {}, key) },
-        { title: "Does", cell: ([, does]) => does },
+        { title: "Action", cell: ([, does]) => does },
       ],
       KEYS,
       "",

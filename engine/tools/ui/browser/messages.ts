@@ -145,7 +145,7 @@ export class Messages {
       }
       walk.last = { ...found, ends };
       if (after !== null && found.rest.length > 0)
-        walk.notes.add("Too much comes to show it all: these are samples.");
+        walk.notes.add("Messages are arriving too fast: showing a sample.");
       walk.rows = [...found.rows, ...walk.rows].slice(0, 2 * PAGE_ROWS);
       this.#draw(walk, true);
     }

@@ -25,7 +25,7 @@ export function overviewView(view: View): Child {
     ["bytesIn", new Chart("Bytes in", flow, 1)],
     ["bytesOut", new Chart("Bytes out", flow, 2)],
     ["connections", new Chart("Connections", count, 3)],
-    ["cpuPercent", new Chart("Processor", (share) => `${share} %`, 4)],
+    ["cpuPercent", new Chart("CPU", (share) => `${share} %`, 4)],
     ["memoryBytes", new Chart("Memory", size, 5)],
   ] as const;
   const busiest = h("div");
@@ -46,8 +46,8 @@ export function overviewView(view: View): Child {
           Brokers: `${now.brokersInService} of ${now.brokers}`,
           Topics: count(now.topics),
           Partitions: count(now.partitions),
-          "Free on disk": size(now.freeBytes),
-          "Running for": duration(now.upMs),
+          "Free disk space": size(now.freeBytes),
+          "Uptime": duration(now.upMs),
         }),
         problems.map((line) => notice("warn", line)),
       ];
@@ -93,6 +93,6 @@ function stateOf(risks: ClusterView["risks"] | null): string | null {
 function stateBadge(problems: readonly string[], risks: ClusterView["risks"] | null): Child {
   const state = stateOf(risks);
   if (state !== null && state !== "healthy") return badge(state === "down" ? "bad" : "warn", state);
-  if (problems.length > 0) return badge("warn", "needs care");
+  if (problems.length > 0) return badge("warn", "needs attention");
   return state === null ? UNKNOWN : badge("good", state);
 }

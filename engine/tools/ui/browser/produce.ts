@@ -13,7 +13,7 @@ export function produceDialog(topic: string, done: () => void): void {
   const preview = h("div.preview");
   const headers = h("textarea", {
     rows: 2,
-    placeholder: "name=value or name: value, one a line; or JSON",
+    placeholder: "name=value or name: value, one per line; or JSON",
     spellcheck: false,
     oninput: () => show(preview, previewOf(headers.value)),
   });
@@ -55,7 +55,7 @@ function previewOf(typed: string): Child {
   return headers.length > 0 && table(
     [
       { title: "Header", cell: ({ key }) => cell(key) },
-      { title: "Its value", cell: ({ value }) => cell(value) },
+      { title: "Header value", cell: ({ value }) => cell(value) },
     ],
     headers,
     "",

@@ -30,7 +30,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
     whenField.hidden = time.disabled = way.value !== "time";
     numberField.hidden = way.value !== "offset" && way.value !== "shift";
     const value = way.value === "time" ? Date.parse(time.value) : Number(number.value);
-    if (Number.isNaN(value)) return show(preview, notice("quiet", "Give a date and a time."));
+    if (Number.isNaN(value)) return show(preview, notice("quiet", "Enter a date and time."));
     const ask = { group, topic: topic.value || null, way: way.value as ResetWay, value };
     const [result] = await Promise.allSettled([call("planReset", ask)]);
     if (own !== newest) return;

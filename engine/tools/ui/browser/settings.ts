@@ -90,7 +90,7 @@ function editDialog(resource: Resource, setting: Setting, done: () => void): voi
     [
       help !== null && h("p.faint", {}, help),
       field(`Value for ${resource.kind} ${resource.name}`, input),
-      source === resource.kind && h("label.toggle", {}, unset, "Back to the default"),
+      source === resource.kind && h("label.toggle", {}, unset, "Reset to default"),
     ],
     h("button.primary", {}, "Save"),
     async () => {

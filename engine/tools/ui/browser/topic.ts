@@ -38,7 +38,7 @@ export function topicView(view: View, topic: string, tab = "messages"): Child {
     ["settings", () => settingList(view, { kind: "topic", name: topic })],
   ]);
   const remove = () =>
-    deleteDialog(topic, "All its messages are lost. This cannot be undone.", async () => {
+    deleteDialog(topic, "This deletes all messages in the topic. This cannot be undone.", async () => {
       await call("deleteTopic", { topic });
       location.hash = linkTo("topics");
     });

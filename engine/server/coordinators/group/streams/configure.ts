@@ -105,7 +105,7 @@ function repartitionCounts(
   }
   const unwritten = read.find(({ name }) => !counts.has(name));
   if (unwritten !== undefined) {
-    invalidTopology(`No subtopology writes repartition topic ${unwritten.name}: how large is it?`);
+    invalidTopology(`No subtopology writes repartition topic ${unwritten.name}, so its partition count is unknown.`);
   }
   return counts;
 }

@@ -230,7 +230,7 @@ export class StreamsGroups {
     if (transient.shutDownBy !== null) return;
     transient.shutDownBy = memberId;
     const fields = { group: groupId, member: memberId };
-    this.#context.logger.info("a member asks its whole application to end", fields);
+    this.#context.logger.info("a member requested application shutdown", fields);
   }
 
   /** Returns the group and any records needed to convert it to a streams group. Throws GROUP_ID_NOT_FOUND. */

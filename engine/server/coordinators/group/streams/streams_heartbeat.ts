@@ -244,7 +244,7 @@ function checkReported({ subtopologies }: ConfiguredTopology, reported: Reported
     }
     const wrong = partitions.find((partition) => partition < 0 || partition >= count);
     if (wrong === undefined) continue;
-    refuse(ErrorCode.INVALID_REQUEST, `Subtopology ${subtopologyId} has ${count} tasks, and none ${wrong}.`);
+    refuse(ErrorCode.INVALID_REQUEST, `Subtopology ${subtopologyId} has ${count} tasks, so there is no task ${wrong}.`);
   }
 }
 
