@@ -51,16 +51,16 @@ function append(log: Log, model: Model, bytes: number): Promise<void> {
   });
 }
 
-function deleteHalf(log: Log, model: Model): void {
+async function deleteHalf(log: Log, model: Model): Promise<void> {
   const upTo = Math.floor(log.stableOffset / 2) as Offset;
   model.deleted[log.topic] = Math.max(upTo, model.deleted[log.topic] ?? 0);
   log.deleteRecordsBefore(upTo);
-  log.retention.enforce(NOW, log.stableOffset);
+  await log.retention.enforce(NOW, log.stableOffset);
 }
 
-function expireAll(log: Log, model: Model): void {
+async function expireAll(log: Log, model: Model): Promise<void> {
   model.deleted[log.topic] = log.stableOffset;
-  log.retention.enforce((NOW + LATER_MS) as TimestampMs, log.stableOffset);
+  await log.retention.enforce((NOW + LATER_MS) as TimestampMs, log.stableOffset);
 }
 
 function changeMode(log: Log, isCommit: boolean): void {
@@ -83,12 +83,12 @@ async function workload(disk: Disk, model: Model): Promise<void> {
     const log = logs[bits() % logs.length]!;
     const what = bits() % 16;
     if (what === 0) await opened.directory.checkpointRecoveryPoints();
-    else if (what === 1) deleteHalf(log, model);
+    else if (what === 1) await deleteHalf(log, model);
     else if (what === 2) log.roll();
     else if (what === 3) changeMode(log, bits() % 3 > 0);
     else if (what === 4) opened.clock.advance(1_100); // unused for a second, the journal goes
     else if (what === 5) void log.flush();
-    else if (what === 6) expireAll(log, model);
+    else if (what === 6) await expireAll(log, model);
     else if (what < 11) await Promise.all(pending.splice(0));
     else for (let turn = bits() % 8; turn > 0; turn--) await null;
   }

@@ -65,7 +65,7 @@ test("a time before topics and records were deleted, and before a compaction", a
   await node.create({ gone: 1, later: 1 });
   for (const topic of ["gone", "trimmed", "table", "later"]) await node.append(topic, ["late"], "k");
   node.partition("trimmed").deleteRecordsBefore(2 as Offset);
-  node.partition("trimmed").log.retention.enforce(Date.now() as TimestampMs, 3 as Offset);
+  await node.partition("trimmed").log.retention.enforce(Date.now() as TimestampMs, 3 as Offset);
   await node.store.persistLogStarts();
   await node.partition("table").log.roll();
   await until(async () => (await Bun.file(`${node.dir}/cleaner-offset-checkpoint`).text()).includes("table 0 2"), "compaction");

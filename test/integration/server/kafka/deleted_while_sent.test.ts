@@ -125,7 +125,7 @@ const deleteTopic = async (name: string) => {
 const deleteRecords = async (name: string) => {
   const partition = running.store.partitions.find(name, 0)!;
   partition.deleteRecordsBefore(-1 as Offset);
-  expect(partition.log.retention.enforce(Date.now() as TimestampMs, partition.highWatermark)).toBeGreaterThan(1);
+  expect(await partition.log.retention.enforce(Date.now() as TimestampMs, partition.highWatermark)).toBeGreaterThan(1);
 };
 
 const complaints = () => lines.filter((line) => / (warn|error) /.test(line));

@@ -386,7 +386,7 @@ describe("life of a directory", () => {
       if (value !== "four") log.roll();
     }
     log.deleteRecordsBefore(1 as Offset);
-    expect(log.retention.enforce(opened.clock.wallMs(), log.stableOffset)).toBe(1);
+    expect(await log.retention.enforce(opened.clock.wallMs(), log.stableOffset)).toBe(1);
     expect(descriptors.count).toBeGreaterThan(0);
     opened.directory.deleteLog("a", 0);
     opened.clock.advance(60_000);
@@ -534,7 +534,7 @@ describe("beside the requests", () => {
     disk.holdSyncs = true;
     if (how === "upkeep") opened.directory.start(source(config));
     opened.clock.advance(30_000);
-    if (how !== "upkeep") log.retention.enforce(opened.clock.wallMs(), log.stableOffset);
+    if (how !== "upkeep") void log.retention.enforce(opened.clock.wallMs(), log.stableOffset);
     for (let round = 0; round < 3; round++) {
       await microtasks();
       const after = openDirectory({ disk: disk.crash({ name: ({ kind }) => kind !== "create" }) });

@@ -173,10 +173,10 @@ describe("retention acts", () => {
       batchOfSize(600, { nowMs: NOW - 3000 }),
       batchOfSize(600, { nowMs: NOW - 2000 }),
     ]);
-    expect(enforce(opened)).toBe(2);
+    expect(await enforce(opened)).toBe(2);
     expect(bases(opened)).toEqual([2]);
     expect([opened.log.logStartOffset, opened.log.logEndOffset]).toEqual([2, 2] as never);
-    expect(enforce(opened)).toBe(0);
+    expect(await enforce(opened)).toBe(0);
     expect(appended(opened.log, at(NOW)).baseOffset).toBe(2 as never);
     await opened.log.close();
     const { log } = openLog({ disk: opened.disk.kill(), config: os, cleanStop: true });
@@ -190,7 +190,7 @@ describe("retention acts", () => {
       batchOfSize(600),
     ]);
     const plan = opened.log.planRead(0 as Offset, 1 as Offset, 1000, true);
-    expect(enforce(opened)).toBe(1);
+    expect(await enforce(opened)).toBe(1);
     const names = opened.disk.list(LOG_DIR);
     expect(names.filter((name) => name.endsWith(".deleted"))).toEqual([
       "00000000000000000000.index.deleted",
@@ -207,13 +207,13 @@ describe("retention acts", () => {
     expect(opened.disk.list(LOG_DIR).some((name) => name.endsWith(".deleted"))).toBe(false);
   });
 
-  test("snapshots go with their segments, epochs with their offsets", () => {
+  test("snapshots go with their segments, epochs with their offsets", async () => {
     const opened = openLog({ config: { ...os, segmentBytes: 1000, retentionBytes: 0 } });
     for (const epoch of [0, 1, 2]) appended(opened.log, batchOfSize(700), "client", epoch);
     opened.clock.endTick();
     const snapshots = () => opened.disk.list(LOG_DIR).filter((name) => name.endsWith(".snapshot"));
     expect(snapshots()).toHaveLength(2);
-    opened.log.retention.enforce(NOW, 2 as Offset);
+    await opened.log.retention.enforce(NOW, 2 as Offset);
     expect(bases(opened)).toEqual([2]);
     expect(snapshots()).toEqual(["00000000000000000002.snapshot"]);
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
@@ -226,9 +226,9 @@ describe("retention acts", () => {
     await opened.log.flush();
     const epochsFile = () => new TextDecoder().decode(opened.disk.readAll(`${LOG_DIR}/leader-epoch-checkpoint`)!);
     const before = epochsFile();
-    expect(opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(3);
+    expect(await opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(3);
     expect(bases(opened)).toEqual([1, 2, 3]);
-    expect(opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(2);
+    expect(await opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(2);
     opened.log.upkeep.checkpoint();
     expect(epochsFile()).toBe(before);
     const { log } = openLog({ disk: opened.disk.kill(), config: { ...os, segmentBytes: 1000 } });
@@ -246,7 +246,7 @@ describe("retention acts", () => {
       const start = disk.points;
       disk.plan = (each) => (each.index - start === point ? "cut" : "go");
       try {
-        again.log.retention.enforce(NOW, again.log.stableOffset);
+        await again.log.retention.enforce(NOW, again.log.stableOffset);
       } catch {
         // The power is gone.
       }
@@ -265,7 +265,7 @@ describe("retention acts", () => {
     await log.flush();
     for (let look = 0; look < 2; look++) {
       clock.now = NOW + 1001 + look * 500;
-      expect(log.retention.enforce(clock.wallMs(), log.stableOffset)).toBe(1);
+      expect(await log.retention.enforce(clock.wallMs(), log.stableOffset)).toBe(1);
       await microtasks();
     }
     const later = ({ path }: { path: string }) => path.includes("00000000000000000001");
@@ -285,13 +285,13 @@ describe("retention acts", () => {
     for (const refused of [".log.deleted", ".index.deleted", ".snapshot.deleted"]) {
       await fill(3);
       disk.plan = ({ kind, path }) => kind === "name" && path.endsWith(refused) ? "ENOSPC" : "go";
-      expect(() => enforce(opened)).toThrow("ENOSPC");
+      await expect(Promise.try(enforce, opened)).rejects.toThrow("ENOSPC");
       disk.plan = null;
       const [first] = bases(opened);
       expect(log.logStartOffset).toBe(first as never);
       expect(readBatches(log)[0]!.baseOffset).toBe(first!);
       await fill(1);
-      log.retention.enforce(NOW, log.stableOffset, 1);
+      await log.retention.enforce(NOW, log.stableOffset, 1);
       await log.flush();
       // Nothing tells this start which part of the log was durable: a gap would be its end.
       const again = openLog({ disk: disk.crash({}), config }).log;
@@ -302,7 +302,7 @@ describe("retention acts", () => {
   test.each(["EIO", "ENOSPC"] as const)("%s when the files go is outlived", async (outcome) => {
     const opened = filled({ segmentBytes: 1000, retentionBytes: 700 }, [batchOfSize(600), batchOfSize(600), batchOfSize(600)]);
     const { clock, disk, log } = opened;
-    expect(enforce(opened)).toBe(1);
+    expect(await enforce(opened)).toBe(1);
     disk.plan = ({ kind }) => kind === "name" ? outcome : "go";
     clock.advance(log.config.fileDeleteDelayMs);
     disk.plan = null;
@@ -324,7 +324,7 @@ describe("DeleteRecords", () => {
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
     expect(opened.log.planRead(1 as Offset, 3 as Offset, 10, true)).toEqual({ outOfRange: true });
     expect(bases(opened)).toEqual([0, 1, 2]);
-    expect(opened.log.retention.enforce(NOW, 3 as Offset)).toBe(2);
+    expect(await opened.log.retention.enforce(NOW, 3 as Offset)).toBe(2);
     expect(bases(opened)).toEqual([2]);
     await opened.log.close();
     const { log } = openLog({ disk: opened.disk.kill(), config: os, cleanStop: true, logStartOffset: 2 });

@@ -84,7 +84,7 @@ describe("a full disk during a cleaning, and then", () => {
     },
     retention: async ({ clock, disk, log }) => {
       for (let look = 0; look < 2; look++) {
-        log.retention.enforce(clock.wallMs(), log.stableOffset);
+        await log.retention.enforce(clock.wallMs(), log.stableOffset);
         await microtasks();
       }
       expect(disk.list(log.dir).filter((name) => name.endsWith(".swap"))).toEqual([]);

@@ -234,7 +234,7 @@ describe("a cleaning that is under way", () => {
       disk.releaseSyncs();
       const before = newest(log);
       log.deleteRecordsBefore(12 as never);
-      log.retention.enforce(clock.wallMs(), log.stableOffset);
+      await log.retention.enforce(clock.wallMs(), log.stableOffset);
       await until(clock, () => directory.cleaner.cleanings > 0, 100);
       clock.advance(2 * BACKOFF_MS);
       await microtasks();

@@ -164,7 +164,7 @@ test("offsets do not start over when all that the journal had of a log has expir
     opened.clock.endTick();
     await settled;
   }
-  expect(log.retention.enforce((NOW + 10_000) as TimestampMs, log.stableOffset)).toBe(1);
+  expect(await log.retention.enforce((NOW + 10_000) as TimestampMs, log.stableOffset)).toBe(1);
   for (let look = 0; look < 3; look++) {
     opened.clock.advance(1_000);
     await microtasks();

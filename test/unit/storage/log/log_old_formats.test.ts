@@ -98,14 +98,14 @@ describe("a log that began before format 2", () => {
       const disk = installed(old);
       disk.setModifiedMs(name(0, "log"), changedMs);
       const { log } = openLog({ disk, config: { ...dense, retentionMs: 60_000 } });
-      log.retention.enforce(NOW, log.stableOffset);
+      await log.retention.enforce(NOW, log.stableOffset);
       return log.logStartOffset as number;
     };
     // Format 0 alone, a minute after its last change; format 1 holds the broker's time of 50 s ago.
     expect(await retainedFrom(NOW - 60_001)).toBe(bases[1]!);
     expect(await retainedFrom(NOW - 59_000)).toBe(0);
     const { log } = openLog({ disk: installed(old), config: { ...dense, retentionBytes: old.segments.get(bases[4]!)!.length } });
-    log.retention.enforce(NOW, log.stableOffset);
+    await log.retention.enforce(NOW, log.stableOffset);
     expect<number>(log.logStartOffset).toBe(bases[4]!);
   });
 

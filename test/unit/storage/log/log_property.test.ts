@@ -93,7 +93,7 @@ class World {
     else if (choice < 90) await log.flush();
     else if (choice < 92) log.upkeep.checkpoint();
     else if (choice < 94) {
-      log.retention.enforce(clock.wallMs(), log.stableOffset);
+      await log.retention.enforce(clock.wallMs(), log.stableOffset);
       clock.advance(this.below(1500));
     } else if (choice < 95) {
       log.deleteRecordsBefore(this.below(log.stableOffset + 1) as Offset);
