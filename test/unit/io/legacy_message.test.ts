@@ -20,6 +20,9 @@ describe("wrappers", () => {
     const value = old.subarray(26);
     expect(() => codecs.decompressNow(Codec.lz4, value, 1000)).toThrow("checksum");
     expect(withRightChecksum(value)).not.toEqual(value);
+    const stored = Buffer.from(value);
+    withRightChecksum(stored);
+    expect(stored).toEqual(Buffer.from(value));
     const packed = packedLegacyOf(old, 0, old.length)!;
     const found = readWrapped(old, 0, codecs.decompressNow(packed.codec, packed.bytes, 1000));
     expect(found.map(({ offset }) => offset as number)).toEqual([5, 6, 9]);
