@@ -3,6 +3,7 @@
  *
  *   npm run lint                 everything
  *   npm run lint -- PATH...      only files in these places
+ *   npm run format               rewrites what Prettier would complain about
  *
  * TypeScript and JavaScript by ESLint; for shell and Python, whether they can be read at all. ESLint's packages lie
  * beside this file: the TypeScript that checks the project's types is newer than the one they take.
@@ -79,6 +80,17 @@ function runEslint(paths: readonly string[], project: string) {
   });
 }
 
+/** Returns the files that Prettier would change, or has changed. `.prettierignore` lists the older files. */
+function runPrettier(paths: readonly string[], ...flags: string[]): string[] {
+  if (paths.length === 0) return [];
+  installMissing();
+  const prettier = join(import.meta.dir, "node_modules/prettier/bin/prettier.cjs");
+  const ran = Bun.spawnSync([process.execPath, prettier, "--list-different", ...flags, ...paths], { cwd: ROOT });
+  const different = ran.stdout.toString().split("\n").filter(Boolean);
+  if (ran.success || (ran.exitCode === 1 && different.length > 0)) return different;
+  throw new LintError(`Prettier failed: ${ran.stderr.toString().trim()}`);
+}
+
 /** Programs that read a script and do not run it. */
 const READERS: readonly { readonly files: RegExp; readonly command: readonly string[] }[] = [
   { files: /\.sh$/, command: ["bash", "-n"] },
@@ -102,7 +114,8 @@ function isNew(lines: NewLines | undefined, line: number): boolean {
   return lines === "all" || (lines?.has(line) ?? false);
 }
 
-function main(places: readonly string[]): number {
+function main(args: readonly string[]): number {
+  const places = args.filter((arg) => arg !== "--format");
   const git = gitIn(ROOT);
   const why = whyNoHistory(ROOT, git, BASE);
   if (why !== null) {
@@ -116,8 +129,13 @@ function main(places: readonly string[]): number {
   const paths = [...changes.keys()].filter(isWanted);
   // Declarations are made by a program.
   const scripts = paths.filter((path) => /\.(ts|mjs|js)$/.test(path) && !path.endsWith(".d.ts"));
+  if (args.includes("--format")) {
+    console.log(`format: ${runPrettier(scripts, "--write").length} files changed`);
+    return 0;
+  }
   const complaints = [...lintScripts(scripts), ...readOthers(paths.filter((path) => changes.get(path) === "all"))]
     .filter(({ path, line }) => isNew(changes.get(path), line));
+  for (const path of runPrettier(scripts)) complaints.push({ path, line: 1, text: "run `npm run format`" });
   for (const { path, line, text } of complaints) console.log(`${path}:${line}: ${text}`);
   console.log(`lint: ${scripts.length} new or changed scripts, ${complaints.length} complaints`);
   return complaints.length === 0 ? 0 : 1;
