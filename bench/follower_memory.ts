@@ -26,7 +26,7 @@ async function fill(name: string, count: number): Promise<void> {
   const { topicId } = (await leader.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: PATIENCE_MS })).topics[0]!;
   await eventually(
     () => leader.ask(metadataRequest, metadataResponse, { topics: [{ name }], allowAutoTopicCreation: false }),
-    (answer) => answer.topics[0]!.errorCode === 0,
+    (response) => response.topics[0]!.errorCode === 0,
   );
   const partitionData = assignments.map((_, index) => ({ index, records: [makeBatch(["x".repeat(100)])] }));
   await eventually(

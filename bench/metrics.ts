@@ -61,8 +61,8 @@ async function fill(port: number, topicCount: number): Promise<void> {
       partitions: [{ partitionIndex: at % partitions, committedOffset: 1_000_000 + at, committedMetadata: "" }],
     }));
     const call = { request: offsetCommitRequest, response: offsetCommitResponse };
-    const answer = await client.call(call, { groupId: `service-${group}`, memberId: "", topics }, 9);
-    if (answer.topics[0]!.partitions[0]!.errorCode !== 0) throw new Error(`not committed: ${JSON.stringify(answer)}`);
+    const response = await client.call(call, { groupId: `service-${group}`, memberId: "", topics }, 9);
+    if (response.topics[0]!.partitions[0]!.errorCode !== 0) throw new Error(`not committed: ${JSON.stringify(response)}`);
   }
   client.close();
 }

@@ -76,7 +76,7 @@ export interface JobWatch<Mark = unknown> {
   end(mark: Mark): void;
 }
 
-interface Given {
+interface QueuedJob {
   /** Keeps the job's buffers from being garbage collected. */
   readonly job: IoJob;
   readonly done: JobDone;
@@ -91,7 +91,7 @@ export interface IoThread {
   /** The idle list that the thread returns to. */
   readonly home: IoThread[];
   /** Oldest first. Those beyond JOBS_A_THREAD wait for room in the ring. */
-  readonly jobs: Given[];
+  readonly jobs: QueuedJob[];
   crew: Crew;
   bytes: number;
   /** Counts wrap at 32 bits. */
@@ -150,24 +150,24 @@ export class IoThreads {
     const { threads } = crew;
     for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
     const wantsMore = idlest === undefined || idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax;
-    const thread = (wantsMore ? this.#hire(this.#idle, crew) : null) ?? idlest ??
+    const thread = (wantsMore ? this.#acquireThread(this.#idle, crew) : null) ?? idlest ??
       this.#all.find(({ home }) => home === this.#idle);
     if (thread === undefined) queueMicrotask(() => done(-EAGAIN, this.#out));
-    else this.#give(thread, job, done, crew.watch);
+    else this.#enqueue(thread, job, done, crew.watch);
   }
 
   /** See Native.fdatasyncBeside. */
   sync(fd: number, done: JobDone, write?: DirectWrite): boolean {
     const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
-    const thread = isFull ? null : this.#hire(this.#idleForSyncs, this.#syncCrew);
+    const thread = isFull ? null : this.#acquireThread(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
     const pieces = write === undefined ? NO_PIECES : [write.pages];
     const length = write?.zeroBytes ?? 0;
-    this.#give(thread, { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length, pieces }, done);
+    this.#enqueue(thread, { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length, pieces }, done);
     return true;
   }
 
-  #hire(home: IoThread[], crew: Crew): IoThread | null {
+  #acquireThread(home: IoThread[], crew: Crew): IoThread | null {
     const thread = home.pop() ?? this.#start(home);
     if (thread === null) return null;
     thread.crew = crew;
@@ -191,7 +191,7 @@ export class IoThreads {
     return thread;
   }
 
-  #give(thread: IoThread, job: IoJob, done: JobDone, watch?: JobWatch): void {
+  #enqueue(thread: IoThread, job: IoJob, done: JobDone, watch?: JobWatch): void {
     // Metadata operations are the most likely to block.
     let bytes = job.kind <= JobKind.SCAN ? JOB_BYTES : LIGHT_BYTES_MAX;
     for (const piece of job.pieces ?? NO_PIECES) bytes += piece.length;
@@ -200,7 +200,7 @@ export class IoThreads {
     if (thread.jobs.push(given) <= JOBS_A_THREAD) this.#submit(thread, given);
   }
 
-  #submit(thread: IoThread, given: Given): void {
+  #submit(thread: IoThread, given: QueuedJob): void {
     const { fd, flags, kind, length, pieces = NO_PIECES, position } = given.job;
     given.mark = given.watch?.begin();
     assert(pieces.length <= PIECES_A_JOB, "a job of too many pieces", pieces.length);
@@ -236,13 +236,13 @@ export class IoThreads {
       watch?.end(mark);
       thread.bytes -= bytes;
       if (jobs.length >= JOBS_A_THREAD) this.#submit(thread, jobs[JOBS_A_THREAD - 1]!);
-      else if (jobs.length === 0) this.#dismiss(thread);
+      else if (jobs.length === 0) this.#releaseThread(thread);
       done(result, this.#out);
     }
     if (this.#isReleasing) this.release();
   };
 
-  #dismiss(thread: IoThread): void {
+  #releaseThread(thread: IoThread): void {
     const { threads } = thread.crew;
     threads[threads.indexOf(thread)] = threads[threads.length - 1]!;
     threads.pop();

@@ -32,7 +32,7 @@ export class RecordWalk {
   /** Shared with native code. */
   readonly memory = new Float64Array(new ArrayBuffer(WALK_WORDS * 8));
   /** Only the TypeScript implementation uses this. Native code keeps its state in `memory`. */
-  readonly cut = new CutRecord();
+  readonly cut = new PartialRecord();
 
   /** `count` is the record count from the batch header. */
   start(baseTimestamp: number, count: number): void {
@@ -113,7 +113,7 @@ const FIELD_REASONS = [
 const UNFINISHED = -1;
 
 /** The parser state of a record that spans chunks. */
-class CutRecord {
+class PartialRecord {
   field: number = Field.length;
   /** The varint being read, split into its low 28 bits and the rest. */
   low = 0;
@@ -158,7 +158,7 @@ export function walkRecords(walk: RecordWalk, bytes: Uint8Array, start: number, 
   return memory[REASON]!;
 }
 
-function takeByte(memory: Float64Array, cut: CutRecord, byte: number): number {
+function takeByte(memory: Float64Array, cut: PartialRecord, byte: number): number {
   const { field } = cut;
   if (field !== Field.length) cut.recordLeft--;
   if (field === Field.attributes) {
@@ -171,7 +171,7 @@ function takeByte(memory: Float64Array, cut: CutRecord, byte: number): number {
 }
 
 /** Consumes one byte of a varint, and rejects a value wider than `bits` bits. */
-function takeDigits(cut: CutRecord, byte: number, bits: number): number {
+function takeDigits(cut: PartialRecord, byte: number, bits: number): number {
   const { shift } = cut;
   if (shift + 7 > bits && byte >> (bits - shift) !== 0) return SCAN_BAD_RECORD_LENGTH;
   if (shift < 28) cut.low |= (byte & 0x7f) << shift;
@@ -184,7 +184,7 @@ function takeDigits(cut: CutRecord, byte: number, bits: number): number {
   return SCAN_OK;
 }
 
-function takeNumber(memory: Float64Array, cut: CutRecord): number {
+function takeNumber(memory: Float64Array, cut: PartialRecord): number {
   const magnitude = cut.high * 0x0800_0000 + (cut.low >>> 1); // (high * 2^28 + low) / 2
   const value = (cut.low & 1) === 0 ? magnitude : -magnitude - 1;
   cut.low = cut.high = 0;
@@ -219,7 +219,7 @@ function takeNumber(memory: Float64Array, cut: CutRecord): number {
 }
 
 /** The record's last field was read. */
-function endRecord(memory: Float64Array, cut: CutRecord): number {
+function endRecord(memory: Float64Array, cut: PartialRecord): number {
   if (cut.recordLeft !== 0) return SCAN_RECORD_LEFT_OVER;
   const index = memory[INDEX]!;
   if (index === 0 || cut.timestamp > memory[MAX_TIMESTAMP]!) memory[MAX_TIMESTAMP] = cut.timestamp;

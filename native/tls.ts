@@ -16,7 +16,7 @@ export interface TlsMaterial {
 
 const VERSIONS = { "TLSv1.2": 0x303, "TLSv1.3": 0x304 } as const;
 const VERIFY = { none: 0, requested: 1, required: 3 } as const;
-const TELL = { serverName: 0, verifyError: 1, error: 2, certificate: 3 } as const;
+const QUERY = { serverName: 0, verifyError: 1, error: 2, certificate: 3 } as const;
 const USUAL_BYTES = 512;
 /** Room for struct openssl. */
 const FUNCTIONS_BYTES = 4096;
@@ -66,15 +66,15 @@ export class NativeTls {
   }
 
   /** The peer's certificate as DER, or a text. Null: there is none. */
-  tell(slot: number, what: keyof typeof TELL): Buffer | null {
-    return this.#read(slot, TELL[what]);
+  tell(slot: number, what: keyof typeof QUERY): Buffer | null {
+    return this.#read(slot, QUERY[what]);
   }
 
   /** The verified chain above the peer's certificate, as DER. Empty for a resumed session. */
   issuers(slot: number): Buffer[] {
     const issuers: Buffer[] = [];
     for (;;) {
-      const next = this.#read(slot, TELL.certificate + issuers.length + 1);
+      const next = this.#read(slot, QUERY.certificate + issuers.length + 1);
       if (next === null) return issuers;
       issuers.push(next);
     }

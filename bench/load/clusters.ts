@@ -53,8 +53,8 @@ export class BenchCluster {
         configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
       };
       const request = { topics: [topic], timeoutMs: TIMEOUT_MS };
-      const answer = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, request);
-      const { errorCode, errorMessage } = answer.topics[0]!;
+      const response = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, request);
+      const { errorCode, errorMessage } = response.topics[0]!;
       if (errorCode !== 0) throw new Error(`creating ${name}: error code ${errorCode}: ${errorMessage}`);
     });
     await this.untilInSync(name);
@@ -65,8 +65,8 @@ export class BenchCluster {
     await this.#ask(async (client) => {
       for (;;) {
         const request = { topics: [{ name }], allowAutoTopicCreation: false };
-        const answer = await client.call({ request: metadataRequest, response: metadataResponse }, request);
-        const partition = answer.topics[0]!.partitions[0];
+        const response = await client.call({ request: metadataRequest, response: metadataResponse }, request);
+        const partition = response.topics[0]!.partitions[0];
         if (partition?.isrNodes.length === REPLICAS.length && partition.leaderId === LEADER) return;
         await Bun.sleep(LOOK_MS);
       }

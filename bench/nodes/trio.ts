@@ -111,8 +111,8 @@ export class Trio extends BenchCluster {
 
   async activeController(): Promise<TrioNode> {
     const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
-    const answer = await ask(this.leader.port, describeQuorumRequest, describeQuorumResponse, { topics });
-    return this.nodes[answer.topics[0]!.partitions[0]!.leaderId - 1]!;
+    const response = await ask(this.leader.port, describeQuorumRequest, describeQuorumResponse, { topics });
+    return this.nodes[response.topics[0]!.partitions[0]!.leaderId - 1]!;
   }
 
   /** Each node leads a third of it. Asks again until it is made. */

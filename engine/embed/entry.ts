@@ -17,10 +17,10 @@ interface Engine {
 
 requireBun(process.versions.bun);
 
-const PLACE = Symbol.for(`millrace ${version}`);
-const shared = globalThis as { [PLACE]?: Engine };
+const ENGINE_KEY = Symbol.for(`millrace ${version}`);
+const shared = globalThis as { [ENGINE_KEY]?: Engine };
 
-const { api, brokers } = (shared[PLACE] ??= { api: loaded, brokers: new BrokersOfLoads() });
+const { api, brokers } = (shared[ENGINE_KEY] ??= { api: loaded, brokers: new BrokersOfLoads() });
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UsageError } = api;
 export const { EmbeddedLog, openLog } = api;
 export const startBroker = brokers.nextLoad();

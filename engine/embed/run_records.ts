@@ -30,7 +30,7 @@ export interface RunReading {
  * Larger batches are decompressed off the event loop. Smaller ones block it for at most 0.2 ms, and a round trip to a
  * thread costs about half of that (bench/micro/embed.bench.ts).
  */
-const UNPACK_NOW_BYTES_MAX = 32 * 1024;
+const SYNC_DECOMPRESS_BYTES_MAX = 32 * 1024;
 
 /**
  * Iterates over the records of a run.
@@ -65,7 +65,7 @@ export class RunRecords implements RecordSource {
       }
       return null;
     } catch (error) {
-      throw this.#blamed(error);
+      throw this.#withBatchOffset(error);
     }
   }
 
@@ -77,7 +77,7 @@ export class RunRecords implements RecordSource {
     try {
       this.#open(span, await this.#reading.codecs.decompress(codec, packed, UNPACKED_BYTES_MAX));
     } catch (error) {
-      throw this.#blamed(error);
+      throw this.#withBatchOffset(error);
     }
   }
 
@@ -92,19 +92,19 @@ export class RunRecords implements RecordSource {
         return false;
       }
       const { codecs, takeField } = this.#reading;
-      const unpacked = codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
-      this.#open(span, unpacked, packed.codec === Codec.none ? takeField : undefined);
+      const decompressed = codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
+      this.#open(span, decompressed, packed.codec === Codec.none ? takeField : undefined);
       return true;
     }
     return false;
   }
 
-  #open({ start }: BatchSpan, unpacked: Uint8Array, takeField?: TakeField): void {
-    this.#records = new RecordCursor(this.#run.bytes, start, unpacked, takeField);
+  #open({ start }: BatchSpan, decompressed: Uint8Array, takeField?: TakeField): void {
+    this.#records = new RecordCursor(this.#run.bytes, start, decompressed, takeField);
   }
 
   /** Adds the batch's offset to a decoding error. The failing batch is the one before #at. */
-  #blamed(error: unknown): unknown {
+  #withBatchOffset(error: unknown): unknown {
     if (!(error instanceof RecordsError || error instanceof CompressionError)) return error;
     const { start } = this.#run.spans[this.#at - 1]!;
     return this.#reading.damaged(batch.baseOffsetOf(this.#run.bytes, start), error.message, error);
@@ -112,5 +112,5 @@ export class RunRecords implements RecordSource {
 }
 
 function isLarge({ codec, bytes }: PackedRecords): boolean {
-  return codec !== Codec.none && bytes.length > UNPACK_NOW_BYTES_MAX;
+  return codec !== Codec.none && bytes.length > SYNC_DECOMPRESS_BYTES_MAX;
 }

@@ -12,7 +12,7 @@ export interface GatheringRules {
   kindOf(start: string): string;
 }
 
-const OF_CLIENTS: GatheringRules = { linesMax: LINES_OF_A_KIND_MAX, kindOf: (start) => start };
+const CLIENT_RULES: GatheringRules = { linesMax: LINES_OF_A_KIND_MAX, kindOf: (start) => start };
 
 interface Kind {
   readonly level: LogLevel;
@@ -41,7 +41,7 @@ export class GatheringLogger implements Logger {
   }
 
   /** Its level can be changed if that of `inner` can. */
-  static over(inner: Logger, clock: Clock, rules = OF_CLIENTS): GatheringLogger {
+  static over(inner: Logger, clock: Clock, rules = CLIENT_RULES): GatheringLogger {
     if (isAdjustable(inner)) return new AdjustableGatheringLogger(inner, clock, rules);
     return new GatheringLogger(inner, clock, rules);
   }
@@ -52,15 +52,15 @@ export class GatheringLogger implements Logger {
   }
 
   info(message: string, fields?: LogFields): void {
-    this.#tell("info", message, fields);
+    this.#log("info", message, fields);
   }
 
   warn(message: string, fields?: LogFields): void {
-    this.#tell("warn", message, fields);
+    this.#log("warn", message, fields);
   }
 
   error(message: string, fields?: LogFields): void {
-    this.#tell("error", message, fields);
+    this.#log("error", message, fields);
   }
 
   /** Logs the number of suppressed lines for each kind whose window has expired. */
@@ -69,16 +69,16 @@ export class GatheringLogger implements Logger {
     for (const [key, kind] of this.#kinds) {
       if (now - kind.sinceMs < GATHERING_MS) continue;
       this.#kinds.delete(key);
-      this.#tellRest(kind);
+      this.#logSuppressed(kind);
     }
   }
 
   end(): void {
-    for (const kind of this.#kinds.values()) this.#tellRest(kind);
+    for (const kind of this.#kinds.values()) this.#logSuppressed(kind);
     this.#kinds.clear();
   }
 
-  #tell(level: LogLevel, message: string, fields: LogFields | undefined): void {
+  #log(level: LogLevel, message: string, fields: LogFields | undefined): void {
     // The debug level disables suppression.
     const inner = this.#inner;
     if (isAdjustable(inner) && inner.level === "debug") return inner[level](message, fields);
@@ -97,7 +97,7 @@ export class GatheringLogger implements Logger {
     this.#inner[level](message, fields);
   }
 
-  #tellRest({ level, message, untold }: Kind): void {
+  #logSuppressed({ level, message, untold }: Kind): void {
     if (untold > 0) this.#inner[level](`${message}: more lines like this were suppressed`, { count: untold });
   }
 }

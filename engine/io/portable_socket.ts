@@ -100,8 +100,8 @@ export class PortableSocket implements Socket {
     this.#stopTimer();
     const certificate = isDone ? this.#raw.getPeerCertificate(true)?.raw ?? null : null;
     // A certificate that is presented must be valid, even if client authentication is optional.
-    const isWelcome = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
-    if (!isDone || !isWelcome) {
+    const isAccepted = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
+    if (!isDone || !isAccepted) {
       this.cut();
       return isDone ? NOT_TRUSTED : whyNoHandshake(this.#options.tls!);
     }

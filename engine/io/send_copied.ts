@@ -2,7 +2,7 @@ import type { DiskFile } from "./disk.ts";
 import { FILE_TOO_SHORT } from "./net.ts";
 
 /** Data to send on a socket: header bytes followed by a file range. */
-export interface HeadAndRange {
+export interface HeaderAndRange {
   readonly head: Uint8Array;
   readonly headBytes: number;
   readonly file: DiskFile;
@@ -12,7 +12,7 @@ export interface HeadAndRange {
 
 /** Implements `Socket.sendFile` by copying through `buffer`, without sendfile. `write` behaves like `Socket.write`. */
 export function sendCopied(
-  { file, head, headBytes, length, position }: HeadAndRange,
+  { file, head, headBytes, length, position }: HeaderAndRange,
   buffer: Uint8Array,
   write: (bytes: Uint8Array, start: number, end: number) => number,
 ): number {

@@ -7,16 +7,16 @@ import { authorizerSettings } from "../core/config/authorizer_settings.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import { KafkaError, UsageError } from "../core/model/errors.ts";
 import { isLoopback } from "../core/config/listener.ts";
-import type { OpeningWish } from "../core/model/opening.ts";
+import type { OpeningRequest } from "../core/model/opening.ts";
 import { apiVersionsRequest } from "../core/wire/api/18_api_versions.ts";
 import { FRAME_PREFIX_BYTES } from "../core/wire/wire_limits.ts";
 import { JoinTarget } from "./join_target.ts";
 import { networkAddresses } from "../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "./member_settings.ts";
 import type { NodeOptions } from "./node.ts";
-import { OPENED, freeControllerPort, namedHost, nodeListener, seatProperties } from "./seat.ts";
+import { OPENED, freeControllerPort, namedHost, nodeListener, memberStateProperties } from "./seat.ts";
 import type { Properties } from "./seat.ts";
-import { writeSeat } from "./seat_file.ts";
+import { writeMemberState } from "./seat_file.ts";
 
 type GrowthOptions = Pick<NodeOptions, "adopt" | "config" | "logger"> & { readonly net: Net };
 
@@ -33,9 +33,9 @@ export class Growth {
   readonly #options: GrowthOptions;
   readonly #broker: Broker;
   readonly #opened: (config: BrokerConfig) => void;
-  #door: Listener | null = null;
-  readonly #visitors = new Set<Socket>();
-  #underWay: Promise<void> | null = null;
+  #listener: Listener | null = null;
+  readonly #connections = new Set<Socket>();
+  #opening: Promise<void> | null = null;
 
   constructor(options: GrowthOptions, broker: Broker, opened: (config: BrokerConfig) => void) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class Growth {
         throw new UsageError("this node is secured: set controller.listener.enable=true to open it");
       }
       const accept = (socket: Socket) => this.#receive(socket, member);
-      this.#door = net.listen({ host, port, buffers: SYSTEM_BUFFERS, accept });
+      this.#listener = net.listen({ host, port, buffers: SYSTEM_BUFFERS, accept });
     } catch (error) {
       if (!(error instanceof UsageError || error instanceof NetError)) throw error;
       logger.info("the controller's port stays closed", { reason: error.message });
@@ -62,38 +62,38 @@ export class Growth {
   }
 
   /** Rejects with UsageError. */
-  open(wish: OpeningWish): Promise<void> {
-    return (this.#underWay ??= this.#open(wish).catch((error: unknown) => {
-      this.#underWay = null;
-      const isTold = error instanceof ConnectionLost || error instanceof KafkaError;
-      throw isTold ? new UsageError(error.message, { cause: error }) : error;
+  open(request: OpeningRequest): Promise<void> {
+    return (this.#opening ??= this.#open(request).catch((error: unknown) => {
+      this.#opening = null;
+      const isExpected = error instanceof ConnectionLost || error instanceof KafkaError;
+      throw isExpected ? new UsageError(error.message, { cause: error }) : error;
     }));
   }
 
   stop(): void {
-    this.#door?.stop();
-    for (const socket of this.#visitors) socket.close();
+    this.#listener?.stop();
+    for (const socket of this.#connections) socket.close();
   }
 
-  async #open(wish: OpeningWish): Promise<void> {
+  async #open(request: OpeningRequest): Promise<void> {
     const { config, net } = this.#options;
     const { addresses, store } = this.#broker;
     const bound = addresses.find(({ listener }) => listener === nodeListener(config).name)!;
-    const address = { host: namedHost(config) ?? await this.#hostOf(wish), port: bound.port };
+    const address = { host: namedHost(config) ?? await this.#hostOf(request), port: bound.port };
     const [described] = config.listeners.controllers;
     const below = described === undefined ? bound : { ...described, port: described.port - 1 };
-    const controllerPort = this.#door?.port ?? freeControllerPort(net, below, [wish.sparedPort]);
+    const controllerPort = this.#listener?.port ?? freeControllerPort(net, below, [request.sparedPort]);
     const seat = { address, controllerPort, servers: [] };
-    const properties = seatProperties(config, store.nodeId, seat);
+    const properties = memberStateProperties(config, store.nodeId, seat);
     const member = this.#memberConfig(properties);
     // As a cluster member, the node must pass its own authentication and authorization.
     await new JoinTarget(address, securityTowardsBrokers(member)).describe();
-    writeSeat(store.disk, store.dir, seat);
+    writeMemberState(store.disk, store.dir, seat);
     this.#opened(member);
   }
 
   /** Chooses the host that a node with a wildcard listener advertises to all clients from now on. */
-  async #hostOf({ askedHost, reachedHost }: OpeningWish): Promise<string> {
+  async #hostOf({ askedHost, reachedHost }: OpeningRequest): Promise<string> {
     if (isLoopback(reachedHost)) {
       const certified = await this.#certifiedHost(reachedHost);
       if (certified !== null) return certified;
@@ -120,28 +120,28 @@ export class Growth {
     const member = configWith(this.#options.config, properties);
     securityTowardsBrokers(member);
     checkControllerLogin(member);
-    if (!isEasierToEnter(member)) return member;
+    if (!isControllerLessSecure(member)) return member;
     const advice = "set controller.listener.enable=true if that is meant";
     throw new UsageError(`its controller listener would be less protected than the others: ${advice}`);
   }
 
   /** A node sends ApiVersions first, unlike a port scanner, and reconnects by itself. */
   #receive(socket: Socket, member: BrokerConfig): SocketHandler {
-    this.#visitors.add(socket);
+    this.#connections.add(socket);
     return {
-      onData: (bytes) => (asksVersions(bytes) ? this.#opened(member) : socket.close()),
+      onData: (bytes) => (isApiVersionsRequest(bytes) ? this.#opened(member) : socket.close()),
       onWritable() {},
       onEnd: () => socket.close(),
-      onClose: () => void this.#visitors.delete(socket),
+      onClose: () => void this.#connections.delete(socket),
     };
   }
 }
 
-function asksVersions(bytes: Uint8Array): boolean {
+function isApiVersionsRequest(bytes: Uint8Array): boolean {
   return bytes[FRAME_PREFIX_BYTES] === 0 && bytes[FRAME_PREFIX_BYTES + 1] === apiVersionsRequest.apiKey;
 }
 
-function isEasierToEnter(config: BrokerConfig): boolean {
+function isControllerLessSecure(config: BrokerConfig): boolean {
   const { controllers, security } = config.listeners;
   const own = nodeListener(config);
   const protocol = security.get(own.name)?.protocol;

@@ -24,11 +24,11 @@ import type { Node, NodeOptions, ZnodeRole } from "./node.ts";
 import { VoterPublisher } from "./voter_publisher.ts";
 import { ZnodeService } from "./znode_service.ts";
 
-const LOOK_MS = 100;
+const CHECK_MS = 100;
 /** How long a removed node waits for the leader to drop it from the voter set. */
 const LEAVING_MS_MAX = 10_000;
 /** A problem is logged once it has lasted this long. */
-const PATIENCE_MS = 15_000;
+const WARN_AFTER_MS = 15_000;
 
 /** Adds the role to a node that has just started. Stops that node if it fails. */
 export async function withZnodes(
@@ -78,10 +78,10 @@ class HostedZnodes implements ZnodeRole {
   #replica: ZnodeReplica;
   #votes: VoteGiver | null = null;
   #publisher: VoterPublisher | null = null;
-  #cancelLooks: Cancel = () => {};
-  #looking: Promise<void> | null = null;
+  #cancelChecks: Cancel = () => {};
+  #checking: Promise<void> | null = null;
   #ended: Promise<boolean> | null = null;
-  #amiss = { text: "", sinceMs: 0 };
+  #problem = { text: "", sinceMs: 0 };
 
   constructor(platform: Platform, options: NodeOptions, zoo: ZooService, node: Node) {
     this.#platform = platform;
@@ -111,19 +111,19 @@ class HostedZnodes implements ZnodeRole {
   async start(): Promise<void> {
     if (this.#node.broker !== null) await this.#agreeOnTree();
     if (this.#replica.treeId !== null) this.#open();
-    this.#cancelLooks = this.#platform.clock.every(LOOK_MS, () => {
-      this.#looking ??= this.#look().finally(() => (this.#looking = null));
+    this.#cancelChecks = this.#platform.clock.every(CHECK_MS, () => {
+      this.#checking ??= this.#check().finally(() => (this.#checking = null));
     });
   }
 
   /** Resolves to false if some data could not be written. */
   async stop(): Promise<boolean> {
     const { clock } = this.#platform;
-    this.#cancelLooks();
-    await this.#looking;
+    this.#cancelChecks();
+    await this.#checking;
     const untilMs = clock.monotonicMs() + LEAVING_MS_MAX;
     while (this.#isNeededToLeave() && clock.monotonicMs() < untilMs) {
-      await sleep(clock, LOOK_MS);
+      await sleep(clock, CHECK_MS);
     }
     return this.#end();
   }
@@ -132,12 +132,12 @@ class HostedZnodes implements ZnodeRole {
     return (this.#node.controller?.quorum ?? this.#node.broker!.store).image;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     try {
       await this.#agreeOnTree();
       if (this.#replica.treeId !== null && this.service === null && this.#ended === null) this.#open();
       this.#publisher?.look();
-      this.#tellIfLasting(this.#whatIsAmiss());
+      this.#warnIfLasting(this.#findProblem());
     } catch (error) {
       if (!(
         error instanceof DataDirectoryError ||
@@ -252,7 +252,7 @@ class HostedZnodes implements ZnodeRole {
     return voter.isLeading || voter.voters.some(({ id }) => id === nodeId);
   }
 
-  #whatIsAmiss(): string {
+  #findProblem(): string {
     const voter = this.service?.voter;
     if (this.#ended !== null) return "";
     if (voter === undefined) return "there is no tree yet: start the active controller with --zookeeper-port";
@@ -263,18 +263,18 @@ class HostedZnodes implements ZnodeRole {
     return isFewer ? "any voter that stops ends the service: start three nodes with --zookeeper-port" : "";
   }
 
-  #tellIfLasting(text: string): void {
+  #warnIfLasting(text: string): void {
     const nowMs = this.#platform.clock.monotonicMs();
-    if (text !== this.#amiss.text) this.#amiss = { text, sinceMs: nowMs };
-    if (text === "" || nowMs - this.#amiss.sinceMs < PATIENCE_MS) return;
-    this.#amiss.sinceMs = Infinity;
+    if (text !== this.#problem.text) this.#problem = { text, sinceMs: nowMs };
+    if (text === "" || nowMs - this.#problem.sinceMs < WARN_AFTER_MS) return;
+    this.#problem.sinceMs = Infinity;
     this.#logger.warn(text);
   }
 
   #fail(error: Error): void {
     if (this.#ended !== null) return;
     this.fault = error;
-    this.#cancelLooks();
+    this.#cancelChecks();
     this.#logger.error("not served until this node is restarted", { reason: error.message });
     void this.#end();
   }

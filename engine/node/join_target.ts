@@ -14,7 +14,7 @@ import type { HostAndPort } from "../core/config/member_config.ts";
 import { OPENING_LISTENER } from "../core/model/opening.ts";
 import { describeClusterRequest, describeClusterResponse } from "../core/wire/api/60_describe_cluster.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../core/wire/api/80_add_raft_voter.ts";
-import { describeQuorum, mayPass } from "../cluster/client/described_quorum.ts";
+import { describeQuorum, isTransient } from "../cluster/client/described_quorum.ts";
 import type { DescribedQuorum } from "../cluster/client/described_quorum.ts";
 
 export interface FoundCluster extends DescribedQuorum {
@@ -23,8 +23,8 @@ export interface FoundCluster extends DescribedQuorum {
   readonly controllers: readonly HostAndPort[];
 }
 
-const ANSWER_MS_MAX = 10_000;
-const ASK_AGAIN_MS = 50;
+const RESPONSE_MS_MAX = 10_000;
+const RETRY_MS = 50;
 /** A node closes its connections once when it becomes a cluster member. Repeated closes suggest TLS or SASL. */
 const CLOSINGS_MAX = 5;
 
@@ -45,7 +45,7 @@ export class JoinTarget {
     this.#security = security;
   }
 
-  async ask<Result>(work: (client: Client) => Promise<Result>, answerMsMax = ANSWER_MS_MAX): Promise<Result> {
+  async ask<Result>(work: (client: Client) => Promise<Result>, answerMsMax = RESPONSE_MS_MAX): Promise<Result> {
     const options = { clientId: "millrace-join", clock: new SystemClock(), answerMsMax };
     const client = await Client.connect({ ...this.#address, ...options, ...this.#security });
     try {
@@ -85,7 +85,7 @@ export class JoinTarget {
       const voter = { voterId: leaderId, voterDirectoryId: METADATA_TOPIC_ID, listeners };
       const { errorCode, errorMessage } = await this.ask((client) => client.call(
         { request: addRaftVoterRequest, response: addRaftVoterResponse },
-        { ...voter, clusterId, timeoutMs: ANSWER_MS_MAX },
+        { ...voter, clusterId, timeoutMs: RESPONSE_MS_MAX },
       ));
       if (errorCode === ErrorCode.NONE) throw new ConnectionLost("it is restarting as a cluster member");
       if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw this.#denied("Alter");
@@ -108,7 +108,7 @@ export class JoinTarget {
       try {
         return await work();
       } catch (error) {
-        if (!mayPass(error)) throw error;
+        if (!isTransient(error)) throw error;
         const text = `--join ${this.name}: ${error.message}`;
         // A connection that is closed during its TLS handshake looks like a refusal.
         const isOfTls = isRefusedByTls(error);
@@ -119,13 +119,13 @@ export class JoinTarget {
         const isFinal = error instanceof HostUnknown || closings === CLOSINGS_MAX;
         if (isFinal || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
         if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
-        await pause(ASK_AGAIN_MS);
+        await pause(RETRY_MS);
       }
     }
   }
 
-  #denied(rights: string): UsageError {
+  #denied(permissions: string): UsageError {
     const advice = "name it in super.users there";
-    return new UsageError(`the node's user needs ${rights} on the cluster at ${this.name}: ${advice}`);
+    return new UsageError(`the node's user needs ${permissions} on the cluster at ${this.name}: ${advice}`);
   }
 }

@@ -23,15 +23,15 @@ export class OwnSource implements MetadataSource {
   constructor(node: ControllerNode, leader: QuorumLeader) {
     this.#node = node;
     node.quorum.onImage((image, delta) => this.#committed(image, delta));
-    const tell = (leaderId: number, leaderEpoch: number): void => {
+    const reportLeader = (leaderId: number, leaderEpoch: number): void => {
       leader.heard(leaderEpoch, leaderId);
       const address = node.quorum.leaderAddress;
       if (address === null) leader.lose(NOBODY_LEADS);
       else leader.confirm(address);
     };
-    node.quorum.onLeader(tell);
+    node.quorum.onLeader(reportLeader);
     // A restarted node remembers the last leader, and gets no event unless that changes.
-    tell(node.quorum.leaderId, node.quorum.epoch);
+    reportLeader(node.quorum.leaderId, node.quorum.epoch);
   }
 
   get image(): MetadataImage {

@@ -10,7 +10,7 @@ import { quorumPlace } from "../core/config/member_config.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 
 /** The membership state that a node persists across restarts in a cluster that grows by `--join`. */
-export interface Seat {
+export interface MemberState {
   /** Where other brokers reach it. */
   readonly address: HostAndPort;
   /** Null: it is a broker only. */
@@ -49,7 +49,7 @@ export function listeningHost(config: BrokerConfig, address: HostAndPort): strin
   return isLoopback(host) && !config.listeners.advertised.has(name) ? address.host : host;
 }
 
-export function seatProperties(config: BrokerConfig, nodeId: number, seat: Seat): Properties {
+export function memberStateProperties(config: BrokerConfig, nodeId: number, seat: MemberState): Properties {
   const { address, controllerPort, servers } = seat;
   const before = nodeListener(config);
   const own = { ...before, port: address.port, host: listeningHost(config, address) };

@@ -5,9 +5,9 @@ import { formatHostAndPort } from "../core/config/listener.ts";
 import { parseAddress } from "../core/config/member_config.ts";
 import { formatProperties, parseProperties } from "../core/config/properties.ts";
 import type { Disk } from "../io/disk.ts";
-import type { Seat } from "./seat.ts";
+import type { MemberState } from "./seat.ts";
 
-export function writeSeat(disk: Disk, dir: string, { address, controllerPort, servers }: Seat): void {
+export function writeMemberState(disk: Disk, dir: string, { address, controllerPort, servers }: MemberState): void {
   const text = formatProperties([
     ["address", formatHostAndPort(address.host, address.port)],
     ["controller.port", String(controllerPort ?? "none")],
@@ -17,7 +17,7 @@ export function writeSeat(disk: Disk, dir: string, { address, controllerPort, se
 }
 
 /** Null: there is none. Throws DataDirectoryError. */
-export function readSeat(disk: Disk, dir: string): Seat | null {
+export function readMemberState(disk: Disk, dir: string): MemberState | null {
   const path = `${dir}/${SEAT_FILE}`;
   const bytes = disk.readAll(path);
   if (bytes === null) return null;

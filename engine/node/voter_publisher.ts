@@ -1,6 +1,6 @@
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import { TREE_VOTERS_CONFIG, znodeVotersOf } from "../cluster/metadata/configs/znode_configs.ts";
-import { isOfPeer } from "../cluster/raft/peers.ts";
+import { isPeerError } from "../cluster/raft/peers.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import {
@@ -39,7 +39,7 @@ export class VoterPublisher {
     if (value === znodeVotersOf(image).join()) return;
     this.#nextTryMs = this.#clock.monotonicMs() + RETRY_MS;
     this.#publish(leaderAddress, value).catch((error: unknown) => {
-      if (!isOfPeer(error)) throw error;
+      if (!isPeerError(error)) throw error;
     });
   }
 

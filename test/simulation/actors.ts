@@ -12,7 +12,7 @@ import { offsetFetchRequest, offsetFetchResponse } from "../../engine/core/wire/
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
 import { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../engine/core/wire/api/25_add_offsets_to_txn.ts";
 import { crc32c, makeBatch } from "../support/log_harness.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 import type { History, Seen } from "./history.ts";
@@ -73,15 +73,15 @@ abstract class Sender {
     for (;;) {
       const host = await this.caller.leaderOf(this.topic, partition);
       try {
-        const answer = await this.caller.ask(host, PRODUCE, body, version);
-        const { baseOffset, errorCode } = answer.responses[0]!.partitionResponses[0]!;
+        const response = await this.caller.ask(host, PRODUCE, body, version);
+        const { baseOffset, errorCode } = response.responses[0]!.partitionResponses[0]!;
         if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) {
           this.#sequences.set(partition, baseSequence + 1);
           return errorCode === ErrorCode.NONE ? baseOffset : -1;
         }
         if (!COME_AGAIN.has(errorCode)) throw new MustBegin(`produce: ${errorName(errorCode as ErrorCode)}`);
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!(error instanceof NoResponse)) throw error;
       }
       this.caller.forgetLeader(this.topic, partition);
       await this.caller.pause();
@@ -93,9 +93,9 @@ abstract class Sender {
 export class IdempotentProducer extends Sender {
   async produce(partition: number, value: string): Promise<void> {
     if (this.identity === null) {
-      const answer = await this.caller.anybody(INIT, { transactionalId: null, transactionTimeoutMs: 0 });
-      if (answer.errorCode !== ErrorCode.NONE) return this.caller.pause();
-      this.become(answer);
+      const response = await this.caller.anybody(INIT, { transactionalId: null, transactionTimeoutMs: 0 });
+      if (response.errorCode !== ErrorCode.NONE) return this.caller.pause();
+      this.become(response);
     }
     try {
       const offset = await this.send(partition, value, null);
@@ -175,20 +175,20 @@ export class TransactionalProducer extends Sender {
       v3AndBelowTopics: [{ name: this.topic, partitions: [partition] }],
     };
     await this.#ask(async (host) => {
-      const answer = await this.caller.ask(host, ADD_PARTITIONS, body, OLD_VERSIONS.addPartitions);
-      return { errorCode: answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode };
+      const response = await this.caller.ask(host, ADD_PARTITIONS, body, OLD_VERSIONS.addPartitions);
+      return { errorCode: response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode };
     });
   }
 
-  async #ask<Answer extends { errorCode: number }>(ask: (host: string) => Promise<Answer>): Promise<Answer> {
+  async #ask<Response extends { errorCode: number }>(ask: (host: string) => Promise<Response>): Promise<Response> {
     for (;;) {
       const host = await this.caller.coordinatorOf("transaction", this.#id);
       try {
-        const answer = await ask(host);
-        if (answer.errorCode === ErrorCode.NONE) return answer;
-        if (!COME_AGAIN.has(answer.errorCode)) throw new MustBegin(errorName(answer.errorCode as ErrorCode));
+        const response = await ask(host);
+        if (response.errorCode === ErrorCode.NONE) return response;
+        if (!COME_AGAIN.has(response.errorCode)) throw new MustBegin(errorName(response.errorCode as ErrorCode));
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!(error instanceof NoResponse)) throw error;
       }
       this.caller.forgetCoordinator("transaction", this.#id);
       await this.caller.pause();
@@ -218,8 +218,8 @@ export class Reader {
     const partitions = [{ partition, currentLeaderEpoch, fetchOffset, partitionMaxBytes: 4096 }];
     try {
       const body = { maxWaitMs: 100, minBytes: 1, isolationLevel: 1, topics: [{ topic: TOPIC, partitions }] };
-      const answer = await this.#caller.ask(host, FETCH, body, FETCH_BY_NAME);
-      const found = answer.responses[0]!.partitions[0]!;
+      const response = await this.#caller.ask(host, FETCH, body, FETCH_BY_NAME);
+      const found = response.responses[0]!.partitions[0]!;
       if (found.errorCode === ErrorCode.NONE) {
         const { next, records } = readCommitted(found.records ?? new Uint8Array(), found.abortedTransactions ?? [], fetchOffset);
         this.#history.sawRecords(partition, records);
@@ -229,7 +229,7 @@ export class Reader {
         throw new Violation(`a consumer at ${partition}:${fetchOffset} is answered ${errorName(found.errorCode as ErrorCode)}`);
       }
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
     }
     this.#caller.forgetLeader(TOPIC, partition);
     await this.#caller.pause();
@@ -281,8 +281,8 @@ export class Committer {
     const committedOffset = ++this.#asked;
     const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }];
     const errorCode = await this.#ask(async (host) => {
-      const answer = await this.#caller.ask(host, COMMIT_OFFSETS, { groupId: this.#groupId, memberId: "", topics }, OFFSETS_BY_NAME);
-      return answer.topics[0]!.partitions[0]!.errorCode;
+      const response = await this.#caller.ask(host, COMMIT_OFFSETS, { groupId: this.#groupId, memberId: "", topics }, OFFSETS_BY_NAME);
+      return response.topics[0]!.partitions[0]!.errorCode;
     });
     if (errorCode === ErrorCode.NONE) this.#told = committedOffset;
   }
@@ -291,8 +291,8 @@ export class Committer {
     const groups = [{ groupId: this.#groupId, topics: [{ name: TOPIC, partitionIndexes: [0] }] }];
     let offset = -1;
     const errorCode = await this.#ask(async (host) => {
-      const answer = await this.#caller.ask(host, FETCH_OFFSETS, { groups }, OFFSETS_BY_NAME);
-      const [group] = answer.groups;
+      const response = await this.#caller.ask(host, FETCH_OFFSETS, { groups }, OFFSETS_BY_NAME);
+      const [group] = response.groups;
       offset = group!.topics[0]?.partitions[0]?.committedOffset ?? -1;
       return group!.errorCode;
     });
@@ -309,7 +309,7 @@ export class Committer {
         const errorCode = await ask(host);
         if (!COME_AGAIN.has(errorCode)) return errorCode;
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!(error instanceof NoResponse)) throw error;
         this.#givenUp.add(this.#asked);
       }
       this.#caller.forgetCoordinator("group", this.#groupId);

@@ -52,8 +52,8 @@ export async function configure(caller: Caller, topic: string, name: string, val
 
 /** Null: back to where it was. */
 export async function reassign(caller: Caller, name: string, partitionIndex: number, replicas: readonly number[] | null): Promise<void> {
-  const answer = await caller.anybody(REASSIGN, { topics: [{ name, partitions: [{ partitionIndex, replicas }] }] });
-  const errorCode = answer.errorCode === ErrorCode.NONE ? answer.responses[0]!.partitions[0]!.errorCode : answer.errorCode;
+  const response = await caller.anybody(REASSIGN, { topics: [{ name, partitions: [{ partitionIndex, replicas }] }] });
+  const errorCode = response.errorCode === ErrorCode.NONE ? response.responses[0]!.partitions[0]!.errorCode : response.errorCode;
   if (OF_REASSIGNMENTS.has(errorCode)) return;
   throw new Violation(`${name}-${partitionIndex} cannot move to [${replicas?.join() ?? "where it was"}]: ${errorName(errorCode as ErrorCode)}`);
 }

@@ -19,7 +19,7 @@ const AGAIN_MS = 100;
 export type CoordinatorKind = "group" | "transaction";
 
 /** Nobody answered in time: what was asked for may have happened or not. */
-export class NoAnswer extends Error {}
+export class NoResponse extends Error {}
 
 /** Time and network of a caller, where they are not those of a simulated world. */
 export interface Surroundings {
@@ -67,10 +67,10 @@ export class Caller {
     for (;;) {
       const known = this.#leaders.get(key);
       if (known !== undefined) return known;
-      const answer = await this.anybody(METADATA, { topics: [{ name: topic }] });
-      const [found] = answer.topics;
+      const response = await this.anybody(METADATA, { topics: [{ name: topic }] });
+      const [found] = response.topics;
       for (const { leaderEpoch, leaderId, partitionIndex } of found?.partitions ?? []) {
-        const node = answer.brokers.find(({ nodeId }) => nodeId === leaderId);
+        const node = response.brokers.find(({ nodeId }) => nodeId === leaderId);
         if (node === undefined || !this.#isNews(`${found!.topicId}-${partitionIndex}`, leaderEpoch)) continue;
         this.#leaders.set(`${topic}-${partitionIndex}`, node.host);
         this.#epochs.set(`${topic}-${partitionIndex}`, leaderEpoch);
@@ -110,8 +110,8 @@ export class Caller {
       const known = this.#coordinators.get(name);
       if (known !== undefined) return known;
       const keyType = kind === "group" ? 0 : 1;
-      const answer = await this.anybody(FIND_COORDINATOR, { keyType, coordinatorKeys: [key] });
-      const [found] = answer.coordinators;
+      const response = await this.anybody(FIND_COORDINATOR, { keyType, coordinatorKeys: [key] });
+      const [found] = response.coordinators;
       if (found!.errorCode === ErrorCode.NONE) this.#coordinators.set(name, found!.host);
       else await this.pause();
     }
@@ -128,14 +128,14 @@ export class Caller {
       try {
         return await this.ask(host, call, value);
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!(error instanceof NoResponse)) throw error;
         this.#next++;
         await this.pause();
       }
     }
   }
 
-  /** Rejects with NoAnswer. */
+  /** Rejects with NoResponse. */
   async ask<Q extends Fields, S extends Fields>(
     host: string,
     call: Call<Q, S>,
@@ -145,14 +145,14 @@ export class Caller {
     const connecting = this.#clients.get(host) ?? this.#around.connect(host);
     this.#clients.set(host, connecting);
     const late = Promise.withResolvers<never>();
-    const cancel = this.#around.after(CALL_MS_MAX, () => late.reject(new NoAnswer(`${host} says nothing`)));
+    const cancel = this.#around.after(CALL_MS_MAX, () => late.reject(new NoResponse(`${host} says nothing`)));
     try {
       const answered = connecting.then((client) => client.call(call, value, version));
       return await Promise.race([answered, late.promise]);
     } catch (error) {
       if (this.#clients.get(host) === connecting) this.#clients.delete(host);
       connecting.then((client) => client.close(), () => {});
-      throw error instanceof NoAnswer ? error : new NoAnswer(`${host}: ${(error as Error).message}`);
+      throw error instanceof NoResponse ? error : new NoResponse(`${host}: ${(error as Error).message}`);
     } finally {
       cancel();
     }

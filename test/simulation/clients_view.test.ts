@@ -70,14 +70,14 @@ test("a new leader tells no latest offset until it knows what is committed", () 
 });
 
 /** Asks again while the coordinator loads. */
-function loaded<Answer extends { errorCode: number }>(harness: ClusterHarness, ask: () => Answer): Answer {
-  let answer = ask();
-  for (let tries = 0; answer.errorCode !== 0 && tries < 30; tries++) {
+function loaded<Response extends { errorCode: number }>(harness: ClusterHarness, ask: () => Response): Response {
+  let response = ask();
+  for (let tries = 0; response.errorCode !== 0 && tries < 30; tries++) {
     harness.world.time.advance(100);
-    answer = ask();
+    response = ask();
   }
-  expect(answer.errorCode).toBe(0);
-  return answer;
+  expect(response.errorCode).toBe(0);
+  return response;
 }
 
 /** Each joins at a broker, and returns its heartbeat. */

@@ -84,9 +84,9 @@ export class ClusterHarness {
 
   call<Q extends Fields, S extends Fields>(to: number, call: Call<Q, S>, body: InputOfFields<Q>, version?: number): ValueOfFields<S> {
     const client = this.world.connect(this.node(to).name);
-    const answer = this.world.wait(client.call(call, body, version));
+    const response = this.world.wait(client.call(call, body, version));
     client.close();
-    return answer;
+    return response;
   }
 
   /** With acks=all, to the leader. */

@@ -3,7 +3,7 @@ import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_p
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { TOPIC } from "./actors.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
@@ -25,10 +25,10 @@ export class HastyProducer {
     const partitionData = [{ index: partition, records: [makeBatch([`h-${this.#count++}`])] }];
     const body = { acks: 1, timeoutMs: 1_500, topicData: [{ name: TOPIC, partitionData }] };
     try {
-      const answer = await this.#caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
-      if (answer.responses[0]!.partitionResponses[0]!.errorCode === 0) return;
+      const response = await this.#caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
+      if (response.responses[0]!.partitionResponses[0]!.errorCode === 0) return;
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
     }
     this.#caller.forgetLeader(TOPIC, partition);
   }

@@ -14,7 +14,7 @@ import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN, isIntact } from "./actors.ts";
 import { configure, createTopic, reassign, someBrokers } from "./admin.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 
@@ -96,12 +96,12 @@ export class Housekeeper {
     const sent = Array.from({ length: 1 + chance.below(4) }, () => ({ key: chance.one(KEYS), value: `v${this.#count++}` }));
     const records = [makeBatch(sent.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) })))];
     const body = { acks: -1, timeoutMs: 1_500, topicData: [{ name: this.#topic, partitionData: [{ index: 0, records }] }] };
-    const answer = await this.#ask(async (host) =>
+    const response = await this.#ask(async (host) =>
       (await this.#caller.ask(host, PRODUCE, body, BY_NAME)).responses[0]!.partitionResponses[0]!);
-    if (answer === null) return;
+    if (response === null) return;
     const last = this.#acknowledged.at(-1)?.offset ?? -1;
-    if (answer.baseOffset <= last) throw new Violation(`${this.#topic} gives out offset ${answer.baseOffset} after ${last}`);
-    this.#acknowledged.push(...sent.map((record, index) => ({ ...record, offset: answer.baseOffset + index })));
+    if (response.baseOffset <= last) throw new Violation(`${this.#topic} gives out offset ${response.baseOffset} after ${last}`);
+    this.#acknowledged.push(...sent.map((record, index) => ({ ...record, offset: response.baseOffset + index })));
   }
 
   async #reconfigure(chance: Chance): Promise<void> {
@@ -169,9 +169,9 @@ export class Housekeeper {
 
   async #offsetAt(timestamp: number): Promise<number | null> {
     const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, timestamp }] }];
-    const answer = await this.#ask(async (host) =>
+    const response = await this.#ask(async (host) =>
       (await this.#caller.ask(host, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics })).topics[0]!.partitions[0]!);
-    return answer?.offset ?? null;
+    return response?.offset ?? null;
   }
 
   /** Up to the high watermark, from one leader. Null: it has gone, lags behind `end`, or has deleted some meanwhile. */
@@ -180,10 +180,10 @@ export class Housekeeper {
     const wait = this.#options.isTiered === true ? { maxWaitMs: 300, minBytes: 1 } : { maxWaitMs: 0, minBytes: 0 };
     for (let fetchOffset = start; ; ) {
       const topics = [{ topic: this.#topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
-      const answer = await this.#ask(async (host) =>
+      const response = await this.#ask(async (host) =>
         (await this.#caller.ask(host, FETCH, { ...wait, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
-      if (answer === null || answer.highWatermark < end) return null;
-      const bytes = answer.records ?? new Uint8Array();
+      if (response === null || response.highWatermark < end) return null;
+      const bytes = response.records ?? new Uint8Array();
       const before = fetchOffset;
       for (const span of batchesIn(bytes, 0, bytes.length)) {
         if (!isIntact(bytes, span)) return null;
@@ -192,21 +192,21 @@ export class Housekeeper {
         }
         fetchOffset = batch.nextOffsetOf(bytes, span.start);
       }
-      if (fetchOffset >= answer.highWatermark) return { found, position: fetchOffset };
+      if (fetchOffset >= response.highWatermark) return { found, position: fetchOffset };
       if (fetchOffset === before && this.#options.isTiered === true) return null; // a download is under way
-      if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${answer.highWatermark}`);
+      if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${response.highWatermark}`);
     }
   }
 
   /** Once. Null: no answer, or an error that passes. */
-  async #ask<Answer extends { errorCode: number }>(ask: (host: string) => Promise<Answer>, possible?: ErrorCode): Promise<Answer | null> {
+  async #ask<Response extends { errorCode: number }>(ask: (host: string) => Promise<Response>, possible?: ErrorCode): Promise<Response | null> {
     try {
-      const answer = await ask(await this.#caller.leaderOf(this.#topic, 0));
-      const { errorCode } = answer;
-      if (errorCode === ErrorCode.NONE) return answer;
+      const response = await ask(await this.#caller.leaderOf(this.#topic, 0));
+      const { errorCode } = response;
+      if (errorCode === ErrorCode.NONE) return response;
       if (!COME_AGAIN.has(errorCode) && errorCode !== possible) throw new Violation(`${this.#topic} answers ${errorName(errorCode as ErrorCode)}`);
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
     }
     this.#caller.forgetLeader(this.#topic, 0);
     return null;

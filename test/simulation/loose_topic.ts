@@ -9,7 +9,7 @@ import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_p
 import { committedRecords } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN } from "./actors.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 import type { SteadyCluster } from "./steady_cluster.ts";
@@ -49,13 +49,13 @@ export class LooseTopic {
     const partitionData = [{ index: 0, records: [makeBatch([value])] }];
     const body = { acks: -1, timeoutMs: 1_500, topicData: [{ name: NAME, partitionData }] };
     try {
-      const answer = await this.#caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
-      const { baseOffset, errorCode } = answer.responses[0]!.partitionResponses[0]!;
+      const response = await this.#caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
+      const { baseOffset, errorCode } = response.responses[0]!.partitionResponses[0]!;
       if (errorCode === ErrorCode.NONE) this.#acknowledged.push({ offset: baseOffset, value, epoch });
       else if (!COME_AGAIN.has(errorCode)) throw new Violation(`topic ${NAME} answers ${errorName(errorCode as ErrorCode)}`);
       else this.#caller.forgetLeader(NAME, 0);
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
       this.#caller.forgetLeader(NAME, 0);
     }
   }

@@ -47,18 +47,18 @@ export class QuorumInvariants {
     const requests: { -readonly [Name in keyof QuorumRequests]: QuorumRequests[Name] } = quorum.requests;
     const [vote, fetch] = [requests.vote.bind(requests), requests.fetch.bind(requests)];
     requests.vote = async (request, version) => {
-      const answer = await vote(request, version);
+      const response = await vote(request, version);
       const { preVote, replicaEpoch, replicaId } = request.topics[0]!.partitions[0]!;
-      const isGranted = answer.topics[0]?.partitions[0]?.voteGranted === true;
+      const isGranted = response.topics[0]?.partitions[0]?.voteGranted === true;
       if (isAlive() && isGranted && !preVote) this.#voted(node, replicaEpoch, replicaId);
-      return answer;
+      return response;
     };
     requests.fetch = async (request, version) => {
-      const answer = await fetch(request, version);
-      const { errorCode, highWatermark = 0 } = answer.responses[0]?.partitions[0] ?? {};
+      const response = await fetch(request, version);
+      const { errorCode, highWatermark = 0 } = response.responses[0]?.partitions[0] ?? {};
       const { currentLeaderEpoch } = request.topics[0]!.partitions[0]!;
       if (isAlive() && errorCode === 0 && highWatermark > 0) this.#committed(highWatermark - 1, currentLeaderEpoch);
-      return answer;
+      return response;
     };
   }
 

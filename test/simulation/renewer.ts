@@ -9,7 +9,7 @@ import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import { COME_AGAIN, readCommitted } from "./actors.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 
@@ -63,8 +63,8 @@ export class Renewer {
 
   async #delete({ topicId }: Topic): Promise<void> {
     for (;;) {
-      const answer = await this.#caller.anybody(DELETE, { topics: [{ name: null, topicId }], timeoutMs: 3_000 });
-      const { errorCode } = answer.responses[0]!;
+      const response = await this.#caller.anybody(DELETE, { topics: [{ name: null, topicId }], timeoutMs: 3_000 });
+      const { errorCode } = response.responses[0]!;
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return;
       await this.#caller.pause();
     }
@@ -73,8 +73,8 @@ export class Renewer {
   async #produce({ acknowledged, topicId }: Topic, value: string): Promise<void> {
     const partitionData = [{ index: 0, records: [makeBatch([value])] }];
     const body = { acks: -1, timeoutMs: 1_500, topicData: [{ topicId, partitionData }] };
-    const answer = await this.#askLeader((host) => this.#caller.ask(host, PRODUCE, body));
-    const { baseOffset, errorCode } = answer?.responses[0]!.partitionResponses[0] ?? NOTHING;
+    const response = await this.#askLeader((host) => this.#caller.ask(host, PRODUCE, body));
+    const { baseOffset, errorCode } = response?.responses[0]!.partitionResponses[0] ?? NOTHING;
     if (errorCode === ErrorCode.NONE) acknowledged.set(baseOffset, value);
     else if (errorCode !== NOTHING.errorCode) this.#judgeError(errorCode);
   }
@@ -85,8 +85,8 @@ export class Renewer {
     for (let fetchOffset = 0; fetchOffset <= last;) {
       const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 16 }];
       const body = { maxWaitMs: 100, minBytes: 1, topics: [{ topicId, partitions }] };
-      const answer = await this.#askLeader((host) => this.#caller.ask(host, FETCH, body));
-      const found = answer?.responses[0]?.partitions[0];
+      const response = await this.#askLeader((host) => this.#caller.ask(host, FETCH, body));
+      const found = response?.responses[0]?.partitions[0];
       if (found === undefined || found.errorCode !== ErrorCode.NONE) {
         if (found !== undefined) this.#judgeError(found.errorCode);
         await this.#caller.pause();
@@ -110,12 +110,12 @@ export class Renewer {
   }
 
   /** Null: no answer. */
-  async #askLeader<Answer>(ask: (host: string) => Promise<Answer>): Promise<Answer | null> {
+  async #askLeader<Response>(ask: (host: string) => Promise<Response>): Promise<Response | null> {
     const host = await this.#caller.leaderOf(NAME, 0);
     try {
       return await ask(host);
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
       this.#caller.forgetLeader(NAME, 0);
       return null;
     }

@@ -21,9 +21,9 @@ test("what acks=all acknowledged is on every replica, and stays when the leader 
     const client = world.connect(to);
     const partitionData = [{ index: 0, records: [makeBatch([value])] }];
     const topicData = [{ name: "t", partitionData }];
-    const answer = world.wait(client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 5000, topicData }, 9));
+    const response = world.wait(client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 5000, topicData }, 9));
     client.close();
-    return answer.responses[0]!.partitionResponses[0]!;
+    return response.responses[0]!.partitionResponses[0]!;
   };
   expect(produce("n1", "one")).toMatchObject({ errorCode: 0, baseOffset: 0 });
   const valuesAt = (id: number) => readValues(cluster.nodes[id - 1]!.store!.partitions.find("t", 0)!.log);

@@ -118,10 +118,10 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     const { network } = harness.world;
     const transactionalId = "x";
     /** Until nothing is in its way. */
-    const ask = <Answer extends { errorCode: number }>(to: () => number, question: (id: number) => Answer): Answer => {
+    const ask = <Response extends { errorCode: number }>(to: () => number, question: (id: number) => Response): Response => {
       for (;;) {
-        const answer = question(to());
-        if (answer.errorCode === 0) return answer;
+        const response = question(to());
+        if (response.errorCode === 0) return response;
         harness.world.time.advance(100);
       }
     };
@@ -141,8 +141,8 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
       const { producerEpoch, producerId } = identity;
       const records = [makeBatch([value], { producerEpoch, producerId, baseSequence: 0, attributes: TRANSACTIONAL_BIT })];
       const topicData = [{ name: "marked", partitionData: [{ index: 0, records }] }];
-      const answer = harness.call(id, PRODUCE, { transactionalId, acks: 1, timeoutMs: 5_000, topicData }, PRODUCE_BY_NAME);
-      return answer.responses[0]!.partitionResponses[0]!;
+      const response = harness.call(id, PRODUCE, { transactionalId, acks: 1, timeoutMs: 5_000, topicData }, PRODUCE_BY_NAME);
+      return response.responses[0]!.partitionResponses[0]!;
     });
     const finish = (committed: boolean) => {
       const { producerEpoch, producerId } = identity;

@@ -23,8 +23,8 @@ function join(harness: ClusterHarness, groupId: string): void {
   let isReady = false;
   for (let beats = 0; !isReady; beats++) {
     if (beats === 50) throw new Error(`group ${groupId} has nothing to read`);
-    const answer = harness.world.wait(beats === 0 ? member.heartbeat(["t"], 0) : member.heartbeat());
-    isReady = (answer.assignment?.topicPartitions ?? []).length > 0;
+    const response = harness.world.wait(beats === 0 ? member.heartbeat(["t"], 0) : member.heartbeat());
+    isReady = (response.assignment?.topicPartitions ?? []).length > 0;
     harness.world.time.advance(500);
   }
 }

@@ -7,7 +7,7 @@ import { shareFetchRequest, shareFetchResponse } from "../../engine/core/wire/ap
 import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../engine/core/wire/api/79_share_acknowledge.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
-import { NoAnswer } from "./caller.ts";
+import { NoResponse } from "./caller.ts";
 import type { Caller } from "./caller.ts";
 import { Violation } from "./history.ts";
 
@@ -46,7 +46,7 @@ export class ShareReader {
     try {
       await this.#read(host, this.#topicId, partition, chance.is(0.7) ? ACCEPT : RELEASE);
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
       this.#caller.forgetLeader(TOPIC, partition);
     }
   }
@@ -55,14 +55,14 @@ export class ShareReader {
     const host = await this.#caller.coordinatorOf("group", GROUP);
     const subscribedTopicNames = this.#memberEpoch === 0 ? [TOPIC] : null;
     try {
-      const answer = await this.#caller.ask(host, HEARTBEAT, { ...this.#member, memberEpoch: this.#memberEpoch, subscribedTopicNames });
-      if (answer.errorCode === ErrorCode.NONE) {
-        this.#memberEpoch = answer.memberEpoch;
+      const response = await this.#caller.ask(host, HEARTBEAT, { ...this.#member, memberEpoch: this.#memberEpoch, subscribedTopicNames });
+      if (response.errorCode === ErrorCode.NONE) {
+        this.#memberEpoch = response.memberEpoch;
         return;
       }
-      if (answer.errorCode === ErrorCode.UNKNOWN_MEMBER_ID || answer.errorCode === ErrorCode.FENCED_MEMBER_EPOCH) this.#memberEpoch = 0;
+      if (response.errorCode === ErrorCode.UNKNOWN_MEMBER_ID || response.errorCode === ErrorCode.FENCED_MEMBER_EPOCH) this.#memberEpoch = 0;
     } catch (error) {
-      if (!(error instanceof NoAnswer)) throw error;
+      if (!(error instanceof NoResponse)) throw error;
     }
     this.#caller.forgetCoordinator("group", GROUP);
   }
@@ -84,8 +84,8 @@ export class ShareReader {
       if (done.has(offset)) throw new Violation(`${partitionIndex}:${offset} was done, and is delivered to the share group again`);
     }
     const said = acquired.map((range) => ({ ...range, acknowledgeTypes: [type] }));
-    const answer = await this.#caller.ask(host, ACKNOWLEDGE, { ...this.#member, shareSessionEpoch: LAST, topics: about(said) });
-    const isDone = answer.errorCode === ErrorCode.NONE && answer.responses[0]?.partitions[0]?.errorCode === ErrorCode.NONE;
+    const response = await this.#caller.ask(host, ACKNOWLEDGE, { ...this.#member, shareSessionEpoch: LAST, topics: about(said) });
+    const isDone = response.errorCode === ErrorCode.NONE && response.responses[0]?.partitions[0]?.errorCode === ErrorCode.NONE;
     if (!isDone || type !== ACCEPT) return;
     for (const offset of acquired.flatMap(offsetsOf)) done.add(offset);
     this.accepted = [...this.#done.values()].reduce((sum, { size }) => sum + size, 0);

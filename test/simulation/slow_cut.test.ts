@@ -31,9 +31,9 @@ test.each([
   const produce = (to: string, value: string, acks: number) => {
     const client = world.connect(to);
     const topicData = [{ name: "t", partitionData: [{ index: 0, records: [makeBatch([value])] }] }];
-    const answer = world.wait(client.call(PRODUCE, { acks, timeoutMs: 5_000, topicData }, 12));
+    const response = world.wait(client.call(PRODUCE, { acks, timeoutMs: 5_000, topicData }, 12));
     client.close();
-    expect(answer.responses[0]!.partitionResponses[0]!.errorCode).toBe(0);
+    expect(response.responses[0]!.partitionResponses[0]!.errorCode).toBe(0);
   };
   until(() => cluster.nodes.every(({ store }) => store!.partitions.openedAt("t", 0) !== undefined));
   produce("n1", "everywhere", -1);

@@ -4,7 +4,7 @@
  */
 import { CALM_NETWORK } from "../support/simulated/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
-import { CUT_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
+import { TRUNCATION_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";
@@ -245,7 +245,7 @@ class Story {
     };
     const info: Logger["info"] = (message, fields) => {
       log(message, fields);
-      if (message !== CUT_MESSAGE) return;
+      if (message !== TRUNCATION_MESSAGE) return;
       const node = this.#cluster.nodes.find((one) => one.name === name)!;
       this.#faults.wasCut(node, fields!.topic as string, fields!.partition as number, fields!.from as number);
     };

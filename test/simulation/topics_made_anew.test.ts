@@ -14,8 +14,8 @@ function withDeletedRecords(seed: number): ClusterHarness {
   harness.createTopic("t", [ALL]);
   for (const value of ["a", "b", "c", "d", "e"]) harness.produce("t", value);
   const partitions = [{ partitionIndex: 0, offset: 4 }];
-  const answer = harness.call(1, DELETE_RECORDS, { topics: [{ name: "t", partitions }], timeoutMs: 5_000 });
-  expect(answer.topics[0]!.partitions[0]!.errorCode).toBe(0);
+  const response = harness.call(1, DELETE_RECORDS, { topics: [{ name: "t", partitions }], timeoutMs: 5_000 });
+  expect(response.topics[0]!.partitions[0]!.errorCode).toBe(0);
   harness.world.time.advance(CHECKPOINTED_MS);
   return harness;
 }

@@ -44,8 +44,8 @@ export class TransactionSteps {
       v3AndBelowTopics: [{ name: topic, partitions: [0] }],
     };
     this.#retry(() => {
-      const answer = harness.call(this.#coordinator, ADD_PARTITIONS, added, OLD_VERSIONS.addPartitions);
-      return { errorCode: answer.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode };
+      const response = harness.call(this.#coordinator, ADD_PARTITIONS, added, OLD_VERSIONS.addPartitions);
+      return { errorCode: response.resultsByTopicV3AndBelow[0]!.resultsByPartition[0]!.partitionErrorCode };
     });
     const baseSequence = this.#sequences.get(topic) ?? 0;
     const records = [makeBatch([value], { producerEpoch, producerId, baseSequence, attributes: TRANSACTIONAL_BIT })];
@@ -58,12 +58,12 @@ export class TransactionSteps {
     this.#retry(() => this.#harness.call(this.#coordinator, END_TXN, { ...this.who, committed }, OLD_VERSIONS.endTxn));
   }
 
-  #retry<Answer extends { errorCode: number }>(ask: () => Answer): Answer {
+  #retry<Response extends { errorCode: number }>(ask: () => Response): Response {
     const { time } = this.#harness.world;
     for (const endMs = time.nowMs + STEP_MS_MAX; ; time.advance(RETRY_MS)) {
-      const answer = ask();
-      if (answer.errorCode === 0) return answer;
-      if (time.nowMs > endMs) throw new Error(`not within ${STEP_MS_MAX} simulated ms: error ${answer.errorCode}`);
+      const response = ask();
+      if (response.errorCode === 0) return response;
+      if (time.nowMs > endMs) throw new Error(`not within ${STEP_MS_MAX} simulated ms: error ${response.errorCode}`);
     }
   }
 }

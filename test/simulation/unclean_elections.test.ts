@@ -37,8 +37,8 @@ test("an administrator has the preferred replica lead, or one that lacks records
   harness.createTopic("t", [[1, 2]]);
   harness.produce("t", "one");
   const elect = (electionType: number) => {
-    const answer = harness.call(3, ELECT, { electionType, topicPartitions: [{ topic: "t", partitions: [0] }] });
-    return answer.replicaElectionResults[0]!.partitionResult[0]!.errorCode;
+    const response = harness.call(3, ELECT, { electionType, topicPartitions: [{ topic: "t", partitions: [0] }] });
+    return response.replicaElectionResults[0]!.partitionResult[0]!.errorCode;
   };
   expect(elect(PREFERRED)).toBe(ErrorCode.ELECTION_NOT_NEEDED);
   harness.node(1).kill();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { CUT_TABLE, RANGE_TABLE } from "../../engine/cluster/replication/log_cut.ts";
+import { TRUNCATION_TABLE, RANGE_TABLE } from "../../engine/cluster/replication/log_cut.ts";
 import { oddCombinations } from "../../engine/core/base/decision_table.ts";
 import { SEGMENT_OPENINGS } from "../../engine/storage/log/segment_opening.ts";
 
@@ -8,6 +8,6 @@ test("every segment that recovery finds meets exactly one row", () => {
 });
 
 test("every diverging or out-of-range follower meets exactly one row", () => {
-  expect(oddCombinations(CUT_TABLE)).toEqual([]);
+  expect(oddCombinations(TRUNCATION_TABLE)).toEqual([]);
   expect(oddCombinations(RANGE_TABLE)).toEqual([]);
 });

@@ -36,9 +36,9 @@ node. Each run copies only data added since the last.
   millrace backup --verify /mnt/backups
   millrace restore /mnt/backups restored`,
   run(flags, positionals, terminal) {
-    const isLook = flags.switch("list") || flags.switch("verify");
+    const isReadOnly = flags.switch("list") || flags.switch("verify");
     if (flags.has("remote") && !flags.switch("verify")) throw new UsageError("--remote needs --verify");
-    return (isLook ? show : backUp)(flags, positionals, terminal);
+    return (isReadOnly ? show : backUp)(flags, positionals, terminal);
   },
 };
 

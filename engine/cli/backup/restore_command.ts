@@ -69,8 +69,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
   if (flags.switch("json")) {
     terminal.out(`${JSON.stringify(outcome)}\n`);
   } else {
-    const head = ["topic", "partition", "start", "end", "left out"];
-    if (isDry) terminal.out(tableText(head, partitions.map((row) => Object.values(row).map(String))));
+    const header = ["topic", "partition", "start", "end", "left out"];
+    if (isDry) terminal.out(tableText(header, partitions.map((row) => Object.values(row).map(String))));
     for (const loss of losses) terminal.out(`warning: ${loss}\n`);
     const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;

@@ -41,7 +41,7 @@ class StreamSocket implements LoadSocket {
 
   write(bytes: Uint8Array, start: number, end: number): number {
     if (this.#stream.pendingBytes > 0) {
-      this.#waitForRoom();
+      this.#waitForDrain();
       return 0;
     }
     this.#stream.write(bytes.slice(start, end)); // the load generator reuses its buffer
@@ -52,7 +52,7 @@ class StreamSocket implements LoadSocket {
     this.#stream.close();
   }
 
-  #waitForRoom(): void {
+  #waitForDrain(): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
     void this.#stream.drained().then(() => {

@@ -32,7 +32,7 @@ interface Identity {
 }
 
 /** Formats any directories that are not formatted yet. */
-export function takePlace([first, ...others]: Directories, identity: Identity): void {
+export function ensureFormatted([first, ...others]: Directories, identity: Identity): void {
   const disk = systemDisk({ readOnly: false });
   const parts = { disk, clock: new SystemClock(), random: new SystemRandom(), nodeId: identity.nodeId };
   const make = (dir: string) => {

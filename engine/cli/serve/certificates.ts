@@ -9,7 +9,7 @@ export interface Identity {
   readonly key: string;
 }
 
-export interface CertificateWish {
+export interface CertificateOptions {
   readonly commonName: string;
   /** The subject's host names and IP addresses. Empty for a CA. */
   readonly hosts: readonly string[];
@@ -40,8 +40,8 @@ const AUTHORITY_USAGE = { bytes: [0b0000_0110], unusedBits: 1 };
 const SERVER_USAGE = { bytes: [0b1000_0000], unusedBits: 7 };
 
 /** Generates a key and issues a certificate for it. */
-export async function makeIdentity(wish: CertificateWish): Promise<Identity> {
-  const { authority, commonName, days, hosts, nowMs } = wish;
+export async function makeIdentity(options: CertificateOptions): Promise<Identity> {
+  const { authority, commonName, days, hosts, nowMs } = options;
   const keys = await webcrypto.subtle.generateKey(KEY, true, ["sign", "verify"]);
   const spki = new Uint8Array(await webcrypto.subtle.exportKey("spki", keys.publicKey));
   const certificate = new pki.Certificate();

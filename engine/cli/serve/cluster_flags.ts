@@ -13,13 +13,13 @@ import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
-import { directoriesOf, knownCluster, metaOf, takePlace } from "../data/node_directory.ts";
+import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../data/node_directory.ts";
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { returningAddress } from "./own_host.ts";
-import { OPENED, seatProperties } from "../../node/seat.ts";
+import { OPENED, memberStateProperties } from "../../node/seat.ts";
 import type { Properties } from "../../node/seat.ts";
-import { readSeat, writeSeat } from "../../node/seat_file.ts";
+import { readMemberState, writeMemberState } from "../../node/seat_file.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 
@@ -35,7 +35,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
     if (flags.has("replace")) throw new UsageError("--replace needs --join HOST:PORT: a node that runs");
     if (isMember(config)) return null;
     await refuseSecondCluster(start);
-    return await seatedPlace(start) ?? (isOneOfSeveral(config) ? OPENED : null);
+    return await storedMembershipProperties(start) ?? (isOneOfSeveral(config) ? OPENED : null);
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a node that is alone: leave it out");
   const address = parseAddress(target);
@@ -46,10 +46,10 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
 }
 
 /** Handles a node that has joined or been joined before, or that `--controller-port` prepares for joins. */
-async function seatedPlace(start: NodeStart): Promise<Properties | null> {
+async function storedMembershipProperties(start: NodeStart): Promise<Properties | null> {
   const { config, flags, net } = start;
   const dirs = directoriesOf(config);
-  const [before, wanted] = [readSeat(systemDisk({ readOnly: true }), dirs[0]), controllerPortFlag(flags)];
+  const [before, wanted] = [readMemberState(systemDisk({ readOnly: true }), dirs[0]), controllerPortFlag(flags)];
   if (before === null && wanted === undefined) return null;
   const nodeId = metaOf(dirs[0])?.nodeId ?? config.nodeId;
   const { controllers, hasOthers, isBlank } = knownCluster(dirs[0], nodeId);
@@ -62,15 +62,15 @@ async function seatedPlace(start: NodeStart): Promise<Properties | null> {
   const address = before === null
     ? ownAddress(start, {})
     : await returningAddress(start, before.address, [...controllers, ...servers]);
-  const seat = { address, controllerPort, servers };
-  const properties = seatProperties(config, nodeId, isFirst
-    ? seat
-    : { ...seat, servers: [...controllers, ...servers] });
+  const membership = { address, controllerPort, servers };
+  const properties = memberStateProperties(config, nodeId, isFirst
+    ? membership
+    : { ...membership, servers: [...controllers, ...servers] });
   const member = configWith(config, properties);
   checkPorts(net, member);
   checkControllerLogin(member);
-  if (before === null) takePlace(dirs, { clusterId: null, nodeId });
-  if (!isSameData(seat, before)) writeSeat(systemDisk({ readOnly: false }), dirs[0], seat);
+  if (before === null) ensureFormatted(dirs, { clusterId: null, nodeId });
+  if (!isSameData(membership, before)) writeMemberState(systemDisk({ readOnly: false }), dirs[0], membership);
   return properties;
 }
 

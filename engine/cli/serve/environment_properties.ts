@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { directoriesOf, takePlace } from "../data/node_directory.ts";
+import { directoriesOf, ensureFormatted } from "../data/node_directory.ts";
 import { systemReason } from "../shell/system_reason.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 import { imageLogDirs } from "./image_volumes.ts";
@@ -71,5 +71,5 @@ function passwordIn(path: string, variable: string): string {
 export function formatFirst(config: BrokerConfig, given: string | undefined): void {
   if (!given && !config.isSet("process.roles")) return;
   const clusterId = given || IMAGE_CLUSTER_ID;
-  takePlace(directoriesOf(config), { clusterId, nodeId: config.nodeId });
+  ensureFormatted(directoriesOf(config), { clusterId, nodeId: config.nodeId });
 }

@@ -24,26 +24,26 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { JoinTarget } from "../../node/join_target.ts";
 import type { FoundCluster } from "../../node/join_target.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
-import { directoriesOf, knownCluster, metaOf, takePlace } from "../data/node_directory.ts";
+import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../data/node_directory.ts";
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
-import { checkReplaceable, inheritVote } from "./replace_node.ts";
+import { checkReplaceable, replaceVoter } from "./replace_node.ts";
 import {
-  OPENED, bootstrapProperty, freeControllerPort, listeningHost, seatProperties,
+  OPENED, bootstrapProperty, freeControllerPort, listeningHost, memberStateProperties,
 } from "../../node/seat.ts";
-import type { Properties, Seat } from "../../node/seat.ts";
-import { readSeat, writeSeat } from "../../node/seat_file.ts";
+import type { Properties, MemberState } from "../../node/seat.ts";
+import { readMemberState, writeMemberState } from "../../node/seat_file.ts";
 
 /** The timeout is short because a returning node can start without a response. */
-const RETURN_MS_MAX = 2_000;
+const REJOIN_TIMEOUT_MS = 2_000;
 
 /** Joins a node whose properties have no cluster settings. */
 export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Properties> {
   const { config, logger } = start;
   const dirs = directoriesOf(config);
   const meta = metaOf(dirs[0]);
-  const remembered = meta === null ? null : readSeat(systemDisk({ readOnly: true }), dirs[0]);
+  const remembered = meta === null ? null : readMemberState(systemDisk({ readOnly: true }), dirs[0]);
   const address = remembered === null
     ? ownAddress(start, { host: await hostTowards(start, at) })
     : await returningAddress(start, remembered.address, [at]);
@@ -53,15 +53,15 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const wanted = controllerPortFlag(start.flags);
   const controllerPort = wanted === undefined ? remembered?.controllerPort ?? null : wanted;
   const draft = { address, controllerPort, servers: [at] };
-  const member = configWith(config, seatProperties(config, config.nodeId, draft));
+  const member = configWith(config, memberStateProperties(config, config.nodeId, draft));
   checkPorts(start.net, member);
   const target = new JoinTarget(at, securityTowardsBrokers(member));
   const { nodeId, seat } = meta === null
-    ? await target.patiently(patienceOf(config), logger, () => enter(start, target, draft))
-    : { nodeId: meta.nodeId!, seat: await comeBack(start, target, draft, remembered) };
-  if (!isSameData(seat, remembered)) writeSeat(systemDisk({ readOnly: false }), dirs[0], seat);
-  takePlace(dirs, { clusterId: null, nodeId });
-  return seatProperties(config, nodeId, seat);
+    ? await target.patiently(joinTimeoutMs(config), logger, () => joinAsNewNode(start, target, draft))
+    : { nodeId: meta.nodeId!, seat: await rejoin(start, target, draft, remembered) };
+  if (!isSameData(seat, remembered)) writeMemberState(systemDisk({ readOnly: false }), dirs[0], seat);
+  ensureFormatted(dirs, { clusterId: null, nodeId });
+  return memberStateProperties(config, nodeId, seat);
 }
 
 /** Joins a node whose properties describe its cluster. It may only need to be formatted and made a voter. */
@@ -78,8 +78,8 @@ export async function joinByProperties(start: NodeStart, at: HostAndPort): Promi
   const target = new JoinTarget(at, securityTowardsBrokers(config));
   const isNew = metaOf(dirs[0]) === null;
   const found = isNew
-    ? await target.patiently(patienceOf(config), logger, () => target.describe())
-    : await askAgain(target, dirs[0]);
+    ? await target.patiently(joinTimeoutMs(config), logger, () => target.describe())
+    : await describeForRejoin(target, dirs[0]);
   const isFixed = config.list("controller.quorum.voters").length > 0;
   if (found !== null && isNew) {
     if (replaced === undefined) checkUnused(found, nodeId);
@@ -87,22 +87,22 @@ export async function joinByProperties(start: NodeStart, at: HostAndPort): Promi
     if (replaced === undefined && isFixed && config.listeners.controllers.length > 0) {
       throw new UsageError(`--join: node ${nodeId} is not a voter there: leave out controller.quorum.voters`);
     }
-    takePlace(dirs, { clusterId: found.clusterId, nodeId });
+    ensureFormatted(dirs, { clusterId: found.clusterId, nodeId });
   }
   const listeners = controllerEndpoints(config, hostname());
   if (replaced !== undefined && listeners.length > 0) {
-    void inheritVote(target, { nodeId, directoryId: metaOf(dirs[0])!.directoryId!, listeners }, logger);
+    void replaceVoter(target, { nodeId, directoryId: metaOf(dirs[0])!.directoryId!, listeners }, logger);
   }
   const servers = found?.controllers ?? [];
   return isFixed || servers.length === 0 ? OPENED : new Map([...OPENED, bootstrapProperty(servers)]);
 }
 
-function patienceOf(config: BrokerConfig): number {
+function joinTimeoutMs(config: BrokerConfig): number {
   return memberNumber(config, "initial.broker.registration.timeout.ms");
 }
 
 /** Chooses the id and membership settings of a new node, and formats its directories. */
-async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
+async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: MemberState) {
   const { config, flags, net } = start;
   const found = await target.describe();
   const draft = { ...first, address: await besideOthers(start, first.address, found.brokers) };
@@ -119,10 +119,10 @@ async function enter(start: NodeStart, target: JoinTarget, first: Seat) {
     : draft.controllerPort;
   const seat = { ...draft, controllerPort, servers: found.controllers };
   const directoryId = newDirectoryId(new SystemRandom());
-  const member = configWith(config, seatProperties(config, nodeId, seat));
+  const member = configWith(config, memberStateProperties(config, nodeId, seat));
   checkControllerLogin(member);
   if (replaced === undefined) await reserveId(found, member, directoryId);
-  takePlace(directoriesOf(config), { clusterId: found.clusterId, nodeId, directoryId });
+  ensureFormatted(directoriesOf(config), { clusterId: found.clusterId, nodeId, directoryId });
   return { nodeId, seat };
 }
 
@@ -177,12 +177,12 @@ async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId:
   refuseError(errorCode, `node ${member.nodeId}`);
 }
 
-async function comeBack(start: NodeStart, target: JoinTarget, draft: Seat, before: Seat | null) {
+async function rejoin(start: NodeStart, target: JoinTarget, draft: MemberState, before: MemberState | null) {
   const [dir] = directoriesOf(start.config);
   const nodeId = metaOf(dir)!.nodeId!;
   const replaced = start.flags.number("replace") ?? nodeId;
   if (replaced !== nodeId) throw new UsageError(`--replace ${replaced}: ${dir} is node ${nodeId}: see --dir`);
-  const found = await askAgain(target, dir);
+  const found = await describeForRejoin(target, dir);
   if (found?.leaderId === nodeId) {
     throw new UsageError(`${dir} is of node ${nodeId}, which runs: name a new directory with --dir`);
   }
@@ -195,8 +195,8 @@ async function comeBack(start: NodeStart, target: JoinTarget, draft: Seat, befor
 }
 
 /** Describes the cluster for a formatted directory. Returns null if the target or its controllers are unavailable. */
-async function askAgain(target: JoinTarget, dir: string): Promise<FoundCluster | null> {
-  const found = await target.describe(RETURN_MS_MAX).catch((error: unknown) => {
+async function describeForRejoin(target: JoinTarget, dir: string): Promise<FoundCluster | null> {
+  const found = await target.describe(REJOIN_TIMEOUT_MS).catch((error: unknown) => {
     if (error instanceof ConnectionLost || error instanceof KafkaError) return null;
     throw error;
   });

@@ -5,7 +5,7 @@ import type { Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { tellChanges } from "../../cluster/metadata/change_lines.ts";
+import { logChanges } from "../../cluster/metadata/change_lines.ts";
 import type { ControllerNode } from "../../node/controller_node.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -53,7 +53,7 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
   if (native.build === "off" && reason !== "") {
     logger.warn("no native library: using the slower portable build", { reason });
   }
-  store.onImage((next, delta) => tellChanges(logger, next, delta));
+  store.onImage((next, delta) => logChanges(logger, next, delta));
 }
 
 /** Logs startup and metadata changes for a controller-only node, which has no store. */
@@ -70,6 +70,6 @@ export function tellOfController(
   const startedMs = clock.wallMs();
   quorum.onImage((image, delta) => {
     // A start replays old changes first. They end with this controller's own registration.
-    if (delta.base.position.timestamp >= startedMs) tellChanges(logger, image, delta);
+    if (delta.base.position.timestamp >= startedMs) logChanges(logger, image, delta);
   });
 }

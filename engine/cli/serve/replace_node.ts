@@ -13,10 +13,10 @@ import { hasFixedVoters, isFollowing } from "../../cluster/client/described_quor
 import type { FoundCluster, JoinTarget } from "../../node/join_target.ts";
 import { allPartitions } from "../admin/replicas/reassignments.ts";
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const CHANGE_MS_MAX = 5_000;
 /** A healthy node catches up within this many attempts. */
-const WARN_AT_TURN = 60;
+const WARN_AT_ATTEMPT = 60;
 
 /** Rejects with UsageError unless this node can now start empty without endangering the data on other nodes. */
 export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number) {
@@ -41,36 +41,36 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
   if (silent !== undefined) throw refuse(`start controller ${silent.id} first, or metadata could be lost`);
 }
 
-interface Heir {
+interface Replacement {
   readonly nodeId: number;
   readonly directoryId: Uuid;
   readonly listeners: readonly Listener[];
 }
 
 /** Replaces the lost directory with the new one in the voter set, once the node has caught up (KIP-853). */
-export async function inheritVote(target: JoinTarget, heir: Heir, logger: Logger): Promise<void> {
+export async function replaceVoter(target: JoinTarget, replacement: Replacement, logger: Logger): Promise<void> {
   const clock = new SystemClock();
-  for (let turn = 0; ; turn++) {
-    await sleep(clock, LOOK_MS);
+  for (let attempt = 0; ; attempt++) {
+    await sleep(clock, POLL_MS);
     try {
-      if (await stepToVote(target, heir)) return;
+      if (await stepToVote(target, replacement)) return;
     } catch (error) {
       if (![ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind)) throw error;
       const reason = (error as Error).message;
-      if (turn === WARN_AT_TURN) logger.warn("this node is not a voter yet: retrying", { reason });
+      if (attempt === WARN_AT_ATTEMPT) logger.warn("this node is not a voter yet: retrying", { reason });
     }
   }
 }
 
 /** Returns true when no further voter change is needed. */
-async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }: Heir): Promise<boolean> {
+async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }: Replacement): Promise<boolean> {
   const found = await target.describe();
   const voter = found.voters.find(({ id }) => id === nodeId);
   if (hasFixedVoters(found) || voter?.directoryId === directoryId) return true;
   const self = found.observers.find((each) => each.directoryId === directoryId);
   if (self === undefined || self.lastCaughtUpTimestamp < 0) return false;
   const named = { clusterId: found.clusterId, voterId: nodeId };
-  const answer = await target.ask((client) => voter === undefined
+  const response = await target.ask((client) => voter === undefined
     ? client.call(
       { request: addRaftVoterRequest, response: addRaftVoterResponse },
       { ...named, voterDirectoryId: directoryId, listeners, timeoutMs: CHANGE_MS_MAX },
@@ -79,6 +79,6 @@ async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }
       { request: removeRaftVoterRequest, response: removeRaftVoterResponse },
       { ...named, voterDirectoryId: voter.directoryId },
     ));
-  refuseError(answer.errorCode, `controller ${nodeId}`, answer.errorMessage);
+  refuseError(response.errorCode, `controller ${nodeId}`, response.errorMessage);
   return false;
 }

@@ -18,7 +18,7 @@ import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
 import type { Exposition } from "../../server/metrics/exposition.ts";
 
-export interface HttpPlace extends HostAndPort {
+export interface HttpEndpoint extends HostAndPort {
   /** The flag or setting that configured this port. */
   readonly flag: string;
   /** Host names that requests may carry. */
@@ -36,13 +36,13 @@ export interface StatusPart {
   addMetrics(page: Exposition): void;
 }
 
-export function httpPlacesOf(flags: Flags, { advertised, listeners }: ListenerSettings): HttpPlace[] {
+export function httpPlacesOf(flags: Flags, { advertised, listeners }: ListenerSettings): HttpEndpoint[] {
   const hosts = [...advertised.values(), ...listeners].map(({ host }) => host);
-  return flaggedPlaces(flags, flags.text("host") ?? DEFAULT_HOST, [...hosts, ...flags.list("page-name")]);
+  return endpointsFromFlags(flags, flags.text("host") ?? DEFAULT_HOST, [...hosts, ...flags.list("page-name")]);
 }
 
 /** A port given without a host binds to `host`, the address that clients use. */
-export function flaggedPlaces(flags: Flags, host: string, names: readonly string[]): HttpPlace[] {
+export function endpointsFromFlags(flags: Flags, host: string, names: readonly string[]): HttpEndpoint[] {
   return Object.keys(HTTP_FLAGS).flatMap((flag) => {
     const address = addressOf(flags, flag, host);
     return address === null ? [] : { ...address, flag: `--${flag}`, names: [hostname(), ...names] };
@@ -73,7 +73,7 @@ export class NodeStatus {
   }
 
   /** Throws UsageError. */
-  serve(node: Node, places: readonly HttpPlace[], net: Net, part?: StatusPart): Pick<Listener, "stop"> {
+  serve(node: Node, places: readonly HttpEndpoint[], net: Net, part?: StatusPart): Pick<Listener, "stop"> {
     if (places.length > 0) node.broker?.measureRequests();
     let metrics: Metrics.NodeMetrics | null = null;
     const scrape = () => {
@@ -116,7 +116,7 @@ function healthOf({ broker, clusterId, controller, nodeId }: Node): Health {
 }
 
 export function startHttp(
-  places: readonly HttpPlace[],
+  places: readonly HttpEndpoint[],
   net: Net,
   check: () => Health,
   pages: TextPages,

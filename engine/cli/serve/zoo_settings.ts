@@ -8,7 +8,7 @@ export const ZOO_DEFAULTS: ReadonlyMap<string, string> = new Map([
   ["4lw.commands.whitelist", "*"],
 ]);
 
-export function tellOfSettings({ unknown, warnings, withoutEffect }: ZooService, logger: Logger): void {
+export function logSettings({ unknown, warnings, withoutEffect }: ZooService, logger: Logger): void {
   for (const warning of warnings) logger.warn(warning);
   for (const name of unknown) logger.warn("unknown property", { name });
   if (withoutEffect.length > 0) logger.info("properties without effect", { names: withoutEffect.join() });

@@ -20,9 +20,9 @@ import { Signals } from "../shell/signals.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { withoutFloods } from "./node_log.ts";
 import { tellSystemd } from "./systemd.ts";
-import { HTTP_FLAGS, flaggedPlaces, startHttp } from "./serve_health.ts";
-import type { HttpPlace } from "./serve_health.ts";
-import { tellOfSettings } from "./zoo_settings.ts";
+import { HTTP_FLAGS, endpointsFromFlags, startHttp } from "./serve_health.ts";
+import type { HttpEndpoint } from "./serve_health.ts";
+import { logSettings } from "./zoo_settings.ts";
 import { loadZooConfig } from "./zoo_sources.ts";
 
 export const zookeeperCommand: Command = {
@@ -52,7 +52,7 @@ async function serveZooKeeper(
   const lines = new LineLogger({ clock, level: logLevel(flags), json: flags.switch("json-log"), write });
   const logger = withoutFloods(lines, clock);
   const zoo = loadZooConfig(positionals[0], flags.pairs("set"));
-  tellOfSettings(zoo, lines);
+  logSettings(zoo, lines);
   const places = httpPlaces(flags, zoo);
   // The ports are probed first, so that a conflict does not leave a new directory behind.
   startHttp(places, platform.netOf("broker"), () => ({ ok: false, details: {} }), {}).stop();
@@ -78,7 +78,7 @@ async function serveZooKeeper(
 function serveStatus(
   platform: Platform,
   service: ZnodeService,
-  places: readonly HttpPlace[],
+  places: readonly HttpEndpoint[],
 ): Pick<Listener, "stop"> {
   const ofProcess = new ProcessMetrics(platform.clock);
   const scrape = () => {
@@ -94,7 +94,7 @@ function serveStatus(
   return startHttp(places, platform.netOf("broker"), check, { "/metrics": scrape });
 }
 
-function httpPlaces(flags: Flags, { metrics, ports }: ZooConfig): HttpPlace[] {
+function httpPlaces(flags: Flags, { metrics, ports }: ZooConfig): HttpEndpoint[] {
   const configured = metrics === null ? [] : [{ ...metrics, flag: "metricsProvider.httpPort", names: [] }];
-  return [...configured, ...flaggedPlaces(flags, ports[0]!.host || "0.0.0.0", [])];
+  return [...configured, ...endpointsFromFlags(flags, ports[0]!.host || "0.0.0.0", [])];
 }

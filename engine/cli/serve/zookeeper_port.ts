@@ -13,7 +13,7 @@ import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { addressOf } from "./serve_health.ts";
 import type { StatusPart } from "./serve_health.ts";
-import { ZOO_DEFAULTS, tellOfSettings, textOrNull } from "./zoo_settings.ts";
+import { ZOO_DEFAULTS, logSettings, textOrNull } from "./zoo_settings.ts";
 
 export interface ZnodeReport {
   readonly status: StatusPart;
@@ -33,7 +33,7 @@ export function planZnodes(flags: Flags, platform: Platform, logger: Logger): Zo
   if (address !== null)
     settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
   const zoo = readHostedConfig(settings, textOrNull);
-  tellOfSettings(zoo, logger);
+  logSettings(zoo, logger);
   const taken = zoo.ports.find((port) => !isFree(platform.netOf("broker"), port));
   if (taken === undefined) return zoo;
   throw new UsageError(

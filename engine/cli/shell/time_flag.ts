@@ -70,12 +70,12 @@ export function millisecondsOf(time: TypedTime, terminal: Terminal): number {
 
 /** Returns the timestamp, and reports how it was interpreted if the input is ambiguous. */
 export function timestampOf(time: TypedTime, terminal: Terminal): number {
-  const doubt = doubtOf(time.text.trim(), time.ms);
+  const doubt = ambiguityOf(time.text.trim(), time.ms);
   if (doubt !== null) terminal.error(`millrace: ${time.label} is read as ${doubt}\n`);
   return time.ms;
 }
 
-function doubtOf(text: string, ms: number): string | null {
+function ambiguityOf(text: string, ms: number): string | null {
   if (isUnixSeconds(text)) return `Unix seconds, ${isoText(ms)}`;
   if (/^[12]\d{15}$/.test(text)) {
     return `milliseconds, far in the future: if these are microseconds, write ${text.slice(0, -3)}`;

@@ -1,7 +1,7 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { parseJaas } from "../../core/config/jaas.ts";
 import {
-  MECHANISMS, SECURITY_PROTOCOLS, hasLogin, isEncrypted,
+  MECHANISMS, SECURITY_PROTOCOLS, usesSasl, isEncrypted,
 } from "../../core/config/listener_security.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
 import type { SettingText } from "../../core/config/tls_settings.ts";
@@ -28,7 +28,7 @@ export function readClientSecurity(textOf: SettingText): ClientSecurity {
   }
   return {
     ...(isEncrypted(protocol) && { dialer: encryptedDialer(textOf) }),
-    ...(hasLogin(protocol) && { login: readCredentials(textOf) }),
+    ...(usesSasl(protocol) && { login: readCredentials(textOf) }),
   };
 }
 

@@ -19,15 +19,15 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
     { includeClusterAuthorizedOperations: false },
   );
   refuseError(about.errorCode, "the cluster", about.errorMessage);
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: describeQuorumRequest, response: describeQuorumResponse },
     { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] },
   );
-  refuseError(answer.errorCode, "the quorum", answer.errorMessage);
-  const partition = answer.topics[0]!.partitions[0]!;
+  refuseError(response.errorCode, "the quorum", response.errorMessage);
+  const partition = response.topics[0]!.partitions[0]!;
   refuseError(partition.errorCode, "the quorum", partition.errorMessage);
   const endpoints = new Map(
-    answer.nodes.map(({ listeners, nodeId }) => [
+    response.nodes.map(({ listeners, nodeId }) => [
       nodeId,
       listeners.map(({ host, name, port }) => `${name}://${host.includes(":") ? `[${host}]` : host}:${port}`),
     ]),
@@ -47,7 +47,7 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
     highWatermark: partition.highWatermark,
     voters: partition.currentVoters.map(viewOf),
     observers: partition.observers.map(viewOf),
-    ...(answer.znodeVoters.length > 0 && { znodeVoters: answer.znodeVoters }),
+    ...(response.znodeVoters.length > 0 && { znodeVoters: response.znodeVoters }),
   };
 }
 
@@ -67,10 +67,10 @@ export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
   return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
 }
 
-const PASSING: readonly ErrorCode[] =
+const TRANSIENT_ERRORS: readonly ErrorCode[] =
   [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
 
 /** Whether the error is transient: a node is down, or a controller failover or a voter change is in progress. */
-export function mayPass(error: unknown): error is Error {
-  return error instanceof ConnectionLost || error instanceof KafkaError && PASSING.includes(error.errorCode);
+export function isTransient(error: unknown): error is Error {
+  return error instanceof ConnectionLost || error instanceof KafkaError && TRANSIENT_ERRORS.includes(error.errorCode);
 }

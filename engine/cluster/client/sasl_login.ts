@@ -68,8 +68,8 @@ function loginFailed(reason: string): KafkaError {
 
 /** RFC 7628: the server rejects a token with JSON, and sends the error once the client replies with one byte. */
 async function sendToken(token: string, send: SendToken): Promise<void> {
-  const answer = await send(Buffer.from(`n,,\x01auth=Bearer ${token}\x01\x01`));
-  if (answer.length > 0) await send(Buffer.from([1]));
+  const response = await send(Buffer.from(`n,,\x01auth=Bearer ${token}\x01\x01`));
+  if (response.length > 0) await send(Buffer.from([1]));
 }
 
 /** Limits the CPU time that an unauthenticated server can demand of this process. */

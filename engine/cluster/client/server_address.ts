@@ -1,6 +1,6 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { PORT_MAX } from "../../core/config/listener.ts";
-import { SECURITY_PROTOCOLS, hasLogin, isEncrypted } from "../../core/config/listener_security.ts";
+import { SECURITY_PROTOCOLS, usesSasl, isEncrypted } from "../../core/config/listener_security.ts";
 import type { SecurityProtocol } from "../../core/config/listener_security.ts";
 import type { ClientSecurity } from "./client_security.ts";
 
@@ -46,7 +46,7 @@ export function checkSchemes(text: string, { dialer, login }: ClientSecurity): v
       throw new UsageError(`${scheme}:// is not a security protocol: ${advice}`);
     }
     const lacksTls = isEncrypted(protocol) && dialer === undefined;
-    if (lacksTls || (hasLogin(protocol) && login === undefined)) {
+    if (lacksTls || (usesSasl(protocol) && login === undefined)) {
       const advice = `give --command-config a file with security.protocol=${protocol}`;
       throw new UsageError(`${scheme}:// asks for ${lacksTls ? "TLS" : "a login"}: ${advice}`);
     }

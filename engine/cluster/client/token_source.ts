@@ -19,7 +19,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   }
   const url = new URL(text);
   if (url.protocol === "file:") {
-    return () => told(url.pathname, async () => (await readFileAt(url)).trim());
+    return () => withUsageError(url.pathname, async () => (await readFileAt(url)).trim());
   }
   const credential = "sasl.oauthbearer.client.credentials.client";
   const id = textOf(`${credential}.id`) ?? options.get("clientId");
@@ -33,7 +33,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   const problems: string[] = [];
   const tls = readTlsSettings((name) => options.get(name) ?? null, problems);
   if (problems.length > 0) throw new UsageError(`sasl.jaas.config: ${problems.join("; ")}`);
-  return () => told(url.origin, async () => {
+  return () => withUsageError(url.origin, async () => {
     const body = await askProvider(url, { tls, form: { authorization, fields } });
     const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
     if (typeof token !== "string") throw new Error("the response has no access_token");
@@ -41,7 +41,7 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   });
 }
 
-async function told(place: string, get: TokenSource): Promise<string> {
+async function withUsageError(place: string, get: TokenSource): Promise<string> {
   try {
     return await get();
   } catch (error) {

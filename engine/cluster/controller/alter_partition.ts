@@ -23,7 +23,7 @@ export interface IsrProposal {
   readonly leaderRecoveryState: number;
 }
 
-export interface IsrAnswer {
+export interface IsrResponse {
   readonly errorCode: ErrorCode;
   /** The state after the change, or null if the proposal was rejected. */
   readonly partition: Pick<PartitionImage, "isr" | "leader" | "leaderEpoch" | "partitionEpoch"> | null;
@@ -31,7 +31,7 @@ export interface IsrAnswer {
 
 export interface IsrPlan {
   readonly record: MetadataRecord | null;
-  readonly answer: IsrAnswer;
+  readonly answer: IsrResponse;
 }
 
 /**
@@ -43,13 +43,13 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
   if (topic === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_ID);
   const partition = topic.partitions[proposal.partitionIndex];
   if (partition === undefined) return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
-  if (hasCountedFurther(leaderId, partition, proposal)) {
+  if (isLeaderAhead(leaderId, partition, proposal)) {
     // A PartitionRecord states the epoch outright, for every node. A deposed controller cannot commit it.
     const agreed = { ...partition, partitionEpoch: proposal.partitionEpoch + 1 };
     const record = partitionRecord(topic.id, proposal.partitionIndex, agreed, view.image.metadataVersion);
     return { ...refuse(ErrorCode.INVALID_UPDATE_VERSION), record };
   }
-  const errorCode = objection(view, leaderId, partition, proposal);
+  const errorCode = validateProposal(view, leaderId, partition, proposal);
   if (errorCode !== ErrorCode.NONE) return refuse(errorCode);
   const { leaderRecoveryState, newIsr } = proposal;
   const edit = { isr: newIsr.map(({ brokerId }) => brokerId), leaderRecoveryState };
@@ -67,7 +67,7 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
 const EPOCH_LAG_MAX = 10_000;
 
 /** The rightful leader has a higher partition epoch than this controller: see metadata/epoch_lag.ts. */
-function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal: IsrProposal): boolean {
+function isLeaderAhead(leaderId: number, partition: PartitionImage, proposal: IsrProposal): boolean {
   const lag = proposal.partitionEpoch - partition.partitionEpoch;
   const isLeader = leaderId === partition.leader && proposal.leaderEpoch === partition.leaderEpoch;
   return isLeader && lag > 0 && lag <= EPOCH_LAG_MAX;
@@ -82,7 +82,7 @@ function hasCountedFurther(leaderId: number, partition: PartitionImage, proposal
  *  E  a recovering leader must be the only ISR member, and a recovered one cannot return to recovering
  *  F  a member is out of service, or is not the incarnation that caught up (KIP-903)
  */
-function objection(
+function validateProposal(
   view: ClusterView,
   leaderId: number,
   partition: PartitionImage,

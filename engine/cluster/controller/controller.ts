@@ -18,7 +18,7 @@ import { impairmentText } from "../../core/model/impairment.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import { planIsr } from "./alter_partition.ts";
-import type { IsrAnswer, IsrProposal } from "./alter_partition.ts";
+import type { IsrResponse, IsrProposal } from "./alter_partition.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
 import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
@@ -77,7 +77,7 @@ export interface ControllerOptions {
   readonly ownBrokerId?: number | null;
 }
 
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly isCaughtUp: boolean;
   readonly isFenced: boolean;
   readonly shouldShutDown: boolean;
@@ -86,10 +86,10 @@ export interface HeartbeatAnswer {
 }
 
 /** The number of expiry checks per session timeout. */
-const LOOKS_A_SESSION = 8;
+const CHECKS_PER_SESSION = 8;
 /** Timers count whole milliseconds. */
 const TIMER_EARLY_MS_MAX = 2;
-const NOTHING: MetadataRecord = { kind: "noOp", version: 0, value: {} };
+const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
  * Controller: makes the cluster's metadata decisions while it is the active controller.
@@ -112,13 +112,13 @@ export class Controller {
   readonly #timers: Cancel[] = [];
   #cancelExpiry: Cancel = () => {};
   /** When the next expiry check is due. */
-  #lookDueMs: MonotonicMs;
+  #checkDueMs: MonotonicMs;
 
   constructor(options: ControllerOptions) {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
-    this.#lookDueMs = options.clock.monotonicMs();
+    this.#checkDueMs = options.clock.monotonicMs();
   }
 
   /** D2. A broker that is fenced has no session that a new process would have to wait for. */
@@ -129,17 +129,17 @@ export class Controller {
       const isReplaceable = fenced || id === ownBrokerId;
       this.#sessions.begin(id, isReplaceable ? -1 : epoch, fenced, clock.monotonicMs());
     }
-    const lookMs = settings.sessionMs / LOOKS_A_SESSION;
-    this.#lookDueMs = (clock.monotonicMs() + lookMs) as MonotonicMs;
-    this.#timers.push(clock.every(lookMs, () => {
-      this.#excuseStall(lookMs);
+    const checkMs = settings.sessionMs / CHECKS_PER_SESSION;
+    this.#checkDueMs = (clock.monotonicMs() + checkMs) as MonotonicMs;
+    this.#timers.push(clock.every(checkMs, () => {
+      this.#compensateForStall(checkMs);
       this.#fenceExpired();
       this.#watchNextExpiry();
     }));
     this.#timers.push(() => this.#cancelExpiry());
     this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
     const { idleMs = 0 } = settings;
-    if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#tellFailure(this.#append([NOTHING]))));
+    if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#logFailure(this.#append([NO_OP]))));
     if (settings.balanceMs !== null) {
       this.#timers.push(clock.every(settings.balanceMs, () => this.#balanceLeaders()));
     }
@@ -206,7 +206,7 @@ export class Controller {
     return planned.brokerEpoch;
   }
 
-  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
+  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
     const { clock, metadata } = this.#options;
     const { brokerId, metadataOffset } = heartbeat;
     const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);
@@ -226,7 +226,7 @@ export class Controller {
     if (heartbeat.cordonedDirectories != null) {
       const broker = this.#requireBroker(brokerId, registeredAt);
       const version = metadata.latest.metadataVersion;
-      this.#tellFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
+      this.#logFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
     }
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;
@@ -285,7 +285,7 @@ export class Controller {
     leaderId: number,
     brokerEpoch: number,
     proposals: readonly IsrProposal[],
-  ): Promise<readonly IsrAnswer[]> {
+  ): Promise<readonly IsrResponse[]> {
     this.#requireBroker(leaderId, brokerEpoch);
     const view = this.#view();
     const plans = proposals.map((proposal) => planIsr(view, leaderId, proposal));
@@ -339,11 +339,11 @@ export class Controller {
   }
 
   /** A paused or CPU-starved controller has not read its queued heartbeats, so the stall must not expire sessions. */
-  #excuseStall(lookMs: number): void {
+  #compensateForStall(checkMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const lateMs = nowMs - this.#lookDueMs;
-    if (lateMs > lookMs) this.#sessions.excuse(lateMs);
-    this.#lookDueMs = (nowMs + lookMs) as MonotonicMs;
+    const lateMs = nowMs - this.#checkDueMs;
+    if (lateMs > checkMs) this.#sessions.excuse(lateMs);
+    this.#checkDueMs = (nowMs + checkMs) as MonotonicMs;
   }
 
   /** Sets a timer for a session that expires before the next check, because producers are waiting for the failover. */
@@ -351,10 +351,10 @@ export class Controller {
     const { clock } = this.#options;
     const dueMs = this.#sessions.nextExpiryMs();
     this.#cancelExpiry();
-    if (dueMs === null || dueMs >= this.#lookDueMs) return;
+    if (dueMs === null || dueMs >= this.#checkDueMs) return;
     this.#cancelExpiry = clock.after(dueMs - clock.monotonicMs() + TIMER_EARLY_MS_MAX, () => {
       // A late timer means that this process stalled, and the periodic check must extend the sessions first.
-      if (clock.monotonicMs() < this.#lookDueMs) this.#fenceExpired();
+      if (clock.monotonicMs() < this.#checkDueMs) this.#fenceExpired();
     });
   }
 
@@ -366,7 +366,7 @@ export class Controller {
       const broker = metadata.latest.brokers.get(brokerId);
       if (broker === undefined || broker.fenced) continue;
       logger.warn("a broker is fenced: its heartbeats have stopped", { brokerId });
-      this.#tellFailure(this.#append(fenceBroker(this.#view(), brokerId)));
+      this.#logFailure(this.#append(fenceBroker(this.#view(), brokerId)));
     }
   }
 
@@ -377,7 +377,7 @@ export class Controller {
     const reasons = new Set(handOvers.map(({ replica }) => impairmentText(replica.impairment)));
     const fields = { brokerId, partitions: handOvers.length, reason: [...reasons].join(", ") };
     this.#options.logger.warn("other replicas take over partitions from a broker", fields);
-    this.#tellFailure(this.#append(handOvers.map(({ record }) => record)));
+    this.#logFailure(this.#append(handOvers.map(({ record }) => record)));
   }
 
   #balanceLeaders(): void {
@@ -385,17 +385,17 @@ export class Controller {
     const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
       leader !== NO_LEADER && leader !== replicas[0] &&
       this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
-    this.#tellFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
+    this.#logFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }
 
   /** Elects leaders for leaderless partitions. Without `election`, topics that allow it may get an unclean one. */
   #findLeaders(election: ElectionKind | null = null): void {
     const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}), election);
-    this.#tellFailure(this.#append(records));
+    this.#logFailure(this.#append(records));
   }
 
   /** Only logs a failed background change; a later check retries it. */
-  #tellFailure(done: Promise<void>): void {
+  #logFailure(done: Promise<void>): void {
     done.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
       this.#options.logger.warn("metadata could not be changed", { reason: error.message });

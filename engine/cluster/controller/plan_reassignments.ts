@@ -26,12 +26,12 @@ export interface WantedElection {
 /** Plans AlterPartitionReassignments (45). Results are in request order. */
 export function planReassignments(
   context: PlanContext,
-  wishes: readonly Reassignment[],
+  requests: readonly Reassignment[],
   allowsOtherFactor: boolean,
 ): Plan<Outcome> {
   const drafts = new PartitionDrafts(context.image);
   const view = new ClusterView(context.image, context.config, context.logsOf);
-  const results = wishes.map(({ partitionIndex, replicas, topic: name }) => {
+  const results = requests.map(({ partitionIndex, replicas, topic: name }) => {
     const planned = attempt(() => {
       const topic = requireTopic(context, name);
       const partition = drafts.find(topic, partitionIndex);
@@ -92,12 +92,12 @@ function cancelled(
 /** Plans ElectLeaders (43). Results are in request order. */
 export function planElections(
   context: PlanContext,
-  wishes: readonly WantedElection[],
+  requests: readonly WantedElection[],
   kind: Exclude<ElectionKind, "online">,
 ): Plan<Outcome> {
   const drafts = new PartitionDrafts(context.image);
   const view = new ClusterView(context.image, context.config, context.logsOf);
-  const results = wishes.map(({ partitionIndex, topic: name }) => {
+  const results = requests.map(({ partitionIndex, topic: name }) => {
     const topic = context.image.topic(name);
     if (topic === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`);
     const partition = drafts.find(topic, partitionIndex);

@@ -67,7 +67,7 @@ export function registerBroker(
   const logDirs = hasDirectories ? [...registration.logDirs] : [];
   checkFeatures(image, registration);
   // A broker retries when the quorum is slow, and a record for each retry would slow it further.
-  if (!isNewIncarnation && isAsKnown(known, { ...registration, logDirs })) {
+  if (!isNewIncarnation && isUnchanged(known, { ...registration, logDirs })) {
     return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
   }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
@@ -96,9 +96,9 @@ export function registerBroker(
   return { records, brokerEpoch, isNewIncarnation };
 }
 
-function isAsKnown(known: BrokerImage, registration: BrokerRegistration): boolean {
-  const told = ["endpoints", "features", "rack", "logDirs"] as const;
-  return told.every((name) => isSameData(known[name], registration[name]));
+function isUnchanged(known: BrokerImage, registration: BrokerRegistration): boolean {
+  const fields = ["endpoints", "features", "rack", "logDirs"] as const;
+  return fields.every((name) => isSameData(known[name], registration[name]));
 }
 
 function checkDirectories(view: ClusterView, { brokerId, logDirs }: BrokerRegistration): void {

@@ -1,8 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
-import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
-import type { HeartbeatAnswer } from "../controller/controller.ts";
+import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
+import type { HeartbeatResponse } from "../controller/controller.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -32,12 +32,12 @@ import type { LogReport } from "../../core/model/log_report.ts";
 /** A broker's client for the active controller. Calls reject with KafkaError. */
 export interface ControllerLink {
   registerBroker(registration: BrokerRegistration): Promise<number>;
-  heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer>;
+  heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse>;
   alterPartitions(
     brokerId: number,
     brokerEpoch: number,
     proposals: readonly IsrProposal[],
-  ): Promise<readonly IsrAnswer[]>;
+  ): Promise<readonly IsrResponse[]>;
 }
 
 export interface MemberSettings extends FetcherSettings {
@@ -69,7 +69,7 @@ export interface MemberOptions {
 }
 
 /** The retry delay for a registration, for example while the previous process still has a session. */
-const REGISTER_AGAIN_MS = 500;
+const REGISTER_RETRY_MS = 500;
 
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
@@ -92,7 +92,7 @@ export class ClusterMember {
   /** The controller has not accepted `#registration` yet. */
   #mustRegister = false;
   /** Whether the broker must self-fence because its disk no longer accepts writes. */
-  #mustStandBack = () => false;
+  #mustSelfFence = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): readonly LogReport[] => [];
   /** As the controller's last response said. */
@@ -103,7 +103,7 @@ export class ClusterMember {
   #cancelBeat: Cancel = () => {};
   #isBeating = false;
   /** State has changed since the in-flight heartbeat was sent. */
-  #hasNews = false;
+  #hasPendingChange = false;
   readonly #lifetime: Lifetime;
   /** The time of the last heartbeat response; until one arrives, that of the first request. */
   #heardMs: MonotonicMs | null = null;
@@ -144,10 +144,10 @@ export class ClusterMember {
     this.#metadata = metadata;
     const selfFencing = new SelfFencing(nodeId);
     // In all other cases the controller knows which partitions were on the failed disk, and moves only those.
-    const isCrippled = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
+    const isUnusable = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
       failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion) ||
       directories.ids.every((id) => failed.includes(id));
-    this.#mustStandBack = () => isCrippled(directories.failedIds()) ||
+    this.#mustSelfFence = () => isUnusable(directories.failedIds()) ||
       !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
     void this.#beat();
@@ -216,8 +216,8 @@ export class ClusterMember {
       try {
         return await controller.registerBroker(registration);
       } catch (error) {
-        if (!isPassing(error) || this.#lifetime.isStopped) throw error;
-        await this.#lifetime.sleep(REGISTER_AGAIN_MS);
+        if (!isRetriable(error) || this.#lifetime.isStopped) throw error;
+        await this.#lifetime.sleep(REGISTER_RETRY_MS);
       }
     }
   }
@@ -245,7 +245,7 @@ export class ClusterMember {
   }
 
   async #beat(): Promise<void> {
-    this.#hasNews = this.#isBeating;
+    this.#hasPendingChange = this.#isBeating;
     if (this.#isBeating || this.#lifetime.isStopped) return;
     this.#isBeating = true;
     assert(this.#metadata !== null, "a heartbeat before the member has joined");
@@ -263,20 +263,20 @@ export class ClusterMember {
         this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
         this.#options.logger.warn("registered again: a previous process had replaced the registration");
       }
-      const answer = await controller.heartbeat({
+      const response = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,
         metadataOffset: this.#metadata.image.position.offset,
-        wantsFence: this.#wantsFence || this.#mustStandBack(),
+        wantsFence: this.#wantsFence || this.#mustSelfFence(),
         wantsShutdown: this.#wantsShutdown,
         impairedReplicas: this.#impairedReplicas(),
         leaderlessLogs: this.#leaderlessLogs(),
       });
-      this.#controllerHandsOver = answer.handsOver;
+      this.#controllerHandsOver = response.handsOver;
       this.#heardMs = clock.monotonicMs();
-      this.#isFenced = answer.isFenced;
-      if (!answer.isFenced) this.#served.resolve();
-      if (answer.shouldShutDown) {
+      this.#isFenced = response.isFenced;
+      if (!response.isFenced) this.#served.resolve();
+      if (response.shouldShutDown) {
         this.#left.resolve();
         this.stop();
       } else if (this.#lacksDirectories()) {
@@ -289,13 +289,13 @@ export class ClusterMember {
     } finally {
       this.#isBeating = false;
       // Counted from the send, so that a heartbeat that timed out is repeated at once.
-      const waitMs = this.#hasNews ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
+      const waitMs = this.#hasPendingChange ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
       this.#cancelBeat = this.#lifetime.after(waitMs, () => void this.#beat());
     }
   }
 }
 
-function isPassing(error: unknown): boolean {
+function isRetriable(error: unknown): boolean {
   return error instanceof KafkaError && (
     error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION ||
     error.errorCode === ErrorCode.REQUEST_TIMED_OUT ||

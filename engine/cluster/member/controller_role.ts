@@ -64,7 +64,7 @@ export class ControllerRole implements LeadershipListener {
   begin(epoch: number, log: LedLog, predecessor?: Predecessor): void {
     const { config, logger } = this.#options;
     logger.info("this node is the active controller", { epoch });
-    if (log.latest.metadataVersion === 0) this.#found(log);
+    if (log.latest.metadataVersion === 0) this.#bootstrap(log);
     else if (this.#options.rewound.isSet) this.#skipAhead(log);
     const configOf = (image: MetadataImage) => this.configOf(image);
     this.#active = new Controller({ ...this.#options, metadata: log, configOf });
@@ -83,20 +83,20 @@ export class ControllerRole implements LeadershipListener {
   }
 
   /** Bootstraps a cluster that has no metadata yet. */
-  #found(log: LedLog): void {
+  #bootstrap(log: LedLog): void {
     const { config, firstRecords } = this.#options;
     const records = [...firstRecords()];
     const image = afterwards(log.latest, records);
     if (hasElr(image)) records.push(...minIsrRecords(image, config));
-    this.#tellFailure(log.append(records));
+    this.#logFailure(log.append(records));
   }
 
   #skipAhead(log: LedLog): void {
     const appended = Promise.all(skipAhead(log.latest).map((records) => log.append(records)));
-    this.#tellFailure(appended.then(() => this.#options.rewound.clear()));
+    this.#logFailure(appended.then(() => this.#options.rewound.clear()));
   }
 
-  #tellFailure(appended: Promise<unknown>): void {
+  #logFailure(appended: Promise<unknown>): void {
     appended.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
       this.#options.logger.warn("the initial metadata was not written", { reason: error.message });

@@ -29,7 +29,7 @@ interface Reached {
 const REFUSALS = 2;
 const PAUSE_MS = 20;
 /** A probe that times out is inconclusive. */
-const ANSWER_MS_MAX = 1_000;
+const PROBE_TIMEOUT_MS = 1_000;
 
 /**
  * DeathWatch: distinguishes a dead broker process from a silent one, so failover need not wait for the session timeout.
@@ -45,7 +45,7 @@ const ANSWER_MS_MAX = 1_000;
 export class DeathWatch {
   readonly #options: DeathWatchOptions;
   readonly #reached = new Map<number, Reached>();
-  readonly #underWay = new Set<number>();
+  readonly #probing = new Set<number>();
 
   constructor(options: DeathWatchOptions) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class DeathWatch {
   /** Every controller calls this for each image, because any of them may become active. */
   follow(image: MetadataImage): void {
     for (const broker of image.brokers.values()) {
-      const isKnown = this.#reached.get(broker.id)?.epoch === broker.epoch || this.#underWay.has(broker.id);
+      const isKnown = this.#reached.get(broker.id)?.epoch === broker.epoch || this.#probing.has(broker.id);
       if (!broker.fenced && !isKnown && broker.id !== this.#options.ownBrokerId) void this.#reach(broker);
     }
   }
@@ -90,38 +90,38 @@ export class DeathWatch {
     const sinceMs = clock.monotonicMs();
     for (let probes = 0, refusals = 0; refusals < REFUSALS; probes++) {
       if (probes > 0) await sleep(clock, PAUSE_MS);
-      const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
-      if (answers.every((answer) => answer === "refused")) refusals++;
-      else if (probes > 0 || clock.monotonicMs() - sinceMs >= ANSWER_MS_MAX) return false;
+      const outcomes = await Promise.all(endpoints.map((endpoint) => this.#probe(endpoint)));
+      if (outcomes.every((outcome) => outcome === "refused")) refusals++;
+      else if (probes > 0 || clock.monotonicMs() - sinceMs >= PROBE_TIMEOUT_MS) return false;
     }
     return true;
   }
 
   async #reach(broker: BrokerImage): Promise<void> {
-    this.#underWay.add(broker.id);
+    this.#probing.add(broker.id);
     const preferred = broker.endpoints.filter(({ name }) => name === this.#options.preferredListener);
     let endpoints = await this.#accepting(preferred);
     if (endpoints.length === 0) {
       endpoints = await this.#accepting(broker.endpoints.filter((endpoint) => !preferred.includes(endpoint)));
     }
     if (endpoints.length > 0) this.#reached.set(broker.id, { epoch: broker.epoch, endpoints });
-    this.#underWay.delete(broker.id);
+    this.#probing.delete(broker.id);
   }
 
   async #accepting(endpoints: readonly EndpointImage[]): Promise<EndpointImage[]> {
-    const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
-    return endpoints.filter((_, at) => answers[at] === "there");
+    const outcomes = await Promise.all(endpoints.map((endpoint) => this.#probe(endpoint)));
+    return endpoints.filter((_, at) => outcomes[at] === "there");
   }
 
-  async #ask(endpoint: EndpointImage): Promise<"there" | "refused" | "unknown"> {
+  async #probe(endpoint: EndpointImage): Promise<"there" | "refused" | "unknown"> {
     const { clock, dialer } = this.#options;
-    const answer = dialer.connect(endpoint.host, endpoint.port, { onData() {}, onEnd() {} }).then(
+    const outcome = dialer.connect(endpoint.host, endpoint.port, { onData() {}, onEnd() {} }).then(
       (stream) => {
         stream.close();
         return "there" as const;
       },
       (error: unknown) => (isRefused(error) ? "refused" as const : "unknown" as const),
     );
-    return within(clock, ANSWER_MS_MAX, answer, () => "unknown" as const);
+    return within(clock, PROBE_TIMEOUT_MS, outcome, () => "unknown" as const);
   }
 }

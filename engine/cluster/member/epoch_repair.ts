@@ -6,7 +6,7 @@ import type { Logger } from "../../io/logger.ts";
 import { epochLags } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
-import { isOfPeer } from "../raft/peers.ts";
+import { isPeerError } from "../raft/peers.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 
 export interface EpochRepairOptions {
@@ -69,7 +69,7 @@ export class EpochRepair {
       source.raiseEpochs(lags);
       logger.warn("raised partition epochs to match the controller's", { partitions: lags.length });
     } catch (error) {
-      if (!isOfPeer(error) && !(error instanceof DataDirectoryError)) throw error;
+      if (!isPeerError(error) && !(error instanceof DataDirectoryError)) throw error;
       logger.debug("partition epochs could not be compared with the controller's", { reason: error.message });
       this.suspect(stuck, RETRY_MS);
     } finally {

@@ -21,7 +21,7 @@ export interface InternalCopiesOptions {
   readonly image: () => MetadataImage;
 }
 
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 const REPLICAS = 3;
 const IN_SYNC_MIN = 2;
 
@@ -43,7 +43,7 @@ export class InternalCopies {
   }
 
   start(): void {
-    this.#cancel = this.#options.clock.every(LOOK_MS, () => void this.#copy());
+    this.#cancel = this.#options.clock.every(CHECK_MS, () => void this.#copy());
   }
 
   stop(): void {
@@ -61,13 +61,13 @@ export class InternalCopies {
     if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#settled = state;
     if (state === this.#settled) this.#seen = image;
     if (active === null || state === this.#settled) return;
-    const wishes = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) =>
+    const reassignments = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) =>
       ({ topic, partitionIndex, replicas }));
     try {
       await active.change((context) => ({ records: inSyncRecords(context.image), results: [] }));
-      if (wishes.length === 0) return;
-      await active.change((context) => planReassignments(context, wishes, true));
-      logger.info("internal topics are copied to other brokers", { partitions: wishes.length });
+      if (reassignments.length === 0) return;
+      await active.change((context) => planReassignments(context, reassignments, true));
+      logger.info("internal topics are copied to other brokers", { partitions: reassignments.length });
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error; // the next check retries
     }

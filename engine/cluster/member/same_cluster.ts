@@ -20,7 +20,7 @@ export interface SameClusterOptions {
   readonly connect: (address: HostAndPort) => Promise<Client>;
 }
 
-const TRY_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 const CONTROLLERS = 2;
 
 /**
@@ -32,7 +32,7 @@ const CONTROLLERS = 2;
 export class SameCluster {
   readonly #options: SameClusterOptions;
   readonly #failure = Promise.withResolvers<never>();
-  #strangers = 0;
+  #foreignCount = 0;
   readonly #lifetime: Lifetime;
 
   constructor(options: SameClusterOptions) {
@@ -46,42 +46,42 @@ export class SameCluster {
   }
 
   start(): void {
-    for (const address of this.#options.others) void this.#ask(address);
+    for (const address of this.#options.others) void this.#checkClusterId(address);
   }
 
   stop(): void {
     this.#lifetime.stop();
   }
 
-  async #ask(address: HostAndPort): Promise<void> {
+  async #checkClusterId(address: HostAndPort): Promise<void> {
     const { clusterId, connect } = this.#options;
     while (!this.#lifetime.isStopped) {
       try {
         const client = await connect(address);
-        const answer = await client.call(
+        const response = await client.call(
           { request: describeClusterRequest, response: describeClusterResponse },
           { includeClusterAuthorizedOperations: false, endpointType: CONTROLLERS },
         ).finally(() => client.close());
-        if (answer.errorCode === ErrorCode.NONE && answer.clusterId !== clusterId) {
-          this.#meetStranger(address, answer.clusterId);
+        if (response.errorCode === ErrorCode.NONE && response.clusterId !== clusterId) {
+          this.#reportForeign(address, response.clusterId);
         }
         return;
       } catch (error) {
         if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
-        await this.#lifetime.sleep(TRY_AGAIN_MS);
+        await this.#lifetime.sleep(RETRY_MS);
       }
     }
   }
 
-  #meetStranger({ host, port }: HostAndPort, theirs: string): void {
+  #reportForeign({ host, port }: HostAndPort, theirs: string): void {
     const { clusterId, logger, others } = this.#options;
     const address = formatHostAndPort(host, port);
     const who = `the controller at ${address} belongs to another cluster, ${theirs}, than this`;
     const advice = "format a new directory with that id, or correct controller.quorum.*";
     const text = `${who} data directory, ${clusterId}: ${advice}`;
-    this.#strangers++;
-    assert(this.#strangers <= others.length, "a foreign controller is counted twice", address);
-    const votersLeft = others.length + 1 - this.#strangers;
+    this.#foreignCount++;
+    assert(this.#foreignCount <= others.length, "a foreign controller is counted twice", address);
+    const votersLeft = others.length + 1 - this.#foreignCount;
     if (2 * votersLeft > others.length + 1) logger.warn(text);
     else this.#failure.reject(new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text));
   }

@@ -27,7 +27,7 @@ export interface SelfRegistrationOptions {
  * Registration is retried until the metadata has it, since the active controller may change. The delay is short because
  * a node that disconnects finds the cluster again through the controllers in its metadata.
  */
-const TRY_AGAIN_MS = 100;
+const RETRY_MS = 100;
 
 /**
  * SelfRegistration: registers this controller's endpoints and supported features once per process (KIP-919), so that no
@@ -38,18 +38,18 @@ const TRY_AGAIN_MS = 100;
 export class SelfRegistration {
   readonly #options: SelfRegistrationOptions;
   #cancel: Cancel = () => {};
-  #isAsking = false;
+  #isRegistering = false;
 
   constructor(options: SelfRegistrationOptions) {
     this.#options = options;
   }
 
   start(): void {
-    this.#cancel = this.#options.clock.every(TRY_AGAIN_MS, () => {
+    this.#cancel = this.#options.clock.every(RETRY_MS, () => {
       if (this.#isKnown(this.#options.quorum.image)) {
         this.stop();
         this.#options.registered();
-      } else if (!this.#isAsking) void this.#register();
+      } else if (!this.#isRegistering) void this.#register();
     });
   }
 
@@ -65,7 +65,7 @@ export class SelfRegistration {
   async #register(): Promise<void> {
     const { connectLeader, quorum, role, self } = this.#options;
     if (!allowsControllerRegistration(quorum.image.metadataVersion)) return;
-    this.#isAsking = true;
+    this.#isRegistering = true;
     try {
       if (role.active !== null) return await role.active.registerController(self);
       const client = await connectLeader();
@@ -77,7 +77,7 @@ export class SelfRegistration {
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
     } finally {
-      this.#isAsking = false;
+      this.#isRegistering = false;
     }
   }
 }

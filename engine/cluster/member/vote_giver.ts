@@ -31,7 +31,7 @@ export interface VoteGiverOptions {
   readonly rules: VotingRules;
 }
 
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 /** A healthy follower fetches several times a second. */
 const CAUGHT_UP_MS_MAX = 3_000;
 const CHANGE_MS_MAX = 30_000;
@@ -73,19 +73,19 @@ export class VoteGiver {
   }
 
   start(): void {
-    this.#cancel = this.#options.clock.every(LOOK_MS, () => void this.#look());
+    this.#cancel = this.#options.clock.every(CHECK_MS, () => void this.#check());
   }
 
   stop(): void {
     this.#cancel();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { logger, rules } = this.#options;
     if (this.#isBusy || !rules.isLeading()) return;
     this.#isBusy = true;
     try {
-      await this.#give();
+      await this.#updateVoters();
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       logger.debug("no voters were added", { reason: error.message });
@@ -94,7 +94,7 @@ export class VoteGiver {
     }
   }
 
-  async #give(): Promise<void> {
+  async #updateVoters(): Promise<void> {
     const { clock, nodeId, quorum, rules } = this.#options;
     const { topics } = await quorum.requests.describeQuorum({
       topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0 }] }],
@@ -105,7 +105,7 @@ export class VoteGiver {
     // Remove silent voters first and this node last, so that a majority is running after each step.
     const [gone] = quorum.voters.filter(({ id }) => rules.hasLeft(id)).toSorted((one, other) =>
       Number(one.id === nodeId) - Number(other.id === nodeId) || fetchedMs(one.id) - fetchedMs(other.id));
-    if (gone !== undefined && quorum.voters.length > 1) return this.#carryOut({ kind: "remove", key: gone });
+    if (gone !== undefined && quorum.voters.length > 1) return this.#apply({ kind: "remove", key: gone });
     const sinceMs = clock.wallMs() - CAUGHT_UP_MS_MAX;
     const ready = observers
       .filter(({ lastCaughtUpTimestamp }) => (lastCaughtUpTimestamp ?? -1) >= sinceMs)
@@ -115,10 +115,10 @@ export class VoteGiver {
       .filter((key) => rules.mayVote(key));
     const changes = planVotes(quorum.voters, ready);
     if (changes.length > 0) await quorum.makeVotersChangeable();
-    for (const change of changes) await this.#carryOut(change);
+    for (const change of changes) await this.#apply(change);
   }
 
-  async #carryOut({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
+  async #apply({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
     assert(this.#isBusy, "a voter change is not serialized", kind, id);
     const { clusterId, logger, quorum: { requests }, rules } = this.#options;
     const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };

@@ -19,7 +19,7 @@ type Line = readonly [level: LogLevel, message: string, fields: LogFields];
  * Logs what a metadata change means. Records carry no reasons, so these are inferred from the image. That works on
  * every node and with any controller implementation.
  */
-export function tellChanges(logger: Logger, image: MetadataImage, delta: ImageDelta): void {
+export function logChanges(logger: Logger, image: MetadataImage, delta: ImageDelta): void {
   for (const linesOf of [ofFeatures, ofBrokers, ofTopics, ofConfigs, ofPartitions, ofAccess]) {
     for (const [level, message, fields] of linesOf(image, delta)) logger[level](message, fields);
   }
@@ -110,11 +110,11 @@ function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<L
   } else if (from < 0) {
     yield ["info", "partitions have a leader again", { brokerId: to }];
   } else if (to < 0) {
-    const reason = whyAway(image, changed, from);
+    const reason = unavailableReason(image, changed, from);
     yield ["warn", "partitions are offline: no other replica is in sync", { from, reason }];
   } else {
     const isPreferred = to === changed.now.replicas[0] && changed.now.isr.includes(from);
-    const reason = isPreferred ? "the preferred replica takes over" : whyAway(image, changed, from);
+    const reason = isPreferred ? "the preferred replica takes over" : unavailableReason(image, changed, from);
     yield ["info", "leader moved", { from, to, reason }];
   }
 }
@@ -125,14 +125,14 @@ function* ofReplicas(image: MetadataImage, changed: ChangedPartition): Generator
   const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
   if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
   for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
-    const reason = whyAway(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
+    const reason = unavailableReason(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
     const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";
     yield [level, "replicas are out of sync", { brokerId, reason }];
   }
   for (const brokerId of missingIn(before.isr, now.isr)) yield ["info", "replicas are in sync", { brokerId }];
 }
 
-function whyAway(image: MetadataImage, { now }: ChangedPartition, brokerId: number): string | undefined {
+function unavailableReason(image: MetadataImage, { now }: ChangedPartition, brokerId: number): string | undefined {
   const broker = image.brokers.get(brokerId);
   if (!now.replicas.includes(brokerId)) return "the partition was reassigned";
   if (broker?.inControlledShutdown === true) return `broker ${brokerId} stops`;

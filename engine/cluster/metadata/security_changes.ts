@@ -1,7 +1,7 @@
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { isSecurityConfig } from "../../core/config/broker_config_security.ts";
 import { listenerSettingHint } from "../../core/config/ineffective_security.ts";
-import { securityInForce } from "../../core/config/stored_security.ts";
+import { effectiveSecurity } from "../../core/config/stored_security.ts";
 import type { PlanContext } from "./plans/plan.ts";
 
 /** A null value deletes the config. */
@@ -28,7 +28,7 @@ export function securityChangesRefusal(
   if (reason !== undefined) return reason;
   for (const [listener, started] of config.listeners.security) {
     const prefix = `listener.name.${listener.toLowerCase()}.`;
-    const { tls } = securityInForce(listener, started, then);
+    const { tls } = effectiveSecurity(listener, started, then);
     if (tls === null || tryTls === undefined) continue;
     const touches = (store: RegExp) =>
       changed.some((name) => name.startsWith(prefix) && store.test(name.slice(prefix.length)));

@@ -25,7 +25,7 @@ export interface ChannelOptions {
   readonly triesLastLeader?: boolean;
 }
 
-interface Line {
+interface Connection {
   readonly address: ServerAddress;
   readonly client: Promise<Client>;
   readonly dialedMs: MonotonicMs;
@@ -36,7 +36,7 @@ interface Line {
 }
 
 /** The retry backoff when a controller is unreachable or no longer active. */
-const ASK_AGAIN_MS = 50;
+const RETRY_MS = 50;
 /** A connect outlives requests with a shorter timeout, or a slow handshake or login could never finish. */
 const CONNECT_MS_MIN = 2_000;
 
@@ -50,7 +50,7 @@ const CONNECT_MS_MIN = 2_000;
  */
 export class ControllerChannel {
   readonly #options: ChannelOptions;
-  #line: Line | null = null;
+  #connection: Connection | null = null;
   #lastVersions: ReadonlyMap<number, VersionRange> | null = null;
   readonly #lifetime: Lifetime;
 
@@ -59,7 +59,7 @@ export class ControllerChannel {
     this.#options = options;
     // A frozen or partitioned controller does not close its connections.
     options.leader.onConfirmed((address) => {
-      if (this.#line !== null && !isSame(this.#line.address, address)) this.#hangUp();
+      if (this.#connection !== null && !isSame(this.#connection.address, address)) this.#disconnect();
     });
   }
 
@@ -84,7 +84,7 @@ export class ControllerChannel {
       late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller responds: ${why}`));
       this.#dropSilent(sentOn);
     });
-    const ask = async (): Promise<ValueOfFields<S>> => {
+    const send = async (): Promise<ValueOfFields<S>> => {
       while (!isLate && !this.#lifetime.isStopped) {
         try {
           const client = await this.#client();
@@ -99,13 +99,13 @@ export class ControllerChannel {
           last = error.message;
         }
         sentOn = null;
-        await this.#lifetime.sleep(ASK_AGAIN_MS);
+        await this.#lifetime.sleep(RETRY_MS);
       }
       if (this.#lifetime.isStopped) last = "this broker is stopping";
       return late.promise;
     };
     try {
-      return await Promise.race([ask(), late.promise]);
+      return await Promise.race([send(), late.promise]);
     } finally {
       cancel();
     }
@@ -113,50 +113,50 @@ export class ControllerChannel {
 
   stop(): void {
     this.#lifetime.stop();
-    this.#hangUp();
+    this.#disconnect();
   }
 
   /** After a timeout: the request must not arrive later, and the next one must not queue behind it. */
   #dropSilent(sentOn: Client | null): void {
     sentOn?.close();
-    const line = this.#line;
+    const line = this.#connection;
     if (line?.connected !== null) return;
-    if (this.#options.clock.monotonicMs() - line.dialedMs >= CONNECT_MS_MIN) this.#hangUp();
+    if (this.#options.clock.monotonicMs() - line.dialedMs >= CONNECT_MS_MIN) this.#disconnect();
   }
 
-  #hangUp(): void {
-    this.#line?.end();
-    this.#line = null;
+  #disconnect(): void {
+    this.#connection?.end();
+    this.#connection = null;
   }
 
-  #dial(address: ServerAddress): Line {
+  #dial(address: ServerAddress): Connection {
     const connecting = this.#options.connect(address);
     const { promise: client, reject, resolve } = Promise.withResolvers<Client>();
     const end = (): void => {
       reject(new ConnectionLost(`${address.host}:${address.port} is no longer used`));
       connecting.then((connected) => connected.close(), ignore);
     };
-    const line: Line = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
+    const line: Connection = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
     connecting.then((connected) => resolve(line.connected = connected), reject);
     return line;
   }
 
   async #client(): Promise<Client> {
     const { leader, triesLastLeader = false } = this.#options;
-    const open = this.#line?.connected;
+    const open = this.#connection?.connected;
     if (triesLastLeader && leader.address === null && open?.isLost === false) return open;
     const address = await leader.found();
     if (this.#lifetime.isStopped) throw new ConnectionLost("this broker is stopping");
-    const known = this.#line;
+    const known = this.#connection;
     if (known !== null && isSame(known.address, address)) {
       const client = await known.client.catch(ignore);
       if (client?.isLost === false) return client;
       // Another caller may have connected or disconnected meanwhile.
-      if (this.#line !== known) return this.#client();
+      if (this.#connection !== known) return this.#client();
     }
-    this.#hangUp();
-    this.#line = this.#dial(address);
-    return this.#line.client;
+    this.#disconnect();
+    this.#connection = this.#dial(address);
+    return this.#connection.client;
   }
 }
 

@@ -84,7 +84,7 @@ export class QuorumObserver implements MetadataSource {
     this.#options = options;
     const log = this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta));
     this.#peers = new Peers(connect, (id) => this.#reachedAt ?? voters.get(id) ?? null);
-    const failed = (error: Error): void => this.#giveUp(error);
+    const failed = (error: Error): void => this.#fail(error);
     this.#guard = new HistoryGuard({ ...options, log, failed, voterCount: () => servers.length });
     options.leader.heard(log.lastEpoch, NOBODY);
     this.failed.catch(() => {}); // the failure is logged even if no caller awaits it
@@ -154,17 +154,17 @@ export class QuorumObserver implements MetadataSource {
       peers: this.#peers,
       guard: this.#guard,
       heard: (epoch, leaderId) => this.#heard(epoch, leaderId),
-      asked: (server, outcome) => this.#asked(server, outcome),
+      asked: (server, outcome) => this.#onProbeResult(server, outcome),
     });
-    this.#searching.run().catch((error: Error) => this.#giveUp(error));
+    this.#searching.run().catch((error: Error) => this.#fail(error));
   }
 
-  #asked(server: ServerAddress, outcome: ErrorCode | Error): void {
+  #onProbeResult(server: ServerAddress, outcome: ErrorCode | Error): void {
     const { clusterId, leader, logger } = this.#options;
     if (outcome === ErrorCode.NONE) this.#reachedAt = server;
     if (typeof outcome === "number" && (outcome === ErrorCode.NONE || LEADER_ELSEWHERE.has(outcome))) return;
     const reason = typeof outcome === "number" ? refusalText(server, outcome, clusterId) : outcome.message;
-    if (outcome === ErrorCode.INCONSISTENT_CLUSTER_ID) return this.#giveUp(new KafkaError(outcome, reason));
+    if (outcome === ErrorCode.INCONSISTENT_CLUSTER_ID) return this.#fail(new KafkaError(outcome, reason));
     if (!this.#hasWarned) logger.warn("no controller to fetch metadata from: trying the others", { reason });
     this.#hasWarned = true;
     leader.lose(reason);
@@ -177,7 +177,7 @@ export class QuorumObserver implements MetadataSource {
     this.#reachedAt = null;
     leader.lose("an election is under way");
     this.#search();
-    if (leaderId !== NOBODY) this.#follow(epoch, leaderId).catch((error: Error) => this.#giveUp(error));
+    if (leaderId !== NOBODY) this.#follow(epoch, leaderId).catch((error: Error) => this.#fail(error));
   }
 
   async #follow(epoch: number, leaderId: number): Promise<void> {
@@ -208,7 +208,7 @@ export class QuorumObserver implements MetadataSource {
         this.#search(); // a silent leader never names its successor
       },
       heard: (heardEpoch, id) => this.#heard(heardEpoch, id),
-      failed: (error) => this.#giveUp(error),
+      failed: (error) => this.#fail(error),
     });
     await this.#following.run();
   }
@@ -226,7 +226,7 @@ export class QuorumObserver implements MetadataSource {
     if (this.#log.noteLeader(leaderId, epoch, [...voters.keys()])) this.#notedEpoch = epoch;
   }
 
-  #giveUp(error: Error): void {
+  #fail(error: Error): void {
     if (this.#isStopped) return;
     const fields = { reason: error.message };
     this.#options.logger.error("this node has stopped fetching the cluster's metadata", fields);

@@ -19,8 +19,8 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
   /** Reads the directory. Throws DataDirectoryError, DiskFault. */
   constructor(options: VoterOptions) {
     const listeners: ImageListener[] = [];
-    const tell: ImageListener = (image, delta) => listeners.forEach((listener) => listener(image, delta));
-    super(options, (ofLog) => new FollowedLog(ofLog, tell));
+    const notify: ImageListener = (image, delta) => listeners.forEach((listener) => listener(image, delta));
+    super(options, (ofLog) => new FollowedLog(ofLog, notify));
     this.#options = options;
     this.#imageListeners = listeners;
   }

@@ -5,7 +5,7 @@ import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
 import type { HistoryGuard } from "./history_guard.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 
 export interface CampaignOptions {
@@ -44,14 +44,14 @@ export class Campaign {
   }
 
   async run(): Promise<void> {
-    await Promise.all(this.#options.others.map((voter) => this.#ask(voter)));
+    await Promise.all(this.#options.others.map((voter) => this.#requestVote(voter)));
   }
 
   end(): void {
     this.#lifetime.stop();
   }
 
-  async #ask(voter: ReplicaKey): Promise<void> {
+  async #requestVote(voter: ReplicaKey): Promise<void> {
     const { isPreVote, retryMs, take } = this.#options;
     while (!this.#lifetime.isStopped) {
       try {
@@ -59,7 +59,7 @@ export class Campaign {
         if (this.#lifetime.isStopped) return;
         if (isGranted !== null) return take({ kind: "vote", from: voter.id, isGranted, isPreVote });
       } catch (error) {
-        if (!isOfPeer(error)) throw error;
+        if (!isPeerError(error)) throw error;
       }
       await this.#lifetime.sleep(retryMs);
     }
@@ -82,15 +82,15 @@ export class Campaign {
       preVote: isPreVote,
     };
     const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
-    const answer = await client.call(VOTE, {
+    const response = await client.call(VOTE, {
       clusterId,
       voterId: voter.id,
       topics,
       history: guard.encoded(),
     });
-    guard.responded(client, answer.errorCode);
-    peers.learn(answer.nodeEndpoints);
-    const part = answer.topics[0]?.partitions[0];
+    guard.responded(client, response.errorCode);
+    peers.learn(response.nodeEndpoints);
+    const part = response.topics[0]?.partitions[0];
     if (part === undefined) return null;
     take({ kind: "heard", epoch: part.leaderEpoch, leaderId: part.leaderId });
     return part.errorCode === ErrorCode.NONE ? part.voteGranted : null;

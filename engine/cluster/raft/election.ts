@@ -198,7 +198,7 @@ export const VERDICTS: readonly Row<Verdict, VoteFacts>[] = [
 ];
 
 /** The request must be of this node's epoch: the caller has already applied a later one. */
-export function answerVote(
+export function decideVote(
   before: Election,
   { candidate, isPreVote, isUpToDate }: VoteRequest,
 ): { readonly isGranted: boolean; readonly next: Election } {
@@ -262,9 +262,9 @@ function counted(
   { from, isGranted, isPreVote }: Extract<ElectionEvent, { kind: "vote" }>,
   electorate: Electorate,
 ): Election {
-  const isAsked = before.role === (isPreVote ? "prospective" : "candidate");
+  const isExpected = before.role === (isPreVote ? "prospective" : "candidate");
   const isKnown = before.granting.includes(from) || before.refusing.includes(from);
-  if (!isAsked || isKnown || !electorate.voters.some(({ id }) => id === from)) return before;
+  if (!isExpected || isKnown || !electorate.voters.some(({ id }) => id === from)) return before;
   const granting = isGranted ? [...before.granting, from] : before.granting;
   const refusing = isGranted ? before.refusing : [...before.refusing, from];
   return advanced({ ...before, granting, refusing }, electorate);

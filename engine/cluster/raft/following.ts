@@ -18,7 +18,7 @@ import { baseOffsetOf, leaderEpochOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { RaftLog } from "./raft_log.ts";
-import { isOfPeer, isRefused } from "./peers.ts";
+import { isPeerError, isRefused } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
 import type { Standing } from "./standing.ts";
@@ -106,7 +106,7 @@ export class Following {
         refusals = 0;
       } catch (error) {
         if (this.#lifetime.isStopped) return;
-        if (!isOfPeer(error) && !(error instanceof RaftBatchError)) return failed(error as Error);
+        if (!isPeerError(error) && !(error instanceof RaftBatchError)) return failed(error as Error);
         refusals = isRefused(error) ? refusals + 1 : 0;
         interrupted(error, refusals === REFUSALS_MIN);
         if (error instanceof RaftBatchError) this.#warn(error);

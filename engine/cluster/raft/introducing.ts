@@ -7,7 +7,7 @@ import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire
 import { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
 import { isSameReplica } from "./election.ts";
 import type { ReplicaKey } from "./election.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import { KRAFT_VERSIONS, voterOf } from "./voter_set.ts";
 import type { VoterListener, VoterSet } from "./voter_set.ts";
@@ -44,30 +44,30 @@ export class Introducing {
   readonly #options: IntroducingOptions;
   readonly #cancel: Cancel;
   #isKnown = false;
-  #isAsking = false;
+  #isInFlight = false;
 
   constructor(options: IntroducingOptions) {
     this.#options = options;
-    this.#cancel = options.clock.every(options.periodMs, () => void this.#tell());
+    this.#cancel = options.clock.every(options.periodMs, () => void this.#sendNext());
   }
 
   end(): void {
     this.#cancel();
   }
 
-  async #tell(): Promise<void> {
+  async #sendNext(): Promise<void> {
     const { logger } = this.#options;
     const step = this.#next();
-    if (step === "nothing" || this.#isAsking) return;
-    this.#isAsking = true;
+    if (step === "nothing" || this.#isInFlight) return;
+    this.#isInFlight = true;
     try {
-      const errorCode = await this.#ask(step);
+      const errorCode = await this.#send(step);
       if (errorCode === ErrorCode.NONE && step === "update") this.#isKnown = true;
       if (errorCode === ErrorCode.NONE && step === "add") logger.info("this node is now a voter");
     } catch (error) {
-      if (!isOfPeer(error)) throw error;
+      if (!isPeerError(error)) throw error;
     } finally {
-      this.#isAsking = false;
+      this.#isInFlight = false;
     }
   }
 
@@ -84,7 +84,7 @@ export class Introducing {
     return known === undefined ? "add" : "remove the old one";
   }
 
-  async #ask(step: Exclude<Step, "nothing">): Promise<number> {
+  async #send(step: Exclude<Step, "nothing">): Promise<number> {
     const { clusterId, epoch, leaderId, listener, peers, self, voters } = this.#options;
     const own = { clusterId, voterId: self.id, voterDirectoryId: self.directoryId };
     const listeners = [listener];

@@ -60,14 +60,14 @@ export interface FollowerFetch {
   readonly maxWaitMs: number;
 }
 
-export interface FollowerAnswer {
+export interface FollowerResponse {
   readonly place: FollowerPlace;
   readonly records: Uint8Array;
   readonly highWatermark: Offset;
 }
 
 const NO_RECORDS = new Uint8Array(0);
-const CHANGE_LOOK_MS = 1000;
+const CHANGE_POLL_MS = 1000;
 
 /**
  * Leading: the leader's state for one quorum epoch.
@@ -117,7 +117,7 @@ export class Leading {
   }
 
   /** Parks the fetch for up to `maxWaitMs`. Returns null if this node loses leadership. */
-  async fetch(fetch: FollowerFetch): Promise<FollowerAnswer | null> {
+  async fetch(fetch: FollowerFetch): Promise<FollowerResponse | null> {
     const { clock, log } = this.#options;
     const untilMs = clock.monotonicMs() + fetch.maxWaitMs;
     this.#heard(fetch);
@@ -149,7 +149,7 @@ export class Leading {
   async changeVoters(next: VoterSet): Promise<void> {
     assert(this.mayChangeVoters, "two voter changes overlap", this.#votersOffset, this.#highWatermark);
     const offset = this.#votersOffset = this.#writeControls(voterControls(next));
-    while (this.#highWatermark <= offset && !this.#lifetime.isStopped) await this.#lifetime.sleep(CHANGE_LOOK_MS);
+    while (this.#highWatermark <= offset && !this.#lifetime.isStopped) await this.#lifetime.sleep(CHANGE_POLL_MS);
     if (this.#highWatermark > offset) return;
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another node leads the quorum now");
   }

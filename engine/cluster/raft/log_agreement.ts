@@ -45,7 +45,7 @@ export function placeOfFollower(log: LedLogView, endOffset: Offset, epoch: Leade
  * The offset at which a diverged follower with `epochs` truncates its log. `theirs` is the leader's last epoch at or
  * below the follower's, with its end offset on the leader.
  */
-export function cutOffset(epochs: EpochHistory, endOffset: Offset, theirs: EpochEnd): Offset {
+export function truncationOffset(epochs: EpochHistory, endOffset: Offset, theirs: EpochEnd): Offset {
   const own = epochs.endOffsetFor(theirs.epoch, endOffset);
   const isShared = own === null || own.epoch === theirs.epoch;
   return Math.min(own?.endOffset ?? Infinity, isShared ? theirs.endOffset : Infinity, endOffset) as Offset;

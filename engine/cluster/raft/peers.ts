@@ -15,7 +15,7 @@ export interface ServerAddress {
 export type Lane = "elections" | "log" | "writes";
 
 /** Whether the peer or the network caused the error, so that the request should be retried. */
-export function isOfPeer(error: unknown): error is Error {
+export function isPeerError(error: unknown): error is Error {
   return error instanceof ConnectionLost || error instanceof KafkaError || error instanceof WireError;
 }
 
@@ -30,13 +30,13 @@ export function isRefused(error: unknown): boolean {
 /**
  * Peers: the connections of one voter to the others, made when they are needed.
  *
- * Owner: one RaftVoter. Errors: those of `isOfPeer`.
+ * Owner: one RaftVoter. Errors: those of `isPeerError`.
  */
 export class Peers {
   readonly #connect: (address: ServerAddress) => Promise<Client>;
   readonly #knownAddress: (id: number) => ServerAddress | null;
   /** Addresses that peers reported, used if `#knownAddress` has none. */
-  readonly #heardOf = new Map<number, ServerAddress>();
+  readonly #reportedAddresses = new Map<number, ServerAddress>();
   readonly #clients = new Map<string, Promise<Client>>();
   /** Why the latest connection to each address has failed. */
   readonly #failures = new Map<string, string>();
@@ -51,12 +51,12 @@ export class Peers {
   }
 
   addressOf(id: number): ServerAddress | null {
-    return this.#knownAddress(id) ?? this.#heardOf.get(id) ?? null;
+    return this.#knownAddress(id) ?? this.#reportedAddresses.get(id) ?? null;
   }
 
   /** Records endpoints from responses and leader announcements. */
   learn(nodes: readonly (ServerAddress & { readonly nodeId: number })[]): void {
-    for (const { host, nodeId, port } of nodes) this.#heardOf.set(nodeId, { host, port });
+    for (const { host, nodeId, port } of nodes) this.#reportedAddresses.set(nodeId, { host, port });
   }
 
   /** The connection errors, for log messages. */

@@ -20,25 +20,25 @@ import type {
 import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
 
 /** A response body without the throttle time, which the listener sets. */
-export type QuorumAnswer<Response> = Omit<InputOf<Response>, "throttleTimeMs">;
+export type QuorumResponse<Response> = Omit<InputOf<Response>, "throttleTimeMs">;
 
 /** A handler may be async, but must not reject or return fields that `version` cannot carry. */
-type Answers<Request, Response> = (
+type Handler<Request, Response> = (
   request: ValueOf<Request>,
   version: number,
-) => QuorumAnswer<Response> | Promise<QuorumAnswer<Response>>;
+) => QuorumResponse<Response> | Promise<QuorumResponse<Response>>;
 
 /** The handlers of the Raft protocol (KIP-595, KIP-630) on the controller listener. */
 export interface QuorumRequests {
   /** Serves voters and observers. Waits for new data as long as the request allows. */
-  readonly fetch: Answers<typeof fetchRequest, typeof fetchResponse>;
-  readonly fetchSnapshot: Answers<typeof fetchSnapshotRequest, typeof fetchSnapshotResponse>;
-  readonly vote: Answers<typeof voteRequest, typeof voteResponse>;
-  readonly beginQuorumEpoch: Answers<typeof beginQuorumEpochRequest, typeof beginQuorumEpochResponse>;
-  readonly endQuorumEpoch: Answers<typeof endQuorumEpochRequest, typeof endQuorumEpochResponse>;
-  readonly describeQuorum: Answers<typeof describeQuorumRequest, typeof describeQuorumResponse>;
+  readonly fetch: Handler<typeof fetchRequest, typeof fetchResponse>;
+  readonly fetchSnapshot: Handler<typeof fetchSnapshotRequest, typeof fetchSnapshotResponse>;
+  readonly vote: Handler<typeof voteRequest, typeof voteResponse>;
+  readonly beginQuorumEpoch: Handler<typeof beginQuorumEpochRequest, typeof beginQuorumEpochResponse>;
+  readonly endQuorumEpoch: Handler<typeof endQuorumEpochRequest, typeof endQuorumEpochResponse>;
+  readonly describeQuorum: Handler<typeof describeQuorumRequest, typeof describeQuorumResponse>;
   /** These change the voters of a dynamic quorum (KIP-853). */
-  readonly addRaftVoter: Answers<typeof addRaftVoterRequest, typeof addRaftVoterResponse>;
-  readonly removeRaftVoter: Answers<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>;
-  readonly updateRaftVoter: Answers<typeof updateRaftVoterRequest, typeof updateRaftVoterResponse>;
+  readonly addRaftVoter: Handler<typeof addRaftVoterRequest, typeof addRaftVoterResponse>;
+  readonly removeRaftVoter: Handler<typeof removeRaftVoterRequest, typeof removeRaftVoterResponse>;
+  readonly updateRaftVoter: Handler<typeof updateRaftVoterRequest, typeof updateRaftVoterResponse>;
 }

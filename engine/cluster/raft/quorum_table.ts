@@ -14,12 +14,12 @@ import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/8
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
 import { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
 import type { Message, ValueOf } from "../../core/wire/schema.ts";
-import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
+import type { QuorumResponse, QuorumRequests } from "./quorum_requests.ts";
 
 export interface ServedQuorum {
   readonly requests: QuorumRequests;
   /** Takes the writes that a follower forwards. Absent: the quorum has no such request. */
-  produce?(request: ValueOf<typeof produceRequest>): QuorumAnswer<typeof produceResponse>;
+  produce?(request: ValueOf<typeof produceRequest>): QuorumResponse<typeof produceResponse>;
 }
 
 /** By cluster id. A quorum may be added while the listener is open. */

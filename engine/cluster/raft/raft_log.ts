@@ -31,7 +31,7 @@ import { CONTROL_BIT, attributesOf, lastOffsetOf, leaderEpochOf } from "../../co
 import type { Crc32c } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { cutOffset } from "./log_agreement.ts";
+import { truncationOffset } from "./log_agreement.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
 import { parseSegmentFileName } from "../../storage/segment/segment_names.ts";
 
@@ -279,7 +279,7 @@ export class RaftLog {
    * Rejects with DataDirectoryError if committed records would be lost.
    */
   async cutAt(theirs: EpochEnd): Promise<void> {
-    const offset = cutOffset(this.#log.epochs, this.#endOffset, theirs);
+    const offset = truncationOffset(this.#log.epochs, this.#endOffset, theirs);
     this.#requireCommittedBelow(offset);
     this.history.truncated(offset);
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);

@@ -16,7 +16,7 @@ import { scans } from "../../io/scans.ts";
 import { BallotBox } from "./ballot_box.ts";
 import { Campaign } from "./campaign.ts";
 import { isUpToDate } from "./log_agreement.ts";
-import { NOBODY, answerVote, assertLegalStep, hasVote, restored, step } from "./election.ts";
+import { NOBODY, decideVote, assertLegalStep, hasVote, restored, step } from "./election.ts";
 import type { Ballot, Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election.ts";
 import { Following } from "./following.ts";
 import { Introducing } from "./introducing.ts";
@@ -32,7 +32,7 @@ import { announceEpoch, endEpoch } from "./tell_epoch.ts";
 import type { LedEpoch } from "./tell_epoch.ts";
 import { VoterChanges } from "./voter_changes.ts";
 import { VoterRequests } from "./voter_requests.ts";
-import type { AskedVoter } from "./voter_requests.ts";
+import type { LocalVoter } from "./voter_requests.ts";
 import { fixedVoters, isVoter, possibleVoters, voterOf, votersOf } from "./voter_set.ts";
 import type { VoterListener, VoterSet } from "./voter_set.ts";
 
@@ -97,7 +97,7 @@ export const QUORUM_TIMES = 1.5;
 const HASTE = 4;
 
 /** How long a leader waits at shutdown for the voters to acknowledge its resignation. */
-const GOODBYE_MS_MAX = 1000;
+const RESIGNATION_MS_MAX = 1000;
 
 /**
  * RaftVoter: one of the nodes that keep a log together (KRaft: KIP-595, KIP-630, KIP-996).
@@ -134,7 +134,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   /** Resolves when the current role has started; never rejects. */
   #begun: Promise<void> = Promise.resolve();
   /** Resolves when the EndQuorumEpoch requests have completed. */
-  #goodbye: Promise<void> = Promise.resolve();
+  #resignation: Promise<void> = Promise.resolve();
   #logWork: Promise<void> = Promise.resolve();
   /** Timeouts are shortened for one election only, so that a slow network or disk then gets the full time. */
   #hastyUntilMs = -Infinity;
@@ -171,7 +171,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       ...options, self: this.#self, voters: () => this.#voters, leading: () => this.#leading,
     });
     this.#election = restored(this.#ballots.read(this.#log.lastEpoch), this.#electorate);
-    this.requests = new VoterRequests({ ...options, voter: this.#asked });
+    this.requests = new VoterRequests({ ...options, voter: this.#localVoter });
   }
 
   get leaderId(): number {
@@ -289,7 +289,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (this.#election.role === "leader" && this.#state === "running") {
       this.#take({ kind: "resign" });
       await this.#begun;
-      await within(this.#options.clock, GOODBYE_MS_MAX, this.#goodbye);
+      await within(this.#options.clock, RESIGNATION_MS_MAX, this.#resignation);
     }
     this.#stop();
     await this.#logWork;
@@ -324,7 +324,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return listener ?? null;
   }
 
-  get #asked(): AskedVoter {
+  get #localVoter(): LocalVoter {
     return {
       isRunning: () => this.#state === "running",
       election: () => this.#election,
@@ -360,11 +360,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     }
     this.#become(step(before, event, this.#electorate));
     const goesOn = event.kind === "served" || event.kind === "timeout" && this.#election === before;
-    if (goesOn) this.#waitFor(this.#patienceMs());
+    if (goesOn) this.#waitFor(this.#timeoutMs());
   }
 
   /** All followers detect a dead leader together, so they campaign in id order to avoid a split vote. */
-  #deserted(): void {
+  #onLeaderDead(): void {
     if (this.#options.waitsForSilence === true) return;
     if (!this.#election.isServed) return; // the leader may not have started yet
     this.#take({ kind: "deserted" });
@@ -383,7 +383,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #vote(request: VoteRequest): boolean {
-    const { isGranted, next } = answerVote(this.#election, request);
+    const { isGranted, next } = decideVote(this.#election, request);
     this.#become(next);
     return isGranted;
   }
@@ -406,7 +406,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const isSameEpoch = next.epoch === before.epoch && next.leaderId === before.leaderId;
     if (!isSameEpoch || next.voted !== before.voted) this.#keepBallot(next);
     if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
-    if (!isSameEpoch) this.#tellLeader(next);
+    if (!isSameEpoch) this.#notifyLeaderChange(next);
     if (!isSameEpoch || next.role !== before.role) this.#enter(before);
     // Give the candidate that got the vote time to win.
     else if (next.voted !== before.voted) this.#waitFor(this.#electionMs());
@@ -421,7 +421,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#ballots.keep(ballot, { version: this.#voters.version, voterIds });
   }
 
-  #tellLeader({ epoch, leaderId }: Election): void {
+  #notifyLeaderChange({ epoch, leaderId }: Election): void {
     if (leaderId !== NOBODY) this.#options.logger.info("the quorum has a leader", { leaderId, epoch });
     for (const listener of this.#leaderListeners) listener(leaderId, epoch);
   }
@@ -435,8 +435,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#endLeading();
     // An unelectable candidate must not keep resetting the timers of electable nodes.
     const goesOn = before?.role === "unattached" || before?.role === "candidate";
-    if (role !== "unattached" || !goesOn) this.#waitFor(this.#patienceMs());
-    if (role === "resigned" && successors.length > 0) this.#sayGoodbye(epoch, successors);
+    if (role !== "unattached" || !goesOn) this.#waitFor(this.#timeoutMs());
+    if (role === "resigned" && successors.length > 0) this.#announceResignation(epoch, successors);
     this.#begun = this.#begin(this.#election).catch((error: Error) => this.#fail(error));
   }
 
@@ -446,7 +446,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     leading?.end();
   }
 
-  #patienceMs(): number {
+  #timeoutMs(): number {
     const { fetchMs } = this.#options.quorum;
     if (this.#election.role === "follower" && !this.#isHasty) return fetchMs;
     if (this.#election.role !== "leader") return this.#electionMs();
@@ -485,7 +485,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #campaign({ epoch, role }: Election): void {
-    this.#waitFor(this.#patienceMs()); // restart the timeout: the ballot's fsync may have been slow
+    this.#waitFor(this.#timeoutMs()); // restart the timeout: the ballot's fsync may have been slow
     const { clock, clusterId, quorum: { retryMs } } = this.#options;
     const { endOffset, lastEpoch } = this.#log;
     const campaign = this.#part = new Campaign({
@@ -541,7 +541,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
         this.#take({ kind: "served" });
       },
       caughtUp: (isCaughtUp) => this.#hasCaughtUp = isCaughtUp,
-      interrupted: (_, isDead) => isDead && this.#deserted(),
+      interrupted: (_, isDead) => isDead && this.#onLeaderDead(),
       heard: (heardEpoch, id) => this.#take({ kind: "heard", epoch: heardEpoch, leaderId: id }),
       failed: (error) => this.#fail(error),
     });
@@ -585,7 +585,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     assert(!this.#ballots.isStoring, "a leader begins before its vote is durable", epoch); // V1
     assert(epoch > this.#log.lastEpoch, "a leader reuses an epoch of its log", epoch, this.#log.lastEpoch);
     const { clock, quorum: { fetchMs } } = this.#options;
-    const told = this.#ledEpoch(epoch);
+    const announcement = this.#ledEpoch(epoch);
     this.#leaderless.found();
     this.#leading = new Leading({
       clock,
@@ -597,15 +597,15 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       excluded: () => this.#take({ kind: "resign" }),
       grantingIds: granting,
       silenceMs: fetchMs / 2,
-      announce: (voter) => void announceEpoch(this.#peers, voter, told, (event) => this.#take(event)),
-      confirmed: () => this.#waitFor(this.#patienceMs()),
+      announce: (voter) => void announceEpoch(this.#peers, voter, announcement, (event) => this.#take(event)),
+      confirmed: () => this.#waitFor(this.#timeoutMs()),
       lead: (own, write) => this.lead(own, write),
     });
   }
 
   /** Sends EndQuorumEpoch, so that the voters need not wait for a timeout. They already know this epoch. */
-  #sayGoodbye(epoch: number, successors: readonly ReplicaKey[]): void {
-    this.#goodbye = endEpoch(this.#peers, successors, this.#ledEpoch(epoch));
+  #announceResignation(epoch: number, successors: readonly ReplicaKey[]): void {
+    this.#resignation = endEpoch(this.#peers, successors, this.#ledEpoch(epoch));
   }
 
   #ledEpoch(epoch: number): LedEpoch {

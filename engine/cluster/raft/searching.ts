@@ -5,7 +5,7 @@ import type { Client } from "../client/client.ts";
 import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "./fetch_log.ts";
 import { decodeHistory } from "./history_file.ts";
 import type { HistoryGuard } from "./history_guard.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { Peers, ServerAddress } from "./peers.ts";
 
 export interface SearchingOptions {
@@ -54,20 +54,20 @@ export class Searching {
     const { asked, peers } = this.#options;
     while (!this.#lifetime.isStopped) {
       try {
-        await this.#keepAsking(server, await peers.dial(server));
+        await this.#keepProbing(server, await peers.dial(server));
       } catch (error) {
-        if (!isOfPeer(error)) throw error;
+        if (!isPeerError(error)) throw error;
         if (!this.#lifetime.isStopped) asked(server, error);
       }
       await this.#lifetime.sleep(RECONNECT_MS);
     }
   }
 
-  async #keepAsking(server: ServerAddress, client: Client): Promise<void> {
+  async #keepProbing(server: ServerAddress, client: Client): Promise<void> {
     this.#clients.add(client);
     try {
       while (!this.#lifetime.isStopped) {
-        await this.#ask(server, client);
+        await this.#probe(server, client);
         await this.#lifetime.sleep(Math.max(RETRY_MS_MIN, this.#options.retryMs));
       }
     } finally {
@@ -76,7 +76,7 @@ export class Searching {
     }
   }
 
-  async #ask(server: ServerAddress, client: Client): Promise<void> {
+  async #probe(server: ServerAddress, client: Client): Promise<void> {
     const { asked, clusterId, epoch, guard, heard, peers } = this.#options;
     const response = await fetchLog(client, {
       clusterId,

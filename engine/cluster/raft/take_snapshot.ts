@@ -5,7 +5,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import type { ReplicaKey } from "./election.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
 
 export interface SnapshotTaking {
@@ -27,9 +27,9 @@ const FETCH_SNAPSHOT = { request: fetchSnapshotRequest, response: fetchSnapshotR
 export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   for (let position = 0, size = Infinity; position < size;) {
-    const answer = await fetchPiece(taking, position);
-    const part = answer.topics[0]?.partitions[0];
-    const errorCode = answer.errorCode || (part?.errorCode ?? ErrorCode.SNAPSHOT_NOT_FOUND);
+    const response = await fetchPiece(taking, position);
+    const part = response.topics[0]?.partitions[0];
+    const errorCode = response.errorCode || (part?.errorCode ?? ErrorCode.SNAPSHOT_NOT_FOUND);
     if (part === undefined || errorCode !== ErrorCode.NONE) {
       const text = `the controller refuses the snapshot fetch (${errorName(errorCode as ErrorCode)})`;
       throw new KafkaError(errorCode as ErrorCode, text);
@@ -52,7 +52,7 @@ export async function sendHeartbeat(sender: Omit<SnapshotTaking, "bytesMax" | "s
   try {
     await fetchPiece({ ...sender, snapshotId: { endOffset: 0, epoch: 0 } as SnapshotId, bytesMax: 1 }, 0);
   } catch (error) {
-    if (!isOfPeer(error)) throw error;
+    if (!isPeerError(error)) throw error;
   }
 }
 

@@ -6,7 +6,7 @@ import {
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
 import type { HistoryGuard } from "./history_guard.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import type { VoterListener } from "./voter_set.ts";
 
@@ -35,13 +35,13 @@ export async function announceEpoch(
   try {
     const request = { clusterId, voterId: voter.id, topics, leaderEndpoints, history: guard.encoded() };
     const client = await peers.connected(voter.id, "elections");
-    const answer = await client.call(BEGIN, request);
-    guard.responded(client, answer.errorCode);
-    peers.learn(answer.nodeEndpoints);
-    const part = answer.topics[0]?.partitions[0];
+    const response = await client.call(BEGIN, request);
+    guard.responded(client, response.errorCode);
+    peers.learn(response.nodeEndpoints);
+    const part = response.topics[0]?.partitions[0];
     if (part !== undefined) take({ kind: "heard", epoch: part.leaderEpoch, leaderId: part.leaderId });
   } catch (error) {
-    if (!isOfPeer(error)) throw error;
+    if (!isPeerError(error)) throw error;
   }
 }
 
@@ -72,7 +72,7 @@ export async function endEpoch(
           history: guard.encoded(),
         });
       } catch (error) {
-        if (!isOfPeer(error)) throw error; // the voter's fetch timeout is the fallback
+        if (!isPeerError(error)) throw error; // the voter's fetch timeout is the fallback
       }
     }),
   );

@@ -6,7 +6,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { Leading } from "./leading.ts";
-import { isOfPeer } from "./peers.ts";
+import { isPeerError } from "./peers.ts";
 import type { ServerAddress } from "./peers.ts";
 import { changeableVoters, isVoter, voterOf, withVoter, withoutVoter } from "./voter_set.ts";
 import type { Voter, VoterSet } from "./voter_set.ts";
@@ -131,13 +131,13 @@ export class VoterChanges {
     try {
       const client = await this.#options.connect(address);
       const self = { clientSoftwareName: "millrace", clientSoftwareVersion: "0" };
-      const answer = await client.call(API_VERSIONS, self).finally(() => client.close());
-      const feature = answer.supportedFeatures.find(({ name }) => name === KRAFT_VERSION);
+      const response = await client.call(API_VERSIONS, self).finally(() => client.close());
+      const feature = response.supportedFeatures.find(({ name }) => name === KRAFT_VERSION);
       // Kafka omits features whose range starts at 0 if the request version cannot express that.
       const versions = { min: feature?.minVersion ?? 0, max: feature?.maxVersion ?? 0 };
       if (versions.max >= 1) return versions;
     } catch (error) {
-      if (!isOfPeer(error)) throw error;
+      if (!isPeerError(error)) throw error;
       throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `the new voter does not respond: ${error.message}`);
     }
     throw new KafkaError(ErrorCode.INVALID_REQUEST, "the new voter does not know kraft.version 1");

@@ -31,8 +31,8 @@ import { decodeHistory } from "./history_file.ts";
 import { FOREIGN_HISTORY } from "./history_guard.ts";
 import type { HistoryGuard } from "./history_guard.ts";
 import type { RaftLog } from "./raft_log.ts";
-import type { FollowerAnswer, Leading } from "./leading.ts";
-import type { QuorumAnswer, QuorumRequests } from "./quorum_requests.ts";
+import type { FollowerResponse, Leading } from "./leading.ts";
+import type { QuorumResponse, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
 import type { Progress } from "./replica_progress.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
@@ -40,7 +40,7 @@ import { mayVoteFor } from "./standing.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
 /** The local voter, as the request handlers see it. */
-export interface AskedVoter {
+export interface LocalVoter {
   /** While this is false, requests are rejected. */
   isRunning(): boolean;
   election(): Election;
@@ -61,7 +61,7 @@ export interface AskedVoter {
 }
 
 export interface VoterRequestsOptions {
-  readonly voter: AskedVoter;
+  readonly voter: LocalVoter;
   readonly clusterId: string;
   /** The name of the controller listener. */
   readonly listenerName: string;
@@ -86,7 +86,7 @@ const NOT_SERVED_TEXT = "This server does not host this topic-partition.";
  */
 export class VoterRequests implements QuorumRequests {
   readonly #options: VoterRequestsOptions;
-  readonly #voter: AskedVoter;
+  readonly #voter: LocalVoter;
 
   constructor(options: VoterRequestsOptions) {
     this.#options = options;
@@ -96,69 +96,69 @@ export class VoterRequests implements QuorumRequests {
   async vote(
     { clusterId, history, topics, voterId }: ValueOf<typeof voteRequest>,
     version: number,
-  ): Promise<QuorumAnswer<typeof voteResponse>> {
-    const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+  ): Promise<QuorumResponse<typeof voteResponse>> {
+    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
     const theirs = decodeHistory(history);
-    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(theirs);
+    const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(theirs);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
-    const { lastOffset, lastOffsetEpoch, preVote, replicaDirectoryId, replicaEpoch, replicaId } = asked!;
-    const answer = (errorCode: ErrorCode, voteGranted = false) =>
-      this.#quorumAnswer({ errorCode, voteGranted, ...this.#leader() }, version);
+    const { lastOffset, lastOffsetEpoch, preVote, replicaDirectoryId, replicaEpoch, replicaId } = requested!;
+    const reply = (errorCode: ErrorCode, voteGranted = false) =>
+      this.#quorumResponse({ errorCode, voteGranted, ...this.#leader() }, version);
     const isImpossible = preVote ? lastOffsetEpoch > replicaEpoch : lastOffsetEpoch >= replicaEpoch;
-    if (lastOffset < 0 || lastOffsetEpoch < 0 || isImpossible) return answer(ErrorCode.INVALID_REQUEST);
-    const fenced = this.#hear(replicaId, replicaEpoch, NOBODY);
-    if (fenced !== ErrorCode.NONE) return answer(fenced);
-    if (!this.#isMeant(voterId, asked!.voterDirectoryId)) return answer(ErrorCode.INVALID_VOTER_KEY);
+    if (lastOffset < 0 || lastOffsetEpoch < 0 || isImpossible) return reply(ErrorCode.INVALID_REQUEST);
+    const fenced = this.#observeEpoch(replicaId, replicaEpoch, NOBODY);
+    if (fenced !== ErrorCode.NONE) return reply(fenced);
+    if (!this.#isMeant(voterId, requested!.voterDirectoryId)) return reply(ErrorCode.INVALID_VOTER_KEY);
     const known = theirs ?? (lastOffset === 0 ? EMPTY_HISTORY : null);
-    if (!mayVoteFor(this.#voter.guard.facts, known)) return answer(ErrorCode.NONE);
+    if (!mayVoteFor(this.#voter.guard.facts, known)) return reply(ErrorCode.NONE);
     const candidate = { id: replicaId, directoryId: replicaDirectoryId };
     const log = { endOffset: lastOffset, lastEpoch: lastOffsetEpoch };
-    return answer(ErrorCode.NONE, this.#voter.vote(candidate, preVote, log));
+    return reply(ErrorCode.NONE, this.#voter.vote(candidate, preVote, log));
   }
 
   async beginQuorumEpoch(
     { clusterId, history, leaderEndpoints, topics, voterId }: ValueOf<typeof beginQuorumEpochRequest>,
     version: number,
-  ): Promise<QuorumAnswer<typeof beginQuorumEpochResponse>> {
-    const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
-    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(decodeHistory(history));
+  ): Promise<QuorumResponse<typeof beginQuorumEpochResponse>> {
+    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { listenerName } = this.#options;
     const address = leaderEndpoints.find(({ name }) => name === listenerName) ?? leaderEndpoints[0];
-    if (address !== undefined) this.#voter.peers.learn([{ ...address, nodeId: asked!.leaderId }]);
-    const fenced = this.#hear(asked!.leaderId, asked!.leaderEpoch, asked!.leaderId);
-    const isMeant = this.#isMeant(voterId, asked!.voterDirectoryId);
+    if (address !== undefined) this.#voter.peers.learn([{ ...address, nodeId: requested!.leaderId }]);
+    const fenced = this.#observeEpoch(requested!.leaderId, requested!.leaderEpoch, requested!.leaderId);
+    const isMeant = this.#isMeant(voterId, requested!.voterDirectoryId);
     const errorCode = fenced === ErrorCode.NONE && !isMeant ? ErrorCode.INVALID_VOTER_KEY : fenced;
-    return this.#quorumAnswer({ errorCode, ...this.#leader() }, version);
+    return this.#quorumResponse({ errorCode, ...this.#leader() }, version);
   }
 
   async endQuorumEpoch(
     { clusterId, history, topics }: ValueOf<typeof endQuorumEpochRequest>,
     version: number,
-  ): Promise<QuorumAnswer<typeof endQuorumEpochResponse>> {
-    const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
-    const refused = this.#refuse(clusterId, asked) || this.#voter.guard.checkLeader(decodeHistory(history));
+  ): Promise<QuorumResponse<typeof endQuorumEpochResponse>> {
+    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
-    const { leaderEpoch, leaderId, preferredCandidates, preferredSuccessors } = asked!;
-    const errorCode = this.#hear(leaderId, leaderEpoch, leaderId);
+    const { leaderEpoch, leaderId, preferredCandidates, preferredSuccessors } = requested!;
+    const errorCode = this.#observeEpoch(leaderId, leaderEpoch, leaderId);
     if (errorCode === ErrorCode.NONE && this.#voter.election().leaderId === leaderId) {
       const candidates = preferredCandidates.map(({ candidateId }) => candidateId);
       this.#voter.succeed(version === 0 ? preferredSuccessors : candidates);
     }
-    return this.#quorumAnswer({ errorCode, ...this.#leader() }, version);
+    return this.#quorumResponse({ errorCode, ...this.#leader() }, version);
   }
 
   /** Serves the log to voters and observers. */
   async fetch(
     request: ValueOf<typeof fetchRequest>,
     version: number,
-  ): Promise<QuorumAnswer<typeof fetchResponse>> {
-    const asked = onlyPartition(
+  ): Promise<QuorumResponse<typeof fetchResponse>> {
+    const requested = onlyPartition(
       request.topics,
       ({ topic, topicId }) => (topicId === METADATA_TOPIC_ID ? METADATA_TOPIC_NAME : topic),
       ({ partition }) => partition,
     );
-    const refused = this.#refuse(request.clusterId, asked);
+    const refused = this.#refuse(request.clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, responses: [] };
     const unavailable = { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, responses: [] };
     if (!await this.#voter.settled()) return unavailable;
@@ -168,14 +168,14 @@ export class VoterRequests implements QuorumRequests {
     const needsSeed = relation === "other seed" && hasUnusedSeed(theirs!);
     if (relation === "foreign") return { errorCode: FOREIGN_HISTORY, responses: [] };
     if (relation === "other seed" && !needsSeed) return unavailable;
-    const { currentLeaderEpoch, fetchOffset, highWatermark, lastFetchedEpoch, replicaDirectoryId } = asked!;
+    const { currentLeaderEpoch, fetchOffset, highWatermark, lastFetchedEpoch, replicaDirectoryId } = requested!;
     const isImpossible = request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 ||
       lastFetchedEpoch > currentLeaderEpoch;
     let errorCode = isImpossible ? ErrorCode.INVALID_REQUEST : this.#refuseEpoch(currentLeaderEpoch);
-    let answer: FollowerAnswer | null = null;
+    let reply: FollowerResponse | null = null;
     if (errorCode === ErrorCode.NONE) {
       const { replicaId, replicaState } = request;
-      answer = await this.#voter.leading()!.fetch({
+      reply = await this.#voter.leading()!.fetch({
         replica: { id: Math.max(replicaId, replicaState.replicaId), directoryId: replicaDirectoryId },
         endOffset: (needsSeed ? 0 : fetchOffset) as Offset,
         lastEpoch: lastFetchedEpoch as LeaderEpoch,
@@ -183,16 +183,16 @@ export class VoterRequests implements QuorumRequests {
         maxBytes: request.maxBytes,
         maxWaitMs: request.maxWaitMs,
       });
-      if (answer === null) errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER;
+      if (reply === null) errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER;
     }
     const response = {
       errorCode: ErrorCode.NONE,
       responses: [{
         topic: METADATA_TOPIC_NAME,
         topicId: METADATA_TOPIC_ID,
-        partitions: [this.#partitionAnswer(errorCode, answer)],
+        partitions: [this.#partitionResponse(errorCode, reply)],
       }],
-      history: theirs !== null || answer?.place.kind === "snapshot" ? guard.encoded() : null,
+      history: theirs !== null || reply?.place.kind === "snapshot" ? guard.encoded() : null,
       ...(version >= FETCH_ENDPOINTS_SINCE && { nodeEndpoints: this.#leaderEndpoints() }),
     };
     return await this.#voter.settled() ? response : unavailable;
@@ -201,13 +201,13 @@ export class VoterRequests implements QuorumRequests {
   async fetchSnapshot(
     { clusterId, maxBytes, replicaId, topics }: ValueOf<typeof fetchSnapshotRequest>,
     version: number,
-  ): Promise<QuorumAnswer<typeof fetchSnapshotResponse>> {
-    const asked = onlyPartition(topics, ({ name }) => name, ({ partition }) => partition);
-    const refused = this.#refuse(clusterId, asked);
+  ): Promise<QuorumResponse<typeof fetchSnapshotResponse>> {
+    const requested = onlyPartition(topics, ({ name }) => name, ({ partition }) => partition);
+    const refused = this.#refuse(clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     if (!await this.#voter.settled()) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
-    const { currentLeaderEpoch, position, replicaDirectoryId } = asked!;
-    const snapshotId = asked!.snapshotId as SnapshotId;
+    const { currentLeaderEpoch, position, replicaDirectoryId } = requested!;
+    const snapshotId = requested!.snapshotId as SnapshotId;
     let errorCode = this.#refuseEpoch(currentLeaderEpoch);
     let piece = null;
     if (errorCode === ErrorCode.NONE) {
@@ -237,7 +237,7 @@ export class VoterRequests implements QuorumRequests {
 
   async addRaftVoter(
     request: ValueOf<typeof addRaftVoterRequest>,
-  ): Promise<QuorumAnswer<typeof addRaftVoterResponse>> {
+  ): Promise<QuorumResponse<typeof addRaftVoterResponse>> {
     const { ackWhenCommitted, clusterId, listeners, voterDirectoryId, voterId } = request;
     return this.#changed(clusterId, async () => {
       const key = { id: voterId, directoryId: voterDirectoryId };
@@ -249,14 +249,14 @@ export class VoterRequests implements QuorumRequests {
 
   async removeRaftVoter(
     { clusterId, voterDirectoryId, voterId }: ValueOf<typeof removeRaftVoterRequest>,
-  ): Promise<QuorumAnswer<typeof removeRaftVoterResponse>> {
+  ): Promise<QuorumResponse<typeof removeRaftVoterResponse>> {
     return this.#changed(clusterId, () =>
       this.#voter.changes.remove({ id: voterId, directoryId: voterDirectoryId }));
   }
 
   async updateRaftVoter(
     request: ValueOf<typeof updateRaftVoterRequest>,
-  ): Promise<QuorumAnswer<typeof updateRaftVoterResponse>> {
+  ): Promise<QuorumResponse<typeof updateRaftVoterResponse>> {
     const { clusterId, currentLeaderEpoch, kRaftVersionFeature, listeners } = request;
     const { errorCode } = await this.#changed(clusterId, async () => {
       const refused = this.#refuseEpoch(currentLeaderEpoch);
@@ -285,10 +285,10 @@ export class VoterRequests implements QuorumRequests {
   describeQuorum(
     { topics }: ValueOf<typeof describeQuorumRequest>,
     version: number,
-  ): QuorumAnswer<typeof describeQuorumResponse> {
-    const asked = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+  ): QuorumResponse<typeof describeQuorumResponse> {
+    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
     const hasNodes = version >= DIRECTORIES_SINCE;
-    if (asked === null) {
+    if (requested === null) {
       const errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
       const unknown = { ...NOTHING, errorCode, errorMessage: NOT_SERVED_TEXT };
       return {
@@ -328,14 +328,14 @@ export class VoterRequests implements QuorumRequests {
   }
 
   /** Returns the top-level error code for a request. */
-  #refuse(clusterId: string | null, asked: object | null): ErrorCode {
+  #refuse(clusterId: string | null, requested: object | null): ErrorCode {
     if (!this.#voter.isRunning()) return ErrorCode.BROKER_NOT_AVAILABLE;
     if (clusterId !== null && clusterId !== this.#options.clusterId) return ErrorCode.INCONSISTENT_CLUSTER_ID;
-    return asked === null ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE;
+    return requested === null ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE;
   }
 
   /** Applies the sender's epoch, or rejects it if it is stale. */
-  #hear(senderId: number, epoch: number, leaderId: number): ErrorCode {
+  #observeEpoch(senderId: number, epoch: number, leaderId: number): ErrorCode {
     if (epoch < this.#voter.election().epoch) return ErrorCode.FENCED_LEADER_EPOCH;
     if (senderId < 0) return ErrorCode.INVALID_REQUEST;
     this.#voter.take({ kind: "heard", epoch, leaderId });
@@ -360,7 +360,7 @@ export class VoterRequests implements QuorumRequests {
   }
 
   /** Captures the current state, and responds once that state is durable. */
-  async #quorumAnswer<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
+  async #quorumResponse<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
     const nodeEndpoints = this.#leaderEndpoints();
     // A ballot that could not be stored was not cast.
     const isStored = await this.#voter.settled() && this.#voter.isRunning();
@@ -372,18 +372,18 @@ export class VoterRequests implements QuorumRequests {
     };
   }
 
-  #partitionAnswer(errorCode: ErrorCode, answer: FollowerAnswer | null) {
-    const place = answer?.place;
+  #partitionResponse(errorCode: ErrorCode, reply: FollowerResponse | null) {
+    const place = reply?.place;
     return {
       partitionIndex: 0,
       errorCode,
-      highWatermark: answer?.highWatermark ?? -1,
-      logStartOffset: answer === null ? -1 : this.#voter.log.startOffset,
+      highWatermark: reply?.highWatermark ?? -1,
+      logStartOffset: reply === null ? -1 : this.#voter.log.startOffset,
       currentLeader: this.#leader(),
       ...(place?.kind === "parted" && { divergingEpoch: place.end }),
       ...(place?.kind === "snapshot" && { snapshotId: place.id }),
       abortedTransactions: null,
-      records: answer?.records ?? NO_RECORDS,
+      records: reply?.records ?? NO_RECORDS,
     };
   }
 

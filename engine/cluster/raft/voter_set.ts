@@ -80,7 +80,7 @@ export function possibleVoters(
 
 /** Encodes the voter set as control records. */
 export function voterControls({ version, voters }: VoterSet): ControlRecord[] {
-  const told = voters.map(({ key, listeners, versions }) => ({
+  const entries = voters.map(({ key, listeners, versions }) => ({
     voterId: key.id,
     voterDirectoryId: key.directoryId,
     endpoints: listeners.map(({ host, name, port }) => ({ name, host, port })),
@@ -91,7 +91,7 @@ export function voterControls({ version, voters }: VoterSet): ControlRecord[] {
       type: ControlType.KRAFT_VERSION,
       value: interpretEncode(kRaftVersionRecord, 0, { version: 0, kRaftVersion: version }),
     },
-    { type: ControlType.KRAFT_VOTERS, value: interpretEncode(votersRecord, 0, { version: 0, voters: told }) },
+    { type: ControlType.KRAFT_VOTERS, value: interpretEncode(votersRecord, 0, { version: 0, voters: entries }) },
   ];
 }
 

@@ -33,15 +33,15 @@ const EPOCH_MAX = 0x7fff_ffff;
  */
 export class FetchSessionClient {
   /** The positions that the leader has cached. */
-  readonly #told = new Map<string, FetchPosition>(); // by key
+  readonly #sent = new Map<string, FetchPosition>(); // by key
   readonly #wanted = new Map<string, FetchPosition>();
-  /** The keys at which `#told` and `#wanted` may differ. */
+  /** The keys at which `#sent` and `#wanted` may differ. */
   readonly #changed = new Set<string>();
   #sessionId = 0;
   #epoch = FIRST_EPOCH;
 
   reset(): void {
-    this.#told.clear();
+    this.#sent.clear();
     this.#wanted.clear();
     this.#changed.clear();
     this.#sessionId = 0;
@@ -73,13 +73,13 @@ export class FetchSessionClient {
     const forgotten: FetchPosition[] = [];
     for (const key of this.#changed) {
       const wanted = this.#wanted.get(key);
-      const told = this.#told.get(key);
-      if (wanted === told) continue;
+      const sent = this.#sent.get(key);
+      if (wanted === sent) continue;
       if (wanted === undefined) {
-        this.#told.delete(key);
-        forgotten.push(told!);
+        this.#sent.delete(key);
+        forgotten.push(sent!);
       } else {
-        this.#told.set(key, wanted);
+        this.#sent.set(key, wanted);
         asked.push(wanted);
       }
     }

@@ -17,7 +17,7 @@ import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { baseOffsetOf } from "../../core/model/record_batch.ts";
 
 /** The truncation operations of the data directory. */
-export interface LogCutter {
+export interface LogTruncator {
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean>;
   /** With `losesCommitted`, the truncated segments are kept in a stray directory. */
   truncateLog(log: Log, offset: Offset, losesCommitted: boolean): Promise<Log>;
@@ -29,7 +29,7 @@ export interface LogCutter {
 export interface FollowerOptions {
   readonly partition: Partition;
   readonly leaderId: number;
-  readonly cutter: LogCutter;
+  readonly cutter: LogTruncator;
   /** Whether this replica is in the ISR according to the metadata. */
   readonly isInSync: () => boolean;
   /** Throttles a replica that is outside the ISR. */
@@ -41,7 +41,7 @@ export interface FollowerOptions {
 }
 
 /** Limits a throttle delay, so that a rate change takes effect soon. */
-const HELD_BACK_MS_MAX = 1_000;
+const THROTTLE_MS_MAX = 1_000;
 /** Enough to verify and repair a segment by default. The leader may need this replica to commit. */
 const REPAIR_WAIT_MS_MAX = 60_000;
 
@@ -136,7 +136,7 @@ export class Follower implements FollowedPartition {
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
       const isAhead = this.#options.rate.msAhead(this) > 0;
-      return andThen(this.written(), () => (isAhead ? this.#holdBack() : undefined)) ?? null;
+      return andThen(this.written(), () => (isAhead ? this.#throttle() : undefined)) ?? null;
     }
     return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
   }
@@ -159,12 +159,12 @@ export class Follower implements FollowedPartition {
     return baseOffset < log.logEndOffset && log.logEndOffset === leader.logStartOffset && log.sizeBytes > 0;
   }
 
-  async #holdBack(): Promise<void> {
+  async #throttle(): Promise<void> {
     const { after, isInSync, rate } = this.#options;
     while (this.isFollowing(this.leaderEpoch) && !isInSync()) {
       const ms = rate.msAhead(this);
       if (ms === 0) return;
-      await after(Math.min(ms, HELD_BACK_MS_MAX));
+      await after(Math.min(ms, THROTTLE_MS_MAX));
     }
   }
 
@@ -216,7 +216,7 @@ export class Follower implements FollowedPartition {
     return this.#replace((cutter) => cutter.restartLog(log, start.localStartOffset, start));
   }
 
-  async #replace(cut: (cutter: LogCutter) => Promise<Log>): Promise<void> {
+  async #replace(cut: (cutter: LogTruncator) => Promise<Log>): Promise<void> {
     const partition = this.#partition;
     assert(partition.isFollowing, "a leader's log is cut", partition.topic, partition.index);
     const { cutter } = this.#options;

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -13,7 +13,7 @@ export interface IsrKeeperOptions {
   /** replica.lag.time.max.ms */
   readonly lagMsMax: number;
   /** Sends the proposals to the controller. Rejects with KafkaError if it is unreachable. */
-  readonly alter: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
+  readonly alter: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
 }
 
 /** The backoff after a failed request to the controller. */
@@ -39,14 +39,14 @@ export class IsrKeeper {
   readonly #options: IsrKeeperOptions;
   readonly #led = new Set<Partition>();
   readonly #due = new Set<Partition>();
-  readonly #cancelLooks: Cancel;
-  #isAsking = false;
+  readonly #cancelChecks: Cancel;
+  #isSending = false;
   readonly #lifetime: Lifetime;
 
   constructor(options: IsrKeeperOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
-    this.#cancelLooks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
+    this.#cancelChecks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
 
   lead(partition: Partition): void {
@@ -61,9 +61,9 @@ export class IsrKeeper {
   /** Schedules an ISR check, because a replica may have caught up or fallen behind. */
   look(partition: Partition): void {
     this.#due.add(partition);
-    if (this.#isAsking || this.#lifetime.isStopped) return;
-    this.#isAsking = true;
-    void this.#ask();
+    if (this.#isSending || this.#lifetime.isStopped) return;
+    this.#isSending = true;
+    void this.#sendProposals();
   }
 
   lookAtAll(): void {
@@ -76,13 +76,13 @@ export class IsrKeeper {
 
   stop(): void {
     this.#lifetime.stop();
-    this.#cancelLooks();
+    this.#cancelChecks();
   }
 
-  async #ask(): Promise<void> {
+  async #sendProposals(): Promise<void> {
     await Promise.resolve(); // batches the other partitions of the same fetch
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
-      const asked: Asked[] = [];
+      const asked: PendingProposal[] = [];
       for (const partition of this.#due) {
         const proposal = proposalOf(partition);
         if (proposal !== null) asked.push({ partition, proposal });
@@ -90,16 +90,16 @@ export class IsrKeeper {
       this.#due.clear();
       if (asked.length > 0) await this.#alter(asked);
     }
-    this.#isAsking = false;
+    this.#isSending = false;
   }
 
   /** Retries until there is a response: the controller may have accepted a proposal, so its members must count. */
-  async #alter(all: readonly Asked[]): Promise<void> {
+  async #alter(all: readonly PendingProposal[]): Promise<void> {
     const { logger } = this.#options;
     for (let asked = all; asked.length > 0 && !this.#lifetime.isStopped; asked = asked.filter(isWanted)) {
       try {
-        const answers = await this.#options.alter(asked.map(({ proposal }) => proposal));
-        asked.forEach(({ partition, proposal }, index) => this.#take(partition, proposal, answers[index]!));
+        const responses = await this.#options.alter(asked.map(({ proposal }) => proposal));
+        asked.forEach(({ partition, proposal }, index) => this.#take(partition, proposal, responses[index]!));
         return;
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
@@ -110,7 +110,7 @@ export class IsrKeeper {
     }
   }
 
-  #take(partition: Partition, proposal: IsrProposal, { errorCode, partition: state }: IsrAnswer): void {
+  #take(partition: Partition, proposal: IsrProposal, { errorCode, partition: state }: IsrResponse): void {
     const { leadership } = partition;
     if (leadership === null || !isWanted({ partition, proposal })) return;
     if (state !== null) {
@@ -126,13 +126,13 @@ export class IsrKeeper {
   }
 }
 
-interface Asked {
+interface PendingProposal {
   readonly partition: Partition;
   readonly proposal: IsrProposal;
 }
 
 /** The partition is still led, and in the same epoch. */
-function isWanted({ partition, proposal }: Asked): boolean {
+function isWanted({ partition, proposal }: PendingProposal): boolean {
   return partition.leadership !== null && partition.leaderEpoch === proposal.leaderEpoch;
 }
 

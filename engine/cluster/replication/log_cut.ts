@@ -10,30 +10,30 @@ export interface FollowerLog {
   readonly highWatermark: Offset;
 }
 
-interface CutFacts extends Readonly<Record<string, boolean>> {
+interface TruncationFacts extends Readonly<Record<string, boolean>> {
   /** The leader has a history for the epoch of our last record. */
   readonly leaderKnows: boolean;
   /** The follower has records of the epoch that the leader returned. */
   readonly hasThatEpoch: boolean;
 }
 
-type Cut = "high watermark" | "end of the epoch" | "end of the one before";
+type Truncation = "high watermark" | "end of the epoch" | "end of the one before";
 
 /**
  * Where a follower's log diverges from its leader's (KIP-101, KIP-279). The leader names the largest epoch that it has
  * at or below that of our last record, and where that epoch ends there. The high watermark is never used while there
  * are epochs: it lags behind what was acknowledged.
  */
-export const CUT_TABLE: readonly Row<Cut, CutFacts>[] = [
+export const TRUNCATION_TABLE: readonly Row<Truncation, TruncationFacts>[] = [
   { name: "high watermark", when: { leaderKnows: false } },
   { name: "end of the epoch", when: { leaderKnows: true, hasThatEpoch: true } },
   { name: "end of the one before", when: { leaderKnows: true, hasThatEpoch: false } },
 ];
 
 /** The follower's truncation offset. After "end of the one before" the leader may return a still earlier epoch. */
-export function cutOffset(log: FollowerLog, leader: EpochEnd): Offset {
+export function truncationOffset(log: FollowerLog, leader: EpochEnd): Offset {
   const own = log.epochs.endOffsetFor(leader.epoch, log.logEndOffset);
-  const cut = decide(CUT_TABLE, {
+  const cut = decide(TRUNCATION_TABLE, {
     leaderKnows: leader.endOffset >= 0 && leader.epoch >= 0,
     hasThatEpoch: own === null || own.epoch === leader.epoch,
   });

@@ -20,7 +20,7 @@ import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
-import { cutOffset, rangeStep } from "./log_cut.ts";
+import { truncationOffset, rangeStep } from "./log_cut.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 
 /** replica.fetch.* and related configs. */
@@ -49,7 +49,7 @@ export interface FetcherOptions {
   readonly took?: (partition: FollowedPartition) => void;
 }
 
-type PartitionAnswer = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
+type PartitionResponse = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
 
 interface Followed {
   readonly partition: FollowedPartition;
@@ -85,7 +85,7 @@ const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
 const SWEEP_MS = 1_000;
 const FETCH = { request: fetchRequest, response: fetchResponse };
-export const CUT_MESSAGE = "truncated records that the leader does not have";
+export const TRUNCATION_MESSAGE = "truncated records that the leader does not have";
 
 /**
  * ReplicaFetcher: follows one leader in some of its partitions, with one request at a time.
@@ -141,7 +141,7 @@ export class ReplicaFetcher {
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
     this.#changed.add(followed);
-    this.#goOn();
+    this.#resume();
   }
 
   forget(partition: FollowedPartition): void {
@@ -162,10 +162,10 @@ export class ReplicaFetcher {
     this.#byKey.clear();
     this.#client?.close();
     this.#client = null;
-    this.#goOn();
+    this.#resume();
   }
 
-  #goOn(): void {
+  #resume(): void {
     this.#wake?.();
     if (this.#isRunning || this.#lifetime.isStopped) return;
     this.#isRunning = true;
@@ -353,7 +353,7 @@ export class ReplicaFetcher {
   }
 
   /** Returns the work that must finish before the partition's next fetch, or null. */
-  #take(followed: Followed, answer: PartitionAnswer): Promise<void> | null {
+  #take(followed: Followed, answer: PartitionResponse): Promise<void> | null {
     const { partition } = followed;
     const { divergingEpoch, errorCode } = answer;
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
@@ -370,10 +370,10 @@ export class ReplicaFetcher {
       if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
         const { endOffset, epoch } = divergingEpoch;
         const end = { epoch: epoch as LeaderEpoch, endOffset: endOffset as Offset };
-        const offset = cutOffset(partition, end);
+        const offset = truncationOffset(partition, end);
         // The same fetch would get the same response, at once.
         if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
-        return this.#cut(partition, offset, answer.logStartOffset as Offset);
+        return this.#truncate(partition, offset, answer.logStartOffset as Offset);
       }
       const offsets = {
         highWatermark: answer.highWatermark as Offset,
@@ -398,9 +398,9 @@ export class ReplicaFetcher {
     if (!partition.isFollowing(leaderEpoch)) return;
     // An epoch above the leader's is damage in the last batch, where recovery cannot detect it.
     const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
-    if (unreal !== undefined) return this.#cut(partition, unreal.startOffset, leaderStart);
+    if (unreal !== undefined) return this.#truncate(partition, unreal.startOffset, leaderStart);
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
-      case "cut": return this.#cut(partition, leaderEnd, leaderStart);
+      case "cut": return this.#truncate(partition, leaderEnd, leaderStart);
       case "begin anew": return partition.beginAnew(leaderStart);
       case "ask again": return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
     }
@@ -429,12 +429,12 @@ export class ReplicaFetcher {
     return (found.leaderEpoch === epoch ? found.endOffset : -1) as Offset;
   }
 
-  async #cut(partition: FollowedPartition, offset: Offset, leaderStart: Offset): Promise<void> {
+  async #truncate(partition: FollowedPartition, offset: Offset, leaderStart: Offset): Promise<void> {
     const { index, logEndOffset, topic } = partition;
     await partition.cut(offset, leaderStart);
     if (offset >= logEndOffset) return;
     const { leaderId, logger } = this.#options;
-    logger.info(CUT_MESSAGE, { topic, partition: index, leaderId, from: offset, to: logEndOffset });
+    logger.info(TRUNCATION_MESSAGE, { topic, partition: index, leaderId, from: offset, to: logEndOffset });
   }
 
   async #leaderOffset(

@@ -1,4 +1,4 @@
-import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { Client } from "../client/client.ts";
 import { sleep } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -7,7 +7,7 @@ import { CopyRate } from "../metadata/configs/copy_rate.ts";
 import type { ThrottledNode } from "../metadata/configs/copy_rate.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { Follower } from "./follower.ts";
-import type { LogCutter } from "./follower.ts";
+import type { LogTruncator } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
 import { FetchLanes } from "./fetch_lanes.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
@@ -19,13 +19,13 @@ export interface ReplicationOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly settings: FetcherSettings & { readonly lagMsMax: number };
-  readonly cutter: LogCutter;
+  readonly cutter: LogTruncator;
   /** The epoch of this broker's registration. */
   readonly brokerEpoch: () => number;
   /** A new connection to another broker. Rejects with ConnectionLost. */
   readonly connect: (brokerId: number) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
-  readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrAnswer[]>;
+  readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
 }
 
 /**

@@ -25,7 +25,7 @@ import { markTiered } from "./tiered_folders.ts";
 const PRODUCER_IDS_PER_MS = 1000;
 
 /** How many topics are logged by name. */
-const TOPICS_TOLD_MAX = 100;
+const TOPICS_LOGGED_MAX = 100;
 
 /** Partitions with a folder that the metadata does not know. */
 function unknownFolders(disk: Disk, directory: LogDirectory, image: MetadataImage): FoundFolder[] {
@@ -101,7 +101,7 @@ export async function appendAdopting(
   // These share a batch, because a start without the topics would set their folders aside.
   await metadata.append([...start, ...adopted]);
   for (const records of more) await metadata.append(records);
-  tellAdoption(adoption, logger);
+  logAdoption(adoption, logger);
 }
 
 /** Skips all producer ids that may have been used before the adoption. */
@@ -112,8 +112,8 @@ function producerIdsRecord(image: MetadataImage, nodeId: number, nowMs: Timestam
 }
 
 /** Logs what was adopted, what was not, and what the operator must do. */
-function tellAdoption({ adopted, left }: Adoption, logger: Logger): void {
-  for (const { missing, name, partitionCount } of adopted.slice(0, TOPICS_TOLD_MAX)) {
+function logAdoption({ adopted, left }: Adoption, logger: Logger): void {
+  for (const { missing, name, partitionCount } of adopted.slice(0, TOPICS_LOGGED_MAX)) {
     const fields = { topic: name, partitions: partitionCount };
     // Most partitions of internal topics never hold a record.
     if (missing.length === 0 || isInternalTopic(name)) logger.info("topic adopted from directories", fields);
@@ -122,7 +122,7 @@ function tellAdoption({ adopted, left }: Adoption, logger: Logger): void {
       logger.warn(message, { ...fields, without: ranges(missing) });
     }
   }
-  for (const { folder, reason } of left.slice(0, TOPICS_TOLD_MAX)) {
+  for (const { folder, reason } of left.slice(0, TOPICS_LOGGED_MAX)) {
     const name = partitionDirectoryName(folder.topic, folder.partition);
     logger.warn("a directory is not adopted, and is set aside", { folder: name, reason });
   }

@@ -8,10 +8,10 @@ import { harmfulConfigs, stateKeptIn } from "../../core/config/internal_topic_co
 import { topicConfigsInvalidReason } from "../../core/config/topic_config.ts";
 
 /** Limits the warnings, because a changed bound can invalidate the configs of thousands of groups. */
-const GROUPS_TOLD_MAX = 10;
+const GROUPS_LOGGED_MAX = 10;
 
 /** An invalid config, or a conflict between several. */
-interface Wrong {
+interface ConfigWarning {
   readonly what: string;
   readonly reason: string;
 }
@@ -22,10 +22,10 @@ interface Wrong {
  */
 export class ConfigWarnings {
   readonly #logger: Logger;
-  readonly #told = new Set<string>();
-  #ofBroker: readonly Wrong[] = [];
-  #ofGroups: readonly Wrong[] = [];
-  readonly #ofTopics = new Map<string, Wrong>();
+  readonly #logged = new Set<string>();
+  #ofBroker: readonly ConfigWarning[] = [];
+  #ofGroups: readonly ConfigWarning[] = [];
+  readonly #ofTopics = new Map<string, ConfigWarning>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -39,19 +39,19 @@ export class ConfigWarnings {
       ...config.ineffective.map((reason) => ({ what: "a setting is not applied as written", reason })),
       ...config.contradictions().map(({ text }) => ({ what: contradiction, reason: text })),
     ];
-    for (const wrong of this.#ofBroker) this.#tell(wrong);
+    for (const warning of this.#ofBroker) this.#warnOnce(warning);
   }
 
   tellGroups(config: BrokerConfig, image: MetadataImage): void {
-    const found: Wrong[] = [];
+    const found: ConfigWarning[] = [];
     for (const { name, type, values } of image.configResources()) {
-      if (type !== ConfigResourceType.GROUP || found.length === GROUPS_TOLD_MAX) continue;
+      if (type !== ConfigResourceType.GROUP || found.length === GROUPS_LOGGED_MAX) continue;
       const [reason] = groupConfigProblems(config, values);
       if (reason === undefined) continue;
       found.push({ what: `configs of the group ${name} are not applied as written`, reason });
     }
     this.#ofGroups = found;
-    for (const wrong of found) this.#tell(wrong);
+    for (const warning of found) this.#warnOnce(warning);
   }
 
   /** Checks again if there were problems, which may have been fixed. */
@@ -63,9 +63,9 @@ export class ConfigWarnings {
     const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition)) ??
       harmReason(config, name, own);
     if (reason === null) return;
-    const wrong = { what: `a config of the topic ${name} is not applied as written`, reason };
-    this.#ofTopics.set(name, wrong);
-    this.#tell(wrong);
+    const warning = { what: `a config of the topic ${name} is not applied as written`, reason };
+    this.#ofTopics.set(name, warning);
+    this.#warnOnce(warning);
   }
 
   /** Called when the topic is reconfigured or deleted. */
@@ -85,10 +85,10 @@ export class ConfigWarnings {
     for (const [topic, { reason, what }] of this.#ofTopics) yield { ...problem(what, reason), topic };
   }
 
-  #tell({ reason, what }: Wrong): void {
+  #warnOnce({ reason, what }: ConfigWarning): void {
     const line = `${what}: ${reason}`;
-    if (this.#told.has(line)) return;
-    this.#told.add(line);
+    if (this.#logged.has(line)) return;
+    this.#logged.add(line);
     this.#logger.warn(what, { reason });
   }
 }

@@ -45,7 +45,7 @@ export class DirectoryAssignments {
   readonly #options: DirectoryAssignmentsOptions;
   readonly #due = new Map<string, Due>();
   /** Null if no report is in progress. */
-  #telling: Promise<void> | null = null;
+  #reporting: Promise<void> | null = null;
   readonly #lifetime: Lifetime;
 
   constructor(options: DirectoryAssignmentsOptions) {
@@ -55,26 +55,26 @@ export class DirectoryAssignments {
 
   /** Checks every topic in the image. */
   begin(image: MetadataImage): void {
-    for (const topic of image.topics()) this.#look(image, topic);
-    this.#tell(image);
+    for (const topic of image.topics()) this.#checkTopic(image, topic);
+    this.#report(image);
   }
 
   follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
-    for (const id of changedTopics) this.#look(image, image.topicById(id)!);
-    this.#tell(image);
+    for (const id of changedTopics) this.#checkTopic(image, image.topicById(id)!);
+    this.#report(image);
   }
 
   /** Resolves when the controller has accepted the pending assignments, or after `msMax`. */
   async told(msMax: number): Promise<void> {
-    if (this.#telling === null) return;
-    await within(this.#options.clock, msMax, this.#telling);
+    if (this.#reporting === null) return;
+    await within(this.#options.clock, msMax, this.#reporting);
   }
 
   stop(): void {
     this.#lifetime.stop();
   }
 
-  #look(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
+  #checkTopic(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
     const { nodeId } = this.#options;
     // Every controller takes a replica in the lost directory out of the ISR, and never elects it.
     const isRefused = this.#options.isTiering !== true && isTiered(image, name);
@@ -89,14 +89,14 @@ export class DirectoryAssignments {
   }
 
   /** Assignments stay pending until metadata.version can record them. */
-  #tell({ metadataVersion }: MetadataImage): void {
-    if (this.#telling !== null || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
-    this.#telling = this.#tellAll().finally(() => {
-      this.#telling = null;
+  #report({ metadataVersion }: MetadataImage): void {
+    if (this.#reporting !== null || this.#due.size === 0 || !recordsDirectories(metadataVersion)) return;
+    this.#reporting = this.#reportAll().finally(() => {
+      this.#reporting = null;
     });
   }
 
-  async #tellAll(): Promise<void> {
+  async #reportAll(): Promise<void> {
     const { assign } = this.#options;
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const { directoryId } = this.#due.values().next().value!;

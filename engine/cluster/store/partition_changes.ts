@@ -8,18 +8,18 @@ import type { MetadataAccess } from "./metadata_changes.ts";
 
 export function reassignPartitions(
   store: MetadataAccess,
-  wishes: readonly Reassignment[],
+  requests: readonly Reassignment[],
   allowsOtherFactor: boolean,
 ): Promise<readonly Outcome[]> {
-  return store.change((context) => planReassignments(context, wishes, allowsOtherFactor));
+  return store.change((context) => planReassignments(context, requests, allowsOtherFactor));
 }
 
 export function electLeaders(
   store: MetadataAccess,
-  wishes: readonly WantedElection[],
+  requests: readonly WantedElection[],
   kind: "preferred" | "unclean",
 ): Promise<readonly Outcome[]> {
-  return store.change((context) => planElections(context, wishes, kind));
+  return store.change((context) => planElections(context, requests, kind));
 }
 
 /** The broker's replicas stay in the assignments but leave every ISR. */

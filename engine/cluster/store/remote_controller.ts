@@ -1,8 +1,8 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client } from "../client/client.ts";
-import type { IsrAnswer, IsrProposal } from "../controller/alter_partition.ts";
+import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
-import type { HeartbeatAnswer } from "../controller/controller.ts";
+import type { HeartbeatResponse } from "../controller/controller.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
 import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -103,7 +103,7 @@ export class RemoteController {
   #registeringSince: MonotonicMs | null = null;
   #brokerEpoch = -1;
   #isStopped = false;
-  #isUnheard = false;
+  #isHeartbeatFailing = false;
 
   constructor(options: RemoteControllerOptions) {
     this.#options = options;
@@ -149,12 +149,12 @@ export class RemoteController {
     let errorCode: number;
     let reason = "";
     try {
-      const answer = await this.#life.call(
+      const response = await this.#life.call(
         { request: brokerRegistrationRequest, response: brokerRegistrationResponse },
         { ...rest, listeners, previousBrokerEpoch },
       );
-      errorCode = answer.errorCode;
-      this.#brokerEpoch = answer.brokerEpoch;
+      errorCode = response.errorCode;
+      this.#brokerEpoch = response.brokerEpoch;
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       ({ errorCode, message: reason } = error);
@@ -164,7 +164,7 @@ export class RemoteController {
       return this.#brokerEpoch;
     }
     const { features } = registration;
-    if (errorCode === ErrorCode.UNSUPPORTED_VERSION) reason = await this.#strangeFeature(features);
+    if (errorCode === ErrorCode.UNSUPPORTED_VERSION) reason = await this.#unsupportedFeature(features);
     const text = explainRegistration(errorCode, registration, reason);
     if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
       logger.info("waiting for the session of the last broker with this node.id to end");
@@ -174,26 +174,26 @@ export class RemoteController {
   }
 
   /** Logs failures, because the member only retries. */
-  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
+  async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
     try {
-      const answer = await this.#beat(heartbeat);
-      if (this.#isUnheard) this.#options.logger.info("heartbeats reach the controller again");
-      this.#isUnheard = false;
-      return answer;
+      const response = await this.#beat(heartbeat);
+      if (this.#isHeartbeatFailing) this.#options.logger.info("heartbeats reach the controller again");
+      this.#isHeartbeatFailing = false;
+      return response;
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       const fields = { reason: error.message };
-      if (!this.#isUnheard && !this.#isStopped) {
+      if (!this.#isHeartbeatFailing && !this.#isStopped) {
         const text = "heartbeats do not reach the controller: other brokers may take over";
         this.#options.logger.warn(text, fields);
       }
-      this.#isUnheard = true;
+      this.#isHeartbeatFailing = true;
       throw error;
     }
   }
 
-  async #beat(heartbeat: Heartbeat): Promise<HeartbeatAnswer> {
-    const answer = await this.#life.call(HEARTBEAT, {
+  async #beat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
+    const response = await this.#life.call(HEARTBEAT, {
       brokerId: heartbeat.brokerId,
       brokerEpoch: heartbeat.brokerEpoch,
       currentMetadataOffset: heartbeat.metadataOffset,
@@ -203,30 +203,30 @@ export class RemoteController {
       leaderlessLogs: heartbeat.leaderlessLogs ?? null,
       offlineLogDirs: this.#options.offlineDirectories(),
     });
-    refuse(answer.errorCode, "the controller refused the heartbeat");
-    return answer;
+    refuse(response.errorCode, "the controller refused the heartbeat");
+    return response;
   }
 
   async alterPartitions(
     brokerId: number,
     brokerEpoch: number,
     proposals: readonly IsrProposal[],
-  ): Promise<readonly IsrAnswer[]> {
+  ): Promise<readonly IsrResponse[]> {
     const topics = Array.from(Map.groupBy(proposals, ({ topicId }) => topicId), ([topicId, parts]) => ({
       topicId,
       partitions: parts.map(({ newIsr, ...partition }) => ({ ...partition, newIsrWithEpochs: newIsr })),
     }));
-    const answer = await this.#partitions.call(
+    const response = await this.#partitions.call(
       { request: alterPartitionRequest, response: alterPartitionResponse },
       { brokerId, brokerEpoch, topics },
     );
-    refuse(answer.errorCode, "the ISR change did not reach the controller");
-    const answers = new Map(answer.topics.flatMap(({ partitions, topicId }) =>
+    refuse(response.errorCode, "the ISR change did not reach the controller");
+    const responses = new Map(response.topics.flatMap(({ partitions, topicId }) =>
       partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const)));
     this.#options.onStale(proposals.filter(({ partitionIndex, topicId }) =>
-      answers.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION));
+      responses.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION));
     return proposals.map(({ partitionIndex, topicId }) => {
-      const partition = answers.get(`${topicId} ${partitionIndex}`);
+      const partition = responses.get(`${topicId} ${partitionIndex}`);
       const errorCode = (partition?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode;
       if (partition === undefined || errorCode !== ErrorCode.NONE) return { errorCode, partition: null };
       const { isr, leaderEpoch, leaderId: leader, partitionEpoch } = partition;
@@ -239,21 +239,21 @@ export class RemoteController {
   async assignDirectory(id: Uuid, replicas: readonly ReplicaPlace[]): Promise<void> {
     const topics = Array.from(Map.groupBy(replicas, ({ topicId }) => topicId), ([topicId, partitions]) =>
       ({ topicId, partitions }));
-    const answer = await this.#partitions.call(ASSIGN_DIRECTORIES, {
+    const response = await this.#partitions.call(ASSIGN_DIRECTORIES, {
       brokerId: this.#options.nodeId,
       brokerEpoch: this.#brokerEpoch,
       directories: [{ id, topics }],
     });
-    refuse(answer.errorCode, "the controller refused the log directory assignment");
+    refuse(response.errorCode, "the controller refused the log directory assignment");
   }
 
   async allocateProducerIds(): Promise<ProducerIdBlock> {
-    const answer = await this.#partitions.call(
+    const response = await this.#partitions.call(
       { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse },
       { brokerId: this.#options.nodeId, brokerEpoch: this.#brokerEpoch },
     );
-    refuse(answer.errorCode, "the controller allocated no producer ids");
-    return { first: answer.producerIdStart, end: answer.producerIdStart + answer.producerIdLen };
+    refuse(response.errorCode, "the controller allocated no producer ids");
+    return { first: response.producerIdStart, end: response.producerIdStart + response.producerIdLen };
   }
 
   /** As in Kafka, this broker's defaults replace -1 in a request. */
@@ -272,10 +272,10 @@ export class RemoteController {
     });
     const { answerMsMax: timeoutMs } = this.#options.settings;
     const wanted = { topics, timeoutMs, validateOnly };
-    const answer = requester === undefined
+    const response = requester === undefined
       ? await this.#requests.call({ request: createTopicsRequest, response: createTopicsResponse }, wanted)
       : await this.#createAs(requester, wanted);
-    const created = answer.topics.map((topic): CreatedTopic =>
+    const created = response.topics.map((topic): CreatedTopic =>
       ({ ...topic, errorCode: topic.errorCode as ErrorCode, configs: [] }));
     if (!validateOnly) await this.#followed(created);
     return created;
@@ -289,10 +289,10 @@ export class RemoteController {
       encode(requestHeader, requestHeaderVersion(api, version), header),
       encode(createTopicsRequest, version, wanted),
     ]);
-    const answer = await this.forward({ ...requester, bytes });
-    const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
+    const response = await this.forward({ ...requester, bytes });
+    const reader = new Reader(response, 0, response.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(api, version), reader);
-    return decode(createTopicsResponse, version, answer, reader.at, answer.length);
+    return decode(createTopicsResponse, version, response, reader.at, response.length);
   }
 
   /** Waits for the topics to reach the local image, where the client expects to find them. */
@@ -303,13 +303,13 @@ export class RemoteController {
   }
 
   /** Finds the unsupported feature in the metadata, because the controller's rejection does not name it. */
-  async #strangeFeature(known: readonly FeatureRange[]): Promise<string> {
+  async #unsupportedFeature(known: readonly FeatureRange[]): Promise<string> {
     let features: MetadataImage["features"] = new Map();
     await this.#soon((image) => {
       ({ features } = image);
       return features.size > 0;
     });
-    return strangeFeature(features, known);
+    return unsupportedFeature(features, known);
   }
 
   /** Resolves when the local image satisfies `isWanted`, or after FOLLOW_MS_MAX. */
@@ -320,13 +320,13 @@ export class RemoteController {
 
   /** Resolves to the response's header and body. */
   async forward({ bytes, clientAddress, principal }: ForwardedRequest): Promise<Uint8Array> {
-    const answer = await this.#requests.call({ request: envelopeRequest, response: envelopeResponse }, {
+    const response = await this.#requests.call({ request: envelopeRequest, response: envelopeResponse }, {
       requestData: bytes,
       requestPrincipal: principal,
       clientHostAddress: clientAddress,
     });
-    refuse(answer.errorCode, "the controller refused the request");
-    return answer.responseData ?? new Uint8Array();
+    refuse(response.errorCode, "the controller refused the request");
+    return response.responseData ?? new Uint8Array();
   }
 }
 
@@ -346,7 +346,7 @@ function refuse(errorCode: number, text: string): void {
 }
 
 /** Describes the first cluster feature whose level the broker does not support. */
-export function strangeFeature(
+export function unsupportedFeature(
   features: ReadonlyMap<string, number>,
   known: readonly FeatureRange[],
 ): string {

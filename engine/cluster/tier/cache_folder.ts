@@ -8,14 +8,14 @@ import { REMOTE_INDEX_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 
-export const LOOK_MS = 250;
+export const CHECK_MS = 250;
 /** Counted in checks, not time, so that a process pause is not mistaken for a disk stall. */
-const STALLED_LOOKS = 40;
+const STALLED_CHECKS = 40;
 const REMOVAL_MS_MAX = 5_000;
 
 /**
  * CacheFolder: a folder for the cache's files, all of which are this node's. It removes what a killed process
- * has left there. Its owner calls `look` every LOOK_MS while it is in use.
+ * has left there. Its owner calls `look` every CHECK_MS while it is in use.
  *
  * Errors: promises reject with KafkaError.
  */
@@ -30,7 +30,7 @@ export class CacheFolder {
   readonly #waiting = new Set<(error: KafkaError) => void>();
   #made: Promise<void> | null = null;
   /** The number of checks since the pending free space query began; 0 if none is pending. */
-  #looks = 0;
+  #checks = 0;
 
   /** `configured` may be shared with other nodes and programs. Null: the first data directory. */
   constructor(context: TierContext, configured: string | null) {
@@ -76,18 +76,18 @@ export class CacheFolder {
   /** Detects a disk stall: the free space query queues behind a hung write, but not behind a slow object store. */
   look(onFreeBytes: (bytes: number) => void): void {
     const { isStopped } = this.#context;
-    if (!isStopped && this.#looks++ === 0) {
+    if (!isStopped && this.#checks++ === 0) {
       void this.freeBytes()
         .then(onFreeBytes, onlyKafkaErrors)
-        .finally(() => (this.#looks = 0));
+        .finally(() => (this.#checks = 0));
     }
-    if (this.#looks <= STALLED_LOOKS && !isStopped) return;
+    if (this.#checks <= STALLED_CHECKS && !isStopped) return;
     for (const reject of this.#waiting) reject(this.#stalled());
   }
 
   /** Rejects if the disk stalls, without cancelling `work`. */
   async unlessStalled<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#looks > STALLED_LOOKS) throw this.#stalled();
+    if (this.#checks > STALLED_CHECKS) throw this.#stalled();
     const { promise, reject, resolve } = Promise.withResolvers<Result>();
     this.#waiting.add(reject);
     work().then(resolve, reject);

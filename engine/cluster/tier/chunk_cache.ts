@@ -4,7 +4,7 @@ import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
-import { CacheFolder, LOOK_MS } from "./cache_folder.ts";
+import { CacheFolder, CHECK_MS } from "./cache_folder.ts";
 import { CachedChunk } from "./cached_chunk.ts";
 import type { ChunkIndex } from "./cached_chunk.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
@@ -25,8 +25,8 @@ const SENT_MS = 250;
 const RETURN_MS = 5_000;
 /** A reader that is idle for this long counts as gone. */
 export const LEFT_MS = 60_000;
-const ROOM_LOOK_MS = 50;
-const ROOM_WAIT_MS_MAX = 30_000;
+const SPACE_POLL_MS = 50;
+const SPACE_WAIT_MS_MAX = 30_000;
 /** The space that readers may use even on a nearly full disk. */
 const WORKING_BYTES = 4 * 1024 * 1024;
 /** File descriptor exhaustion does not indicate a faulty directory. */
@@ -55,7 +55,7 @@ export class ChunkCache {
   #storedBytes = 0;
   /** What the disk can spare. Null: the folder is not open. */
   #spareBytes: number | null = null;
-  #cancelLooks: Cancel | null = null;
+  #cancelChecks: Cancel | null = null;
 
   constructor(context: TierContext) {
     const { cacheDir } = context.settings;
@@ -73,7 +73,7 @@ export class ChunkCache {
   /** Creates the folder, and learns the limit. Rejects with KafkaError. */
   async open(): Promise<void> {
     this.#context.requireRunning();
-    this.#cancelLooks ??= this.#context.clock.every(LOOK_MS, () => this.#look());
+    this.#cancelChecks ??= this.#context.clock.every(CHECK_MS, () => this.#checkDisk());
     const folder = this.#folder;
     try {
       await folder.make();
@@ -122,16 +122,16 @@ export class ChunkCache {
   /** Reserves space in FIFO order. The caller must then call `fill`. Rejects with KafkaError. */
   async reserve(bytes: number): Promise<void> {
     const { clock } = this.#context;
-    const askedAtMs = clock.monotonicMs();
+    const requestedAtMs = clock.monotonicMs();
     this.#waitingCount++;
     await this.#queue.acquire();
     try {
       for (;;) {
-        const waitedMs = clock.monotonicMs() - Math.max(askedAtMs, this.#grantedAtMs);
-        const isRoomNear = this.#finished.size > 0 && waitedMs <= SENT_MS;
-        if (this.#shrink(Math.max(0, this.limitBytes - bytes), isRoomNear ? LEFT_MS : RETURN_MS)) break;
-        if (waitedMs >= ROOM_WAIT_MS_MAX) throw this.#noRoom();
-        await this.#folder.unlessStalled(() => this.#context.sleep(ROOM_LOOK_MS));
+        const waitedMs = clock.monotonicMs() - Math.max(requestedAtMs, this.#grantedAtMs);
+        const isSpaceNear = this.#finished.size > 0 && waitedMs <= SENT_MS;
+        if (this.#shrink(Math.max(0, this.limitBytes - bytes), isSpaceNear ? LEFT_MS : RETURN_MS)) break;
+        if (waitedMs >= SPACE_WAIT_MS_MAX) throw this.#noSpace();
+        await this.#folder.unlessStalled(() => this.#context.sleep(SPACE_POLL_MS));
       }
       this.usedBytes += bytes;
       this.#grantedAtMs = clock.monotonicMs();
@@ -165,13 +165,13 @@ export class ChunkCache {
   }
 
   async clear(): Promise<void> {
-    this.#cancelLooks?.();
-    this.#cancelLooks = null;
+    this.#cancelChecks?.();
+    this.#cancelChecks = null;
     this.#dropAll();
     await Promise.all([this.#inDataDirectory.remove(), this.#configured?.remove()]);
   }
 
-  #look(): void {
+  #checkDisk(): void {
     const [folder, storedBytes] = [this.#folder, this.#storedBytes];
     if (folder !== this.#configured && this.#configured?.isAwaited === true) this.#configured.look(() => {});
     folder.look((freeBytes) => {
@@ -204,7 +204,7 @@ export class ChunkCache {
     return this.usedBytes <= mostBytes;
   }
 
-  #noRoom(): KafkaError {
+  #noSpace(): KafkaError {
     const isDiskFull = this.limitBytes < this.#context.settings.cacheBytes;
     const advice = isDiskFull
       ? `free space in ${this.#folder.path}`

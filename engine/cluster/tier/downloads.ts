@@ -82,8 +82,8 @@ export class Downloads {
     if (arriving !== undefined) throw PendingRead.onDownload(arriving);
     if (!this.cache.isOpen) throw PendingRead.onDownload(this.once(partition, "cache", () => this.cache.open()));
     const end = isBrief ? at + 1 : this.#endOfNewChunk(outline, at);
-    const room = this.cache.reserve(outline.slices.place(at, end).length);
-    throw PendingRead.onDownload(this.#begin(partition, outline, [at, end], room));
+    const reservation = this.cache.reserve(outline.slices.place(at, end).length);
+    throw PendingRead.onDownload(this.#begin(partition, outline, [at, end], reservation));
   }
 
   cachedChunk(outline: SegmentOutline, at: number): FoundChunk | null {
@@ -136,7 +136,7 @@ export class Downloads {
     if (range?.length === 0) return new Uint8Array(0);
     const { counts, transfers } = this.#context;
     const permits = (this.#smallPermits ??= new Semaphore(this.#context.number("remote.log.reader.threads")));
-    const bytes = await this.#inTurn(permits, range?.length ?? 0, () => transfers.get(key, range));
+    const bytes = await this.#throttled(permits, range?.length ?? 0, () => transfers.get(key, range));
     counts.downloadedBytes += bytes.length;
     return bytes;
   }
@@ -183,12 +183,12 @@ export class Downloads {
     partition: PartitionId,
     outline: SegmentOutline,
     [first, end]: readonly [number, number],
-    room: Promise<void>,
+    reservation: Promise<void>,
   ): Promise<void> {
     const keys = Array.from({ length: end - first }, (_, at) => sliceKey(outline, first + at));
     assert(!keys.some((key) => this.#arriving.has(key)), "concurrent downloads of one slice", first, end);
     const load = async (): Promise<void> => {
-      await room;
+      await reservation;
       await this.#loadChunk(outline, outline.slices.place(first, end), keys);
       for (const key of keys) this.failures.delete(key);
     };
@@ -204,7 +204,7 @@ export class Downloads {
     const frames = outline.frames === null ? undefined : framesFor(outline.frames, place);
     return this.cache.fill(keys, place.length, async (path, disk) => {
       const order = { key: outline.keys.log, place, frames, epochs: outline.segment.epochs, path };
-      const index = await this.#inTurn(this.#chunkPermits, place.length, () =>
+      const index = await this.#throttled(this.#chunkPermits, place.length, () =>
         transfers.getChunk(order, { disk }),
       );
       counts.downloadedBytes += index.downloadedBytes;
@@ -213,7 +213,7 @@ export class Downloads {
   }
 
   /** Enforces the download concurrency and rate limits. */
-  #inTurn<Result>(permits: Semaphore, bytes: number, download: () => Promise<Result>): Promise<Result> {
+  #throttled<Result>(permits: Semaphore, bytes: number, download: () => Promise<Result>): Promise<Result> {
     return permits.run(async () => {
       await this.#context.pace("download", bytes);
       return download();

@@ -80,15 +80,15 @@ function ofOtherBroker(peers: OtherBrokers, leader: number, topic: TopicImage, i
   };
   return {
     async offset(which) {
-      const asked = { partitionIndex: index, currentLeaderEpoch, timestamp: which === "start" ? -2 : -1 };
-      const request = { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: [asked] }] };
+      const requested = { partitionIndex: index, currentLeaderEpoch, timestamp: which === "start" ? -2 : -1 };
+      const request = { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: [requested] }] };
       const call = { request: listOffsetsRequest, response: listOffsetsResponse };
       return checked((await peers.call(leader, call, request, LANE)).topics[0]?.partitions[0])
         .offset as Offset;
     },
     async read(fetchOffset) {
-      const asked = { partition: index, currentLeaderEpoch, fetchOffset, partitionMaxBytes: READ_BYTES };
-      const topics = [{ topic: name, topicId, partitions: [asked] }];
+      const requested = { partition: index, currentLeaderEpoch, fetchOffset, partitionMaxBytes: READ_BYTES };
+      const topics = [{ topic: name, topicId, partitions: [requested] }];
       const request = { maxWaitMs: 0, minBytes: 0, maxBytes: READ_BYTES, topics, forgottenTopicsData: [] };
       const { responses } = await peers.call(
         leader,

@@ -14,23 +14,23 @@ const clock = new SystemClock();
 const objects = openObjects(workerSetup() as StoreSetup, clock, new SystemRandom());
 const transfers = new DirectTransfers(objects, clock);
 /** By call. An upload waits for one permit at a time. */
-const asked = new Map<number, (refusal: SentError | null) => void>();
+const pendingPermits = new Map<number, (refusal: SentError | null) => void>();
 const send = listenToParent<ToThread, FromThread>(receive);
 
-async function askForPermit(id: number, bytes: number): Promise<void> {
+async function requestPermit(id: number, bytes: number): Promise<void> {
   const refusal = await new Promise<SentError | null>((resolve) => {
-    asked.set(id, resolve);
+    pendingPermits.set(id, resolve);
     send({ kind: "ask", id, bytes });
   });
-  asked.delete(id);
+  pendingPermits.delete(id);
   if (refusal !== null) throw receivedError(refusal);
 }
 
 function receive(message: ToThread): void {
-  if (message.kind === "permit") return asked.get(message.id)!(message.refusal);
+  if (message.kind === "permit") return pendingPermits.get(message.id)!(message.refusal);
   const { args, id, name } = message;
   // Each call has a disk of its own, so that a fault in one log directory does not latch for the others.
-  const local: Local = { disk: systemDisk({ readOnly: false }), permit: (bytes) => askForPermit(id, bytes) };
+  const local: Local = { disk: systemDisk({ readOnly: false }), permit: (bytes) => requestPermit(id, bytes) };
   void (Reflect.apply(transfers[name], transfers, [...args, local]) as Promise<unknown>).then(
     (result) => send({ kind: "done", id, result }),
     (error: unknown) => send({ kind: "failed", id, error: sentError(error) }),

@@ -91,10 +91,10 @@ export class TransferWorker {
     const { id } = message;
     const { local, reject, resolve } = this.#calls.get(id)!;
     if (message.kind === "ask") {
-      const answer = (refusal: SentError | null): void => worker.send({ kind: "permit", id, refusal });
+      const respond = (refusal: SentError | null): void => worker.send({ kind: "permit", id, refusal });
       return void Promise.resolve(local?.permit?.(message.bytes))
         .then(() => null, sentError)
-        .then(answer);
+        .then(respond);
     }
     this.#calls.delete(id);
     if (this.#calls.size === 0) worker.hold(false);

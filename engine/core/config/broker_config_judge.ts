@@ -7,7 +7,7 @@ import type { LogConfig } from "./log_config.ts";
 import { isMember, memberProblems } from "./member_config.ts";
 
 /** The effective config values that validation reads. */
-export interface JudgedConfig {
+export interface ConfigToValidate {
   readonly nodeId: number;
   readonly dataDirectory: string | null;
   readonly dataDirectories: readonly string[];
@@ -35,7 +35,7 @@ export interface Contradiction {
  * Validates the effective configuration as a whole, at startup and before every dynamic change. `parseConfigValue`
  * validates individual values.
  */
-export function contradictionsOf(config: JudgedConfig): Contradiction[] {
+export function contradictionsOf(config: ConfigToValidate): Contradiction[] {
   // The defaults are consistent, so a typical startup can skip parsing the group configs.
   const isAboutGroups = [...config.setNames].some((name) => name.startsWith("group."));
   return [
@@ -61,7 +61,7 @@ function harmful(names: readonly string[], text: string): Contradiction {
   return { names, text, isHarmful: true };
 }
 
-function* directoryOf(config: JudgedConfig): Iterable<Contradiction> {
+function* directoryOf(config: ConfigToValidate): Iterable<Contradiction> {
   const names = ["log.dirs", "log.dir"];
   if (config.dataDirectory === null && names.some((name) => config.setNames.has(name))) {
     yield harmful(names, "log.dirs is empty: name the data directory, as with --dir");
@@ -74,7 +74,7 @@ function* directoryOf(config: JudgedConfig): Iterable<Contradiction> {
 }
 
 /** Validates the node ID and the quorum settings, for a single node or a cluster member. */
-function* nodeOf(config: JudgedConfig): Iterable<Contradiction> {
+function* nodeOf(config: ConfigToValidate): Iterable<Contradiction> {
   const [nodeId, brokerId] = [config.effectiveText("node.id"), config.effectiveText("broker.id")];
   if (brokerId !== null && config.nodeId !== Number(brokerId)) {
     const text = `node.id=${nodeId} and broker.id=${brokerId} differ; set node.id alone`;
@@ -100,7 +100,7 @@ const ROLL = ["log.roll.ms", "log.roll.hours"];
 const JITTER = ["log.roll.jitter.ms", "log.roll.jitter.hours"];
 const LAGS = ["log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"] as const;
 
-function* timesOf(config: JudgedConfig): Iterable<Contradiction> {
+function* timesOf(config: ConfigToValidate): Iterable<Contradiction> {
   const effective = config.logConfig(new Map());
   if (effective.retentionMs !== -1 && effective.retentionMs < 1) {
     yield harmful(RETENTION, "log.retention.ms must be unlimited (-1) or, greater than or equal to 1");
@@ -116,7 +116,7 @@ function* timesOf(config: JudgedConfig): Iterable<Contradiction> {
   }
 }
 
-function* cleanerOf(config: JudgedConfig): Iterable<Contradiction> {
+function* cleanerOf(config: ConfigToValidate): Iterable<Contradiction> {
   const names = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"] as const;
   const [bytes, threads] = [config.number(names[0]), config.number(names[1])];
   const least = DEDUPE_BYTES_PER_THREAD_MIN;
@@ -131,7 +131,7 @@ const NEVER_ZERO = /^(listener\.name\.[^.]+\.)?(max\.connections|max\.connection
 const ADDRESS_AND_COUNT = /^\s*(?:\[([\w%.:]+)\]|([\w%.:-]+))\s*:\s*(\d{1,10})\s*$/;
 
 /** Rejects limits that block all connections, because reverting them would require a connection. */
-function* connectionsOf(config: JudgedConfig): Iterable<Contradiction> {
+function* connectionsOf(config: ConfigToValidate): Iterable<Contradiction> {
   for (const name of config.setNames) {
     if (!NEVER_ZERO.test(name) || Number(config.effectiveText(name)) >= 1) continue;
     const text = "no client could connect, not even to change it back: set at least 1";
@@ -140,7 +140,7 @@ function* connectionsOf(config: JudgedConfig): Iterable<Contradiction> {
   yield* addressesOf(config);
 }
 
-function* addressesOf(config: JudgedConfig): Iterable<Contradiction> {
+function* addressesOf(config: ConfigToValidate): Iterable<Contradiction> {
   const names = ["max.connections.per.ip", "max.connections.per.ip.overrides"] as const;
   const [perAddress, overrides] = names;
   const counts = new Map<string, number>();
@@ -158,14 +158,14 @@ function* addressesOf(config: JudgedConfig): Iterable<Contradiction> {
   }
   const hosts = config.listeners.listeners.map(({ host }) => host);
   const otherName = (host: string) => host === "localhost" ? "127.0.0.1" : "localhost";
-  const isShut = (host: string) => (counts.get(host) ?? counts.get(otherName(host)) ?? general) === 0;
-  if (hosts.length === 0 || !hosts.every((host) => isLoopback(host) && isShut(host))) return;
+  const isBlocked = (host: string) => (counts.get(host) ?? counts.get(otherName(host)) ?? general) === 0;
+  if (hosts.length === 0 || !hosts.every((host) => isLoopback(host) && isBlocked(host))) return;
   const text = `only this machine can connect, and would be shut out: allow ${hosts[0]} at least 1`;
   yield harmful(names, `${overrides}: ${text}`);
 }
 
 /** Rejects timeouts that would evict members that heartbeat on time, or prevent any member from joining. */
-function* groupTimesOf(config: JudgedConfig): Iterable<Contradiction> {
+function* groupTimesOf(config: ConfigToValidate): Iterable<Contradiction> {
   for (const kind of GROUP_KINDS) {
     const names = [`group.${kind}.heartbeat.interval.ms`, `group.${kind}.session.timeout.ms`] as const;
     const [heartbeat, session] = [config.number(names[0]), config.number(names[1])];
@@ -182,7 +182,7 @@ function* groupTimesOf(config: JudgedConfig): Iterable<Contradiction> {
 }
 
 /** The bounds on per-group configs also apply to the broker's defaults. */
-function* groupBoundsOf(config: JudgedConfig): Iterable<Contradiction> {
+function* groupBoundsOf(config: ConfigToValidate): Iterable<Contradiction> {
   for (const { brokerDefault: name, maximum, minimum } of GROUP_CONFIGS.values()) {
     if (name === null) continue;
     const value = config.number(name);

@@ -3,7 +3,7 @@ import { listOf } from "./config_providers.ts";
 import { formatJaas } from "./jaas.ts";
 import type { JaasFile } from "./jaas.ts";
 import { protocolOf } from "./listener.ts";
-import { hasLogin } from "./listener_security.ts";
+import { usesSasl } from "./listener_security.ts";
 
 export const BROKER_SECTION = "KafkaServer";
 
@@ -28,7 +28,7 @@ export function saslLogins(properties: ReadonlyMap<string, string>): SaslLogin[]
   const names = new Set([...list("listeners").map((listener) => listener.split(":")[0]!), ...controllers]);
   const protocols = properties.get("listener.security.protocol.map") ?? "";
   return [...names].flatMap((listener) => {
-    if (!hasLogin(protocolOf(listener.toUpperCase(), protocols) ?? "PLAINTEXT")) return [];
+    if (!usesSasl(protocolOf(listener.toUpperCase(), protocols) ?? "PLAINTEXT")) return [];
     const prefix = `listener.name.${listener}.`;
     const enabled = "sasl.enabled.mechanisms";
     const mechanisms = list(properties.has(prefix + enabled) ? prefix + enabled : enabled);

@@ -4,8 +4,8 @@ import { isSecurityConfig, listenerSettingOf } from "./broker_config_security.ts
 import { findServedConfig, knownBrokerConfigs } from "./broker_config_table.ts";
 import { protocolOf } from "./listener.ts";
 import type { ListenerSettings } from "./listener.ts";
-import { hasLogin, isEncrypted } from "./listener_security.ts";
-import { securityInForce } from "./stored_security.ts";
+import { usesSasl, isEncrypted } from "./listener_security.ts";
+import { effectiveSecurity } from "./stored_security.ts";
 import { tlsDeviations } from "./tls_settings.ts";
 
 export interface SecurityConfig {
@@ -35,11 +35,11 @@ export function* ineffectiveSecurity(config: SecurityConfig, names: readonly str
   for (const name of protecting) {
     const [isUsed, kinds] = name.startsWith("ssl.")
       ? [protocols.some(isEncrypted), "SSL or SASL_SSL"]
-      : [protocols.some(hasLogin), "SASL_SSL or SASL_PLAINTEXT"];
+      : [protocols.some(usesSasl), "SASL_SSL or SASL_PLAINTEXT"];
     if (!isUsed) yield `${name} has no effect: no listener has the protocol ${kinds}`;
   }
   for (const [listener, started] of security) {
-    const { protocol, tls } = securityInForce(listener, started, config);
+    const { protocol, tls } = effectiveSecurity(listener, started, config);
     if (tls === null) continue;
     const prefix = `listener.name.${listener.toLowerCase()}.`;
     const own = (name: string) => config.effectiveText(prefix + name) ?? config.effectiveText(name);
@@ -73,7 +73,7 @@ function listenerSettingReason(config: SecurityConfig, name: string): string | n
     return isOfSecurity || JAVA_ONLY.test(setting) ? "it cannot be set for one listener" : null;
   }
   const protocol = protocolFor(config, listener.toUpperCase());
-  const isUnused = setting.startsWith("ssl.") ? !isEncrypted(protocol) : !hasLogin(protocol);
+  const isUnused = setting.startsWith("ssl.") ? !isEncrypted(protocol) : !usesSasl(protocol);
   if (isUnused && PROTECTING.test(setting)) return `the listener's protocol is ${protocol}`;
   const hasMechanism = name.length > prefix!.length + setting.length;
   if (setting === "sasl.jaas.config" && !hasMechanism) return `write ${prefix}MECHANISM.${setting}`;

@@ -38,13 +38,13 @@ export function parseJaasFile(text: string, propertyText: PropertyText): JaasFil
   const sections = new Map<string, JaasEntry[]>();
   while (tokens.length > 0) {
     const place = `section ${sections.size + 1}`;
-    const [name, open, ...body] = tokens.splice(0, tokens.findIndex((token) => isSign(token, "}")) + 1);
-    if (name?.isWord !== true || !isSign(open, "{")) return `${place}: write it as Name { ... };`;
+    const [name, open, ...body] = tokens.splice(0, tokens.findIndex((token) => isPunctuation(token, "}")) + 1);
+    if (name?.isWord !== true || !isPunctuation(open, "{")) return `${place}: write it as Name { ... };`;
     if (sections.has(name.text)) return `${place} has the name of an earlier one: remove one of them`;
     const entries = entriesOf(body.slice(0, -1), propertyText);
     if (typeof entries === "string") return `${place}: ${entries}`;
     sections.set(name.text, entries);
-    if (isSign(tokens[0], END)) tokens.shift();
+    if (isPunctuation(tokens[0], END)) tokens.shift();
   }
   return sections;
 }
@@ -61,7 +61,7 @@ function entriesOf(body: readonly Token[], propertyText: PropertyText): JaasEntr
     ({ isWord, text: text.replaceAll(PLACEHOLDER, (_, name: string) => propertyText(name)!) }));
   const entries: JaasEntry[] = [];
   while (tokens.length > 0) {
-    const length = tokens.findIndex((token) => isSign(token, END)) + 1;
+    const length = tokens.findIndex((token) => isPunctuation(token, END)) + 1;
     const entry = entryOf(tokens.splice(0, length || tokens.length));
     if (typeof entry === "string") return entry;
     entries.push(entry);
@@ -78,10 +78,10 @@ function entryOf(tokens: readonly Token[]): JaasEntry | string {
   const options = new Map<string, string>();
   for (let at = 0; at < rest.length; at += 3) {
     const [name, equals, value] = rest.slice(at, at + 3);
-    if (isSign(name, END)) {
+    if (isPunctuation(name, END)) {
       return at === rest.length - 1 ? { module: module.text, options } : "it goes on behind its ;";
     }
-    if (!name!.isWord || !isSign(equals, "=") || value?.isWord !== true) {
+    if (!name!.isWord || !isPunctuation(equals, "=") || value?.isWord !== true) {
       const rule = 'write each as name="value", with the quotes, and a ; behind the last';
       return `option ${at / 3 + 1} is none: ${rule}`;
     }
@@ -96,7 +96,7 @@ interface Token {
   readonly isWord: boolean;
 }
 
-function isSign(token: Token | undefined, sign: string): boolean {
+function isPunctuation(token: Token | undefined, sign: string): boolean {
   return token?.isWord === false && token.text === sign;
 }
 

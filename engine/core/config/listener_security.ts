@@ -64,7 +64,7 @@ export function isEncrypted(protocol: SecurityProtocol): boolean {
   return protocol === "SSL" || protocol === "SASL_SSL";
 }
 
-export function hasLogin(protocol: SecurityProtocol): boolean {
+export function usesSasl(protocol: SecurityProtocol): boolean {
   return protocol === "SASL_PLAINTEXT" || protocol === "SASL_SSL";
 }
 
@@ -88,7 +88,7 @@ export function readListenerSecurity(
   const security = {
     protocol,
     tls: isEncrypted(protocol) ? readTls(protocol, prefix, textOf, found) : null,
-    sasl: hasLogin(protocol) ? readSasl(prefix, textOf, found) : null,
+    sasl: usesSasl(protocol) ? readSasl(prefix, textOf, found) : null,
   };
   problems.push(...found.map((problem) => `listeners: ${name} asks for ${protocol}: ${problem}`));
   return security;
@@ -107,8 +107,8 @@ function readTls(
     problems.push(`set ssl.keystore.location to ${text}`);
   }
   // A SASL_SSL listener requests client certificates only if its per-listener setting says so.
-  const ofAll = protocol === "SSL" ? textOf("ssl.client.auth") : null;
-  const clientAuth = (textOf(`${prefix}ssl.client.auth`) ?? ofAll ?? "none") as ListenerTls["clientAuth"];
+  const brokerWide = protocol === "SSL" ? textOf("ssl.client.auth") : null;
+  const clientAuth = (textOf(`${prefix}ssl.client.auth`) ?? brokerWide ?? "none") as ListenerTls["clientAuth"];
   if (clientAuth !== "none" && settings.truststore === null) {
     const text = "name the authorities of your clients in ssl.truststore.location";
     problems.push(`ssl.client.auth=${clientAuth}: ${text}`);
@@ -146,10 +146,10 @@ function readMechanism(
   textOf: SettingText,
   problems: string[],
 ): OfferedMechanism {
-  const ofMechanism = `${prefix}${name.toLowerCase()}.`;
+  const mechanismPrefix = `${prefix}${name.toLowerCase()}.`;
   const own = (setting: string) =>
-    textOf(ofMechanism + setting) ?? textOf(prefix + setting) ?? textOf(setting);
-  const key = `${ofMechanism}sasl.jaas.config`;
+    textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+  const key = `${mechanismPrefix}sasl.jaas.config`;
   if (own("sasl.server.callback.handler.class") !== null) {
     problems.push("sasl.server.callback.handler.class: Java classes cannot be loaded; leave it out");
   }
@@ -181,13 +181,13 @@ const VALIDATORS = /^org\.apache\.kafka\.common\.security\.oauthbearer\.(Default
 
 /** Kafka accepts unsigned tokens by default. Millrace does so only if the unsecured handler is set explicitly. */
 function readTokens(prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
-  const ofMechanism = `${prefix}oauthbearer.`;
+  const mechanismPrefix = `${prefix}oauthbearer.`;
   const own = (setting: string) =>
-    textOf(ofMechanism + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+    textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
   const handler = "sasl.server.callback.handler.class";
   const isSigned = own(handler) !== UNSIGNED_HANDLER;
   if (isSigned && !TOKEN_HANDLERS.has(own(handler))) {
-    problems.push(`${ofMechanism}${handler}: set it to ${TOKEN_HANDLER}: only signed tokens are taken`);
+    problems.push(`${mechanismPrefix}${handler}: set it to ${TOKEN_HANDLER}: only signed tokens are taken`);
   }
   if (!VALIDATORS.test(own("sasl.oauthbearer.jwt.validator.class")!)) {
     problems.push("sasl.oauthbearer.jwt.validator.class: Java classes cannot be loaded; leave it out");
@@ -197,7 +197,7 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
     const text = "set it to where the keys of your identity provider are: https://..., or file:///...";
     problems.push(`sasl.oauthbearer.jwks.endpoint.url: ${text}`);
   }
-  const jaasKey = `${ofMechanism}sasl.jaas.config`;
+  const jaasKey = `${mechanismPrefix}sasl.jaas.config`;
   const jaasText = textOf(jaasKey);
   const jaas = jaasText === null ? null : parseJaas(jaasText);
   if (typeof jaas === "string" && jaasText!.includes("ssl.")) problems.push(`${jaasKey}: ${jaas}`);

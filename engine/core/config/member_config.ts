@@ -60,7 +60,7 @@ export interface HostAndPort {
 }
 
 /** How a broker finds its cluster, and how others find it. */
-export interface QuorumPlace {
+export interface QuorumEndpoints {
   /** The controllers to contact, in order. */
   readonly servers: readonly HostAndPort[];
   /** The voters of a static quorum, by node ID. */
@@ -100,7 +100,7 @@ function valueOf(config: Pick<ConfigTexts, "effectiveText">, name: string): Conf
   return parsed?.ok === true ? parsed.value : null;
 }
 
-export function quorumPlace(config: ConfigTexts): QuorumPlace {
+export function quorumPlace(config: ConfigTexts): QuorumEndpoints {
   const voters = new Map<number, HostAndPort>();
   for (const text of listOf(config.effectiveText("controller.quorum.voters"))) {
     const [id, address] = [text.slice(0, text.indexOf("@")), parseAddress(text.slice(text.indexOf("@") + 1))];

@@ -50,7 +50,7 @@ function unitOf(name: string): string {
 }
 
 /** Returns a listener's effective security settings, or those from startup if they are invalid. */
-export function securityInForce(
+export function effectiveSecurity(
   listener: string,
   started: ListenerSecurity,
   config: { effectiveText(name: string): string | null },

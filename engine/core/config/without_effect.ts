@@ -13,7 +13,7 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
 ]);
 
 /** These apply only in a cluster: on a single node each partition has one replica, which is the leader. */
-const OF_CLUSTERS: ReadonlySet<string> = new Set([
+const CLUSTER_ONLY: ReadonlySet<string> = new Set([
   "follower.replication.throttled.replicas",
   "leader.replication.throttled.replicas",
   "min.insync.replicas",
@@ -27,9 +27,9 @@ const OF_CLUSTERS: ReadonlySet<string> = new Set([
 
 /** Whether the config has no effect on a single node. */
 export function isWithoutEffect(name: string): boolean {
-  return WITHOUT_EFFECT.has(name) || OF_CLUSTERS.has(name);
+  return WITHOUT_EFFECT.has(name) || CLUSTER_ONLY.has(name);
 }
 
 export function isOnlyOfClusters(name: string): boolean {
-  return OF_CLUSTERS.has(name);
+  return CLUSTER_ONLY.has(name);
 }

@@ -60,7 +60,7 @@ function objectOf(part: string): Record<string, unknown> | null {
 }
 
 /** Validates the claims. Returns their subject, or the reason for rejection as text for the log. */
-export function judgeClaims(
+export function validateClaims(
   claims: Readonly<Record<string, unknown>>,
   rules: JwtRules,
   nowMs: number,
@@ -69,14 +69,14 @@ export function judgeClaims(
   const { aud, exp, iat, iss, nbf } = claims;
   if (!isTime(exp) || !isTime(iat)) return "it lacks its issue or expiry time (exp, iat)";
   if (exp * 1000 + clockSkewMs <= nowMs) return "it has expired";
-  const holdsNow = nbf == null || (isTime(nbf) && nbf * 1000 - clockSkewMs <= nowMs);
-  if (!holdsNow) return "it is not valid yet (nbf)";
+  const isValidNow = nbf == null || (isTime(nbf) && nbf * 1000 - clockSkewMs <= nowMs);
+  if (!isValidNow) return "it is not valid yet (nbf)";
   if (issuer !== null && iss !== issuer) {
     return "its issuer is not sasl.oauthbearer.expected.issuer";
   }
-  const isFor = aud == null ? [] : Array.isArray(aud) ? aud : [aud];
-  const isMeant = isFor.some((one) => audiences.includes(one as string));
-  if (audiences.length + isFor.length > 0 && !isMeant) {
+  const tokenAudiences = aud == null ? [] : Array.isArray(aud) ? aud : [aud];
+  const hasExpectedAudience = tokenAudiences.some((one) => audiences.includes(one as string));
+  if (audiences.length + tokenAudiences.length > 0 && !hasExpectedAudience) {
     return "its audience is not in sasl.oauthbearer.expected.audience";
   }
   const scope = claims[scopeClaim];

@@ -4,7 +4,7 @@
  */
 export const OPENING_LISTENER = "MILLRACE_JOIN";
 
-export interface OpeningWish {
+export interface OpeningRequest {
   /** The host name that the new node dialed, and the address that it reached. */
   readonly askedHost: string;
   readonly reachedHost: string;
@@ -13,4 +13,4 @@ export interface OpeningWish {
 }
 
 /** Resolves when the node is about to accept other nodes. Rejects with a UsageError that gives the reason. */
-export type OpenToOthers = (wish: OpeningWish) => Promise<void>;
+export type OpenToOthers = (wish: OpeningRequest) => Promise<void>;

@@ -39,7 +39,7 @@ export interface Problem {
 }
 
 /** The machine-readable form of a problem, with every field present. */
-export interface ToldProblem {
+export interface ReportedProblem {
   readonly kind: ProblemKind;
   readonly level: "error" | "warn";
   readonly reason: string;
@@ -65,14 +65,14 @@ export class Problems {
   }
 
   /** Returns up to `max` problems, errors first, and the total count. */
-  list(max: number): { readonly count: number; readonly problems: readonly ToldProblem[] } {
-    const all: ToldProblem[] = [];
+  list(max: number): { readonly count: number; readonly problems: readonly ReportedProblem[] } {
+    const all: ReportedProblem[] = [];
     for (const source of this.#sources) {
       for (const { kind, partition = null, path = null, reason, topic = null } of source()) {
         all.push({ kind, level: PROBLEM_LEVELS[kind], reason, topic, partition, path });
       }
     }
-    const isError = ({ level }: ToldProblem) => level === "error";
+    const isError = ({ level }: ReportedProblem) => level === "error";
     const sorted = [...all.filter(isError), ...all.filter((problem) => !isError(problem))];
     return { count: all.length, problems: sorted.slice(0, max) };
   }

@@ -100,19 +100,19 @@ function produceIn(call: Call, frame: Frame, bodyAt: number): Produce {
   return decode(produceRequest, call.version, bytes, start + bodyAt - frame.start, end);
 }
 
-/** Returns the partitions that match the fault if `isMet`, otherwise the remaining ones. */
-function topicsOf(call: Call, request: Produce, fault: Fault, isMet: boolean): Produce["topicData"] {
+/** Returns the partitions that match the fault if `isMatch`, otherwise the remaining ones. */
+function topicsOf(call: Call, request: Produce, fault: Fault, isMatch: boolean): Produce["topicData"] {
   return request.topicData.flatMap((topic) => {
     const name = call.services.store.image.topicById(topic.topicId)?.name ?? topic.name;
     const partitionData = topic.partitionData.filter(({ index }) =>
-      ((fault.topic ?? name) === name && (fault.partition ?? index) === index) === isMet);
+      ((fault.topic ?? name) === name && (fault.partition ?? index) === index) === isMatch);
     return partitionData.length === 0 ? [] : { ...topic, partitionData };
   });
 }
 
 /** The handler gets the rest of the request, and the errors are added to its response. */
 function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): void {
-  const met = topicsOf(call, request, fault, true);
+  const matched = topicsOf(call, request, fault, true);
   const relay: Relay = new Relay(call, (reply) => {
     if (reply === NO_ANSWER) return call.caller.abort("an error with acks=0");
     const writer = new Writer();
@@ -121,7 +121,7 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
     const responses = request.topicData.map(({ name, topicId }) => {
       const isSame = (other: { name: string; topicId: string }) =>
         other.name === name && other.topicId === topicId;
-      const errors = (met.find(isSame)?.partitionData ?? [])
+      const errors = (matched.find(isSame)?.partitionData ?? [])
         .map(({ index }) => ({ index, errorCode: fault.errorCode!, baseOffset: -1 }));
       const others = answer.responses.find(isSame)?.partitionResponses ?? [];
       return { name, topicId, partitionResponses: [...others, ...errors] };

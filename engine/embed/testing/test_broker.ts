@@ -29,7 +29,7 @@ const BROKERS_MAX = 9;
 /** The end of the year 9999. */
 const TIME_MS_MAX = 253_402_300_799_999;
 /** Polls are at least 1 ms apart. The limit only prevents a hang. */
-const LOOKS_MAX = 60_000;
+const POLLS_MAX = 60_000;
 
 /**
  * Starts brokers for a test, and resolves when their topics hold their records. Rejects with an error named
@@ -208,8 +208,8 @@ class Kit implements TestBroker {
   }
 
   async #until(what: string, knows: (store: Store) => boolean): Promise<void> {
-    for (let look = 0; !this.#stores.every(knows); look++) {
-      if (look === LOOKS_MAX) throw new Error(`timed out waiting for the brokers to see ${what}: pass a logger for details`);
+    for (let poll = 0; !this.#stores.every(knows); poll++) {
+      if (poll === POLLS_MAX) throw new Error(`timed out waiting for the brokers to see ${what}: pass a logger for details`);
       await pause(1);
     }
   }

@@ -7,8 +7,8 @@ const ecdhCurve = "X25519MLKEM768:X25519:P-256:P-384:P-521";
 
 /** Builds Bun's `tls` option. Throws the TLS library's error for an invalid key. */
 export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
-  const showing = checksPeers ? null : showingContext(side);
-  if (showing !== null) return showing;
+  const serverOnly = checksPeers ? null : serverOnlyContext(side);
+  if (serverOnly !== null) return serverOnly;
   const { createSecureContext } = require("node:tls") as typeof Tls;
   return { secureContext: createSecureContext({ ...contextOptions(side), ecdhCurve }).context as unknown };
 }
@@ -17,7 +17,7 @@ export function secureContextOf(side: TlsSide, checksPeers: boolean): object {
  * For a listener that does not verify clients. Bun accepts PEM directly, which avoids loading node:tls, the main
  * startup cost of TLS (bench/security.ts).
  */
-function showingContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | null {
+function serverOnlyContext({ ciphers, own, versions }: TlsSide): Bun.TLSOptions | null {
   const isUsual = ciphers.length === 0 && versions.join() === "TLSv1.2,TLSv1.3";
   if (!isUsual || own === null || own.passphrase !== undefined) return null;
   const cert = own.chain.join("\n");

@@ -15,7 +15,7 @@ export function withRightChecksum(frame: Uint8Array): Uint8Array {
   if (checksumAt >= frame.length) return frame;
   const right = (xxHash32(frame.subarray(FLAGS_AT, checksumAt)) >>> 8) & 0xff;
   if (frame[checksumAt] === right) return frame;
-  const mended = new Uint8Array(frame);
-  mended[checksumAt] = right;
-  return mended;
+  const corrected = new Uint8Array(frame);
+  corrected[checksumAt] = right;
+  return corrected;
 }

@@ -127,9 +127,9 @@ function field(bytes: Uint8Array, at: number, end: number, name: string): Uint8A
 
 /** Parses the decompressed value `unpacked` of the wrapper whose header is at `start`. Throws RecordsError. */
 export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8Array): LegacyRecord[] {
-  const hasCounted = wrapper[start + batch.MAGIC_AT] === 1;
-  const isOfBroker = (legacyAttributesOf(wrapper, start) & batch.TIMESTAMP_TYPE_BIT) !== 0;
-  const timeOfBroker = legacyTimestampOf(wrapper, start);
+  const hasRelativeOffsets = wrapper[start + batch.MAGIC_AT] === 1;
+  const isLogAppendTime = (legacyAttributesOf(wrapper, start) & batch.TIMESTAMP_TYPE_BIT) !== 0;
+  const logAppendTime = legacyTimestampOf(wrapper, start);
   const records: LegacyRecord[] = [];
   for (let at = 0; at + LEGACY_BYTES_MIN <= unpacked.length; ) {
     const size = legacyBytesOf(unpacked, at, unpacked.length);
@@ -141,14 +141,14 @@ export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8A
     }
     const record = readLegacy(unpacked, at, at + size);
     const hasTime = unpacked[at + batch.MAGIC_AT] === 1;
-    records.push(isOfBroker && hasTime ? { ...record, timestamp: timeOfBroker } : record);
+    records.push(isLogAppendTime && hasTime ? { ...record, timestamp: logAppendTime } : record);
     at += size;
   }
   const last = records.at(-1);
   if (last === undefined) throw new RecordsError("a compressed message contains no messages");
   const wrapperOffset = readInt64(wrapper, start);
   // Some producers used relative offsets but left the wrapper's offset at 0.
-  if (!hasCounted || wrapperOffset === 0) return records;
+  if (!hasRelativeOffsets || wrapperOffset === 0) return records;
   const first = wrapperOffset - last.offset;
   if (first < 0) throw new RecordsError(`offset ${wrapperOffset} is too small for what it wraps`);
   return records.map((record) => ({ ...record, offset: (record.offset + first) as Offset }));

@@ -8,13 +8,13 @@ import { checkZstdFrames } from "./zstd_frames.ts";
  */
 
 /** Up to this size, a stream that understates its decompressed size blocks for well under a second. */
-const BELIEVED_BYTES_MAX = 24 * 1024;
+const TRUSTED_BYTES_MAX = 24 * 1024;
 /** Cleared for good once a small stream has understated its size and exceeded the output limit. */
-let believesSizes = true;
+let trustsSizes = true;
 
 export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array {
   const size = statedSize(bytes);
-  const isFast = believesSizes && bytes.length <= BELIEVED_BYTES_MAX && size <= outputBytesMax;
+  const isFast = trustsSizes && bytes.length <= TRUSTED_BYTES_MAX && size <= outputBytesMax;
   if (isFast && !hasSecondMember(bytes)) {
     try {
       const unpacked = gunzipUnbounded(bytes);
@@ -28,7 +28,7 @@ export function gunzipNow(bytes: Uint8Array, outputBytesMax: number): Uint8Array
     const chunkSize = Math.max(Math.min(size, outputBytesMax) + 1, CHUNK_BYTES_MIN);
     return zlib().gunzipSync(bytes, { maxOutputLength: outputBytesMax, chunkSize });
   } catch (error) {
-    if (isFast && (error as { code?: string }).code === "ERR_BUFFER_TOO_LARGE") believesSizes = false;
+    if (isFast && (error as { code?: string }).code === "ERR_BUFFER_TOO_LARGE") trustsSizes = false;
     throw error;
   }
 }

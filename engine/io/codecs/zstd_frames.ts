@@ -34,7 +34,7 @@ export function checkZstdFrames(bytes: Uint8Array): number {
     if (magic === MAGIC) skipFrame(bytes, walk);
     else if ((magic & ~0xf) === SKIPPABLE_MAGIC) walk.at += 8 + uint32(bytes, walk.at + 4);
     else throw new CompressionError("CORRUPT", "no zstd frame where one should begin");
-    if (walk.at > bytes.length) throw cutOff();
+    if (walk.at > bytes.length) throw truncatedError();
   }
   return walk.unpackedBytesMax;
 }
@@ -63,10 +63,10 @@ function uint32(bytes: Uint8Array, at: number): number {
 
 function byteAt(bytes: Uint8Array, at: number): number {
   const byte = bytes[at];
-  if (byte === undefined) throw cutOff();
+  if (byte === undefined) throw truncatedError();
   return byte;
 }
 
-function cutOff(): CompressionError {
+function truncatedError(): CompressionError {
   return new CompressionError("CORRUPT", "the zstd frame is truncated");
 }

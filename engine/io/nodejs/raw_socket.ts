@@ -23,8 +23,8 @@ export class NodeRawSocket implements RawSocket {
   attach(owner: PortableSocket): void {
     this.#owner = owner;
     this.#socket
-      .on("data", (bytes: Buffer) => this.#tell(() => this.#owner?.received(bytes)))
-      .on("end", () => this.#tell(() => this.#owner?.peerEnded()))
+      .on("data", (bytes: Buffer) => this.#dispatch(() => this.#owner?.received(bytes)))
+      .on("end", () => this.#dispatch(() => this.#owner?.peerEnded()))
       .on("error", () => this.terminate())
       .on("close", () => this.#closed());
   }
@@ -81,11 +81,11 @@ export class NodeRawSocket implements RawSocket {
   readonly #written = (): void => {
     if (!this.#owesWritable || this.#socket.writableLength > 0) return;
     this.#owesWritable = false;
-    this.#tell(() => this.#owner?.handler?.onWritable());
+    this.#dispatch(() => this.#owner?.handler?.onWritable());
   };
 
   /** As under Bun, a handler's exception ends its connection and not the process. */
-  #tell(event: () => void): void {
+  #dispatch(event: () => void): void {
     try {
       event();
     } catch (error) {

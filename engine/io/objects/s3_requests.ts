@@ -36,7 +36,7 @@ interface Failure {
 
 const ATTEMPTS_MAX = 6;
 const BACKOFF_MS_FIRST = 100;
-const PASSING = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
+const RETRIABLE_CODES = /^(RequestTimeout|SlowDown|InternalError|BadDigest|IncompleteBody|OperationAborted)$/;
 const STALE = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch)$/;
 const CLOSED: Failure = { text: "the store is closed", mayPass: false };
 /** The cache holds one signing key per day and secret. */
@@ -179,7 +179,7 @@ export function hasEtag(headers: Headers, md5: Buffer): boolean {
 }
 
 /** Whether a successful response is a page that a gateway has sent in the store's place. */
-function isPage({ method }: S3Request, { body, headers, status }: HttpResponse): boolean {
+function isGatewayPage({ method }: S3Request, { body, headers, status }: HttpResponse): boolean {
   if (method === "PUT" || method === "DELETE") return body.length > 0 && !headers.has("etag");
   if (status !== 200) return status !== 206;
   // A store may have guessed this type from an object's first bytes.
@@ -197,7 +197,7 @@ function meansMissing({ key, method, query = {} }: S3Request, code: string): boo
 function failureOf(request: S3Request, response: HttpResponse): Failure | null {
   const [{ method, root }, { body, headers, status }] = [request, response];
   const isOk = status >= 200 && status < 300;
-  if (isOk && root === undefined && !isPage(request, response)) return null;
+  if (isOk && root === undefined && !isGatewayPage(request, response)) return null;
   const xml = new TextDecoder().decode(body);
   if (isOk && xml.trimEnd().endsWith(`</${root}>`)) return null;
   const code = textOf(xml, "Code") ?? "";
@@ -209,7 +209,7 @@ function failureOf(request: S3Request, response: HttpResponse): Failure | null {
     region && `its region is ${region}`,
   ];
   const mayPass =
-    isOk || status === 408 || status === 429 || (status >= 500 && status !== 501) || PASSING.test(code);
+    isOk || status === 408 || status === 429 || (status >= 500 && status !== 501) || RETRIABLE_CODES.test(code);
   return {
     text: words.filter(Boolean).join(", "),
     mayPass,

@@ -26,17 +26,17 @@ export class S3Store implements ObjectStore {
   readonly name: string;
   readonly #requests: S3Requests;
   readonly #partBytes: number;
-  readonly #ofNewObjects: Readonly<Record<string, string>>;
+  readonly #uploadHeaders: Readonly<Record<string, string>>;
 
   constructor({ name, partBytes, storageClass }: Bucket, requests: S3Requests) {
     this.name = `s3://${name}`;
     this.#requests = requests;
     this.#partBytes = partBytes;
-    this.#ofNewObjects = storageClass === null ? {} : { "x-amz-storage-class": storageClass };
+    this.#uploadHeaders = storageClass === null ? {} : { "x-amz-storage-class": storageClass };
   }
 
   async put(key: string, source: ByteSource): Promise<void> {
-    const headers = this.#ofNewObjects;
+    const headers = this.#uploadHeaders;
     if (source.sizeBytes <= this.#partBytes) {
       const range = { position: 0, length: source.sizeBytes };
       const sent = await this.#putBody({ key, headers }, range, await source.read(range));
@@ -46,17 +46,17 @@ export class S3Store implements ObjectStore {
     const root = "InitiateMultipartUploadResult";
     const begun = await this.#xml({ method: "POST", key, headers, query: { uploads: "" }, root });
     const uploadId = textOf(begun, "UploadId") ?? "";
-    let doubted: Sent[];
+    let unverified: Sent[];
     try {
       const parts = await this.#putParts(key, uploadId, source);
       const etags = parts.map((part) => part.headers.get("etag") ?? "");
       const isComplete = await this.#complete(key, uploadId, etags);
-      doubted = parts.filter((part) => !isComplete || !isVerified(part));
+      unverified = parts.filter((part) => !isComplete || !isVerified(part));
     } catch (error) {
       await this.#abort(key, uploadId).catch(ignore); // `removeUnfinished` finds it later
       throw error;
     }
-    await this.#confirm(key, source.sizeBytes, doubted);
+    await this.#confirm(key, source.sizeBytes, unverified);
   }
 
   async #putBody(request: Omit<S3Request, "method">, range: ByteRange, body: Uint8Array): Promise<Sent> {
@@ -65,12 +65,12 @@ export class S3Store implements ObjectStore {
     return { range, md5, headers };
   }
 
-  async #confirm(key: string, sizeBytes: number, doubted: readonly Sent[]): Promise<void> {
+  async #confirm(key: string, sizeBytes: number, unverified: readonly Sent[]): Promise<void> {
     const stored = (await this.#requests.send({ method: "HEAD", key })).headers.get("content-length");
     if (Number(stored) !== sizeBytes) {
       throw new ObjectStoreError(`${this.name}/${key} has ${stored} bytes instead of ${sizeBytes}`);
     }
-    for (const { md5, range } of doubted) {
+    for (const { md5, range } of unverified) {
       const bytes = await this.get(key, range.length === sizeBytes ? undefined : range).catch(unlessMissing);
       if (bytes && md5Of(bytes).equals(md5)) continue;
       throw new ObjectStoreError(`${this.name}/${key} does not have the bytes that were uploaded`);

@@ -75,7 +75,7 @@ export class ReactorListener implements Member, SocketHome {
       const accepted = this.reactor.calls.accept(this.#fd);
       if (accepted === -EAGAIN) return void (this.#isFailing = false);
       if (typeof accepted !== "number") this.#serve(accepted.fd, accepted.local, accepted.remote);
-      else if (errnoName(accepted) !== "ECONNABORTED") return this.#rest(errnoName(accepted));
+      else if (errnoName(accepted) !== "ECONNABORTED") return this.#backOff(errnoName(accepted));
     }
   }
 
@@ -85,7 +85,7 @@ export class ReactorListener implements Member, SocketHome {
 
   flushed(): void {}
 
-  #rest(code: string): void {
+  #backOff(code: string): void {
     if (!this.#isFailing) logFailedAccept(this.logger, code);
     this.#isFailing = true;
     const { reactor } = this;

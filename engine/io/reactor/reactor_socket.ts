@@ -170,10 +170,10 @@ export class ReactorSocket implements Socket, Member {
 
   /** Delivers the data and the EOF that arrived while delivery was suspended. */
   #catchUp(): void {
-    const mayTell = () => this.#phase === "open" && !this.#isPaused && this.identity !== null;
+    const mayDeliver = () => this.#phase === "open" && !this.#isPaused && this.identity !== null;
     this.#guarded(() => {
-      while (mayTell() && this.#inbox.isHolding) this.#inbox.deliverHeld(this.#handler!);
-      if (!mayTell() || this.#peerEnd !== "untold") return;
+      while (mayDeliver() && this.#inbox.isHolding) this.#inbox.deliverHeld(this.#handler!);
+      if (!mayDeliver() || this.#peerEnd !== "untold") return;
       this.#peerEnd = "told";
       this.#handler!.onEnd();
     });
@@ -283,10 +283,10 @@ export class ReactorSocket implements Socket, Member {
 
   /** If no thread can be started, this costs two commands for each read of a busy socket. */
   #move(): void {
-    if (this.#stops === 0 && !this.#outbox.watch()) this.#stopAndAsk();
+    if (this.#stops === 0 && !this.#outbox.watch()) this.#requestStop();
   }
 
-  #stopAndAsk(): void {
+  #requestStop(): void {
     this.#stops++;
     this.#isReading = false;
     this.#reactor.command(this.#lane, Command.STOP_AND_TELL, this.#slot);
@@ -317,7 +317,7 @@ export class ReactorSocket implements Socket, Member {
     if (kind === ShardEvent.SENT) return this.#sent();
     if (kind === ShardEvent.STOPPED) return --this.#stops === 0 ? this.#stopped() : undefined;
     if (this.#phase === "closing") return;
-    if (kind === ShardEvent.SECURED) return this.#stopAndAsk();
+    if (kind === ShardEvent.SECURED) return this.#requestStop();
     if (kind === ShardEvent.ENDED) {
       if (this.#peerEnd === "open") this.#peerEnd = "untold";
       return this.#catchUp();
@@ -348,13 +348,13 @@ export class ReactorSocket implements Socket, Member {
     // Before the handshake there is no response to lose.
     if (this.identity === null || !this.#home.leaving.begin()) return this.cut();
     // A peer that was already sent EOF has had time to close.
-    const wasTold = this.#hasEnded && this.pendingBytes === 0;
+    const wasEndSent = this.#hasEnded && this.pendingBytes === 0;
     this.end();
     this.#phase = "leaving";
     this.#isPaused = false;
     this.readUntil(Infinity);
     this.#syncReading();
-    this.#timer = setTimeout(() => this.#release(), wasTold ? 0 : LEAVING_MS_MAX).unref();
+    this.#timer = setTimeout(() => this.#release(), wasEndSent ? 0 : LEAVING_MS_MAX).unref();
     this.#detach();
     this.#closeIfDone();
   }
@@ -379,8 +379,8 @@ export class ReactorSocket implements Socket, Member {
   }
 
   #closeIfDone(): void {
-    const isHeard = this.#peerEnd === "told" || (this.#peerEnd === "untold" && this.#phase === "leaving");
-    if (this.#hasEnded && isHeard && this.#outbox.next.length === 0 && !this.#outbox.watch()) this.#release();
+    const isPeerEndHandled = this.#peerEnd === "told" || (this.#peerEnd === "untold" && this.#phase === "leaving");
+    if (this.#hasEnded && isPeerEndHandled && this.#outbox.next.length === 0 && !this.#outbox.watch()) this.#release();
   }
 
   #release(): void {
@@ -389,7 +389,7 @@ export class ReactorSocket implements Socket, Member {
     this.#phase = "closing";
     this.#stopTimer();
     if (this.#outbox.cancel()) this.#stops++;
-    this.#stopAndAsk();
+    this.#requestStop();
     if (phase === "leaving") this.#home.leaving.end();
     else this.#detach();
   }
@@ -419,9 +419,9 @@ export class ReactorSocket implements Socket, Member {
     this.#timer = null;
   }
 
-  #guarded(tell: () => void): void {
+  #guarded(callback: () => void): void {
     try {
-      tell();
+      callback();
     } catch (error) {
       this.fail(error);
     }

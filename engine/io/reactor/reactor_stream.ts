@@ -193,9 +193,9 @@ export class ReactorStream implements TcpStream, Member {
     this.#reactor.leave(this.#slot, false);
   }
 
-  #guarded(tell: () => void): void {
+  #guarded(callback: () => void): void {
     try {
-      if (this.#stops === null) tell();
+      if (this.#stops === null) callback();
     } catch (error) {
       this.#end(error as Error);
     }

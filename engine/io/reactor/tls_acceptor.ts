@@ -56,11 +56,11 @@ export class TlsAcceptor {
 
   /** Reports a failed handshake. Port probes by load balancers and controllers leave no error and are ignored. */
   tellRefusal(slot: Slot, peer: string): void {
-    const distrust = this.#tls.tell(slot.address, "verifyError");
+    const verifyError = this.#tls.tell(slot.address, "verifyError");
     const error = this.errorOf(slot);
     if (error === null) return;
-    const isAboutCertificate = distrust !== null || error.includes("did not return a certificate");
-    const reason = `${isAboutCertificate ? NOT_TRUSTED : NO_HANDSHAKE} (${(distrust ?? error).toString()})`;
+    const isAboutCertificate = verifyError !== null || error.includes("did not return a certificate");
+    const reason = `${isAboutCertificate ? NOT_TRUSTED : NO_HANDSHAKE} (${(verifyError ?? error).toString()})`;
     this.#listening.onRefused?.(peer, reason);
   }
 

@@ -5,7 +5,7 @@ import type { Clock } from "../clock.ts";
 import { askProvider, readFileAt } from "./web.ts";
 
 /** Rate-limits refreshes for unknown keys, because any unauthenticated client can trigger one. */
-const LOOK_MS_MIN = 1_000;
+const REFRESH_MS_MIN = 1_000;
 /** The retry delay after a failed refresh. */
 const RETRY_MS = 10_000;
 
@@ -79,7 +79,7 @@ export class Jwks {
     if (scheme === undefined) return false;
     const known = this.#keys;
     if (isSignedByAny(token, scheme, known)) return true;
-    await this.#read(LOOK_MS_MIN);
+    await this.#read(REFRESH_MS_MIN);
     return this.#keys !== known && isSignedByAny(token, scheme, this.#keys);
   }
 

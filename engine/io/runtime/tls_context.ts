@@ -36,7 +36,7 @@ interface Loaded {
 }
 
 /** The shortest time between two reads of the files. */
-const LOOK_MS_MIN = 1_000;
+const RELOAD_MS_MIN = 1_000;
 
 /**
  * TlsIdentity: the TLS context for new connections, rebuilt when the settings or their files change.
@@ -54,7 +54,7 @@ export class TlsIdentity {
   #checksPeers: boolean;
   #loaded: Loaded;
   #fingerprint: string;
-  #lookedAt = performance.now();
+  #checkedAt = performance.now();
   #certificate: Crypto.X509Certificate | null = null;
 
   constructor(settings: TlsSettings, { checksPeers = true, fallback }: TlsIdentityOptions = {}) {
@@ -127,7 +127,7 @@ export class TlsIdentity {
   use(settings: TlsSettings, checksPeers = true): void {
     this.#settings = settings;
     this.#checksPeers = checksPeers;
-    this.#look();
+    this.#reloadIfChanged();
   }
 
   get #parsed(): Crypto.X509Certificate | null {
@@ -137,12 +137,12 @@ export class TlsIdentity {
   }
 
   get #current(): Loaded {
-    if (performance.now() - this.#lookedAt >= LOOK_MS_MIN) this.#look();
+    if (performance.now() - this.#checkedAt >= RELOAD_MS_MIN) this.#reloadIfChanged();
     return this.#loaded;
   }
 
-  #look(): void {
-    this.#lookedAt = performance.now();
+  #reloadIfChanged(): void {
+    this.#checkedAt = performance.now();
     const fingerprint = fingerprintOf(this.#settings, this.#checksPeers);
     if (fingerprint === this.#fingerprint) return;
     this.#fingerprint = fingerprint;

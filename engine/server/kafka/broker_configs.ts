@@ -41,17 +41,17 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     below: (bound: number) => random.below(bound),
     tryTls,
   };
-  const isJudged = ({ resourceName, resourceType }: Resource) =>
+  const isValidatedLocally = ({ resourceName, resourceType }: Resource) =>
     resourceType === ConfigResourceType.BROKER && ["", String(store.nodeId)].includes(resourceName);
-  const without = <Asked extends Resource>(
-    resources: readonly Asked[],
-    judge: (own: readonly Asked[]) => readonly AlteredResource[],
-    bodyOf: (rest: readonly Asked[]) => Uint8Array,
+  const without = <Requested extends Resource>(
+    resources: readonly Requested[],
+    validate: (own: readonly Requested[]) => readonly AlteredResource[],
+    bodyOf: (rest: readonly Requested[]) => Uint8Array,
   ): ConfigRequest => {
-    const own = resources.filter(isJudged);
+    const own = resources.filter(isValidatedLocally);
     // Authorization comes first, because a validation error may reveal other values.
     const refused = own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
-      ? judge(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+      ? validate(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
       : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
     const gone = new Set(refused.map(resourceKey));
     const rest = resources.filter((resource) => !gone.has(resourceKey(resource)));

@@ -30,7 +30,7 @@ import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import type { DeathWatch } from "../../cluster/member/death_watch.ts";
 
 /** A controller as advertised to clients of the controller listener. */
-export interface ControllerNodeAnswer {
+export interface AdvertisedController {
   readonly id: number;
   readonly host: string;
   readonly port: number;
@@ -40,7 +40,7 @@ export interface ControllerApisOptions {
   readonly role: ControllerRole;
   readonly watch: DeathWatch;
   readonly clusterId: string;
-  readonly controllers: () => readonly ControllerNodeAnswer[];
+  readonly controllers: () => readonly AdvertisedController[];
   /** Returns -1 if there is no leader. */
   readonly leaderId: () => number;
 }
@@ -57,12 +57,12 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       brokerRegistrationRequest,
       brokerRegistrationResponse,
       ({ listeners, previousBrokerEpoch, ...registration }) => orCode(async () => {
-        const asked = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
-        const register = () => role.require().registerBroker(asked);
+        const requested = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
+        const register = () => role.require().registerBroker(requested);
         const brokerEpoch = await register().catch(async (error: unknown) => {
           const isDouble = error instanceof KafkaError &&
             error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION;
-          const { brokerId, logDirs } = asked;
+          const { brokerId, logDirs } = requested;
           const mayReplace = isDouble &&
             (role.active?.givesWay(brokerId, logDirs) === true || await watch.suspect(brokerId));
           if (!mayReplace) throw error;
@@ -135,10 +135,10 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
 }
 
 /** Converts a KafkaError into a response with its code and the required fields in `rest`. */
-async function orCode<Answer extends { readonly errorCode: ErrorCode }, Rest extends object>(
-  answer: () => Promise<Answer>,
+async function orCode<Response extends { readonly errorCode: ErrorCode }, Rest extends object>(
+  answer: () => Promise<Response>,
   rest?: Rest,
-): Promise<Answer | Rest & { readonly errorCode: ErrorCode }> {
+): Promise<Response | Rest & { readonly errorCode: ErrorCode }> {
   try {
     return await answer();
   } catch (error) {
@@ -174,14 +174,14 @@ async function alterPartitions(
       ? partition.newIsrWithEpochs
       : partition.newIsr.map((id) => ({ brokerId: id, brokerEpoch: -1 })),
   })));
-  const answers = await role.require().alterPartitions(brokerId, brokerEpoch, proposals);
+  const responses = await role.require().alterPartitions(brokerId, brokerEpoch, proposals);
   let next = 0;
   return {
     errorCode: ErrorCode.NONE,
     topics: topics.map(({ partitions, topicId }) => ({
       topicId,
       partitions: partitions.map(({ leaderRecoveryState, partitionIndex }) => {
-        const { errorCode, partition } = answers[next++]!;
+        const { errorCode, partition } = responses[next++]!;
         return {
           partitionIndex,
           errorCode,

@@ -81,7 +81,7 @@ export class ControllerListener {
 
   /** Drains in-flight requests and closes every connection. */
   async stop(): Promise<void> {
-    await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    await this.#server.stop(DRAIN_MS_MAX);
     this.#cancelTokenSweep();
   }
 }
@@ -106,7 +106,7 @@ function withLater(apis: readonly ControllerApi[], later: readonly ControllerApi
 }
 
 /** The drain timeout at shutdown. Clients without a response by then retry on another controller. */
-const STOP_ANSWERS_MS_MAX = 1_000;
+const DRAIN_MS_MAX = 1_000;
 
 /** What a broker may send in an envelope. */
 function isEnveloped({ api }: ControllerApi): boolean {

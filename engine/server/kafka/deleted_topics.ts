@@ -12,13 +12,13 @@ export const CREATED_AGAIN_MS = 500;
  *
  * Owner: the Broker, which calls `stop`.
  */
-export class DeletedTopics<Asker = void> {
+export class DeletedTopics<Requester = void> {
   readonly #clock: Clock;
-  readonly #create: (name: string, asker: Asker) => void;
+  readonly #create: (name: string, requester: Requester) => void;
   /** Each name's creation timer, or null until a client requests the topic. */
   readonly #names = new Map<string, Cancel | null>();
 
-  constructor(clock: Clock, create: (name: string, asker: Asker) => void) {
+  constructor(clock: Clock, create: (name: string, requester: Requester) => void) {
     this.#clock = clock;
     this.#create = create;
   }
@@ -32,13 +32,13 @@ export class DeletedTopics<Asker = void> {
   }
 
   /** Called before auto-creation. Returns true if creation is deferred and the topic must appear unknown. */
-  hides(name: string, asker: Asker): boolean {
+  hides(name: string, requester: Requester): boolean {
     const coming = this.#names.get(name);
     if (coming === undefined) return false;
     if (coming === null) {
       this.#names.set(name, this.#clock.after(CREATED_AGAIN_MS, () => {
         this.#names.delete(name);
-        this.#create(name, asker);
+        this.#create(name, requester);
       }));
     }
     return true;

@@ -54,10 +54,10 @@ async function forward(
     const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(call.api, call.version), reader);
     // This broker applies the controller's throttle time, because it has the client's connection.
-    const told = decode(call.api.response, call.version, answer, reader.at, answer.length);
-    call.throttle((told as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0);
+    const decoded = decode(call.api.response, call.version, answer, reader.at, answer.length);
+    call.throttle((decoded as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0);
     if (refused.length === 0) return call.answer(new ForwardedReply(answer.subarray(reader.at)));
-    const { responses } = told as { readonly responses: readonly AlteredResource[] };
+    const { responses } = decoded as { readonly responses: readonly AlteredResource[] };
     call.answer(refusal(call, [...responses, ...refused]));
   } catch (error) {
     if (!(error instanceof KafkaError)) return failCall(call, error);

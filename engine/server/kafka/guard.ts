@@ -30,9 +30,9 @@ const LOGIN_AGAIN_MS_MIN = 1_000;
  */
 const LOGIN_AGAIN_PAUSE_MS = 100;
 /** Longer sessions are reported as unlimited, because clients count nanoseconds in 64 bits. */
-const SESSION_MS_TOLD_MAX = 100 * 365 * 24 * 3_600_000;
+const REPORTED_SESSION_MS_MAX = 100 * 365 * 24 * 3_600_000;
 /** A credential issued further in the future indicates a wrong clock, which would delay every expiry. */
-const CLOCK_OFF_MS_MAX = 10 * 60_000;
+const CLOCK_SKEW_MS_MAX = 10 * 60_000;
 
 /** Only an OAuth token needs a larger request. With TLS, any other client holds under 64 KiB. */
 const SMALL_REQUEST_BYTES_MAX = 32 * 1024;
@@ -113,7 +113,7 @@ export class Guard implements Dispatcher, Login {
       if (!isOver || apiKeyOf(frame) === SASL_HANDSHAKE) return this.#router.dispatch(connection, frame);
       return this.#refuse("its session expired, and the client did not re-authenticate");
     }
-    if (this.#gate.sasl === null) return this.#seeCertificate(connection, frame);
+    if (this.#gate.sasl === null) return this.#authenticateByCertificate(connection, frame);
     if (this.#state === "bareTokens") return this.#takeBareToken(connection, frame);
     const key = apiKeyOf(frame);
     const expected = this.#state === "tokens" ? SASL_AUTHENTICATE : SASL_HANDSHAKE;
@@ -136,7 +136,7 @@ export class Guard implements Dispatcher, Login {
     // Re-authentication must use the same mechanism, which prevents a change of identity or a downgrade.
     if (mechanism === undefined || (this.#hasLoggedIn && name !== this.#mechanism!.name)) {
       const what = mechanism === undefined ? "a mechanism that is not offered" : "another mechanism now";
-      this.#tellFailure(`the client asks for ${what}`);
+      this.#logFailure(`the client asks for ${what}`);
       this.#connection!.end();
       return { errorCode: ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms: [...mechanisms.keys()] };
     }
@@ -175,7 +175,7 @@ export class Guard implements Dispatcher, Login {
       if (step.kind === "failed") await this.#failLate();
       call.answer(step.kind === "failed" ? NO_ANSWER : new BareReply(step.token));
     }).catch((error: unknown) => {
-      this.#tellFailure(String(error));
+      this.#logFailure(String(error));
       this.#refuse("its login failed");
     });
     return call;
@@ -185,7 +185,7 @@ export class Guard implements Dispatcher, Login {
     const taken = await this.#exchange!.take(token);
     const reason = taken.kind === "done" ? this.#logIn(taken) : null;
     const step: SaslStep = reason === null ? taken : { kind: "failed", reason };
-    if (step.kind === "failed") this.#tellFailure(step.detail ?? step.reason);
+    if (step.kind === "failed") this.#logFailure(step.detail ?? step.reason);
     return step;
   }
 
@@ -195,7 +195,7 @@ export class Guard implements Dispatcher, Login {
     if (this.#hasLoggedIn && !isSameLogin(principal, this.#connection!.principal)) {
       return "Cannot change principals during re-authentication";
     }
-    if ((issuedAtMs ?? 0) > this.services.clock.wallMs() + CLOCK_OFF_MS_MAX) {
+    if ((issuedAtMs ?? 0) > this.services.clock.wallMs() + CLOCK_SKEW_MS_MAX) {
       return "Authentication failed: the credential was issued in the future: a clock is far off";
     }
     const holds = this.#beginSession(expiresAtMs ?? Infinity);
@@ -209,7 +209,7 @@ export class Guard implements Dispatcher, Login {
     const { sessionMsMax } = this.#mechanism!;
     const leftMs = Math.floor(expiresAtMs - this.services.clock.wallMs());
     const lifetimeMs = Math.min(sessionMsMax > 0 ? sessionMsMax : Infinity, leftMs);
-    this.#sessionMs = lifetimeMs > SESSION_MS_TOLD_MAX ? 0 : lifetimeMs;
+    this.#sessionMs = lifetimeMs > REPORTED_SESSION_MS_MAX ? 0 : lifetimeMs;
     this.#sessionEndsAt = this.#now + lifetimeMs;
     return lifetimeMs > 0;
   }
@@ -218,27 +218,27 @@ export class Guard implements Dispatcher, Login {
     this.#exchange = null;
     if (!this.#hasLoggedIn) this.#connection!.principal = principal;
     this.#hasLoggedIn = true;
-    this.#letIn();
+    this.#admit();
   }
 
-  #letIn(): void {
+  #admit(): void {
     this.#state = "open";
     this.#cancelDeadline();
     this.#connection!.restrict(null);
   }
 
   /** Maps the certificate, which the TLS handshake has validated, to a principal. */
-  #seeCertificate(connection: Caller, frame: Frame): NodeCall | null {
+  #authenticateByCertificate(connection: Caller, frame: Frame): NodeCall | null {
     const subject = this.#socket.identity?.subject ?? null;
     if (subject !== null) {
       const name = this.#gate.userOf(subject);
       if (name === null) {
-        this.#tellFailure(`no rule of ssl.principal.mapping.rules matches the certificate of ${subject}`);
+        this.#logFailure(`no rule of ssl.principal.mapping.rules matches the certificate of ${subject}`);
         return this.#refuse("its certificate has no subject");
       }
       this.#connection!.principal = { type: USER, name };
     }
-    this.#letIn();
+    this.#admit();
     return this.#router.dispatch(connection, frame);
   }
 
@@ -253,7 +253,7 @@ export class Guard implements Dispatcher, Login {
     return null;
   }
 
-  #tellFailure(reason: string): void {
+  #logFailure(reason: string): void {
     const fields = { listener: this.#gate.listener, peer: this.#socket.remoteAddress };
     this.services.logger.warn(`a login failed: ${reason}`, fields);
   }

@@ -48,13 +48,13 @@ async function updateFeatures(
     return refused(ErrorCode.INVALID_UPDATE_VERSION, text);
   }
   const { config, image } = call.services.store;
-  const stranger = strangerTo(image, config.nodeId, KRAFT_VERSION, level);
-  if (stranger !== null) return refused(ErrorCode.INVALID_UPDATE_VERSION, stranger);
-  const answer = await answerUpdateFeatures({ ...request, featureUpdates: others }, call);
-  if (answer.errorCode !== ErrorCode.NONE || request.validateOnly || level === 0) return answer;
+  const unsupportedReason = strangerTo(image, config.nodeId, KRAFT_VERSION, level);
+  if (unsupportedReason !== null) return refused(ErrorCode.INVALID_UPDATE_VERSION, unsupportedReason);
+  const response = await answerUpdateFeatures({ ...request, featureUpdates: others }, call);
+  if (response.errorCode !== ErrorCode.NONE || request.validateOnly || level === 0) return response;
   try {
     await quorum.makeVotersChangeable();
-    return answer;
+    return response;
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return refused(error.errorCode, error.message);

@@ -9,7 +9,7 @@ import { preservedScramCredential, storedToken } from "../../cluster/metadata/pr
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { plainUsers } from "../../core/config/listener_security.ts";
 import type { ListenerSecurity, OfferedMechanism, TokenRules } from "../../core/config/listener_security.ts";
-import { securityInForce } from "../../core/config/stored_security.ts";
+import { effectiveSecurity } from "../../core/config/stored_security.ts";
 import { Guard } from "./guard.ts";
 import type { Gate, Mechanism, SaslRules } from "./guard.ts";
 import { ListenerTls } from "../security/listener_tls.ts";
@@ -91,7 +91,7 @@ export class ListenerGate implements Gate {
   }
 
   #stateUnder(config: GateConfig): State {
-    const security = securityInForce(this.listener, this.#started, config);
+    const security = effectiveSecurity(this.listener, this.#started, config);
     const sasl = security.sasl && {
       ...security.sasl,
       mechanisms: new Map(security.sasl.mechanisms.map((one) => [one.name, this.#mechanismOf(one)])),

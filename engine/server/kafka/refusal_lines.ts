@@ -3,7 +3,7 @@ import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 
 /** These errors require a config or application change. Most other codes are part of normal operation. */
-const NEEDS_SOMEBODY: ReadonlySet<number | undefined> = new Set([
+const ACTIONABLE_ERRORS: ReadonlySet<number | undefined> = new Set([
   ErrorCode.FENCED_INSTANCE_ID,
   ErrorCode.GROUP_MAX_SIZE_REACHED,
   ErrorCode.INCONSISTENT_CLUSTER_ID,
@@ -41,12 +41,12 @@ export interface CommonFields {
   readonly responses?: readonly CommonFields[] | null;
 }
 
-const isRefused = ({ errorCode }: CommonFields): boolean => errorCode !== 0 && NEEDS_SOMEBODY.has(errorCode);
+const isRefused = ({ errorCode }: CommonFields): boolean => errorCode !== 0 && ACTIONABLE_ERRORS.has(errorCode);
 
 /** Returns the first error in a response that an operator should see, or null. */
-export function refusalIn(answer: CommonFields, request: CommonFields): LogFields | null {
-  const parts = answer.topics ?? answer.results ?? answer.responses;
-  const refused = isRefused(answer) ? answer : parts?.find(isRefused);
+export function refusalIn(response: CommonFields, request: CommonFields): LogFields | null {
+  const parts = response.topics ?? response.results ?? response.responses;
+  const refused = isRefused(response) ? response : parts?.find(isRefused);
   if (refused === undefined) return null;
   // A broker config error may quote a password.
   const isSecret = refused.resourceType === ConfigResourceType.BROKER;

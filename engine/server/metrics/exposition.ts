@@ -51,15 +51,15 @@ export class Family {
   readonly #name: Uint8Array;
   /** The name, and what follows it up to the number of a partition. */
   readonly #partitionStart: Uint8Array;
-  readonly #head: string;
+  readonly #header: string;
   readonly #full: Uint8Array[] = [];
   #piece: Uint8Array = NO_BYTES;
   #at = 0;
 
-  constructor(name: string, head: string) {
+  constructor(name: string, header: string) {
     this.#name = UTF8.encode(name);
     this.#partitionStart = UTF8.encode(`${name}{partition="`);
-    this.#head = head;
+    this.#header = header;
   }
 
   pieces(): Uint8Array[] {
@@ -72,7 +72,7 @@ export class Family {
 
   /** For many values with the same labels, which `encodeLabels` made. */
   addLabelled(value: number, labels: Uint8Array): void {
-    this.#makeRoom(labels);
+    this.#reserve(labels);
     this.#put(this.#name);
     this.#put(labels);
     this.#putNumber(value, LINE_FEED);
@@ -80,7 +80,7 @@ export class Family {
 
   /** `others` must contain at least one label. */
   addOfPartition(value: number, partition: number, others: Uint8Array): void {
-    this.#makeRoom(others);
+    this.#reserve(others);
     this.#put(this.#partitionStart);
     this.#putNumber(partition, QUOTE);
     this.#put(others);
@@ -97,10 +97,10 @@ export class Family {
     this.addLabelled(times.count, encodeLabels(labels, "_count"));
   }
 
-  #makeRoom(labels: Uint8Array): void {
+  #reserve(labels: Uint8Array): void {
     const needed = this.#name.length + labels.length + NUMBERS_BYTES_MAX;
     if (this.#at + needed <= this.#piece.length) return;
-    this.#full.push(this.#at === 0 ? UTF8.encode(this.#head) : this.#piece.subarray(0, this.#at));
+    this.#full.push(this.#at === 0 ? UTF8.encode(this.#header) : this.#piece.subarray(0, this.#at));
     const grown = Math.min(this.#piece.length * PIECE_GROWTH, PIECE_BYTES_MAX);
     this.#piece = new Uint8Array(Math.max(needed, grown, PIECE_BYTES_MIN));
     this.#at = 0;

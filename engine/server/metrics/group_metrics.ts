@@ -13,7 +13,7 @@ import type { PartitionEnds } from "./partition_ends.ts";
 const GROUP_ID_LENGTH_MAX = 500;
 
 /** The number of offsets added between clock checks. */
-const OFFSETS_A_LOOK = 16;
+const OFFSETS_PER_CLOCK_CHECK = 16;
 
 export interface GroupAllowances {
   readonly groups: Allowance;
@@ -88,7 +88,7 @@ export class GroupMetrics {
   #addSome(subscription: Subscription): boolean {
     const { labels, left, topic } = subscription;
     const ends = this.#ends.knownOf(topic);
-    for (let count = 0; count < OFFSETS_A_LOOK; count++) {
+    for (let count = 0; count < OFFSETS_PER_CLOCK_CHECK; count++) {
       const next = left.next();
       if (next.done === true) {
         this.#of.offsetSum.addLabelled(subscription.offsetSum, labels);

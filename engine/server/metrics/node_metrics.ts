@@ -56,13 +56,13 @@ export class NodeMetrics {
 
   /** Concurrent scrapes share one result, so a flood causes no extra work. */
   page(): Promise<readonly Uint8Array[]> {
-    this.#page ??= this.#putTogether().finally(() => {
+    this.#page ??= this.#collect().finally(() => {
       this.#page = null;
     });
     return this.#page;
   }
 
-  async #putTogether(): Promise<readonly Uint8Array[]> {
+  async #collect(): Promise<readonly Uint8Array[]> {
     const { clock, directories, requests } = this.#node;
     const turn = new Turn(clock, TURN_MS);
     const page = new Exposition();

@@ -5,7 +5,7 @@ import type { Store } from "../../cluster/store/store.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 
 /** This timeout keeps a hung broker from blocking the scrapes of other brokers. */
-const ANSWER_MS_MAX = 2_000;
+const RESPONSE_MS_MAX = 2_000;
 
 const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse };
 const LATEST = -1;
@@ -46,8 +46,8 @@ export class PartitionEnds {
   }
 
   async ask(): Promise<void> {
-    const asked = Array.from(this.#wantedByLeader, ([leader, topics]) => this.#askLeader(leader, topics));
-    await within(this.#store.clock, ANSWER_MS_MAX, Promise.all(asked));
+    const queries = Array.from(this.#wantedByLeader, ([leader, topics]) => this.#queryLeader(leader, topics));
+    await within(this.#store.clock, RESPONSE_MS_MAX, Promise.all(queries));
   }
 
   /** Returns undefined if this broker has no in-sync replica. */
@@ -57,13 +57,13 @@ export class PartitionEnds {
     return isInSync ? partitions.find(topic, index)?.highWatermark : undefined;
   }
 
-  async #askLeader(leader: number, wanted: Topics): Promise<void> {
+  async #queryLeader(leader: number, wanted: Topics): Promise<void> {
     const topics = Array.from(wanted, ([name, indexes]) =>
       ({ name, partitions: Array.from(indexes, (index) => ({ partitionIndex: index, timestamp: LATEST })) }));
     try {
       const request = { replicaId: -1, isolationLevel: 0, topics };
-      const answer = await this.#store.peers!.call(leader, LIST_OFFSETS, request);
-      for (const { name, partitions } of answer.topics) {
+      const response = await this.#store.peers!.call(leader, LIST_OFFSETS, request);
+      for (const { name, partitions } of response.topics) {
         const ends = this.knownOf(name);
         for (const { errorCode, offset, partitionIndex } of partitions) {
           if (errorCode === ErrorCode.NONE) ends[partitionIndex] = offset;

@@ -6,7 +6,7 @@ import { openDescriptors } from "../../io/system/open_descriptors.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 /** Event loop stalls longer than this interval are always detected; shorter ones are sampled. */
-const LOOP_LOOK_MS = 50;
+const LOOP_SAMPLE_MS = 50;
 
 /** The standard Prometheus process metrics, and event loop lag. */
 export class ProcessMetrics {
@@ -34,8 +34,8 @@ export class ProcessMetrics {
   }
 
   #watchLoop(): void {
-    const dueMs = this.#clock.monotonicMs() + LOOP_LOOK_MS;
-    this.#clock.after(LOOP_LOOK_MS, () => {
+    const dueMs = this.#clock.monotonicMs() + LOOP_SAMPLE_MS;
+    this.#clock.after(LOOP_SAMPLE_MS, () => {
       const nowMs = this.#clock.monotonicMs();
       this.#loopDelays.add(Math.max(0, nowMs - dueMs), nowMs);
       this.#watchLoop();

@@ -9,7 +9,7 @@ import type { Exposition } from "./exposition.ts";
 import type { PartitionEnds } from "./partition_ends.ts";
 
 /** The number of partitions added between clock checks. */
-const PARTITIONS_A_LOOK = 16;
+const PARTITIONS_PER_CLOCK_CHECK = 16;
 
 const TRAFFIC = "kafka_server_brokertopicmetrics";
 
@@ -79,15 +79,15 @@ export class TopicMetrics {
     this.#addTotals();
   }
 
-  #tellsOf({ leader }: PartitionImage): boolean {
+  #reports({ leader }: PartitionImage): boolean {
     return (leader < 0 ? this.#firstBroker : leader) === this.#store.nodeId;
   }
 
   #addTopic({ id, partitions }: TopicImage, labels: Uint8Array): void {
-    const isTold = partitions.length > 0 && this.#tellsOf(partitions[0]!);
+    const isReported = partitions.length > 0 && this.#reports(partitions[0]!);
     const traffic = this.#store.partitions.traffic.find(id);
-    if ((!isTold && traffic === undefined) || !this.#allowed.topics.take()) return;
-    if (isTold) this.#of.partitions.addLabelled(partitions.length, labels);
+    if ((!isReported && traffic === undefined) || !this.#allowed.topics.take()) return;
+    if (isReported) this.#of.partitions.addLabelled(partitions.length, labels);
     if (traffic !== undefined) this.#addTraffic(traffic, labels);
   }
 
@@ -105,13 +105,13 @@ export class TopicMetrics {
   /** Returns the index of the next partition to add. */
   #addSome(topic: TopicImage, from: number, ofTopic: Uint8Array): number {
     const { nodeId, partitions } = this.#store;
-    const end = Math.min(from + PARTITIONS_A_LOOK, topic.partitions.length);
+    const end = Math.min(from + PARTITIONS_PER_CLOCK_CHECK, topic.partitions.length);
     const config = partitions.openedAt(topic.name, from)?.log.config ?? this.#store.logConfigOf(topic);
     const ends = this.#ends.knownOf(topic.name);
     for (let index = from; index < end; index++) {
       const image = topic.partitions[index]!;
       if (image.replicas.includes(nodeId)) this.#count(image, config.minInsyncReplicas);
-      else if (!this.#tellsOf(image)) continue;
+      else if (!this.#reports(image)) continue;
       if (!this.#allowed.partitions.take()) continue;
       const opened = partitions.openedAt(topic.name, index);
       const partition = opened ?? partitions.findById(topic.id, index);
@@ -145,7 +145,7 @@ export class TopicMetrics {
     const of = this.#of;
     const { isr, leader, replicas } = image;
     if (partition !== undefined) of.sizeBytes.addOfPartition(partition.log.sizeBytes, index, labels);
-    if (!this.#tellsOf(image)) return;
+    if (!this.#reports(image)) return;
     of.inSyncReplicas.addOfPartition(isr.length, index, labels);
     of.leader.addOfPartition(leader, index, labels);
     of.isPreferred.addOfPartition(Number(leader === replicas[0]), index, labels);

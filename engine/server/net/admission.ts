@@ -13,10 +13,10 @@ import { AddressLimits, CreationRate, addressKey } from "./connection_limits.ts"
 import type { ConnectionLimits } from "./connection_limits.ts";
 import { HeldConnection } from "./held_connection.ts";
 import { WaitingConnection } from "./waiting_connection.ts";
-import type { WaitingRoom } from "./waiting_connection.ts";
+import type { AdmissionQueue } from "./waiting_connection.ts";
 
 /** An admitted connection, as the limits count it. */
-export interface Visitor {
+export interface AdmittedConnection {
   readonly address: string;
   readonly listener: string;
   /** It has one of the connections that are reserved for peers, and counts toward no limit. */
@@ -39,7 +39,7 @@ export interface AdmissionOptions {
   readonly config: () => ConnectionLimits;
   readonly listeners: readonly string[];
   /** Begins to serve a connection, which is counted already. */
-  readonly serve: (socket: Socket, visitor: Visitor) => SocketHandler;
+  readonly serve: (socket: Socket, admitted: AdmittedConnection) => SocketHandler;
   /** Closes the `count` longest-idle connections, except those of the `spared` listener. */
   readonly closeIdlest: (count: number, spared: string | null) => void;
   /** Returns how long to hold a connection from this address before closing it, or 0 to accept it. */
@@ -77,25 +77,25 @@ const RATE = "max.connection.creation.rate";
  *
  * Owner: the Server. Errors: none.
  */
-export class Admission implements WaitingRoom {
+export class Admission implements AdmissionQueue {
   readonly #options: AdmissionOptions;
   readonly #addressLimits: AddressLimits;
   readonly #queues = new Map<string, Set<WaitingConnection>>();
   #waitingBytes = 0;
-  #visitorCount = 0;
+  #admittedCount = 0;
   readonly #byListener = new Map<string, number>();
   readonly #byAddress = new Map<string, number>();
   readonly #rate = new CreationRate();
   readonly #ratesByListener = new Map<string, CreationRate>();
   /** Rejections since the last sweep, by reason, so that a flood produces one log line. */
-  readonly #turnedAway = new Map<string, number>();
+  readonly #rejections = new Map<string, number>();
   readonly #held = new Set<HeldConnection>();
   /** On reserved descriptors, and not yet known to be peers; the oldest first. */
   readonly #onProbation = new Set<WaitingConnection>();
   #reservedCount = 0;
-  #waitToldAt = -Infinity;
+  #waitLoggedAt = -Infinity;
   #cancelTimer: Cancel | null = null;
-  #isLettingIn = false;
+  #isAdmitting = false;
   #isStopped = false;
 
   constructor(options: AdmissionOptions) {
@@ -118,10 +118,10 @@ export class Admission implements WaitingRoom {
     const queue = this.#queues.get(listener)!;
     const hasReserve = this.#reservedCount < this.#reservedMax;
     if (hasReserve && this.#isFull) return this.#putOnProbation(socket, listener);
-    if (this.#isTurnedAway(socket.remoteAddress)) return null;
+    if (this.#isRejected(socket.remoteAddress)) return null;
     const heldMs = this.#options.heldMs?.(socket.remoteAddress) ?? 0;
     if (heldMs > 0) return this.#hold(socket, heldMs);
-    if (queue.size === 0 && this.#obstacle(listener) === null) return this.#enter(socket, listener);
+    if (queue.size === 0 && this.#blockingLimit(listener) === null) return this.#enter(socket, listener);
     const waiting = new WaitingConnection(this, socket, listener, this.#nowMs);
     waiting.delayHandshake();
     queue.add(waiting);
@@ -139,7 +139,7 @@ export class Admission implements WaitingRoom {
 
   #endProbation(waiting: WaitingConnection): void {
     this.#onProbation.delete(waiting);
-    this.#noteTurnedAway(NO_DESCRIPTORS);
+    this.#countRejection(NO_DESCRIPTORS);
     waiting.socket.close();
   }
 
@@ -149,8 +149,8 @@ export class Admission implements WaitingRoom {
       const { listener, socket } = waiting;
       this.gone(waiting);
       this.#reservedCount++;
-      const visitor = { address: socket.remoteAddress, listener, isReserved: true };
-      waiting.enter(this.#options.serve(socket, visitor));
+      const admitted = { address: socket.remoteAddress, listener, isReserved: true };
+      waiting.enter(this.#options.serve(socket, admitted));
     } else if (isPeer === false && this.#onProbation.has(waiting)) this.#endProbation(waiting);
     return isPeer !== null;
   }
@@ -164,25 +164,25 @@ export class Admission implements WaitingRoom {
   get #isFull(): boolean {
     const forClients = this.#options.net.connectionsMax - this.#reservedMax;
     const waiting = this.waitingCount;
-    return this.#visitorCount + waiting >= forClients || waiting >= forClients / 2;
+    return this.#admittedCount + waiting >= forClients || waiting >= forClients / 2;
   }
 
-  #noteTurnedAway(reason: string): void {
-    this.#turnedAway.set(reason, (this.#turnedAway.get(reason) ?? 0) + 1);
+  #countRejection(reason: string): void {
+    this.#rejections.set(reason, (this.#rejections.get(reason) ?? 0) + 1);
   }
 
   #hold(socket: Socket, heldMs: number): SocketHandler | null {
-    this.#noteTurnedAway("connection_creation_rate is reached");
+    this.#countRejection("connection_creation_rate is reached");
     if (this.#held.size >= HELD_CONNECTIONS_MAX) return null;
     const held = new HeldConnection(socket, this.#options.clock, heldMs, () => this.#held.delete(held));
     this.#held.add(held);
     return held;
   }
 
-  left(visitor: Visitor): void {
-    if (visitor.isReserved) this.#reservedCount--;
-    else this.#count(visitor, -1);
-    this.#letIn();
+  left(admitted: AdmittedConnection): void {
+    if (admitted.isReserved) this.#reservedCount--;
+    else this.#count(admitted, -1);
+    this.#admitWaiting();
   }
 
   hold(bytes: number, ownBytes: number): boolean {
@@ -198,17 +198,17 @@ export class Admission implements WaitingRoom {
   /** Applies changed limits and logs the rejections since the last sweep. */
   sweep(): void {
     const { closeIdlest, config, logger } = this.#options;
-    const excess = this.#visitorCount - config().number(COUNT);
+    const excess = this.#admittedCount - config().number(COUNT);
     if (excess > 0) closeIdlest(excess, this.#sparedListener);
-    this.#letIn();
+    this.#admitWaiting();
     for (const waiting of this.#onProbation) {
       if (this.#nowMs - waiting.sinceMs > PROBATION_MS_MAX) this.#endProbation(waiting);
     }
-    for (const [reason, count] of this.#turnedAway) {
+    for (const [reason, count] of this.#rejections) {
       logger.warn(`connections were refused: ${reason}`, { count });
     }
-    this.#turnedAway.clear();
-    this.#tellWaiting();
+    this.#rejections.clear();
+    this.#logWaiting();
   }
 
   /** Stops admission and closes the connections that are not admitted yet. */
@@ -225,9 +225,9 @@ export class Admission implements WaitingRoom {
     return this.#options.clock.monotonicMs();
   }
 
-  #isTurnedAway(address: string): boolean {
+  #isRejected(address: string): boolean {
     const reason = this.#refusal(address);
-    if (reason !== null) this.#noteTurnedAway(reason);
+    if (reason !== null) this.#countRejection(reason);
     return reason !== null;
   }
 
@@ -240,13 +240,13 @@ export class Admission implements WaitingRoom {
   }
 
   /** Returns the name of the limit that currently blocks this listener, or null. */
-  #obstacle(listener: string): string | null {
+  #blockingLimit(listener: string): string | null {
     const config = this.#options.config();
     const ofListener = this.#byListener.get(listener) ?? 0;
     if (ofListener >= (config.listenerNumber(listener, COUNT) ?? Infinity)) return `${COUNT} of ${listener}`;
     if (this.#rateWaitMs(listener) > 0) return RATE;
     const isSpared = listener === this.#sparedListener;
-    return isSpared || this.#visitorCount < config.number(COUNT) ? null : COUNT;
+    return isSpared || this.#admittedCount < config.number(COUNT) ? null : COUNT;
   }
 
   /** Returns the time until both the listener's and the server's rate limits allow a connection. */
@@ -268,36 +268,36 @@ export class Admission implements WaitingRoom {
   }
 
   #enter(socket: Socket, listener: string): SocketHandler {
-    const visitor = { address: socket.remoteAddress, listener, isReserved: false };
+    const admitted = { address: socket.remoteAddress, listener, isReserved: false };
     this.#ratesByListener.get(listener)!.take();
     if (listener !== this.#sparedListener) this.#rate.take();
-    this.#count(visitor, 1);
-    return this.#options.serve(socket, visitor);
+    this.#count(admitted, 1);
+    return this.#options.serve(socket, admitted);
   }
 
   /** Maintains A2. */
-  #count({ address, listener }: Visitor, delta: number): void {
+  #count({ address, listener }: AdmittedConnection, delta: number): void {
     const key = addressKey(address);
     const ofAddress = (this.#byAddress.get(key) ?? 0) + delta;
     if (ofAddress === 0) this.#byAddress.delete(key);
     else this.#byAddress.set(key, ofAddress);
     this.#byListener.set(listener, (this.#byListener.get(listener) ?? 0) + delta);
-    this.#visitorCount += delta;
+    this.#admittedCount += delta;
   }
 
-  #letIn(): void {
+  #admitWaiting(): void {
     // An admitted connection may close synchronously and re-enter this method.
-    if (this.#isLettingIn || this.#isStopped) return;
-    this.#isLettingIn = true;
+    if (this.#isAdmitting || this.#isStopped) return;
+    this.#isAdmitting = true;
     try {
       for (let next = this.#next(); next !== null; next = this.#next()) {
         const { listener, socket } = next;
         this.#queues.get(listener)!.delete(next);
-        if (this.#isTurnedAway(socket.remoteAddress)) socket.close();
+        if (this.#isRejected(socket.remoteAddress)) socket.close();
         else next.enter(this.#enter(socket, listener));
       }
     } finally {
-      this.#isLettingIn = false;
+      this.#isAdmitting = false;
     }
     this.#planNext();
   }
@@ -307,7 +307,7 @@ export class Admission implements WaitingRoom {
     let next: WaitingConnection | null = null;
     for (const [listener, [first]] of this.#queues) {
       if (first === undefined || (next !== null && next.sinceMs <= first.sinceMs)) continue;
-      if (this.#obstacle(listener) === null) next = first;
+      if (this.#blockingLimit(listener) === null) next = first;
     }
     return next;
   }
@@ -321,26 +321,26 @@ export class Admission implements WaitingRoom {
       const ofListener = queue.size === 0 ? 0 : this.#rateWaitMs(listener);
       if (ofListener > 0) waitMs = Math.min(waitMs, ofListener);
     }
-    if (waitMs < Infinity) this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#letIn());
+    if (waitMs < Infinity) this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#admitWaiting());
   }
 
   /** Reports listeners where a connection has been queued for too long. */
   *problems(): Generator<Problem, void, undefined> {
     for (const [listener, [first]] of this.#queues) {
       if (first === undefined || this.#nowMs - first.sinceMs < WAITING_MS_TOLD) continue;
-      const reason = `new connections to ${listener} wait: ${this.#obstacle(listener)} is reached`;
+      const reason = `new connections to ${listener} wait: ${this.#blockingLimit(listener)} is reached`;
       yield { kind: "connections_wait", reason };
     }
   }
 
-  #tellWaiting(): void {
+  #logWaiting(): void {
     const now = this.#nowMs;
-    if (now - this.#waitToldAt < WAITING_TOLD_MS) return;
+    if (now - this.#waitLoggedAt < WAITING_TOLD_MS) return;
     for (const [listener, [first]] of this.#queues) {
       if (first === undefined || now - first.sinceMs < WAITING_MS_TOLD) continue;
-      const reason = this.#obstacle(listener);
+      const reason = this.#blockingLimit(listener);
       this.#options.logger.warn(`new connections wait: ${reason} is reached`, { count: this.waitingCount });
-      this.#waitToldAt = now;
+      this.#waitLoggedAt = now;
       return;
     }
   }

@@ -142,9 +142,9 @@ class HttpConnection implements SocketHandler {
     if (this.#bodyFilled < this.#body.length) return;
     this.#state = "answering";
     const request = { ...this.#head!, body: this.#body, remoteAddress: this.#socket.remoteAddress };
-    const answering = this.#options.answer(request);
-    if (!(answering instanceof Promise)) return this.#respond(answering);
-    answering.then(
+    const result = this.#options.answer(request);
+    if (!(result instanceof Promise)) return this.#respond(result);
+    result.then(
       (answer) => this.#respond(answer),
       (error: unknown) => this.#respond(textAnswer("500 Internal Server Error", String(error))),
     );
@@ -164,13 +164,13 @@ class HttpConnection implements SocketHandler {
 
   #send(): void {
     this.#state = "answering";
-    for (let room = TURN_BYTES; this.#unsent.length > 0;) {
-      if (room === 0) return new SystemClock().atEndOfTick(() => this.#send());
+    for (let budget = TURN_BYTES; this.#unsent.length > 0;) {
+      if (budget === 0) return new SystemClock().atEndOfTick(() => this.#send());
       const piece = this.#unsent.pop()!;
-      const offered = Math.min(piece.length, room);
+      const offered = Math.min(piece.length, budget);
       const taken = offered === 0 ? 0 : this.#socket.write(piece, 0, offered);
       if (taken === SOCKET_CLOSED) return;
-      room -= taken;
+      budget -= taken;
       if (taken < piece.length) this.#unsent.push(piece.subarray(taken));
       if (taken < offered) return void (this.#state = "blocked");
     }

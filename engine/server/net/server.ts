@@ -6,7 +6,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ListenOptions, Listener, Net, Socket } from "../../io/net.ts";
 import { Admission } from "./admission.ts";
-import type { AdmissionOptions, Visitor } from "./admission.ts";
+import type { AdmissionOptions, AdmittedConnection } from "./admission.ts";
 import { REFUSALS_TOLD_MS, SWEEP_MS } from "./broker_limits.ts";
 import type { Connection, ConnectionHost } from "./connection.ts";
 import { RequestMemory } from "./request_memory.ts";
@@ -52,7 +52,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
   readonly #options: ServerOptions<Served>;
   readonly #admission: Admission;
   readonly #listeners: Listener[] = [];
-  readonly #connections = new Map<Served, Visitor>();
+  readonly #connections = new Map<Served, AdmittedConnection>();
   /** Bad requests by kind: when one was last logged, and how many were suppressed since. */
   readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
   readonly #cancelSweep: Cancel;
@@ -70,9 +70,9 @@ export class Server<Served extends Connection> implements ConnectionHost {
     this.sweptAt = this.clock.monotonicMs();
     this.#admission = new Admission({
       ...options,
-      serve: (socket, visitor) => {
-        const connection = options.connect(this, socket, visitor.listener);
-        this.#connections.set(connection, visitor);
+      serve: (socket, admitted) => {
+        const connection = options.connect(this, socket, admitted.listener);
+        this.#connections.set(connection, admitted);
         this.requestMemory.connectionCount = this.#connections.size;
         connection.updateReading();
         return connection;
@@ -132,10 +132,10 @@ export class Server<Served extends Connection> implements ConnectionHost {
   // --- ConnectionHost ------------------------------------------------------------------------------
 
   closed(connection: Connection): void {
-    const visitor = this.#connections.get(connection as Served);
+    const admitted = this.#connections.get(connection as Served);
     this.#connections.delete(connection as Served);
     this.requestMemory.connectionCount = this.#connections.size;
-    if (visitor !== undefined) this.#admission.left(visitor);
+    if (admitted !== undefined) this.#admission.left(admitted);
     if (this.#connections.size === 0) this.#allClosed?.();
   }
 
@@ -159,7 +159,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
       .forEach((connection) => connection.abort("max.connections is exceeded, and it was idle for longest"));
   }
 
-  #tellRefusals(): void {
+  #logRefusals(): void {
     for (const [reason, refusal] of this.#refusals) {
       if (refusal.untold === 0 || this.sweptAt - refusal.toldAt < REFUSALS_TOLD_MS) continue;
       this.logger.warn("more connections were closed for bad requests", { reason, count: refusal.untold });
@@ -175,7 +175,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
     this.#relieve();
     this.#admission.sweep();
     this.#options.onSweep(this.sweptAt);
-    this.#tellRefusals();
+    this.#logRefusals();
   }
 
   /** Disconnects clients that hold memory which others need, and that make no progress. */

@@ -1,7 +1,7 @@
 import type { Socket, SocketHandler } from "../../io/net.ts";
 
 /** The interface that admission control provides to queued connections. */
-export interface WaitingRoom {
+export interface AdmissionQueue {
   /** Adds to the total buffered bytes. Returns false if the caller, which holds `ownBytes`, must stop reading. */
   hold(bytes: number, ownBytes: number): boolean;
   /** May admit or close the connection by its first bytes. Returns false if it needs more. */
@@ -17,15 +17,15 @@ export class WaitingConnection implements SocketHandler {
   readonly socket: Socket;
   readonly listener: string;
   readonly sinceMs: number;
-  readonly #room: WaitingRoom;
+  readonly #queue: AdmissionQueue;
   #inner: SocketHandler | null = null;
   #chunks: Uint8Array[] = [];
   #heldBytes = 0;
   #isPaused = false;
   #isIdentified = false;
 
-  constructor(room: WaitingRoom, socket: Socket, listener: string, sinceMs: number) {
-    this.#room = room;
+  constructor(queue: AdmissionQueue, socket: Socket, listener: string, sinceMs: number) {
+    this.#queue = queue;
     this.socket = socket;
     this.listener = listener;
     this.sinceMs = sinceMs;
@@ -52,8 +52,8 @@ export class WaitingConnection implements SocketHandler {
     if (this.#inner !== null) return this.#inner.onData(bytes);
     this.#chunks.push(bytes);
     this.#heldBytes += bytes.length;
-    const hasRoom = this.#room.hold(bytes.length, this.#heldBytes);
-    if (!this.#isIdentified) this.#isIdentified = this.#room.identify(this, Buffer.concat(this.#chunks));
+    const hasRoom = this.#queue.hold(bytes.length, this.#heldBytes);
+    if (!this.#isIdentified) this.#isIdentified = this.#queue.identify(this, Buffer.concat(this.#chunks));
     if (hasRoom || this.#isPaused || this.#inner !== null) return;
     this.#isPaused = true;
     this.socket.pause();
@@ -80,11 +80,11 @@ export class WaitingConnection implements SocketHandler {
   onClose(): void {
     if (this.#inner !== null) return this.#inner.onClose();
     this.#release();
-    this.#room.gone(this);
+    this.#queue.gone(this);
   }
 
   #release(): void {
-    this.#room.hold(-this.#heldBytes, 0);
+    this.#queue.hold(-this.#heldBytes, 0);
     this.#heldBytes = 0;
     this.#chunks = [];
   }

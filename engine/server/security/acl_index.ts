@@ -18,7 +18,7 @@ import { aclOfFrame, isAclKey } from "../../cluster/metadata/preserved.ts";
 import type { SharedMap } from "../../cluster/metadata/shared_map.ts";
 
 /** The client to authorize: its principal as `Type:name`, and its address in Kafka's format. */
-export interface Asker {
+export interface ClientIdentity {
   readonly principal: string;
   readonly host: string;
 }
@@ -63,20 +63,20 @@ export class AclIndex {
     return isChanged;
   }
 
-  /** Returns the operations that `asker` may perform on the named resource. */
-  allowed(asker: Asker, type: ResourceType, name: string): OperationSet {
+  /** Returns the operations that `client` may perform on the named resource. */
+  allowed(client: ClientIdentity, type: ResourceType, name: string): OperationSet {
     if (this.#isAllowedWithoutAcl && !this.#hasPattern(type, name)) return ALL_OPERATIONS;
     const byPrincipal = this.#byType.get(type);
     if (byPrincipal === undefined) return NO_OPERATIONS;
-    const own = verdictAt(byPrincipal.get(asker.principal), asker.host, name);
-    return allowedBy(own | verdictAt(byPrincipal.get(ANY_PRINCIPAL), asker.host, name));
+    const own = verdictAt(byPrincipal.get(client.principal), client.host, name);
+    return allowedBy(own | verdictAt(byPrincipal.get(ANY_PRINCIPAL), client.host, name));
   }
 
   /**
-   * Whether `asker` may perform the operation on some resource of the type, existing or not. An idempotent producer
+   * Whether `client` may perform the operation on some resource of the type, existing or not. An idempotent producer
    * needs this before it names a topic (KIP-679). Only ACLs for the operation itself, or ALL, count.
    */
-  isAllowedOnAny({ host, principal }: Asker, type: ResourceType, operation: Operation): boolean {
+  isAllowedOnAny({ host, principal }: ClientIdentity, type: ResourceType, operation: Operation): boolean {
     // An arbitrary name probes for rules that apply to every resource.
     if (includesOperation(this.allowed({ host, principal }, type, "hardcode"), operation)) return true;
     const byPrincipal = this.#byType.get(type);

@@ -1,7 +1,7 @@
 import type { Logger } from "../../io/logger.ts";
 import { plainAddress } from "../../io/net.ts";
 import { AclIndex } from "./acl_index.ts";
-import type { Asker } from "./acl_index.ts";
+import type { ClientIdentity } from "./acl_index.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import {
   ALL_OPERATIONS,
@@ -37,7 +37,7 @@ export const DENIED: Readonly<Record<Need["type"], ErrorCode>> = {
 };
 
 /** The number of topics whose permissions a connection caches. The cache is cleared when full. */
-const REMEMBERED_NAMES_MAX = 1_000;
+const CACHED_TOPICS_MAX = 1_000;
 
 const LOGGED_LENGTH_MAX = 500;
 const NOT_LOADED = -1;
@@ -89,7 +89,7 @@ export class Authorizer {
     return this.#index;
   }
 
-  tellDenied({ host, principal }: Asker, operation: Operation, type: ResourceType, name: string): void {
+  tellDenied({ host, principal }: ClientIdentity, operation: Operation, type: ResourceType, name: string): void {
     const shown = name.length > LOGGED_LENGTH_MAX ? `${name.slice(0, LOGGED_LENGTH_MAX)}...` : name;
     const about = `${NAMES_OF_TYPES.get(type)} ${shown}`;
     this.#logger.info(
@@ -115,7 +115,7 @@ function namesOf(codes: Readonly<Record<string, number>>): ReadonlyMap<number, s
 export class Rights {
   readonly principal: Principal;
   readonly #authorizer: Authorizer;
-  readonly #asker: Asker;
+  readonly #client: ClientIdentity;
   readonly #isSuperUser: boolean;
   #topics = new Map<string, OperationSet>();
   #generation = NOT_LOADED;
@@ -125,14 +125,14 @@ export class Rights {
   constructor(authorizer: Authorizer, principal: Principal, host: string) {
     this.principal = principal;
     this.#authorizer = authorizer;
-    this.#asker = { principal: formatPrincipal(principal), host };
-    this.#isSuperUser = authorizer.isSuperUser(this.#asker.principal);
+    this.#client = { principal: formatPrincipal(principal), host };
+    this.#isSuperUser = authorizer.isSuperUser(this.#client.principal);
   }
 
   /** Checks an operation that the client requested, and logs a denial. */
   allow(need: Need, name: string = CLUSTER_NAME): boolean {
     if (this.has(need, name)) return true;
-    this.#authorizer.tellDenied(this.#asker, need.operation, need.type, name);
+    this.#authorizer.tellDenied(this.#client, need.operation, need.type, name);
     return false;
   }
 
@@ -151,13 +151,13 @@ export class Rights {
 
   #lookUp(type: ResourceType, name: string, generation: number): OperationSet {
     if (generation === NOT_LOADED) return NO_OPERATIONS;
-    const isRemembered = type === ResourceType.TOPIC && name.length <= TOPIC_NAME_LENGTH_MAX;
-    if (!isRemembered) return this.#authorizer.index.allowed(this.#asker, type, name);
-    if (generation !== this.#generation || this.#topics.size >= REMEMBERED_NAMES_MAX) {
+    const isCacheable = type === ResourceType.TOPIC && name.length <= TOPIC_NAME_LENGTH_MAX;
+    if (!isCacheable) return this.#authorizer.index.allowed(this.#client, type, name);
+    if (generation !== this.#generation || this.#topics.size >= CACHED_TOPICS_MAX) {
       this.#topics = new Map();
       this.#generation = generation;
     }
-    const allowed = this.#topics.get(name) ?? this.#authorizer.index.allowed(this.#asker, type, name);
+    const allowed = this.#topics.get(name) ?? this.#authorizer.index.allowed(this.#client, type, name);
     this.#topics.set(name, allowed);
     this.#lastTopic = name;
     this.#lastAllowed = allowed;
@@ -168,6 +168,6 @@ export class Rights {
   hasSomewhere({ operation, type }: Need): boolean {
     if (this.#isSuperUser) return true;
     if (this.#authorizer.generation === NOT_LOADED) return false;
-    return this.#authorizer.index.isAllowedOnAny(this.#asker, type, operation);
+    return this.#authorizer.index.isAllowedOnAny(this.#client, type, operation);
   }
 }

@@ -1,6 +1,6 @@
 import type { Clock } from "../../io/clock.ts";
 import type { Jwks } from "../../io/runtime/jwks.ts";
-import { judgeClaims, parseJwt } from "../../core/model/jwt.ts";
+import { validateClaims, parseJwt } from "../../core/model/jwt.ts";
 import type { JwtRules, TokenHolder } from "../../core/model/jwt.ts";
 import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";
 
@@ -32,7 +32,7 @@ export class OauthExchange implements SaslExchange {
 
   async take(message: Uint8Array): Promise<SaslStep> {
     if (this.#problem !== null) return { kind: "failed", reason: REASON, detail: this.#problem };
-    const holder = await this.#judge(Buffer.from(message).toString());
+    const holder = await this.#validate(Buffer.from(message).toString());
     if (typeof holder !== "string") {
       const { expiresAtMs, issuedAtMs, subject: user } = holder;
       return { kind: "done", token: new Uint8Array(0), user, issuedAtMs, expiresAtMs };
@@ -42,7 +42,7 @@ export class OauthExchange implements SaslExchange {
   }
 
   /** The message is `n,a=NAME,` followed by fields delimited by 0x01. Only `auth=Bearer TOKEN` is used. */
-  async #judge(message: string): Promise<TokenHolder | string> {
+  async #validate(message: string): Promise<TokenHolder | string> {
     const match = /^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[^\x01]*\x01)+)\x01$/.exec(message);
     const [, token] = /(?:^|\x01)auth=bearer +([^\x01]+)\x01/i.exec(match?.[2] ?? "") ?? [];
     const jwt = token === undefined ? null : parseJwt(token.trim());
@@ -50,7 +50,7 @@ export class OauthExchange implements SaslExchange {
     if (jwt === null || isUnsigned) return "the SASL message has no signed token";
     // No claim can be trusted until the signature is verified.
     if (!(await this.#keys.hasSigned(jwt))) return "the token is not signed by a trusted key";
-    const holder = judgeClaims(jwt.claims, this.#rules, this.#clock.wallMs());
+    const holder = validateClaims(jwt.claims, this.#rules, this.#clock.wallMs());
     if (typeof holder === "string") return `the token is refused: ${holder}`;
     const actsFor = match?.[1] ?? "";
     return actsFor === "" || actsFor === holder.subject ? holder : "the authorization id is another user";

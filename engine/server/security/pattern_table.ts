@@ -43,7 +43,7 @@ export class PatternTable {
     let place = this.#find(hash, owner, name, name.length);
     if (place === 0) {
       const size = sizeOf(name.length);
-      if (4 * this.#count >= this.#slots.length || this.#end + size > this.#entries.length) this.#renew(size);
+      if (4 * this.#count >= this.#slots.length || this.#end + size > this.#entries.length) this.#rehash(size);
       place = this.#take(hash, size);
       this.#entries[place + OWNER] = owner;
       this.#entries[place + LENGTH] = name.length;
@@ -90,7 +90,7 @@ export class PatternTable {
   }
 
   /** Rehashes into arrays with twice the space for the live entries plus a new one of `size` words. */
-  #renew(size: number): void {
+  #rehash(size: number): void {
     const kept: { readonly hash: number; readonly entry: Int32Array }[] = [];
     for (let slot = 0; slot < this.#slots.length; slot += 2) {
       const place = this.#slots[slot + 1]!;

@@ -44,25 +44,25 @@ function fingerprint(password: string): Uint8Array {
 /** PLAIN (RFC 4616) sends the password in clear text, so a listener without TLS exposes it. */
 export class PlainUsers {
   readonly #fingerprints: ReadonlyMap<string, Uint8Array>;
-  readonly #nobody = fingerprint("");
+  readonly #dummyCredential = fingerprint("");
 
   constructor(users: ReadonlyMap<string, string>) {
     this.#fingerprints = new Map(Array.from(users, ([user, password]) => [user, fingerprint(password)]));
   }
 
   begin() {
-    return { take: (token: Uint8Array) => this.#judge(token) };
+    return { take: (token: Uint8Array) => this.#verify(token) };
   }
 
   /** Does the same work for an unknown user, so that timing does not reveal which users exist. */
-  #judge(token: Uint8Array): SaslStep {
+  #verify(token: Uint8Array): SaslStep {
     const parts = Buffer.from(token.buffer, token.byteOffset, token.length).toString().split("\0");
     const [actsFor, user = "", password = ""] = parts;
     if (parts.length !== 3 || user === "" || password === "") {
       return { kind: "failed", reason: "Invalid SASL/PLAIN response: expected a user and a password" };
     }
     const expected = this.#fingerprints.get(user);
-    const isRight = isSameSecret(expected ?? this.#nobody, fingerprint(password)) && expected !== undefined;
+    const isRight = isSameSecret(expected ?? this.#dummyCredential, fingerprint(password)) && expected !== undefined;
     if (!isRight) return { kind: "failed", reason: "Authentication failed: Invalid username or password" };
     if (actsFor !== "" && actsFor !== user) {
       const what = "requested an authorization id that is different from username";
@@ -118,7 +118,7 @@ export class ScramExchange implements SaslExchange {
     this.#first = first;
     const isToken = first.extensions.get("tokenauth")?.toLowerCase() === "true";
     this.#credential = this.#credentialOf(first.user, isToken);
-    const { iterations, salt } = this.#credential ?? this.#nobody(first.user);
+    const { iterations, salt } = this.#credential ?? this.#dummyCredential(first.user);
     this.#nonce = first.nonce + base64(secretBytes(NONCE_BYTES));
     this.#serverFirst = `r=${this.#nonce},s=${base64(salt)},i=${iterations}`;
     return { kind: "goesOn", token: Buffer.from(this.#serverFirst) };
@@ -126,7 +126,7 @@ export class ScramExchange implements SaslExchange {
 
   #end(token: Uint8Array, { bare, gs2Header, nonce, user }: ClientFirst): SaslStep {
     const final = readClientFinal(token);
-    const credential = this.#credential ?? this.#nobody(user);
+    const credential = this.#credential ?? this.#dummyCredential(user);
     const { serverKey, storedKey } = credential;
     // librdkafka before 2.6.1 puts its own nonce before the combined one. Exactly that is accepted too: it
     // holds the server's fresh nonce, and the proof covers it, so no message can be replayed.
@@ -141,7 +141,7 @@ export class ScramExchange implements SaslExchange {
     return { kind: "done", token: Buffer.from(`v=${base64(signature)}`), user, ...credential.delegation };
   }
 
-  #nobody(user: string): ScramCredential {
+  #dummyCredential(user: string): ScramCredential {
     const made = hmac(this.#hash, runSecret, user);
     const storedKey = hash(this.#hash, made);
     const salt = made.subarray(0, SALT_BYTES);

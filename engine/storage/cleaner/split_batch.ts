@@ -30,15 +30,15 @@ export async function splitBatch(
   crc32c: Crc32c,
   recordBytesMax = Infinity,
 ): Promise<Uint8Array> {
-  const heads = new RecordHeads();
+  const headers = new RecordHeads();
   const splitting = new Splitting(stored, codecs, crc32c);
   const codec = (batch.attributesOf(stored, 0) & batch.CODEC_MASK) as Codec;
   // Nothing would catch an exception thrown inside the callback.
   let failure: unknown = null;
   await codecs.decompressInPieces(codec, stored.subarray(batch.RECORDS_AT), (piece) => {
     try {
-      heads.take(piece);
-      if (heads.largestRecordBytes > recordBytesMax) throw recordTooLarge(recordBytesMax);
+      headers.take(piece);
+      if (headers.largestRecordBytes > recordBytesMax) throw recordTooLarge(recordBytesMax);
       for (let at = 0; at < piece.length; at += PART_BYTES) {
         splitting.take(piece.subarray(at, at + PART_BYTES));
       }
@@ -73,11 +73,11 @@ class Splitting {
   take(piece: Uint8Array): void {
     this.#pieces.push(piece.slice());
     this.#pieceBytes += piece.length;
-    if (this.#pieceBytes >= this.#wanted) this.#cut();
+    if (this.#pieceBytes >= this.#wanted) this.#emitPart();
   }
 
   finish(): Uint8Array {
-    this.#cut();
+    this.#emitPart();
     if (this.#pieceBytes > 0 || this.#recordCount !== batch.recordsCountOf(this.#stored, 0)) {
       throw new RecordsError("the records of a batch do not end where its header says");
     }
@@ -85,7 +85,7 @@ class Splitting {
   }
 
   /** Emits the complete buffered records as one part. */
-  #cut(): void {
+  #emitPart(): void {
     const bytes = joined(this.#pieces, this.#pieceBytes);
     const part = new Part(bytes);
     while (part.next());
@@ -109,10 +109,10 @@ class Splitting {
     const first = this.#parts.length === 0 ? 0 : part.firstDelta;
     const last = isLast ? batch.lastOffsetDeltaOf(stored, 0) : part.lastDelta;
     const attributes = batch.attributesOf(stored, 0);
-    const packed = this.#codecs.compressNow((attributes & batch.CODEC_MASK) as Codec, part.rebased(first));
-    const sealed = new Uint8Array(batch.BATCH_HEADER_BYTES + packed.length);
+    const compressed = this.#codecs.compressNow((attributes & batch.CODEC_MASK) as Codec, part.rebased(first));
+    const sealed = new Uint8Array(batch.BATCH_HEADER_BYTES + compressed.length);
     sealed.set(stored.subarray(0, batch.BATCH_HEADER_BYTES));
-    sealed.set(packed, batch.RECORDS_AT);
+    sealed.set(compressed, batch.RECORDS_AT);
     writeInt64(sealed, batch.BASE_OFFSET_AT, batch.baseOffsetOf(stored, 0) + first);
     writeInt32(sealed, batch.LAST_OFFSET_DELTA_AT, last - first);
     writeInt32(sealed, batch.RECORDS_COUNT_AT, part.count);
@@ -198,11 +198,11 @@ class Part {
       const delta = this.#records[at + 3]! - first;
       cursor.at = start;
       cursor.readVarint(); // the record's length
-      const headBytes = deltaAt - cursor.at;
+      const headerBytes = deltaAt - cursor.at;
       const tailBytes = end - deltaEnd;
-      to = writeVarint(rebased, to, headBytes + sizeOfVarint(delta) + tailBytes);
+      to = writeVarint(rebased, to, headerBytes + sizeOfVarint(delta) + tailBytes);
       rebased.set(bytes.subarray(cursor.at, deltaAt), to);
-      to = writeVarint(rebased, to + headBytes, delta);
+      to = writeVarint(rebased, to + headerBytes, delta);
       rebased.set(bytes.subarray(deltaEnd, end), to);
       to += tailBytes;
       start = end;

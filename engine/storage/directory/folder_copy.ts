@@ -17,7 +17,7 @@ interface CopiedFile {
 const PIECE_BYTES = 1 << 20;
 
 /** Obsolete and temporary files are not copied. */
-const PASSING_SUFFIXES = [DELETED_SUFFIX, CLEANED_SUFFIX, ".tmp"];
+const TRANSIENT_SUFFIXES = [DELETED_SUFFIX, CLEANED_SUFFIX, ".tmp"];
 
 /**
  * Copies a log's folder to another directory: sealed segments while the log is in use, then all remaining or changed
@@ -94,7 +94,7 @@ export class FolderCopy {
   /** Requires a closed log. Afterwards the copy is identical and fsynced, except for the folder's own name. */
   async finish(): Promise<void> {
     const { disk, path } = this.#from;
-    const names = disk.list(path).filter((name) => !PASSING_SUFFIXES.some((suffix) => name.endsWith(suffix)));
+    const names = disk.list(path).filter((name) => !TRANSIENT_SUFFIXES.some((suffix) => name.endsWith(suffix)));
     for (const name of names) {
       const size = disk.fileSize(`${path}/${name}`);
       const copied = this.#copied.get(name);

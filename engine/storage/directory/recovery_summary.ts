@@ -22,8 +22,8 @@ export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
     sum.truncatedBytes += log.recovery.truncatedBytes;
     sum.deletedSegments += log.recovery.deletedSegments;
     mendedEpochs += log.recovery.mendedEpochs;
-    const isCut = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
-    if (isCut) cut.push(`${log.topic}-${log.partition}`);
+    const isTruncated = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
+    if (isTruncated) cut.push(`${log.topic}-${log.partition}`);
   }
   if (cut.length > NAMED_MAX) cut.splice(NAMED_MAX, Infinity, "...");
   return { ...sum, ...(cut.length > 0 && { cut: cut.join() }), ...(mendedEpochs > 0 && { mendedEpochs }) };

@@ -2,7 +2,7 @@ import { VarintCursor } from "../../core/base/varint.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 
 /** Length, attributes, timestamp delta and offset delta. */
-const HEAD_BYTES_MAX = 5 + 1 + 10 + 5;
+const HEADER_BYTES_MAX = 5 + 1 + 10 + 5;
 
 export type OnRecord = (offsetDelta: number, timestampDelta: number) => void;
 
@@ -31,7 +31,7 @@ export class RecordHeads {
       const end = cursor.at++ + length; // the increment skips the attributes
       const timestampDelta = cursor.readVarlong();
       const offsetDelta = cursor.readVarint();
-      if (cursor.bad && bytes.length - at < HEAD_BYTES_MAX) {
+      if (cursor.bad && bytes.length - at < HEADER_BYTES_MAX) {
         this.#partial = new Uint8Array(bytes.subarray(at));
         break;
       }

@@ -40,7 +40,7 @@ export async function inspectRecords(
 ): Promise<AppendRefusal | null> {
   const { batch, codecs, native, scan } = inspection;
   let walk = startWalk(scan);
-  const heads = recordBytesMax === Infinity ? null : new RecordHeads();
+  const headers = recordBytesMax === Infinity ? null : new RecordHeads();
   try {
     const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= recordBytesMax;
     const reason = surelyFits ? await unpackBeside(inspection, walk) : UNPACKS_TO_MORE;
@@ -48,15 +48,15 @@ export async function inspectRecords(
     if (reason === UNPACKS_TO_MORE) {
       walk = startWalk(scan);
       await codecs.decompressInPieces(scan.codec as Codec, packedRecords(batch), (piece) => {
-        heads?.take(piece);
+        headers?.take(piece);
         return native.walkRecords(walk, piece, 0, piece.length) === SCAN_OK;
       });
     }
   } catch (error) {
     return refuseDamage(error);
   }
-  const isTooLarge = heads !== null && heads.largestRecordBytes > recordBytesMax;
-  return judge(inspection, walk) ?? (isTooLarge ? refuseDamage(recordTooLarge(recordBytesMax)) : null);
+  const isTooLarge = headers !== null && headers.largestRecordBytes > recordBytesMax;
+  return validate(inspection, walk) ?? (isTooLarge ? refuseDamage(recordTooLarge(recordBytesMax)) : null);
 }
 
 /** Decompresses in one job on a native thread. Returns UNPACKS_TO_MORE if no such thread supports the codec. */
@@ -94,7 +94,7 @@ export function inspectNow(
     if (error instanceof CompressionError && error.code === "TOO_LARGE") return "undecided";
     return refuseDamage(error);
   }
-  return judge(inspection, walk);
+  return validate(inspection, walk);
 }
 
 /** Whether the codec's streams consist of framed blocks. */
@@ -117,7 +117,7 @@ export function refuseDamage(error: unknown): AppendRefusal {
   return refusal(errorCode, error.message);
 }
 
-function judge(inspection: Inspection, walk: RecordWalk): AppendRefusal | null {
+function validate(inspection: Inspection, walk: RecordWalk): AppendRefusal | null {
   const { rules, scan } = inspection;
   const reason = walk.finish();
   if (reason !== SCAN_OK) return refuseWalk(reason, walk.badRecord);
@@ -129,22 +129,22 @@ function judge(inspection: Inspection, walk: RecordWalk): AppendRefusal | null {
   scan.hasNullKey = walk.firstNullKey >= 0;
   const refused = refuseClientRecords(scan, rules);
   if (refused !== null) return refused;
-  correctHead(inspection, walk.maxTimestamp);
+  correctHeader(inspection, walk.maxTimestamp);
   return null;
 }
 
 function refuseWalk(reason: number, batchIndex: number): AppendRefusal {
   const message = scanReasonText(reason);
-  const said = `not valid once decompressed: ${message}`;
-  return refusal(ErrorCode.INVALID_RECORD, said, batchIndex < 0 ? undefined : [{ batchIndex, message }]);
+  const errorMessage = `not valid once decompressed: ${message}`;
+  return refusal(ErrorCode.INVALID_RECORD, errorMessage, batchIndex < 0 ? undefined : [{ batchIndex, message }]);
 }
 
 /** Older clients omit the max timestamp, without which timestamp lookups and retention would miss the batch. */
-function correctHead({ batch, native, scan }: Inspection, maxTimestamp: number): void {
+function correctHeader({ batch, native, scan }: Inspection, maxTimestamp: number): void {
   if (scan.maxTimestamp === maxTimestamp) return;
-  const head = batch[0]!;
-  writeInt64(head, MAX_TIMESTAMP_AT, maxTimestamp);
-  writeInt32(head, CRC_AT, native.crc32cPieces([head.subarray(ATTRIBUTES_AT), ...batch.slice(1)]));
+  const header = batch[0]!;
+  writeInt64(header, MAX_TIMESTAMP_AT, maxTimestamp);
+  writeInt32(header, CRC_AT, native.crc32cPieces([header.subarray(ATTRIBUTES_AT), ...batch.slice(1)]));
 }
 
 /** The compressed records of a batch, as one array. */

@@ -82,9 +82,9 @@ export class StepQueue implements Stop {
 
 /** For a job whose failure is reported elsewhere: by the appends that it rejects, or by the disk's latch. */
 export function unattended(job: Soon<void>): void {
-  if (job instanceof Promise) job.catch(throwIfMistake);
+  if (job instanceof Promise) job.catch(throwIfUnexpected);
 }
 
-function throwIfMistake(error: unknown): void {
+function throwIfUnexpected(error: unknown): void {
   if (!(error instanceof KafkaError)) throw error;
 }

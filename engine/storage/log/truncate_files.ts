@@ -71,7 +71,7 @@ async function removeSegment(disk: Disk, dir: string, baseOffset: Offset): Promi
 }
 
 /** The size and end offset of the segment after truncation. */
-interface CutPosition {
+interface TruncationPoint {
   readonly bytes: number;
   readonly endOffset: Offset;
 }
@@ -82,7 +82,7 @@ function positionOf(
   dir: string,
   baseOffset: Offset,
   offset: Offset,
-): CutPosition {
+): TruncationPoint {
   const file = disk.file(segmentPath(dir, baseOffset, LOG_SUFFIX));
   try {
     const size = file.size();

@@ -153,7 +153,7 @@ export class Leadership {
     if (isReplaced) return false;
     if (offset >= written) follower.caughtUpMs = nowMs;
     // A late fetch on an abandoned connection sets the offset back until the live session reports again.
-    else if (follower.offset >= written) follower.caughtUpMs = this.#askedAtMs(follower);
+    else if (follower.offset >= written) follower.caughtUpMs = this.#requestedAtMs(follower);
     else if (offset >= follower.endAtLastFetch && follower.lastFetchMs > follower.caughtUpMs) {
       follower.caughtUpMs = follower.lastFetchMs;
     }
@@ -284,12 +284,12 @@ export class Leadership {
     const { epochStart, lagMsMax } = this.#options;
     const hasReached = follower.offset >= this.#highWatermark && follower.offset >= epochStart;
     // Below min.insync.replicas the high watermark stands still, so it alone proves nothing.
-    const isFetching = ends.nowMs - this.#askedAtMs(follower) <= lagMsMax &&
+    const isFetching = ends.nowMs - this.#requestedAtMs(follower) <= lagMsMax &&
       (follower.hasAdvanced || this.#isNear(follower, ends));
     return hasReached && isFetching && this.#mayJoin(id, follower);
   }
 
-  #askedAtMs({ lastFetchMs, source }: Follower): MonotonicMs {
+  #requestedAtMs({ lastFetchMs, source }: Follower): MonotonicMs {
     return Math.max(lastFetchMs, source?.askedAtMs ?? NEVER) as MonotonicMs;
   }
 

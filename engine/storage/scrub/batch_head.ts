@@ -11,7 +11,7 @@ import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 
 /** What the header of a batch, or of a message of format 0 or 1, claims. */
-export interface BatchHead {
+export interface BatchHeader {
   /** A compressed message carries only its last offset. */
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
@@ -22,8 +22,8 @@ export interface BatchHead {
 }
 
 /** Null: no batch can start at `at`. The batch may reach beyond `bytes`. */
-export function headAt(bytes: Uint8Array, at: number): BatchHead | null {
-  if (bytes[at + batch.MAGIC_AT] !== batch.MAGIC_V2) return legacyHeadAt(bytes, at);
+export function headerAt(bytes: Uint8Array, at: number): BatchHeader | null {
+  if (bytes[at + batch.MAGIC_AT] !== batch.MAGIC_V2) return legacyHeaderAt(bytes, at);
   if (at + batch.BATCH_HEADER_BYTES > bytes.length) return null;
   const sizeBytes = batch.batchBytesOf(bytes, at);
   if (sizeBytes < batch.BATCH_HEADER_BYTES) return null;
@@ -37,7 +37,7 @@ export function headAt(bytes: Uint8Array, at: number): BatchHead | null {
   };
 }
 
-function legacyHeadAt(bytes: Uint8Array, at: number): BatchHead | null {
+function legacyHeaderAt(bytes: Uint8Array, at: number): BatchHeader | null {
   const sizeBytes = legacyBytesOf(bytes, at, bytes.length);
   if (sizeBytes === 0 || !looksLegacy(bytes, at, sizeBytes, bytes.length)) return null;
   const offset = batch.baseOffsetOf(bytes, at);
@@ -46,14 +46,14 @@ function legacyHeadAt(bytes: Uint8Array, at: number): BatchHead | null {
 }
 
 /** `bytes` hold the whole batch from `at` on. */
-export function hasValidChecksum(native: Scans, bytes: Uint8Array, at: number, head: BatchHead): boolean {
-  const end = at + head.sizeBytes;
-  if (head.isLegacy) return isLegacyMessage(bytes, at, end);
+export function hasValidChecksum(native: Scans, bytes: Uint8Array, at: number, header: BatchHeader): boolean {
+  const end = at + header.sizeBytes;
+  if (header.isLegacy) return isLegacyMessage(bytes, at, end);
   return native.crc32c(bytes, at + batch.ATTRIBUTES_AT, end) === batch.crcOf(bytes, at);
 }
 
 /** No checksum covers a batch's leader epoch, but the log's epoch history says what it must be. */
-export function agreesWithEpochs(epochs: readonly EpochLine[], { epoch, lastOffset }: BatchHead): boolean {
+export function agreesWithEpochs(epochs: readonly EpochLine[], { epoch, lastOffset }: BatchHeader): boolean {
   if (epoch === NO_EPOCH) return true;
   const expected = epochs.findLast(({ startOffset }) => startOffset <= lastOffset);
   return expected === undefined || expected.epoch === epoch;

@@ -2,8 +2,8 @@ import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
-import { agreesWithEpochs, hasValidChecksum, headAt } from "./batch_head.ts";
-import type { BatchHead } from "./batch_head.ts";
+import { agreesWithEpochs, hasValidChecksum, headerAt } from "./batch_head.ts";
+import type { BatchHeader } from "./batch_head.ts";
 
 /** Committed batches from the one that holds an offset on. "damaged": that replica knows its copy is bad. */
 export type Copy = Uint8Array | "damaged" | "unavailable";
@@ -15,7 +15,7 @@ export type CopySource = (offset: Offset, maxBytes: number) => Promise<Copy>;
 export type ReplicaCopies = (log: Log) => readonly CopySource[];
 
 export interface CopiedBatch {
-  readonly head: BatchHead;
+  readonly head: BatchHeader;
   readonly bytes: Uint8Array;
 }
 
@@ -71,10 +71,10 @@ function verifiedRun(request: CopyRequest, offset: Offset, bytes: Uint8Array): C
   const { log, native, to } = request;
   const run: CopiedBatch[] = [];
   for (let at = 0, next = offset; next < to;) {
-    const head = headAt(bytes, at);
+    const head = headerAt(bytes, at);
     if (head === null || at + head.sizeBytes > bytes.length) break;
     const end = at + head.sizeBytes;
-    const isTrusted = hasTrueOffset(request, head, next, at === 0, headAt(bytes, end)) &&
+    const isTrusted = hasTrueOffset(request, head, next, at === 0, headerAt(bytes, end)) &&
       agreesWithEpochs(log.epochs.entries, head) && hasValidChecksum(native, bytes, at, head);
     if (!isTrusted) break;
     run.push({ head, bytes: bytes.subarray(at, end) });
@@ -91,10 +91,10 @@ function verifiedRun(request: CopyRequest, offset: Offset, bytes: Uint8Array): C
  */
 function hasTrueOffset(
   { isCompacted, knowsLength, log, to }: CopyRequest,
-  { baseOffset, isLegacy, lastOffset }: BatchHead,
+  { baseOffset, isLegacy, lastOffset }: BatchHeader,
   expected: Offset,
   isFirst: boolean,
-  following: BatchHead | null,
+  following: BatchHeader | null,
 ): boolean {
   // DeleteRecords can put the log start inside a batch.
   const mayStartEarlier = isFirst && expected === log.logStartOffset;

@@ -2,14 +2,14 @@ import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
 import { agreesWithEpochs } from "./batch_head.ts";
-import type { BatchHead } from "./batch_head.ts";
+import type { BatchHeader } from "./batch_head.ts";
 import type { DamagedRange } from "../log/damage.ts";
 
 type OpenRange = Omit<DamagedRange, "endPosition" | "to">;
 
 /** The last batch that passed validation. */
 interface Accepted {
-  readonly head: BatchHead;
+  readonly head: BatchHeader;
   readonly position: number;
   /** Where the batch before it ended. */
   readonly expected: Offset;
@@ -44,15 +44,15 @@ export class DamageTracker {
   }
 
   /** Whether the checksum is worth computing. Inside a damaged range, most apparent headers are false matches. */
-  mayBeBatch(head: BatchHead): boolean {
+  mayBeBatch(head: BatchHeader): boolean {
     return this.#open === null || this.#fits(head);
   }
 
   /** Records a batch with a valid checksum. */
-  batch(head: BatchHead, position: number): void {
+  batch(head: BatchHeader, position: number): void {
     assert(position > (this.#last?.position ?? -1), "batches are not scanned in file order", position);
-    const isBelieved = head.baseOffset >= this.#next || this.#settleOverlap(head);
-    if (!isBelieved || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
+    const isAccepted = head.baseOffset >= this.#next || this.#resolveOverlap(head);
+    if (!isAccepted || !this.#fits(head)) return this.damaged(position, OUT_OF_ORDER);
     const agrees = agreesWithEpochs(this.#epochs, head);
     if (agrees) this.#blameEpoch();
     const isEpochSuspect = !agrees && this.#last?.agreesWithEpochs !== false;
@@ -75,7 +75,7 @@ export class DamageTracker {
     return this.#ranges;
   }
 
-  #fits({ baseOffset, lastOffset }: BatchHead): boolean {
+  #fits({ baseOffset, lastOffset }: BatchHeader): boolean {
     return this.#next <= baseOffset && baseOffset <= lastOffset && lastOffset < this.#endOffset;
   }
 
@@ -83,7 +83,7 @@ export class DamageTracker {
    * `head` begins below the end of the last batch. That one is suspect if it followed a gap and would have
    * room before `head`. Returns false if either of the two could be wrong, so that `head` is rejected too.
    */
-  #settleOverlap(head: BatchHead): boolean {
+  #resolveOverlap(head: BatchHeader): boolean {
     const last = this.#last;
     if (last === null) return false;
     const endWithoutGap = last.expected + last.head.lastOffset - last.head.baseOffset + 1;

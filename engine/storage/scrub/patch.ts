@@ -4,7 +4,7 @@ import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import type { Log } from "../log/log.ts";
-import { headAt } from "./batch_head.ts";
+import { headerAt } from "./batch_head.ts";
 import { copyBatches } from "./copy_stream.ts";
 import type { CopySource } from "./copy_stream.ts";
 import type { DamagedRange } from "../log/damage.ts";
@@ -67,8 +67,8 @@ async function readDamaged({ disk, file, range: { endPosition, position } }: Pat
 
 /** Damage seldom changes both a batch's checksum and what it covers while it leaves the length alone. */
 function isAnotherBatch(damaged: Uint8Array, copy: Uint8Array): boolean {
-  const head = headAt(damaged, 0);
-  if (head === null || head.isLegacy || head.sizeBytes !== copy.length) return false;
+  const header = headerAt(damaged, 0);
+  if (header === null || header.isLegacy || header.sizeBytes !== copy.length) return false;
   if (crcOf(damaged, 0) === crcOf(copy, 0)) return false;
   return Buffer.compare(damaged.subarray(ATTRIBUTES_AT, copy.length), copy.subarray(ATTRIBUTES_AT)) !== 0;
 }

@@ -4,8 +4,8 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
-import { hasValidChecksum, headAt } from "./batch_head.ts";
-import type { BatchHead } from "./batch_head.ts";
+import { hasValidChecksum, headerAt } from "./batch_head.ts";
+import type { BatchHeader } from "./batch_head.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { DamageTracker } from "./damage_tracker.ts";
 
@@ -63,23 +63,23 @@ class SegmentScan {
   async run(): Promise<readonly DamagedRange[]> {
     const tracker = this.#tracker;
     for (let position = 0; position < this.#sizeBytes;) {
-      const headBytes = Math.min(BATCH_HEADER_BYTES, this.#sizeBytes - position);
-      if (!this.#has(position, headBytes) && !await this.#load(position, headBytes)) {
+      const headerBytes = Math.min(BATCH_HEADER_BYTES, this.#sizeBytes - position);
+      if (!this.#has(position, headerBytes) && !await this.#load(position, headerBytes)) {
         this.#noteDamage(position, "the file ends early");
         position += DIRECT_BLOCK_BYTES - position % DIRECT_BLOCK_BYTES;
         continue;
       }
-      const head = headAt(this.#window, position - this.#windowStart);
-      if (head === null || position + head.sizeBytes > this.#sizeBytes || !tracker.mayBeBatch(head)) {
+      const header = headerAt(this.#window, position - this.#windowStart);
+      if (header === null || position + header.sizeBytes > this.#sizeBytes || !tracker.mayBeBatch(header)) {
         this.#noteDamage(position++, "no batch starts there");
         continue;
       }
-      const isValid = this.#has(position, head.sizeBytes)
-        ? this.#isValid(head, position)
-        : await this.#loadAndVerify(head, position);
-      if (isValid) tracker.batch(head, position);
+      const isValid = this.#has(position, header.sizeBytes)
+        ? this.#isValid(header, position)
+        : await this.#loadAndVerify(header, position);
+      if (isValid) tracker.batch(header, position);
       else this.#noteDamage(position, "a checksum does not match");
-      position += isValid ? head.sizeBytes : 1;
+      position += isValid ? header.sizeBytes : 1;
     }
     return tracker.finish(this.#sizeBytes);
   }
@@ -90,18 +90,18 @@ class SegmentScan {
     this.#hasBadBlock = false;
   }
 
-  #isValid(head: BatchHead, position: number): boolean {
-    return hasValidChecksum(this.#native, this.#window, position - this.#windowStart, head);
+  #isValid(header: BatchHeader, position: number): boolean {
+    return hasValidChecksum(this.#native, this.#window, position - this.#windowStart, header);
   }
 
   /** Reads in chunks, because a corrupt length may claim a gigabyte. */
-  async #loadAndVerify(head: BatchHead, position: number): Promise<boolean> {
-    if (head.isLegacy) {
-      if (head.sizeBytes > LEGACY_BYTES_MAX || !await this.#load(position, head.sizeBytes)) return false;
-      return this.#isValid(head, position);
+  async #loadAndVerify(header: BatchHeader, position: number): Promise<boolean> {
+    if (header.isLegacy) {
+      if (header.sizeBytes > LEGACY_BYTES_MAX || !await this.#load(position, header.sizeBytes)) return false;
+      return this.#isValid(header, position);
     }
     const expected = crcOf(this.#window, position - this.#windowStart);
-    const end = position + head.sizeBytes;
+    const end = position + header.sizeBytes;
     let crc = 0;
     for (let at = position + ATTRIBUTES_AT; at < end;) {
       if (!this.#has(at, 1) && !await this.#load(at, 1)) return false;

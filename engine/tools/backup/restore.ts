@@ -28,7 +28,7 @@ import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./mani
 import { writeFile } from "./folder_place.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
-import { batchesOfChunk, shortened } from "./saved_batches.ts";
+import { batchesOfChunk, truncateBatch } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/owner_file.ts";
@@ -168,7 +168,7 @@ class Restore {
     for await (const bytes of this.#tools.repository.readEach(segment.chunks)) {
       for (const batch of batchesOfChunk(bytes)) {
         if (batch.endOffset > endOffset) {
-          const rest = shortened(this.#tools, batch, endOffset);
+          const rest = truncateBatch(this.#tools, batch, endOffset);
           if (rest.length > 0) written.endOffset = endOffset;
           yield* [bytes.subarray(0, batch.start), rest];
           return;

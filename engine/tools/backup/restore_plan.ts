@@ -111,7 +111,7 @@ async function planTopics(
       losses.push(`${nameOf(log)} keeps all below offset ${atTime}, which is in remote storage`);
     }
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
-    if (endOffset !== atTime) losses.push(...await lossesOfCut(tools, log, endOffset, atTime));
+    if (endOffset !== atTime) losses.push(...await lossesOfTruncation(tools, log, endOffset, atTime));
     const goesBack = point.timeMs !== null || endOffset !== atTime;
     if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
       losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);
@@ -181,7 +181,7 @@ function joined(old: SavedLog, log: SavedLog): SavedLog | null {
   return { ...log, segments, startOffset, remote: front.length > 0 ? old.remote : log.remote };
 }
 
-async function lossesOfCut(
+async function lossesOfTruncation(
   tools: Tools,
   log: SavedLog,
   offset: number,

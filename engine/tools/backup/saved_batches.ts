@@ -66,19 +66,19 @@ export function isCommit({ bytes, end, kind, start }: SavedBatch): boolean {
 }
 
 /** Truncates the batch at `endOffset`. Returns an empty array if no record remains. */
-export function shortened({ codecs, crc32c }: Tools, batch: SavedBatch, endOffset: number): Uint8Array {
-  const packed = batch.baseOffset < endOffset ? packedRecordsOf(batch.bytes, batch) : null;
-  if (packed === null) return new Uint8Array();
-  const unpacked = codecs.decompressNow(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
-  const kept = [...readRecords(batch.bytes, batch.start, unpacked)].filter((one) => one.offset < endOffset);
+export function truncateBatch({ codecs, crc32c }: Tools, batch: SavedBatch, endOffset: number): Uint8Array {
+  const compressed = batch.baseOffset < endOffset ? packedRecordsOf(batch.bytes, batch) : null;
+  if (compressed === null) return new Uint8Array();
+  const decompressed = codecs.decompressNow(compressed.codec, compressed.bytes, UNPACKED_BYTES_MAX);
+  const kept = [...readRecords(batch.bytes, batch.start, decompressed)].filter((one) => one.offset < endOffset);
   if (kept.length === 0) return new Uint8Array();
-  const cursor = new VarintCursor(unpacked, 0, unpacked.length);
+  const cursor = new VarintCursor(decompressed, 0, decompressed.length);
   for (let left = kept.length; left > 0; left--) {
     const length = cursor.readVarint();
     cursor.at += length;
   }
   const header = batch.bytes.subarray(batch.start, batch.start + format.BATCH_HEADER_BYTES);
-  const bytes = Buffer.concat([header, codecs.compressNow(packed.codec, unpacked.subarray(0, cursor.at))]);
+  const bytes = Buffer.concat([header, codecs.compressNow(compressed.codec, decompressed.subarray(0, cursor.at))]);
   writeInt32(bytes, format.LAST_OFFSET_DELTA_AT, endOffset - 1 - batch.baseOffset);
   writeInt32(bytes, format.RECORDS_COUNT_AT, kept.length);
   writeInt64(bytes, format.MAX_TIMESTAMP_AT, kept.reduce((max, one) => Math.max(max, one.timestamp), -1));

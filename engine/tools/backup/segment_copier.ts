@@ -116,9 +116,9 @@ export class SegmentCopier {
   ): Promise<SavedSegment> {
     const { identity, modifiedMs } = file.facts;
     const known = this.#known.get(`${log} ${identity}`);
-    const goesOn = known?.baseOffset === baseOffset && stillHas(file, known.lastBatch);
-    const chunks = goesOn ? [...known.chunks] : [];
-    let lastBatch = goesOn ? known.lastBatch : null;
+    const canResume = known?.baseOffset === baseOffset && stillHas(file, known.lastBatch);
+    const chunks = canResume ? [...known.chunks] : [];
+    let lastBatch = canResume ? known.lastBatch : null;
     let position = bytesOf(chunks);
     this.#onBytes(position);
     for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {

@@ -23,7 +23,7 @@ import { imageAt, isKnown } from "./saved_metadata.ts";
 import { znodesAt } from "./saved_znodes.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
-import { Unsteady, steadily } from "./unsteady.ts";
+import { Unsteady, retryUntilConsistent } from "./unsteady.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -96,14 +96,14 @@ class Backup {
   async copy(isFull: boolean): Promise<Manifest> {
     const { clusterId, nodeId } = this.#node;
     await this.#buildOnNewest(isFull);
-    await steadily(() => this.#survey());
-    const { isMember } = await steadily(() => this.#copyMetadata());
+    await retryUntilConsistent(() => this.#survey());
+    const { isMember } = await retryUntilConsistent(() => this.#copyMetadata());
     let before = await this.#pass(new Map());
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       const timeMs = this.#tools.clock.wallMs();
       await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
       const copied = await this.#pass(before);
-      const { image, metadata } = await steadily(() => this.#copyMetadata());
+      const { image, metadata } = await retryUntilConsistent(() => this.#copyMetadata());
       const logs = [...copied.values()].filter((log) => isKnown(image, log))
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
         .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
@@ -111,7 +111,7 @@ class Backup {
       if (!(await Array.fromAsync(logs, isOvertaken)).includes(true)) {
         const directories = await Array.fromAsync(this.#node.directories, async (one) =>
           ({ ...one, files: await this.#copyFiles(one.path, NODE_FILES) }));
-        const znodes = await steadily(() => this.#copyZnodes());
+        const znodes = await retryUntilConsistent(() => this.#copyZnodes());
         const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
         const store = readOwnerFile(this.#node.disk, directories[0]!.path)?.location;
         return { ...manifest, ...(znodes && { znodes }), ...(store && { store }) };
@@ -152,14 +152,14 @@ class Backup {
    * also comes last, so that it lists every segment that those logs have deleted locally.
    */
   async #pass(before: Logs): Promise<Logs> {
-    await steadily(() => this.#copier.readJournals(this.#node.directories.map(({ path }) => path)));
+    await retryUntilConsistent(() => this.#copier.readJournals(this.#node.directories.map(({ path }) => path)));
     const isState = ({ topic }: Place) => Number(COPIED_LAST.includes(topic));
     const places = this.#node.places().sort((one, other) => isState(one) - isState(other));
     const logs = new Map<string, SavedLog>();
     let checkpoints = this.#node.checkpoints();
     for (const place of places) {
-      const log = await steadily((isAgain) => {
-        if (isAgain) checkpoints = this.#node.checkpoints();
+      const log = await retryUntilConsistent((isRetry) => {
+        if (isRetry) checkpoints = this.#node.checkpoints();
         return this.#copyLog(place, checkpoints, before.get(nameOf(place)));
       });
       if (log !== null) logs.set(nameOf(log), log);

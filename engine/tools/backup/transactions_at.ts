@@ -18,7 +18,7 @@ export interface TransactionsAt {
 }
 
 /** The last record of a transactional id at the restore point. */
-interface Standing {
+interface TransactionEntry {
   readonly partition: number;
   readonly transaction: Transaction;
   readonly writtenMs: number;
@@ -38,19 +38,19 @@ export async function transactionsAt(
   timeMs: number,
 ): Promise<TransactionsAt> {
   const states = logs.filter(({ topic }) => topic === TRANSACTION_STATE_TOPIC.name);
-  const all = (await Array.fromAsync(states, (log) => standingsIn(tools, log, timeMs))).flat();
+  const all = (await Array.fromAsync(states, (log) => entriesIn(tools, log, timeMs))).flat();
   const decided = all.filter(({ transaction }) => transaction.state === TransactionState.PREPARE_COMMIT);
   const unclear = decided.find(({ idleMs, wentOn, writtenMs }) => wentOn && idleMs >= writtenMs);
   if (unclear !== undefined) {
     return transactionsAt(tools, states.map(unsettled), Math.min(timeMs, unclear.writtenMs) - 1);
   }
-  const byProducer = new Map(decided.map((standing) => [standing.transaction.producerId, standing]));
+  const byProducer = new Map(decided.map((entry) => [entry.transaction.producerId, entry]));
   return {
     timeMs,
     isCommitted({ partition, topic }, producerId, lastMarkerMs) {
-      const standing = byProducer.get(producerId);
-      if (standing?.transaction.partitions.get(topic)?.has(partition) !== true) return false;
-      return !standing.wentOn || lastMarkerMs < standing.writtenMs;
+      const entry = byProducer.get(producerId);
+      if (entry?.transaction.partitions.get(topic)?.has(partition) !== true) return false;
+      return !entry.wentOn || lastMarkerMs < entry.writtenMs;
     },
     inUse: all.filter(({ transaction, wentOn }) => wentOn || !isIdle(transaction.state))
       .map(({ partition, transaction }) => ({ id: transaction.transactionalId, partition })),
@@ -62,24 +62,24 @@ export function unsettled(log: SavedLog): SavedLog {
   return { ...log, settledOffset: 0 };
 }
 
-async function standingsIn(tools: Tools, log: SavedLog, timeMs: number): Promise<Standing[]> {
+async function entriesIn(tools: Tools, log: SavedLog, timeMs: number): Promise<TransactionEntry[]> {
   const endOffset = await endAtBackup(tools, log, timeMs);
-  const standings = new Map<string, Standing>();
+  const entries = new Map<string, TransactionEntry>();
   for await (const batch of batchesOf(tools, log)) {
     for (const { key, offset, timestamp: writtenMs, value } of recordsOf(tools, batch)) {
       const record = key === null ? null : parseTransactionRecord({ key, value });
       if (record === null) continue;
       const { transaction, transactionalId: id } = record;
-      const before = standings.get(id);
+      const before = entries.get(id);
       if (offset >= endOffset) {
         if (before !== undefined) before.wentOn = true;
       } else if (transaction === null) {
-        standings.delete(id);
+        entries.delete(id);
       } else {
         const idleMs = isIdle(transaction.state) ? writtenMs : before?.idleMs ?? -1;
-        standings.set(id, { partition: log.partition, transaction, writtenMs, idleMs, wentOn: false });
+        entries.set(id, { partition: log.partition, transaction, writtenMs, idleMs, wentOn: false });
       }
     }
   }
-  return [...standings.values()];
+  return [...entries.values()];
 }

@@ -11,7 +11,7 @@ export class Unsteady extends Error {
 const ATTEMPTS_MAX = 50;
 
 /** Retries `read` until the files are consistent. Rejects with DataDirectoryError after the last attempt. */
-export async function steadily<Result>(read: (isAgain: boolean) => Soon<Result>): Promise<Result> {
+export async function retryUntilConsistent<Result>(read: (isRetry: boolean) => Soon<Result>): Promise<Result> {
   for (let attempt = 0; ; attempt++) {
     try {
       return await read(attempt > 0);

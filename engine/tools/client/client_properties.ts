@@ -1,7 +1,7 @@
 /** Validates a client properties file, and rejects one that would connect less securely than intended. */
 import { didYouMean, nearestName } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { SECURITY_PROTOCOLS, hasLogin, isEncrypted } from "../../core/config/listener_security.ts";
+import { SECURITY_PROTOCOLS, usesSasl, isEncrypted } from "../../core/config/listener_security.ts";
 import type { SecurityProtocol } from "../../core/config/listener_security.ts";
 import {
   CLIENT_PROPERTIES,
@@ -84,7 +84,7 @@ function defaultProtocol(given: Properties): SecurityProtocol {
 
 function checkFeatures(given: Properties, protocol: SecurityProtocol, mechanism: string | undefined): void {
   if (isEncrypted(protocol)) refuseUnsupported(given, "TLS");
-  if (!hasLogin(protocol)) return;
+  if (!usesSasl(protocol)) return;
   if (mechanism === "OAUTHBEARER") return refuseUnsupported(given, mechanism);
   if (!isSet(given, "sasl.jaas.config") && isSet(given, "sasl.username") !== given.has("sasl.password")) {
     throw new UsageError("set both sasl.username and sasl.password");
@@ -99,7 +99,7 @@ function unusedWarnings(given: Properties, protocol: SecurityProtocol): string[]
   const mechanisms = given.has(PROTOCOL) ? [] : ["sasl.mechanism", "sasl.mechanisms"];
   return [
     ...isEncrypted(protocol) ? [] : unused(TLS_MATERIAL, "the connection is not encrypted"),
-    ...hasLogin(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "SASL is not used"),
+    ...usesSasl(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "SASL is not used"),
   ];
 }
 

@@ -47,7 +47,7 @@ export interface Risk {
   readonly advice: string;
 }
 
-const NAMES_TOLD_MAX = 3;
+const NAMES_SHOWN_MAX = 3;
 const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
@@ -168,8 +168,8 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
 
 /** "partition a-0 has", "3 partitions (a-0, a-1, b-0) have" */
 function counted(partitions: readonly PartitionState[]): string {
-  const names = partitions.slice(0, NAMES_TOLD_MAX).map(({ partition, topic }) => `${topic}-${partition}`);
-  if (partitions.length > NAMES_TOLD_MAX) names.push("...");
+  const names = partitions.slice(0, NAMES_SHOWN_MAX).map(({ partition, topic }) => `${topic}-${partition}`);
+  if (partitions.length > NAMES_SHOWN_MAX) names.push("...");
   const { length } = partitions;
   return length === 1 ? `partition ${names[0]} has` : `${length} partitions (${names.join(", ")}) have`;
 }

@@ -17,11 +17,11 @@ export interface State extends ClusterState {
 
 /** Resolves to null if the controllers do not respond in time. */
 export async function quorumOf(cluster: Cluster): Promise<QuorumState | null> {
-  return (await askQuorum(cluster)).quorum;
+  return (await queryQuorum(cluster)).quorum;
 }
 
 /** Like `quorumOf`, but also reports whether a null result is due to missing permissions. */
-export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
+export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, "quorum" | "isQuorumHidden">> {
   try {
     const quorum = await within(new SystemClock(), QUORUM_MS_MAX, describeQuorum(cluster), () => null);
     const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
@@ -32,8 +32,8 @@ export async function askQuorum(cluster: Cluster): Promise<Pick<ClusterState, "q
     }));
     return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum) } };
   } catch (error) {
-    const isNobodyThere = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
-    if (!isNobodyThere) throw error;
+    const isUnavailable = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
+    if (!isUnavailable) throw error;
     const isDenied = error instanceof KafkaError &&
       error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
     return { quorum: null, isQuorumHidden: isDenied };

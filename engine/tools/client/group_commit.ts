@@ -22,7 +22,7 @@ export async function commit(
   const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);
   const version = Math.min(client.versionOf(offsetCommitRequest), NAMES_UP_TO_VERSION);
   await retryWhilePassing(clock, async () => {
-    const answer = await client.call(
+    const response = await client.call(
       { request: offsetCommitRequest, response: offsetCommitResponse },
       {
         groupId,
@@ -41,7 +41,7 @@ export async function commit(
       },
       version,
     );
-    for (const { name, partitions } of answer.topics) {
+    for (const { name, partitions } of response.topics) {
       for (const { errorCode, partitionIndex } of partitions)
         refuseError(errorCode, `${name} ${partitionIndex}`);
     }

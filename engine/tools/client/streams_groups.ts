@@ -19,8 +19,8 @@ export async function describeStreamsGroup(
   if (client.versionOf(streamsGroupDescribeRequest) < 0) return null;
   return retryWhilePassing(clock, async () => {
     const call = { request: streamsGroupDescribeRequest, response: streamsGroupDescribeResponse };
-    const answer = await client.call(call, { groupIds: [groupId], includeAuthorizedOperations: false });
-    const group = answer.groups[0]!;
+    const response = await client.call(call, { groupIds: [groupId], includeAuthorizedOperations: false });
+    const group = response.groups[0]!;
     if (isAbsentGroup(group.errorCode)) return null;
     refuseError(group.errorCode, `group ${groupId}`, group.errorMessage);
     return group;

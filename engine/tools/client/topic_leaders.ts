@@ -4,12 +4,12 @@ import { pause } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
-const LOOK_AGAIN_MS = 200;
+const RETRY_BACKOFF_MS = 200;
 /** Retries must outlast a failover, which starts when a dead broker's session times out (9 s by default). */
-const LOOKS_MAX = 150;
+const RETRIES_MAX = 150;
 
 /** Errors from a broker that is no longer, or not yet, the partition's leader. */
-const LEADER_MOVES: ReadonlySet<number> = new Set([
+const LEADER_CHANGE_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.REPLICA_NOT_AVAILABLE,
@@ -19,7 +19,7 @@ const LEADER_MOVES: ReadonlySet<number> = new Set([
 ]);
 
 export function saysLeaderMoves(code: number): boolean {
-  return LEADER_MOVES.has(code);
+  return LEADER_CHANGE_ERRORS.has(code);
 }
 
 /** Tracks the partition leaders of a topic across broker failures and restarts. */
@@ -27,7 +27,7 @@ export class TopicLeaders {
   readonly #cluster: Cluster;
   #topic: TopicPlace;
   /** Retries since the last response from a leader. */
-  #looks = 0;
+  #retries = 0;
 
   constructor(cluster: Cluster, topic: TopicPlace) {
     this.#cluster = cluster;
@@ -41,7 +41,7 @@ export class TopicLeaders {
 
   /** Resets the retry count after a leader has responded. */
   found(): void {
-    this.#looks = 0;
+    this.#retries = 0;
   }
 
   /** Refreshes the leaders. Keeps the known ones if the request fails. */
@@ -59,11 +59,11 @@ export class TopicLeaders {
   async afterLoss(error: unknown): Promise<void> {
     const code = error instanceof KafkaError ? error.errorCode : ErrorCode.NONE;
     // A single broker does not lead a tiered partition while it looks up the log end in remote storage.
-    const isPassing = this.#cluster.hasSeveralBrokers
+    const isRetriable = this.#cluster.hasSeveralBrokers
       ? error instanceof ConnectionLost || saysLeaderMoves(code)
       : code === ErrorCode.NOT_LEADER_OR_FOLLOWER;
-    if (!isPassing || this.#looks++ >= LOOKS_MAX) throw error;
-    await pause(LOOK_AGAIN_MS);
+    if (!isRetriable || this.#retries++ >= RETRIES_MAX) throw error;
+    await pause(RETRY_BACKOFF_MS);
     await this.renew();
   }
 }

@@ -59,12 +59,12 @@ export function legacyContentReason(
   scan.recordsCount = 1;
   let records: readonly LegacyRecord[];
   try {
-    const packed = packedLegacyOf(bytes, 0, bytes.length);
-    if (packed === null) {
+    const compressed = packedLegacyOf(bytes, 0, bytes.length);
+    if (compressed === null) {
       readLegacy(bytes, 0, bytes.length);
       return null;
     }
-    records = readWrapped(bytes, 0, codecs.decompressNow(packed.codec, packed.bytes, unpackedBytesMax));
+    records = readWrapped(bytes, 0, codecs.decompressNow(compressed.codec, compressed.bytes, unpackedBytesMax));
   } catch (error) {
     if (error instanceof RecordsError) return error.message;
     if (!(error instanceof CompressionError)) throw error;

@@ -26,10 +26,10 @@ export function* legacyRecords(
   codecs: Codecs,
   unpackedBytesMax: number,
 ): Generator<{ readonly facts: string; readonly record: LegacyRecord }, void, undefined> {
-  const packed = packedLegacyOf(bytes, 0, bytes.length);
-  const records = packed === null
+  const compressed = packedLegacyOf(bytes, 0, bytes.length);
+  const records = compressed === null
     ? [readLegacy(bytes, 0, bytes.length)]
-    : readWrapped(bytes, 0, codecs.decompressNow(packed.codec, packed.bytes, unpackedBytesMax));
+    : readWrapped(bytes, 0, codecs.decompressNow(compressed.codec, compressed.bytes, unpackedBytesMax));
   for (const record of records) {
     const { key, offset, stored, timestamp, value } = record;
     const facts = `| offset: ${offset} ${timeName(bytes)}: ${timestamp} keySize: ${key?.length ?? -1} ` +

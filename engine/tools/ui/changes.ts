@@ -9,22 +9,22 @@ import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/20_delete_topics.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";
-import type { Answer, Ask } from "./browser/api.ts";
+import type { ApiResponse, ApiRequest } from "./browser/api.ts";
 import { offsetsOf } from "./leaders.ts";
 import { sleep } from "../../io/async/wait.ts";
 import { scans } from "../../io/scans.ts";
 import { placesOf } from "./topics.ts";
-import { demand, may, topicFor } from "./visit.ts";
+import { requirePermission, may, topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 const TIMEOUT_MS = 20_000;
-const LOOK_MS = 50;
-const LOOKS_MAX = 200;
+const POLL_MS = 50;
+const POLLS_MAX = 200;
 const DELETE_BY_NAMES_VERSION = 5;
 
-export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promise<void> {
-  if (!may(visit, CREATE_IN_CLUSTER)) demand(visit, CREATE_TOPIC, ask.topic);
-  const { partitions: numPartitions, policy, replicas: replicationFactor, topic: name } = ask;
+export async function createTopic(visit: Visit, params: ApiRequest<"createTopic">): Promise<void> {
+  if (!may(visit, CREATE_IN_CLUSTER)) requirePermission(visit, CREATE_TOPIC, params.topic);
+  const { partitions: numPartitions, policy, replicas: replicationFactor, topic: name } = params;
   const configs = policy === "" ? [] : [{ name: "cleanup.policy", value: policy }];
   const { topics: [result] } = await visit.cluster.any(
     { request: createTopicsRequest, response: createTopicsResponse },
@@ -36,17 +36,17 @@ export async function createTopic(visit: Visit, ask: Ask<"createTopic">): Promis
 
 /** Waits for the leaders, because the browser opens the new topic next and brokers lag behind the controller. */
 async function untilServed(visit: Visit, name: string): Promise<void> {
-  for (let look = 0; look < LOOKS_MAX; look++) {
+  for (let attempt = 0; attempt < POLLS_MAX; attempt++) {
     const { image } = visit.broker.store;
     const topic = image.topic(name);
     const ends = topic === undefined ? [null] : await offsetsOf({ ...visit, image }, placesOf(topic), LATEST);
     if (!ends.includes(null)) return;
-    await sleep(visit.clock, LOOK_MS);
+    await sleep(visit.clock, POLL_MS);
   }
 }
 
-export async function deleteTopic(visit: Visit, { topic }: Ask<"deleteTopic">): Promise<void> {
-  if (!may(visit, DELETE_IN_CLUSTER)) demand(visit, DELETE_TOPIC, topic);
+export async function deleteTopic(visit: Visit, { topic }: ApiRequest<"deleteTopic">): Promise<void> {
+  if (!may(visit, DELETE_IN_CLUSTER)) requirePermission(visit, DELETE_TOPIC, topic);
   const { responses: [result] } = await visit.cluster.any(
     { request: deleteTopicsRequest, response: deleteTopicsResponse },
     { topicNames: [topic], timeoutMs: TIMEOUT_MS },
@@ -55,20 +55,20 @@ export async function deleteTopic(visit: Visit, { topic }: Ask<"deleteTopic">): 
   refuseError(result.errorCode, topic, result.errorMessage);
 }
 
-export async function deleteGroup(visit: Visit, { group }: Ask<"deleteGroup">): Promise<void> {
-  demand(visit, DELETE_GROUP, group);
+export async function deleteGroup(visit: Visit, { group }: ApiRequest<"deleteGroup">): Promise<void> {
+  requirePermission(visit, DELETE_GROUP, group);
   const client = await coordinatorOf(visit.cluster, visit.clock, GROUP_KEY, group);
   const call = { request: deleteGroupsRequest, response: deleteGroupsResponse };
   const { results: [result] } = await client.call(call, { groupsNames: [group] });
   refuseError(result.errorCode, group);
 }
 
-export async function produce(visit: Visit, ask: Ask<"produce">): Promise<Answer<"produce">> {
-  const { id, name, partitions } = topicFor(visit, WRITE_TOPIC, ask.topic, ask.partition);
+export async function produce(visit: Visit, params: ApiRequest<"produce">): Promise<ApiResponse<"produce">> {
+  const { id, name, partitions } = topicFor(visit, WRITE_TOPIC, params.topic, params.partition);
   const bytesOf = (text: string | null): Buffer | null => text === null ? null : Buffer.from(text);
-  const [key, value] = [ask.key, ask.value].map(bytesOf);
-  const headers = ask.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
-  const index = ask.partition ??
+  const [key, value] = [params.key, params.value].map(bytesOf);
+  const headers = params.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
+  const index = params.partition ??
     (key === null ? visit.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
   const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), scans().crc32c);
   const client = await visit.cluster.broker(partitions[index].leader);

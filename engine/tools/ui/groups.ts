@@ -7,20 +7,20 @@ import {
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { shareOffsets } from "../client/share_groups.ts";
-import type { Answer, Ask, GroupFigures, GroupOffset, GroupView, Move } from "./browser/api.ts";
+import type { ApiResponse, ApiRequest, GroupFigures, GroupOffset, GroupView, Move } from "./browser/api.ts";
 import { keyOf, offsetsOf } from "./leaders.ts";
 import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { brokersOf } from "./nodes.ts";
 import { Refusal } from "./refusal.ts";
-import { demand, may, unheard } from "./visit.ts";
+import { requirePermission, may, unheard } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 const GROUPS_AT_ONCE = 10;
-const LIFE_MS_A_GROUP = 20;
+const TTL_MS_PER_GROUP = 20;
 
 const figures = new Figures<GroupFigures>();
 
-export async function findGroups(visit: Visit, query: Ask<"groups">): Promise<Answer<"groups">> {
+export async function findGroups(visit: Visit, query: ApiRequest<"groups">): Promise<ApiResponse<"groups">> {
   const { broker, clock, cluster } = visit;
   const ids = brokersOf(broker.store)
     .filter(({ isInService }) => isInService)
@@ -51,7 +51,7 @@ export async function findGroups(visit: Visit, query: Ask<"groups">): Promise<An
 
 async function measure(visit: Visit, groups: readonly ListedGroup[]): Promise<void> {
   const stale = groups.filter(({ groupId }) =>
-    figures.isStale(visit, groupId, groups.length * LIFE_MS_A_GROUP),
+    figures.isStale(visit, groupId, groups.length * TTL_MS_PER_GROUP),
   );
   while (stale.length > 0) {
     await Promise.all(
@@ -69,12 +69,12 @@ async function measure(visit: Visit, groups: readonly ListedGroup[]): Promise<vo
   }
 }
 
-export async function showGroup(visit: Visit, { group }: Ask<"group">): Promise<GroupView> {
+export async function showGroup(visit: Visit, { group }: ApiRequest<"group">): Promise<GroupView> {
   return viewOf(visit, await existing(visit, group));
 }
 
 async function existing(visit: Visit, groupId: string): Promise<DescribedGroup> {
-  demand(visit, DESCRIBE_GROUP, groupId);
+  requirePermission(visit, DESCRIBE_GROUP, groupId);
   const group = await describeGroup(visit.cluster, visit.clock, groupId);
   if (group === null) throw new Refusal("missing", `there is no group ${groupId}`);
   return group;
@@ -126,11 +126,11 @@ async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
 }
 
 /** Computes a reset without applying it. Every target offset is clamped to its log's range. */
-export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Move[]> {
-  const { group, value, way } = ask;
+export async function planReset(visit: Visit, request: ApiRequest<"planReset">): Promise<Move[]> {
+  const { group, value, way } = request;
   await existing(visit, group);
   const places = (await committedOffsets(visit.cluster, visit.clock, group)).filter(
-    ({ topic }) => (ask.topic ?? topic) === topic && may(visit, DESCRIBE_TOPIC, topic),
+    ({ topic }) => (request.topic ?? topic) === topic && may(visit, DESCRIBE_TOPIC, topic),
   );
   const starts = await offsetsOf(visit, places, EARLIEST);
   const ends = await offsetsOf(visit, places, LATEST);
@@ -147,9 +147,9 @@ export async function planReset(visit: Visit, ask: Ask<"planReset">): Promise<Mo
 }
 
 /** Commits exactly the previewed offsets, and only if the committed offsets have not changed since the preview. */
-export async function reset(visit: Visit, { group, moves }: Ask<"reset">): Promise<void> {
-  demand(visit, READ_GROUP, group);
-  for (const { topic } of moves) demand(visit, READ_TOPIC, topic);
+export async function reset(visit: Visit, { group, moves }: ApiRequest<"reset">): Promise<void> {
+  requirePermission(visit, READ_GROUP, group);
+  for (const { topic } of moves) requirePermission(visit, READ_TOPIC, topic);
   const { members } = await existing(visit, group);
   if (members.length > 0) throw new Refusal("conflict", "the group has members: stop its consumers first");
   const committed = await committedOffsets(visit.cluster, visit.clock, group);

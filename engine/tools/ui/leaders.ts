@@ -12,7 +12,7 @@ import type { Visit } from "./visit.ts";
 const PARTITIONS_MAX = 100;
 
 type ByTopic = { readonly topic: string; readonly partitions: number[] }[];
-type Told = readonly [key: string, figure: number];
+type PartitionValue = readonly [key: string, figure: number];
 
 export function keyOf(topic: string, partition: number): string {
   return `${topic} ${partition}`;
@@ -25,7 +25,7 @@ export function offsetsOf(
   timestamp: number,
   isCommitted = false,
 ): Promise<(number | null)[]> {
-  return askLeaders(visit, places, async (client, wanted) => {
+  return queryLeaders(visit, places, async (client, wanted) => {
     const { topics } = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
       replicaId: -1,
       isolationLevel: Number(isCommitted),
@@ -34,38 +34,38 @@ export function offsetsOf(
     });
     return topics.flatMap(({ name, partitions }) => partitions
       .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
-      .map(({ offset, partitionIndex }): Told => [keyOf(name, partitionIndex), offset]));
+      .map(({ offset, partitionIndex }): PartitionValue => [keyOf(name, partitionIndex), offset]));
   });
 }
 
 export async function sizesOf(visit: Visit, places: readonly TopicPartition[]): Promise<(number | null)[]> {
   if (!may(visit, DESCRIBE_CLUSTER)) return places.map(() => null);
-  return askLeaders(visit, places, async (client, topics) => {
+  return queryLeaders(visit, places, async (client, topics) => {
     const call = { request: describeLogDirsRequest, response: describeLogDirsResponse };
     const { results } = await client.call(call, { topics });
     return results.flatMap((result) => result.topics).flatMap(({ name, partitions }) => partitions
       .filter(({ isFutureKey }) => !isFutureKey)
-      .map(({ partitionIndex, partitionSize }): Told => [keyOf(name, partitionIndex), partitionSize]));
+      .map(({ partitionIndex, partitionSize }): PartitionValue => [keyOf(name, partitionIndex), partitionSize]));
   });
 }
 
-async function askLeaders(
+async function queryLeaders(
   { cluster, image }: Visit,
   places: readonly TopicPartition[],
-  ask: (client: Client, wanted: ByTopic) => Promise<readonly Told[]>,
+  query: (client: Client, wanted: ByTopic) => Promise<readonly PartitionValue[]>,
 ): Promise<(number | null)[]> {
-  const told = new Map<string, number>();
-  const askOne = async (leader: number, led: readonly TopicPartition[]) => {
+  const values = new Map<string, number>();
+  const queryLeader = async (leader: number, led: readonly TopicPartition[]) => {
     const client = await cluster.broker(leader);
     for (let at = 0; at < led.length; at += PARTITIONS_MAX) {
       const byTopic = Map.groupBy(led.slice(at, at + PARTITIONS_MAX), ({ topic }) => topic);
       const wanted = Array.from(byTopic, ([topic, some]) =>
         ({ topic, partitions: some.map(({ partition }) => partition) }));
-      for (const [key, figure] of await ask(client, wanted)) told.set(key, figure);
+      for (const [key, figure] of await query(client, wanted)) values.set(key, figure);
     }
   };
   const byLeader = Map.groupBy(places, ({ partition, topic }) =>
     image.topic(topic)?.partitions[partition]?.leader ?? -1);
-  await Promise.all(Array.from(byLeader, ([leader, led]) => askOne(leader, led).catch(unheard)));
-  return places.map(({ partition, topic }) => told.get(keyOf(topic, partition)) ?? null);
+  await Promise.all(Array.from(byLeader, ([leader, led]) => queryLeader(leader, led).catch(unheard)));
+  return places.map(({ partition, topic }) => values.get(keyOf(topic, partition)) ?? null);
 }

@@ -11,7 +11,7 @@ import type { Entrance } from "./entrance.ts";
 
 const CLIENT_ID = "millrace-page";
 /** The response timeout, chosen for interactive use. */
-const ANSWER_MS_MAX = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Controller requests get their own connection: responses are ordered, and a leaderless quorum never responds. */
 type Purpose = "brokers" | "controllers";
@@ -74,7 +74,7 @@ export class Link {
 
   #connect(): Promise<Cluster> {
     const login = this.#login;
-    const options = { dialer: this.#dialer(), answerMsMax: ANSWER_MS_MAX, ...(login !== null && { login }) };
+    const options = { dialer: this.#dialer(), answerMsMax: RESPONSE_TIMEOUT_MS, ...(login !== null && { login }) };
     const { host, port } = this.#own;
     return Cluster.connect(formatHostAndPort(host, port), CLIENT_ID, this.#broker.clock, options);
   }

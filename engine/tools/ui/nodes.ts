@@ -6,13 +6,13 @@ import { Turn } from "../../io/async/turn.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Store } from "../../cluster/store/store.ts";
-import type { Ask, ClusterView, Overview } from "./browser/api.ts";
+import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
 import { stateOf } from "./topics.ts";
-import { demand, may } from "./visit.ts";
+import { requirePermission, may } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 const ROWS_MAX = 8;
-const ailments = new WeakMap<MetadataImage, readonly string[]>();
+const topicProblems = new WeakMap<MetadataImage, readonly string[]>();
 
 export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInService: boolean }[] {
   if (peers === null) return [{ id: nodeId, isInService: true }];
@@ -21,8 +21,8 @@ export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInSe
   );
 }
 
-export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
-  demand(visit, DESCRIBE_CLUSTER);
+export function overview(visit: Visit, { since }: ApiRequest<"overview">): Overview {
+  requirePermission(visit, DESCRIBE_CLUSTER);
   const {
     broker: { store },
     image,
@@ -40,7 +40,7 @@ export function overview(visit: Visit, { since }: Ask<"overview">): Overview {
     problems: [
       ...ownProblems(visit),
       ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
-      ...ailmentsOf(image),
+      ...topicProblemsOf(image),
     ],
     samples: pulse.samples.filter(({ time }) => time > since),
     busiest: pulse.busy
@@ -62,22 +62,22 @@ function ownProblems(visit: Visit): string[] {
   ];
 }
 
-function ailmentsOf(image: MetadataImage): readonly string[] {
+function topicProblemsOf(image: MetadataImage): readonly string[] {
   const lines =
-    ailments.get(image) ??
+    topicProblems.get(image) ??
     [...Map.groupBy(image.topics(), stateOf)]
       .filter(([state]) => state !== "healthy")
       .map(
         ([state, { length }]) =>
           `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`,
       );
-  ailments.set(image, lines);
+  topicProblems.set(image, lines);
   return lines;
 }
 
 /** Returns the same report as `millrace cluster`. */
 export async function describeCluster(visit: Visit): Promise<ClusterView> {
-  demand(visit, DESCRIBE_CLUSTER);
+  requirePermission(visit, DESCRIBE_CLUSTER);
   const {
     broker: { store },
     clock,

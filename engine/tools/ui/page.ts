@@ -22,8 +22,8 @@ import type { Kind, Route } from "./routes.ts";
 import { SAFE_HEADERS, checkCall, checkHost } from "./same_site.ts";
 import { record } from "./shapes.ts";
 import { may } from "./visit.ts";
-import { Visitors, isWrongPassword } from "./visitors.ts";
-import type { Visitor } from "./visitors.ts";
+import { UserSessions, isWrongPassword } from "./visitors.ts";
+import type { UserSession } from "./visitors.ts";
 
 export interface PageOptions {
   readonly broker: Broker;
@@ -54,69 +54,69 @@ const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting"];
 export class Page {
   readonly #options: PageOptions;
   readonly #files = new PageFiles();
-  readonly #visitors: Visitors;
+  readonly #sessions: UserSessions;
   readonly #pulse: Pulse;
   readonly #authorizer: Authorizer | null;
   readonly #calls = { look: 0, records: 0, change: 0, login: 0 };
   readonly #cancelBeat: Cancel;
-  #lookedAt = -Infinity;
+  #lastRequestAt = -Infinity;
 
   constructor(options: PageOptions) {
     const { broker, entrance, token, use } = options;
     const { clock, logger, store } = broker;
     this.#options = options;
-    this.#visitors = new Visitors(broker, entrance, token);
+    this.#sessions = new UserSessions(broker, entrance, token);
     this.#pulse = new Pulse(broker, use);
     const settings = authorizerSettings(store.config);
     this.#authorizer = settings === null ? null : new Authorizer(settings, () => store.image, logger);
     this.#cancelBeat = clock.every(BEAT_MS, () => {
-      this.#visitors.sweep(clock.monotonicMs());
-      if (clock.monotonicMs() - this.#lookedAt < WATCHED_MS) void this.#pulse.beat();
+      this.#sessions.sweep(clock.monotonicMs());
+      if (clock.monotonicMs() - this.#lastRequestAt < WATCHED_MS) void this.#pulse.beat();
       else this.#pulse.forget();
     });
   }
 
   stop(): void {
     this.#cancelBeat();
-    this.#visitors.sweep(Infinity);
+    this.#sessions.sweep(Infinity);
   }
 
   async answer(request: HttpRequest): Promise<HttpAnswer> {
-    const answer = await this.#answer(request).catch((error: unknown) => {
+    const answer = await this.#handle(request).catch((error: unknown) => {
       const { message, status } = this.#refusalOf(error);
-      return jsonAnswer(status, { error: message });
+      return jsonResponse(status, { error: message });
     });
     return { ...answer, headers: { ...SAFE_HEADERS, ...answer.headers } };
   }
 
-  async #answer(request: HttpRequest): Promise<HttpAnswer> {
+  async #handle(request: HttpRequest): Promise<HttpAnswer> {
     checkHost(request, this.#options.names);
     if (!request.path.startsWith(API)) return this.#files.answer(request);
     checkCall(request);
-    return jsonAnswer("200 OK", (await this.#call(request.path.slice(API.length), request)) ?? {});
+    return jsonResponse("200 OK", (await this.#call(request.path.slice(API.length), request)) ?? {});
   }
 
   async #call(name: string, request: HttpRequest): Promise<unknown> {
     const token = request.headers.get("authorization")?.replace(/^Bearer /, "") ?? "";
-    const visitor = this.#visitors.find(token);
-    if (name === "session") return this.#session(visitor, request);
-    if (name === "logout") return this.#visitors.logOut(token);
+    const session = this.#sessions.find(token);
+    if (name === "session") return this.#session(session, request);
+    if (name === "logout") return this.#sessions.logOut(token);
     if (name === "login") return { token: await this.#logIn(request) };
-    if (visitor === null) throw new Refusal("stranger", "sign in first");
+    if (session === null) throw new Refusal("stranger", "sign in first");
     if (!Object.hasOwn(ROUTES, name)) throw new Refusal("missing", "there is no such call");
     const route: Route = ROUTES[name as keyof typeof ROUTES];
     try {
-      return await this.#counted(route.kind, () => this.#serve(name, route, visitor, request));
+      return await this.#counted(route.kind, () => this.#serve(name, route, session, request));
     } catch (error) {
-      if (isWrongPassword(error)) this.#visitors.logOut(token);
+      if (isWrongPassword(error)) this.#sessions.logOut(token);
       throw error;
     }
   }
 
   async #logIn({ body, remoteAddress: peer }: HttpRequest): Promise<string> {
-    const ask = LOGIN(parsed(body.subarray(0, LOGIN_BYTES_MAX)), "the request");
+    const params = LOGIN(parsed(body.subarray(0, LOGIN_BYTES_MAX)), "the request");
     try {
-      return await this.#counted("login", () => this.#visitors.logIn(ask));
+      return await this.#counted("login", () => this.#sessions.logIn(params));
     } catch (error) {
       // The listener sees only this node's address, but tools that block password guessing need the browser's.
       if (isWrongPassword(error)) this.#options.broker.logger.warn("a login to the web UI failed", { peer });
@@ -124,21 +124,21 @@ export class Page {
     }
   }
 
-  async #serve(name: string, route: Route, visitor: Visitor, request: HttpRequest): Promise<unknown> {
+  async #serve(name: string, route: Route, session: UserSession, request: HttpRequest): Promise<unknown> {
     const { broker } = this.#options;
     const { clock, logger, store } = broker;
-    const { link, mayChange, user } = visitor;
+    const { link, mayChange, user } = session;
     if (route.kind === "change" && !mayChange) {
       throw new Refusal("stranger", "a change needs the token that the broker printed at its start");
     }
-    const ask = record<object>(route.fields)(parsed(request.body), "the request");
-    this.#lookedAt = clock.monotonicMs();
+    const params = record<object>(route.fields)(parsed(request.body), "the request");
+    this.#lastRequestAt = clock.monotonicMs();
     const cluster = await link.cluster();
-    const rights = this.#rightsOf(visitor, request);
+    const rights = this.#permissionsOf(session, request);
     const visit = { broker, clock, cluster, image: store.image, link, pulse: this.#pulse, rights };
-    const result = await route.serve(visit, ask);
+    const result = await route.serve(visit, params);
     if (route.kind === "change") {
-      const about = Object.fromEntries(Object.entries(ask).filter(([key]) => LOGGED_FIELDS.includes(key)));
+      const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
       // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
       logger.info(`a change was made in the web UI (${name})`, {
         ...about,
@@ -159,21 +159,21 @@ export class Page {
     }
   }
 
-  #rightsOf({ user }: Visitor, { remoteAddress }: HttpRequest) {
+  #permissionsOf({ user }: UserSession, { remoteAddress }: HttpRequest) {
     const principal = user === null ? ANONYMOUS : { type: USER, name: user };
     return this.#authorizer?.rightsOf(principal, remoteAddress) ?? null;
   }
 
-  #session(visitor: Visitor | null, request: HttpRequest): Session {
+  #session(session: UserSession | null, request: HttpRequest): Session {
     const {
       broker: { store },
       entrance: { entry, mechanisms },
       version,
     } = this.#options;
-    if (visitor === null) return { entry, mechanisms, user: null, mayChange: false, node: null };
-    const seesCluster = may({ rights: this.#rightsOf(visitor, request) }, DESCRIBE_CLUSTER);
+    if (session === null) return { entry, mechanisms, user: null, mayChange: false, node: null };
+    const seesCluster = may({ rights: this.#permissionsOf(session, request) }, DESCRIBE_CLUSTER);
     const node = { id: store.nodeId, version, brokers: brokersOf(store).map(({ id }) => id), seesCluster };
-    return { entry, mechanisms, user: visitor.user, mayChange: visitor.mayChange, node };
+    return { entry, mechanisms, user: session.user, mayChange: session.mayChange, node };
   }
 
   #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
@@ -190,6 +190,6 @@ export class Page {
   }
 }
 
-function jsonAnswer(status: string, value: unknown): HttpAnswer {
+function jsonResponse(status: string, value: unknown): HttpAnswer {
   return { status, headers: { "Content-Type": "application/json" }, body: JSON.stringify(value) };
 }

@@ -4,7 +4,7 @@ import { Turn } from "../../io/async/turn.ts";
 import type { BusyTopic, Sample } from "./browser/api.ts";
 
 const SAMPLES_MAX = 900;
-const TOPICS_A_LOOK = 256;
+const TOPICS_PER_CLOCK_CHECK = 256;
 
 type Counts = Omit<BusyTopic, "name">;
 const NOTHING: Counts = { messagesIn: 0, bytesIn: 0, bytesOut: 0 };
@@ -46,7 +46,7 @@ export class Pulse {
     const busy: BusyTopic[] = [];
     let looked = 0;
     for (const { id, name } of store.image.topics()) {
-      if (++looked % TOPICS_A_LOOK === 0 && turn.isOver) await turn.next();
+      if (++looked % TOPICS_PER_CLOCK_CHECK === 0 && turn.isOver) await turn.next();
       const now: Counts = store.partitions.traffic.find(id) ?? NOTHING;
       const before = last?.counts.get(id) ?? NOTHING;
       if (bytesOf(now) > 0) counts.set(id, countsBy((field) => now[field]));

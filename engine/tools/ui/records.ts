@@ -10,7 +10,7 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
-import type { Ask, WholeMessage } from "./browser/api.ts";
+import type { ApiRequest, WholeMessage } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./visit.ts";
 import type { Visit } from "./visit.ts";
@@ -45,7 +45,7 @@ export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1):
   const { bytesMax, committed, offset, partition, topic } = reading;
   const client = await visit.cluster.broker(topic.partitions[partition].leader);
   const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }];
-  const answer = await client.call(
+  const response = await client.call(
     { request: fetchRequest, response: fetchResponse },
     {
       maxWaitMs: 0,
@@ -56,10 +56,10 @@ export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1):
       forgottenTopicsData: [],
     },
   );
-  const result = answer.responses.at(0)?.partitions.at(0);
-  refuseError(result?.errorCode ?? answer.errorCode, `${topic.name} ${partition} at ${offset}`);
+  const result = response.responses.at(0)?.partitions.at(0);
+  refuseError(result?.errorCode ?? response.errorCode, `${topic.name} ${partition} at ${offset}`);
   if (result?.records == null || result.records.length === 0) {
-    if (answer.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
+    if (response.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
     const end = (committed ? result?.lastStableOffset : result?.highWatermark) ?? -1;
     if (offset >= end || !isTiered(visit.broker.store.image, topic.name)) return [];
     if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(visit, reading, attempt + 1);
@@ -79,10 +79,10 @@ export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1):
     const open = async () => {
       const crc = tools.crc32c(bytes, span.start + ATTRIBUTES_AT, span.end);
       if (crc !== crcOf(bytes, span.start)) throw new RecordsError("its CRC does not match");
-      const packed = isHidden ? null : packedRecordsOf(bytes, span);
-      if (packed === null) return [];
-      const unpacked = await tools.codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX);
-      return readRecords(bytes, span.start, unpacked);
+      const compressed = isHidden ? null : packedRecordsOf(bytes, span);
+      if (compressed === null) return [];
+      const decompressed = await tools.codecs.decompress(compressed.codec, compressed.bytes, UNPACKED_BYTES_MAX);
+      return readRecords(bytes, span.start, decompressed);
     };
     return { from: baseOffsetOf(bytes, span.start), to: nextOffsetOf(bytes, span.start), open };
   });
@@ -93,13 +93,13 @@ export function sizeOf({ headers, key, value }: StoredRecord): number {
   return headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), own);
 }
 
-export async function wholeMessage(visit: Visit, ask: Ask<"message">): Promise<WholeMessage> {
-  const topic = topicFor(visit, READ_TOPIC, ask.topic, ask.partition);
-  const batches = await fetchBatches(visit, { ...ask, topic, bytesMax: 1, committed: false });
+export async function wholeMessage(visit: Visit, params: ApiRequest<"message">): Promise<WholeMessage> {
+  const topic = topicFor(visit, READ_TOPIC, params.topic, params.partition);
+  const batches = await fetchBatches(visit, { ...params, topic, bytesMax: 1, committed: false });
   const turn = new Turn(visit.clock);
-  for (const record of (await batches.find(({ to }) => to > ask.offset)?.open()) ?? []) {
+  for (const record of (await batches.find(({ to }) => to > params.offset)?.open()) ?? []) {
     if (turn.isOver) await turn.next();
-    if (record.offset !== ask.offset) continue;
+    if (record.offset !== params.offset) continue;
     if (sizeOf(record) > SHOWN_BYTES_MAX) {
       throw new Refusal(
         "bad",
@@ -115,5 +115,5 @@ export async function wholeMessage(visit: Visit, ask: Ask<"message">): Promise<W
       headerCount: record.headers.length,
     };
   }
-  throw new Refusal("missing", `partition ${ask.partition} has no message at offset ${ask.offset}`);
+  throw new Refusal("missing", `partition ${params.partition} has no message at offset ${params.offset}`);
 }

@@ -1,4 +1,4 @@
-import type { Answer, Api, Ask, Move, Stretch } from "./browser/api.ts";
+import type { ApiResponse, Api, ApiRequest, Move, SearchRange } from "./browser/api.ts";
 import { createTopic, deleteGroup, deleteTopic, produce } from "./changes.ts";
 import { findGroups, planReset, reset, showGroup } from "./groups.ts";
 import { ROWS_MAX } from "./listing.ts";
@@ -17,12 +17,12 @@ export type Kind = "look" | "records" | "change";
 export interface Route<Given = unknown, Result = unknown> {
   readonly kind: Kind;
   readonly fields: Fields<Given>;
-  serve(visit: Visit, ask: Given): Result | Promise<Result>;
+  serve(visit: Visit, request: Given): Result | Promise<Result>;
 }
 
 type Routes = {
   readonly [Name in Exclude<keyof Api, "session" | "login" | "logout">]:
-    Route<Ask<Name>, keyof Answer<Name> extends never ? void : Answer<Name>>;
+    Route<ApiRequest<Name>, keyof ApiResponse<Name> extends never ? void : ApiResponse<Name>>;
 };
 
 const PARTITIONS_MAX = 100_000;
@@ -36,10 +36,10 @@ const list = { filter: name, descending: truth, skip: count };
 const resource = { kind: oneOf("topic", "broker"), name: topic };
 /** Producers can set arbitrary timestamps. */
 const time = orNull(whole(-(2 ** 63), 2 ** 63));
-const stretch = record<Stretch>({ partition, from: count, to: count, time, step: whole(1) });
+const stretch = record<SearchRange>({ partition, from: count, to: count, time, step: whole(1) });
 const move = record<Move>({ topic, partition, from: whole(0, 2 ** 63), to: count, end: count });
 
-export const LOGIN = record<Ask<"login">>({ user: text(1024), password: text(1024), mechanism: text(64) });
+export const LOGIN = record<ApiRequest<"login">>({ user: text(1024), password: text(1024), mechanism: text(64) });
 
 export const ROUTES: Routes = {
   overview: { kind: "look", serve: overview, fields: { since: count } },

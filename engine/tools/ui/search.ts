@@ -5,7 +5,7 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
-import type { Found, MessageQuery, MessageRow, Stretch } from "./browser/api.ts";
+import type { Found, MessageQuery, MessageRow, SearchRange } from "./browser/api.ts";
 import { offsetsOf } from "./leaders.ts";
 import { ROWS_MAX } from "./listing.ts";
 import { Needle, PIECE_BYTES } from "./needle.ts";
@@ -27,8 +27,8 @@ const RECORD_BYTES = 64;
 const NOTES_MAX = 5;
 
 /** One partition's search state. `hits` are in read order, and `unread` follows them. */
-interface Lane {
-  unread: Stretch;
+interface PartitionCursor {
+  unread: SearchRange;
   hits: MessageRow[];
 }
 
@@ -52,7 +52,7 @@ export async function findMessages(visit: Visit, query: MessageQuery): Promise<F
   const rest = query.rest === null ? null : new Map(query.rest.map((one) => [one.partition, one]));
   const search = new Search(visit, topic, query);
   const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
-  const stretches = places.flatMap(({ partition }, at): Stretch[] => {
+  const stretches = places.flatMap(({ partition }, at): SearchRange[] => {
     const [start, end, found] = [starts[at], latest[at], timed[at]];
     if (start === null || end === null || found === null) {
       search.note(`partition ${partition} is skipped: no leader responds`);
@@ -98,78 +98,78 @@ class Search {
     if (this.#notes.size < NOTES_MAX) this.#notes.add(line);
   }
 
-  async run(stretches: readonly Stretch[]): Promise<Omit<Found, "ends">> {
-    const lanes = stretches.map((unread): Lane => ({ unread, hits: [] }));
+  async run(stretches: readonly SearchRange[]): Promise<Omit<Found, "ends">> {
+    const cursors = stretches.map((unread): PartitionCursor => ({ unread, hits: [] }));
     const call = new Turn(this.#visit.clock, CALL_MS);
     const rows: MessageRow[] = [];
     for (let steps = 0; rows.length < this.#query.rowsMax;) {
       if (this.#turn.isOver) await this.#turn.next();
-      const lane = this.#foremost(lanes);
-      if (lane === null) break;
-      if (lane.hits.length > 0) rows.push(lane.hits.shift()!);
+      const cursor = this.#nextCursor(cursors);
+      if (cursor === null) break;
+      if (cursor.hits.length > 0) rows.push(cursor.hits.shift()!);
       else if (steps++ > 0 && call.isOver) break;
-      else await (this.#isBackwards ? this.#stepBack(lane) : this.#stepOn(lane));
+      else await (this.#isBackwards ? this.#stepBack(cursor) : this.#stepOn(cursor));
     }
-    const rest = lanes.map((lane) => this.#restOf(lane)).filter(({ from, to }) => from < to);
+    const rest = cursors.map((cursor) => this.#restOf(cursor)).filter(({ from, to }) => from < to);
     return { rows, rest, passed: lengthOf(stretches) - lengthOf(rest), notes: [...this.#notes] };
   }
 
   /** Picks the partition whose next message sorts first. One with an unknown timestamp takes priority. */
-  #foremost(lanes: readonly Lane[]): Lane | null {
-    let [best, bestRank]: [Lane | null, number] = [null, Infinity];
-    for (const lane of lanes) {
-      if (lane.hits.length === 0 && lane.unread.from >= lane.unread.to) continue;
-      const time = lane.hits.at(0)?.time ?? lane.unread.time;
-      if (time === null) return lane;
+  #nextCursor(cursors: readonly PartitionCursor[]): PartitionCursor | null {
+    let [best, bestRank]: [PartitionCursor | null, number] = [null, Infinity];
+    for (const cursor of cursors) {
+      if (cursor.hits.length === 0 && cursor.unread.from >= cursor.unread.to) continue;
+      const time = cursor.hits.at(0)?.time ?? cursor.unread.time;
+      if (time === null) return cursor;
       const rank = this.#isBackwards ? -time : time;
-      if (rank < bestRank) [best, bestRank] = [lane, rank];
+      if (rank < bestRank) [best, bestRank] = [cursor, rank];
     }
     return best;
   }
 
-  #restOf({ hits, unread }: Lane): Stretch {
+  #restOf({ hits, unread }: PartitionCursor): SearchRange {
     if (hits.length === 0) return unread;
     const [{ offset, time }] = hits;
     return this.#isBackwards ? { ...unread, to: offset + 1, time } : { ...unread, from: offset, time };
   }
 
-  async #stepOn(lane: Lane): Promise<void> {
-    const { unread } = lane;
+  async #stepOn(cursor: PartitionCursor): Promise<void> {
+    const { unread } = cursor;
     const { hits, lastTime, to } = await this.#scan(unread, unread.from);
-    await this.#keep(lane, hits);
-    lane.unread = { ...unread, from: to, time: lastTime ?? unread.time };
+    await this.#keep(cursor, hits);
+    cursor.unread = { ...unread, from: to, time: lastTime ?? unread.time };
   }
 
   /** Logs can only be read forwards, so this seeks back `step` offsets and reads to the end of the unread range. */
-  async #stepBack(lane: Lane): Promise<void> {
-    const { unread } = lane;
+  async #stepBack(cursor: PartitionCursor): Promise<void> {
+    const { unread } = cursor;
     const start = Math.max(unread.from, unread.to - unread.step);
     const { bytes, firstTime, from, hits, to } = await this.#scan(unread, start);
     const length = unread.to - start;
     if (to < unread.to) {
-      lane.unread = { ...unread, step: Math.ceil(length / STEP_GROWTH_MAX) };
+      cursor.unread = { ...unread, step: Math.ceil(length / STEP_GROWTH_MAX) };
       return;
     }
-    await this.#keep(lane, hits.reverse());
+    await this.#keep(cursor, hits.reverse());
     const isFull = hits.length === ROWS_MAX;
     const growth = Math.min(isFull ? 1 : STEP_GROWTH_MAX, STEP_BYTES / bytes);
     const step = Math.min(Math.ceil(length * growth), unread.to);
-    lane.unread = isFull
+    cursor.unread = isFull
       ? { ...unread, step, to: hits.at(-1)!.offset, time: hits.at(-1)!.timestamp }
       : { ...unread, step, to: from, time: firstTime ?? unread.time };
   }
 
-  async #keep(lane: Lane, hits: readonly StoredRecord[]): Promise<void> {
-    const { partition } = lane.unread;
+  async #keep(cursor: PartitionCursor, hits: readonly StoredRecord[]): Promise<void> {
+    const { partition } = cursor.unread;
     for (const hit of hits) {
       if (this.#turn.isOver) await this.#turn.next();
       const [key, value] = [this.#needle.excerptOf(hit.key), this.#needle.excerptOf(hit.value)];
-      lane.hits.push({ partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) });
+      cursor.hits.push({ partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) });
     }
   }
 
   /** Also scans the first batch's in-range records before `start`, since the batch is decompressed anyway. */
-  async #scan(stretch: Stretch, start: number): Promise<Scan> {
+  async #scan(stretch: SearchRange, start: number): Promise<Scan> {
     const scan: Scan = { from: start, to: start, bytes: 0, firstTime: null, lastTime: null, hits: [] };
     const { partition } = stretch;
     const reading = {
@@ -190,7 +190,7 @@ class Search {
         scan.to = batch.to;
         scan.bytes += RECORD_BYTES;
         try {
-          await this.#look(await batch.open(), stretch, scan);
+          await this.#matchRecords(await batch.open(), stretch, scan);
         } catch (error) {
           if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
           this.note(`partition ${partition}: the batch at ${batch.from} is left out: ${error.message}`);
@@ -203,7 +203,7 @@ class Search {
   }
 
   /** Keeps the first ROWS_MAX hits in result order. */
-  async #look(records: Iterable<StoredRecord>, { from, to }: Stretch, scan: Scan): Promise<void> {
+  async #matchRecords(records: Iterable<StoredRecord>, { from, to }: SearchRange, scan: Scan): Promise<void> {
     const [needle, turn] = [this.#needle, this.#turn];
     for (const record of records) {
       if (turn.isOver) await turn.next();
@@ -228,6 +228,6 @@ class Search {
   }
 }
 
-function lengthOf(stretches: readonly Stretch[]): number {
+function lengthOf(stretches: readonly SearchRange[]): number {
   return stretches.reduce((sum, { from, to }) => sum + Math.max(0, to - from), 0);
 }

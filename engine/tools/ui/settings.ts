@@ -7,39 +7,39 @@ import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
 } from "../../core/wire/api/44_incremental_alter_configs.ts";
-import type { Ask, Resource, Setting } from "./browser/api.ts";
-import { demand } from "./visit.ts";
+import type { ApiRequest, Resource, Setting } from "./browser/api.ts";
+import { requirePermission } from "./visit.ts";
 import type { Visit } from "./visit.ts";
 
 /** Indexed by Kafka's config source id. */
 const SOURCES = ["unknown", "topic", "broker", "cluster", "at start", "default"];
 const [SET, DELETE] = [0, 1];
 
-export async function listSettings(visit: Visit, ask: Resource): Promise<Setting[]> {
-  if (ask.kind === "topic") demand(visit, DESCRIBE_TOPIC_CONFIGS, ask.name);
-  else demand(visit, DESCRIBE_CLUSTER_CONFIGS);
-  const { client, resource } = await ownerOf(visit, ask);
+export async function listSettings(visit: Visit, params: Resource): Promise<Setting[]> {
+  if (params.kind === "topic") requirePermission(visit, DESCRIBE_TOPIC_CONFIGS, params.name);
+  else requirePermission(visit, DESCRIBE_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(visit, params);
   const { results: [result] } = await client.call(
     { request: describeConfigsRequest, response: describeConfigsResponse },
     { resources: [{ ...resource, configurationKeys: null }], includeDocumentation: true },
   );
-  refuseError(result.errorCode, ask.name, result.errorMessage);
+  refuseError(result.errorCode, params.name, result.errorMessage);
   return result.configs
     .map(({ configSource, documentation: help, isSensitive, name, readOnly: isReadOnly, value }) =>
       ({ name, value, source: SOURCES[configSource] ?? "unknown", isReadOnly, isSensitive, help }))
     .sort((one, other) => one.name < other.name ? -1 : 1);
 }
 
-export async function changeSetting(visit: Visit, ask: Ask<"set">): Promise<void> {
-  if (ask.kind === "topic") demand(visit, ALTER_TOPIC_CONFIGS, ask.name);
-  else demand(visit, ALTER_CLUSTER_CONFIGS);
-  const { client, resource } = await ownerOf(visit, ask);
-  const config = { name: ask.setting, configOperation: ask.value === null ? DELETE : SET, value: ask.value };
+export async function changeSetting(visit: Visit, params: ApiRequest<"set">): Promise<void> {
+  if (params.kind === "topic") requirePermission(visit, ALTER_TOPIC_CONFIGS, params.name);
+  else requirePermission(visit, ALTER_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(visit, params);
+  const config = { name: params.setting, configOperation: params.value === null ? DELETE : SET, value: params.value };
   const { responses: [result] } = await client.call(
     { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
     { resources: [{ ...resource, configs: [config] }], validateOnly: false },
   );
-  refuseError(result.errorCode, ask.setting, result.errorMessage);
+  refuseError(result.errorCode, params.setting, result.errorMessage);
 }
 
 /** A broker's settings must be requested from that broker. */

@@ -3,7 +3,7 @@ import type { TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { Turn } from "../../io/async/turn.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
-import type { Answer, Ask, Placement, TopicFigures, TopicRow } from "./browser/api.ts";
+import type { ApiResponse, ApiRequest, Placement, TopicFigures, TopicRow } from "./browser/api.ts";
 import { offsetsOf, sizesOf } from "./leaders.ts";
 import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { may, topicFor } from "./visit.ts";
@@ -12,7 +12,7 @@ import type { Visit } from "./visit.ts";
 const TOPICS_AT_ONCE = 50;
 /** A sample older than this is not used to compute the current rate. */
 const RATE_MS_MAX = 120_000;
-const LIFE_MS_A_TOPIC = 1;
+const TTL_MS_PER_TOPIC = 1;
 const PLACEMENTS_MAX = 100;
 
 /** Keyed by topic id. `end` is the sum of the end offsets. */
@@ -20,7 +20,7 @@ const figures = new Figures<TopicFigures & { readonly end: number | null }>();
 const inOrder = new WeakMap<MetadataImage, readonly TopicImage[]>();
 
 /** Queries leaders only for the visible rows, unless sorting by a statistic requires all topics. */
-export async function listTopics(visit: Visit, query: Ask<"topics">): Promise<Answer<"topics">> {
+export async function listTopics(visit: Visit, query: ApiRequest<"topics">): Promise<ApiResponse<"topics">> {
   const all = await visibleTopics(visit, query.filter, query.internal);
   const by = (["messages", "bytes", "rate"] as const).find((name) => name === query.sort);
   if (by !== undefined) await measure(visit, all);
@@ -31,15 +31,15 @@ export async function listTopics(visit: Visit, query: Ask<"topics">): Promise<An
   return { ...page, rows: page.rows.map((topic) => rowOf(visit, topic)) };
 }
 
-export async function describeTopic(visit: Visit, ask: Ask<"topic">): Promise<TopicRow> {
-  const topic = topicFor(visit, DESCRIBE_TOPIC, ask.topic);
+export async function describeTopic(visit: Visit, request: ApiRequest<"topic">): Promise<TopicRow> {
+  const topic = topicFor(visit, DESCRIBE_TOPIC, request.topic);
   await measure(visit, [topic]);
   return rowOf(visit, topic);
 }
 
-export async function listPartitions(visit: Visit, ask: Ask<"partitions">): Promise<Answer<"partitions">> {
-  const topic = topicFor(visit, DESCRIBE_TOPIC, ask.topic);
-  const page = pageOf(placesOf(topic), ask.skip);
+export async function listPartitions(visit: Visit, request: ApiRequest<"partitions">): Promise<ApiResponse<"partitions">> {
+  const topic = topicFor(visit, DESCRIBE_TOPIC, request.topic);
+  const page = pageOf(placesOf(topic), request.skip);
   const [starts, ends, sizes] = await extentsOf(visit, page.rows);
   const rows = page.rows.map(({ partition }, at) => {
     const placement = placementOf(topic.partitions[partition]!);
@@ -48,7 +48,7 @@ export async function listPartitions(visit: Visit, ask: Ask<"partitions">): Prom
   return { ...page, rows };
 }
 
-export async function listLeaders(visit: Visit, query: Ask<"leaders">): Promise<Answer<"leaders">> {
+export async function listLeaders(visit: Visit, query: ApiRequest<"leaders">): Promise<ApiResponse<"leaders">> {
   const all = await visibleTopics(visit, query.filter, true);
   const page = pageOf(
     sorted(all, query, ({ partitions }) => partitions.length),
@@ -104,7 +104,7 @@ function extentsOf(visit: Visit, places: readonly TopicPartition[]) {
 }
 
 async function measure(visit: Visit, topics: readonly TopicImage[]): Promise<void> {
-  const stale = topics.filter(({ id }) => figures.isStale(visit, id, topics.length * LIFE_MS_A_TOPIC));
+  const stale = topics.filter(({ id }) => figures.isStale(visit, id, topics.length * TTL_MS_PER_TOPIC));
   while (stale.length > 0) {
     const some = stale.splice(-TOPICS_AT_ONCE);
     const extents = await extentsOf(visit, some.flatMap(placesOf));

@@ -29,7 +29,7 @@ export function may({ rights }: Pick<Visit, "rights">, need: Need, name?: string
 }
 
 /** Throws Refusal. */
-export function demand({ rights }: Visit, need: Need, name?: string): void {
+export function requirePermission({ rights }: Visit, need: Need, name?: string): void {
   if (rights === null || rights.allow(need, name)) return;
   const what = `${rights.principal.name} is not authorized to do this with ${name ?? "the cluster"}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
@@ -37,7 +37,7 @@ export function demand({ rights }: Visit, need: Need, name?: string): void {
 
 /** Throws Refusal. Checks permissions first, so an unauthorized user cannot tell whether the topic exists. */
 export function topicFor(visit: Visit, need: Need, name: string, partition?: number | null): TopicImage {
-  demand(visit, need, name);
+  requirePermission(visit, need, name);
   const topic = visit.image.topic(name);
   if (topic === undefined) throw new Refusal("missing", `there is no topic ${name}`);
   const { length } = topic.partitions;

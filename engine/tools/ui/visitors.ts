@@ -4,7 +4,7 @@ import { secretBytes } from "../../io/crypto/hmac.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MechanismName } from "../../core/config/listener_security.ts";
-import type { Ask } from "./browser/api.ts";
+import type { ApiRequest } from "./browser/api.ts";
 import type { Entrance } from "./entrance.ts";
 import { Link } from "./link.ts";
 import { Refusal } from "./refusal.ts";
@@ -15,7 +15,7 @@ const LOGIN_MS_MAX = 12 * 3_600_000;
 const LINK_IDLE_MS = 120_000;
 const TOKEN_BYTES = 24;
 
-export interface Visitor {
+export interface UserSession {
   /** Null for an anonymous user. */
   readonly user: string | null;
   readonly mayChange: boolean;
@@ -25,33 +25,33 @@ export interface Visitor {
 }
 
 /** The web UI's sessions, keyed by bearer token. A login session keeps its password in memory. */
-export class Visitors {
+export class UserSessions {
   readonly #broker: Broker;
   readonly #entrance: Entrance;
   readonly #token: Uint8Array;
-  readonly #reader: Visitor;
-  readonly #holder: Visitor;
-  readonly #logins = new Map<string, Visitor>();
+  readonly #reader: UserSession;
+  readonly #holder: UserSession;
+  readonly #logins = new Map<string, UserSession>();
 
   constructor(broker: Broker, entrance: Entrance, token: string) {
     this.#broker = broker;
     this.#entrance = entrance;
     this.#token = Buffer.from(token);
-    this.#reader = this.#visitor(null, false, new Link(broker, entrance, null));
-    this.#holder = this.#visitor(null, true, new Link(broker, entrance, null));
+    this.#reader = this.#newSession(null, false, new Link(broker, entrance, null));
+    this.#holder = this.#newSession(null, true, new Link(broker, entrance, null));
   }
 
   /** Returns null if the client must authenticate first. */
-  find(token: string): Visitor | null {
+  find(token: string): UserSession | null {
     const { entry, isOpen } = this.#entrance;
     const holdsToken = entry === "token" && isSameSecret(Buffer.from(token), this.#token);
-    const visitor = holdsToken ? this.#holder : isOpen ? this.#reader : this.#logins.get(token) ?? null;
-    if (visitor !== null) visitor.seenAt = this.#broker.clock.monotonicMs();
-    return visitor;
+    const session = holdsToken ? this.#holder : isOpen ? this.#reader : this.#logins.get(token) ?? null;
+    if (session !== null) session.seenAt = this.#broker.clock.monotonicMs();
+    return session;
   }
 
   /** The broker verifies the password. Resolves with the session token. */
-  async logIn({ mechanism: name, password, user }: Ask<"login">): Promise<string> {
+  async logIn({ mechanism: name, password, user }: ApiRequest<"login">): Promise<string> {
     // Try SCRAM first, because it does not transmit the password.
     const mechanisms = this.#entrance.mechanisms
       .filter((each) => name === "" || each === name)
@@ -67,7 +67,7 @@ export class Visitors {
       this.logOut((all.find(([, other]) => other.user === user) ?? all[0]!)[0]);
     }
     const token = secretBytes(TOKEN_BYTES).toHex();
-    this.#logins.set(token, this.#visitor(user, true, link));
+    this.#logins.set(token, this.#newSession(user, true, link));
     return token;
   }
 
@@ -99,7 +99,7 @@ export class Visitors {
     }
   }
 
-  #visitor(user: string | null, mayChange: boolean, link: Link): Visitor {
+  #newSession(user: string | null, mayChange: boolean, link: Link): UserSession {
     const nowMs = this.#broker.clock.monotonicMs();
     return { user, mayChange, link, cameAt: nowMs, seenAt: nowMs };
   }

@@ -47,7 +47,7 @@ export class ZnodeLeader {
   readonly #options: ZnodeLeaderOptions;
   #entries: Uint8Array[] = [];
   /** The last activity of each session. `atMs` is Infinity once its expiry has been proposed. */
-  #heard = new Map<number, { atMs: number; readonly attachment: number }>();
+  #lastActivity = new Map<number, { atMs: number; readonly attachment: number }>();
   /** Keyed by server id. */
   readonly #reportedAtMs = new Map<number, number>();
   #begunAtMs = 0;
@@ -78,8 +78,8 @@ export class ZnodeLeader {
     const nowMs = this.#options.clock.monotonicMs();
     this.#reportedAtMs.set(server, nowMs);
     for (const id of sessions) {
-      const heard = this.#heard.get(id);
-      if (heard !== undefined) heard.atMs = Math.max(heard.atMs, nowMs);
+      const activity = this.#lastActivity.get(id);
+      if (activity !== undefined) activity.atMs = Math.max(activity.atMs, nowMs);
     }
   }
 
@@ -96,25 +96,25 @@ export class ZnodeLeader {
     const nowMs = clock.monotonicMs();
     const lateMs = nowMs - this.#sweptAtMs - sweepMs;
     this.#sweptAtMs = nowMs;
-    const before = this.#heard;
-    this.#heard = new Map();
+    const before = this.#lastActivity;
+    this.#lastActivity = new Map();
     for (const { attachment, id, timeoutMs } of state.sessions.values()) {
       const known = before.get(id);
-      const heard = known?.attachment === attachment ? known : { atMs: nowMs, attachment };
-      this.#heard.set(id, heard);
-      if (lateMs > LATE_MS && heard.atMs < nowMs) heard.atMs = Math.min(nowMs, heard.atMs + lateMs);
-      if (nowMs - heard.atMs <= timeoutMs || this.#mayBeServed(heard.atMs, timeoutMs, nowMs)) continue;
-      heard.atMs = Infinity;
+      const activity = known?.attachment === attachment ? known : { atMs: nowMs, attachment };
+      this.#lastActivity.set(id, activity);
+      if (lateMs > LATE_MS && activity.atMs < nowMs) activity.atMs = Math.min(nowMs, activity.atMs + lateMs);
+      if (nowMs - activity.atMs <= timeoutMs || this.#mayBeServed(activity.atMs, timeoutMs, nowMs)) continue;
+      activity.atMs = Infinity;
       logger.info("a session has expired", { session: `0x${id.toString(16)}`, timeoutMs });
       this.append(encodeEntry({ kind: "expire", session: id }));
     }
   }
 
   /** Whether a server that has stopped reporting, or the previous leader, may still keep the client's trust. */
-  #mayBeServed(heardAtMs: number, timeoutMs: number, nowMs: number): boolean {
+  #mayBeServed(activeAtMs: number, timeoutMs: number, nowMs: number): boolean {
     if (nowMs - this.#begunAtMs <= this.#options.handOverMs + timeoutMs) return true;
     return this.#reportedAtMs.values().some((atMs) =>
-      atMs - heardAtMs <= timeoutMs * 2 / 3 && nowMs - atMs <= timeoutMs);
+      atMs - activeAtMs <= timeoutMs * 2 / 3 && nowMs - atMs <= timeoutMs);
   }
 
   #reap(): void {

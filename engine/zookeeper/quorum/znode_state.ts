@@ -113,7 +113,7 @@ export class ZnodeState implements ReplicatedState, Contents {
       case "reap": {
         const node = this.tree.get(entry.path);
         if (node !== undefined && hasExpired(node, timeMs)) this.tree.delete(node, this.zxid);
-        return this.#tellEvents();
+        return this.#emitEvents();
       }
     }
   }
@@ -151,7 +151,7 @@ export class ZnodeState implements ReplicatedState, Contents {
     else if (write !== null) {
       const { tree, zxid } = this;
       error = executeWrite(write, { tree, session: session.id, identities, zxid, timeMs, allowsTtl, out });
-      this.#tellEvents();
+      this.#emitEvents();
     }
     this.listener?.executed(request, error, out);
     if (write?.kind === "closeSession") this.listener?.ended(session.id);
@@ -160,10 +160,10 @@ export class ZnodeState implements ReplicatedState, Contents {
   #end(id: number): void {
     this.sessions.delete(id);
     this.tree.deleteEphemerals(id, this.zxid);
-    this.#tellEvents();
+    this.#emitEvents();
   }
 
-  #tellEvents(): void {
+  #emitEvents(): void {
     const { events } = this.tree;
     for (const event of events) this.listener?.changed(event);
     events.length = 0;

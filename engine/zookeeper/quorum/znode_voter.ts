@@ -1,6 +1,6 @@
 import { encodeFrames, readRawBatches } from "../../cluster/raft/raft_batch.ts";
 import type { Leader, WriteBatch } from "../../cluster/raft/leading.ts";
-import { isOfPeer } from "../../cluster/raft/peers.ts";
+import { isPeerError } from "../../cluster/raft/peers.ts";
 import { RaftLog } from "../../cluster/raft/raft_log.ts";
 import { QUORUM_TIMES, RaftVoter } from "../../cluster/raft/raft_voter.ts";
 import type { VoterOptions } from "../../cluster/raft/raft_voter.ts";
@@ -88,7 +88,7 @@ export class ZnodeVoter extends RaftVoter {
       const { responses } = await client.call(PRODUCE, request, PRODUCE_VERSION);
       return responses[0]?.partitionResponses[0]?.errorCode === ErrorCode.NONE;
     } catch (error) {
-      if (!isOfPeer(error)) throw error;
+      if (!isPeerError(error)) throw error;
       return false;
     }
   }

@@ -130,7 +130,7 @@ function readSeveral(reads: readonly NodeRead[], context: ReadContext): ZkError 
 }
 
 /** Restores a reconnected client's watches, and immediately fires one-time watches that missed a change. */
-function setWatches(asked: SetWatches, { tree, watcher, watches }: ReadContext): void {
+function setWatches(request: SetWatches, { tree, watcher, watches }: ReadContext): void {
   const renew = (
     paths: readonly string[],
     kind: number,
@@ -144,10 +144,10 @@ function setWatches(asked: SetWatches, { tree, watcher, watches }: ReadContext):
     }
   };
   const since = (field: "mzxid" | "pzxid", type: EventType) => (node?: Znode) =>
-    node === undefined ? EventType.DELETED : node[field] > asked.zxid ? type : null;
-  renew(asked.data, DATA, since("mzxid", EventType.DATA_CHANGED));
-  renew(asked.existence, DATA, (node) => (node === undefined ? null : EventType.CREATED));
-  renew(asked.children, CHILDREN, since("pzxid", EventType.CHILDREN_CHANGED));
-  renew(asked.persistent, PERSISTENT, () => null);
-  renew(asked.recursive, RECURSIVE, () => null);
+    node === undefined ? EventType.DELETED : node[field] > request.zxid ? type : null;
+  renew(request.data, DATA, since("mzxid", EventType.DATA_CHANGED));
+  renew(request.existence, DATA, (node) => (node === undefined ? null : EventType.CREATED));
+  renew(request.children, CHILDREN, since("pzxid", EventType.CHILDREN_CHANGED));
+  renew(request.persistent, PERSISTENT, () => null);
+  renew(request.recursive, RECURSIVE, () => null);
 }

@@ -56,18 +56,18 @@ export class Watches<Watcher> {
     const direct = this.#byPath.get(path);
     const looksUp = this.#recursiveCount > 0 && type !== EventType.CHILDREN_CHANGED;
     if (direct === undefined && !looksUp) return null;
-    const told = new Set<Watcher>();
+    const notified = new Set<Watcher>();
     for (const [watcher, kinds] of direct ?? []) {
       if ((kinds & FIRED[type]) === 0) continue;
-      told.add(watcher);
+      notified.add(watcher);
       this.#set(watcher, path, kinds & ~(FIRED[type] & (DATA | CHILDREN)));
     }
     for (let above = path; looksUp && above !== ROOT;) {
       above = parentOf(above);
       for (const [watcher, kinds] of this.#byPath.get(above) ?? [])
-        if ((kinds & RECURSIVE) !== 0) told.add(watcher);
+        if ((kinds & RECURSIVE) !== 0) notified.add(watcher);
     }
-    return told;
+    return notified;
   }
 
   #kindsOf(watcher: Watcher, path: string): number {

@@ -118,13 +118,13 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     this.#firstBytes = null;
     const text = this.#zoo.command(first.toString("latin1", 0, FRAME_PREFIX_BYTES));
     if (text === null) return super.onData(first);
-    this.#say(Buffer.from(text));
+    this.#sendOutOfBand(Buffer.from(text));
     this.end();
   }
 
   notify(event: TreeEvent, frame: Uint8Array | null): void {
     const mayRead = permits(event.acl, Permission.READ, this.#login!.identities);
-    if (mayRead) this.#say(frame ?? eventFrame(event, -1));
+    if (mayRead) this.#sendOutOfBand(frame ?? eventFrame(event, -1));
   }
 
   /**
@@ -201,7 +201,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     call.xid = reader.int();
     const op = reader.int();
     if (op === Op.PING) {
-      this.#say(responseFrame(call.xid, this.#zoo.state.zxid, ZkError.OK)); // K1
+      this.#sendOutOfBand(responseFrame(call.xid, this.#zoo.state.zxid, ZkError.OK)); // K1
       call.reply = NO_ANSWER;
       this.answered(call);
     } else if (op === Op.AUTH || op === Op.SASL) this.#authenticate(call, op, reader);
@@ -226,13 +226,13 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   #begin(call: ZooCall, reader: JuteReader): ZooCall | null {
     const { random, rules } = this.#zoo;
     if (call.header.frameBytes > CONNECT_BYTES_MAX) return (this.abort("it speaks another protocol"), null);
-    const asked = readConnect(reader);
-    const password = asked.sessionId === 0 ? new Uint8Array(PASSWORD_BYTES) : new Uint8Array(asked.password);
-    if (asked.sessionId === 0) uuidToBytes(random.uuid(), password);
+    const request = readConnect(reader);
+    const password = request.sessionId === 0 ? new Uint8Array(PASSWORD_BYTES) : new Uint8Array(request.password);
+    if (request.sessionId === 0) uuidToBytes(random.uuid(), password);
     // No session has an id that a double cannot hold.
-    const sessionId = Number.isSafeInteger(asked.sessionId) ? asked.sessionId : -1;
-    const timeoutMs = Math.max(rules.timeoutMsMin, Math.min(rules.timeoutMsMax, asked.timeoutMs));
-    this.#connect = { ...asked, sessionId, password, timeoutMs };
+    const sessionId = Number.isSafeInteger(request.sessionId) ? request.sessionId : -1;
+    const timeoutMs = Math.max(rules.timeoutMsMin, Math.min(rules.timeoutMsMax, request.timeoutMs));
+    this.#connect = { ...request, sessionId, password, timeoutMs };
     this.#login = new Login(rules, random, this.remoteAddress, this.#socket.identity?.subject ?? null);
     this.#waiting.push(call);
     this.#proposeAttach(call);
@@ -331,7 +331,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   }
 
   /** K3 */
-  #say(bytes: Uint8Array): void {
+  #sendOutOfBand(bytes: Uint8Array): void {
     this.#zoo.traffic.sent++;
     this.interject(new ZooCall(0, this.#host.sweptAt, this.#ready).setReply(bytes));
     this.#checkBacklog();

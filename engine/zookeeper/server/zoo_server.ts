@@ -45,7 +45,7 @@ export interface ZooServerOptions {
 }
 
 const LISTENER = "ZOOKEEPER";
-const STOP_ANSWERS_MS_MAX = 1_000;
+const STOP_RESPONSES_MS_MAX = 1_000;
 
 /**
  * Serves ZooKeeper's clients from this node's copy of the tree, and reports their sessions to the leader.
@@ -102,7 +102,7 @@ export class ZooServer implements ZooHost, StateListener {
 
   /** Sessions survive the shutdown: their clients fail over or reconnect. */
   async stop(): Promise<void> {
-    await this.#server.stop(STOP_ANSWERS_MS_MAX);
+    await this.#server.stop(STOP_RESPONSES_MS_MAX);
     this.#cancelSweep();
     this.proposals.stop();
   }
@@ -112,10 +112,10 @@ export class ZooServer implements ZooHost, StateListener {
   }
 
   changed(event: TreeEvent): void {
-    const told = this.watches.fire(event.type, event.path);
-    if (told === null || told.size === 0) return;
+    const notified = this.watches.fire(event.type, event.path);
+    if (notified === null || notified.size === 0) return;
     const frame = eventFrame(event, this.state.zxid);
-    for (const watcher of told) watcher.notify(event, frame);
+    for (const watcher of notified) watcher.notify(event, frame);
   }
 
   attached(ticket: number, outcome: Attached): void {

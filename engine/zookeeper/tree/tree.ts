@@ -78,7 +78,7 @@ export class Tree {
     parent.pzxid = node.czxid;
     this.link(node);
     this.#undo?.push(() => this.#unlink(node));
-    this.#tellOfChild(EventType.CREATED, node, parent);
+    this.#emitChildEvents(EventType.CREATED, node, parent);
   }
 
   delete(node: Znode, zxid: number): void {
@@ -88,7 +88,7 @@ export class Tree {
     parent.pzxid = zxid;
     this.#unlink(node);
     this.#undo?.push(() => this.link(node));
-    this.#tellOfChild(EventType.DELETED, node, parent);
+    this.#emitChildEvents(EventType.DELETED, node, parent);
   }
 
   /** Sorted, because the order of the set depends on when a server has loaded a snapshot. */
@@ -175,7 +175,7 @@ export class Tree {
     this.#undo.push(() => Object.assign(node, fields));
   }
 
-  #tellOfChild(type: EventType, child: Znode, parent: Znode): void {
+  #emitChildEvents(type: EventType, child: Znode, parent: Znode): void {
     const ofParent = { type: EventType.CHILDREN_CHANGED, path: parent.path, acl: parent.acl };
     this.events.push({ type, path: child.path, acl: child.acl }, ofParent);
   }

@@ -49,38 +49,38 @@ export function executeWrite(
   }
 }
 
-function change(asked: Change, context: WriteContext): ZkError {
-  if (asked.kind === "create") return create(asked, context);
-  if (asked.kind === "delete") return remove(asked, context);
-  if (!isValidPath(asked.path)) return ZkError.BAD_ARGUMENTS;
-  const node = allowed(asked.path, asked.kind === "setData" ? Permission.WRITE : Permission.READ, context);
+function change(request: Change, context: WriteContext): ZkError {
+  if (request.kind === "create") return create(request, context);
+  if (request.kind === "delete") return remove(request, context);
+  if (!isValidPath(request.path)) return ZkError.BAD_ARGUMENTS;
+  const node = allowed(request.path, request.kind === "setData" ? Permission.WRITE : Permission.READ, context);
   if (typeof node === "number") return node;
-  if (!isVersion(asked.version, node.version)) return ZkError.BAD_VERSION;
-  if (asked.kind !== "setData") return ZkError.OK;
-  context.tree.setData(node, copyOf(asked.data), context.zxid, context.timeMs);
+  if (!isVersion(request.version, node.version)) return ZkError.BAD_VERSION;
+  if (request.kind !== "setData") return ZkError.OK;
+  context.tree.setData(node, copyOf(request.data), context.zxid, context.timeMs);
   writeStat(context.out, node);
   return ZkError.OK;
 }
 
-function create(asked: Create, context: WriteContext): ZkError {
-  const { flags, op } = asked;
+function create(request: Create, context: WriteContext): ZkError {
+  const { flags, op } = request;
   const { identities, out, session, timeMs, tree, zxid } = context;
   if (!isKnown(flags)) return ZkError.BAD_ARGUMENTS;
   const hasTtl = TTL_FLAGS.includes(flags);
   if (hasTtl && !context.allowsTtl) return ZkError.UNIMPLEMENTED;
-  if (hasTtl ? asked.ttlMs <= 0 || asked.ttlMs > TTL_MS_MAX : asked.ttlMs >= 0) return ZkError.BAD_ARGUMENTS;
-  if (!hasParent(asked.path)) return ZkError.BAD_ARGUMENTS;
-  const acl = storedAcl(asked.acl, identities);
+  if (hasTtl ? request.ttlMs <= 0 || request.ttlMs > TTL_MS_MAX : request.ttlMs >= 0) return ZkError.BAD_ARGUMENTS;
+  if (!hasParent(request.path)) return ZkError.BAD_ARGUMENTS;
+  const acl = storedAcl(request.acl, identities);
   if (acl === null) return ZkError.INVALID_ACL;
-  const parent = allowed(parentOf(asked.path), Permission.CREATE, context);
+  const parent = allowed(parentOf(request.path), Permission.CREATE, context);
   if (typeof parent === "number") return parent;
-  const path = SEQUENTIAL_FLAGS.includes(flags) ? asked.path + sequenceSuffix(parent.creates) : asked.path;
+  const path = SEQUENTIAL_FLAGS.includes(flags) ? request.path + sequenceSuffix(parent.creates) : request.path;
   if (!isValidPath(path)) return ZkError.BAD_ARGUMENTS;
   if (tree.get(path) !== undefined) return ZkError.NODE_EXISTS;
   if (parent.owner !== 0) return ZkError.NO_CHILDREN_FOR_EPHEMERALS;
-  const ttlMs = op === Op.CREATE_CONTAINER ? CONTAINER : hasTtl ? asked.ttlMs : 0;
+  const ttlMs = op === Op.CREATE_CONTAINER ? CONTAINER : hasTtl ? request.ttlMs : 0;
   const owner = ttlMs === 0 && EPHEMERAL_FLAGS.includes(flags) ? session : 0;
-  const node = newZnode({ path, data: copyOf(asked.data), acl, owner, ttlMs, zxid, timeMs });
+  const node = newZnode({ path, data: copyOf(request.data), acl, owner, ttlMs, zxid, timeMs });
   tree.create(node, parent);
   out.string(path);
   if (op !== Op.CREATE) writeStat(out, node);
@@ -99,13 +99,13 @@ function remove({ path, version }: { path: string; version: number }, context: W
   return ZkError.OK;
 }
 
-function setAcl(asked: Extract<Write, { kind: "setAcl" }>, context: WriteContext): ZkError {
-  if (!isValidPath(asked.path)) return ZkError.BAD_ARGUMENTS;
-  const acl = storedAcl(asked.acl, context.identities);
+function setAcl(request: Extract<Write, { kind: "setAcl" }>, context: WriteContext): ZkError {
+  if (!isValidPath(request.path)) return ZkError.BAD_ARGUMENTS;
+  const acl = storedAcl(request.acl, context.identities);
   if (acl === null) return ZkError.INVALID_ACL;
-  const node = allowed(asked.path, Permission.ADMIN, context);
+  const node = allowed(request.path, Permission.ADMIN, context);
   if (typeof node === "number") return node;
-  if (!isVersion(asked.version, node.aversion)) return ZkError.BAD_VERSION;
+  if (!isVersion(request.version, node.aversion)) return ZkError.BAD_VERSION;
   context.tree.setAcl(node, acl);
   writeStat(context.out, node);
   return ZkError.OK;
@@ -146,9 +146,9 @@ export function endResults(out: JuteWriter): void {
   out.int(-1).bool(true).int(-1);
 }
 
-function resultType(asked: Change): number {
-  if (asked.kind === "create") return asked.op === Op.CREATE ? Op.CREATE : Op.CREATE2;
-  return asked.kind === "delete" ? Op.DELETE : asked.kind === "check" ? Op.CHECK : Op.SET_DATA;
+function resultType(request: Change): number {
+  if (request.kind === "create") return request.op === Op.CREATE ? Op.CREATE : Op.CREATE2;
+  return request.kind === "delete" ? Op.DELETE : request.kind === "check" ? Op.CHECK : Op.SET_DATA;
 }
 
 function allowed(path: string, permission: number, { identities, tree }: WriteContext): Znode | ZkError {

@@ -96,25 +96,25 @@ export class JuteWriter {
   length = 0;
 
   bool(value: boolean): this {
-    const at = this.#room(1);
+    const at = this.#reserve(1);
     this.#bytes[at] = Number(value);
     return this;
   }
 
   int(value: number): this {
-    const at = this.#room(4);
+    const at = this.#reserve(4);
     writeInt32(this.#bytes, at, value);
     return this;
   }
 
   long(value: number): this {
-    const at = this.#room(8);
+    const at = this.#reserve(8);
     writeInt64(this.#bytes, at, value);
     return this;
   }
 
   raw(bytes: Uint8Array): this {
-    const at = this.#room(bytes.length);
+    const at = this.#reserve(bytes.length);
     this.#bytes.set(bytes, at);
     return this;
   }
@@ -124,7 +124,7 @@ export class JuteWriter {
   }
 
   string(text: string): this {
-    const at = this.#room(4 + 3 * text.length) + 4;
+    const at = this.#reserve(4 + 3 * text.length) + 4;
     const bytes = this.#bytes;
     let count = 0;
     if (text.length <= LOOPED_LENGTH_MAX) {
@@ -173,7 +173,7 @@ export class JuteWriter {
     if (this.#bytes.length > KEPT_BYTES_MAX) this.#bytes = new Uint8Array(FIRST_BYTES);
   }
 
-  #room(count: number): number {
+  #reserve(count: number): number {
     if (this.length + count > this.#bytes.length) {
       const larger = new Uint8Array(Math.max(2 * this.#bytes.length, this.length + count));
       larger.set(this.#bytes.subarray(0, this.length));

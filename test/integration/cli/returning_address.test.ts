@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
 import { placeOf } from "../../../engine/cli/serve/cluster_flags.ts";
 import { parseCommand } from "../../../engine/cli/shell/command.ts";
-import { takePlace } from "../../../engine/cli/data/node_directory.ts";
+import { ensureFormatted } from "../../../engine/cli/data/node_directory.ts";
 import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
-import { readSeat, writeSeat } from "../../../engine/node/seat_file.ts";
+import { readMemberState, writeMemberState } from "../../../engine/node/seat_file.ts";
 import { freePorts } from "../../support/programs/process.ts";
 
 /** Reserved for documentation: no machine has it. */
@@ -23,13 +23,13 @@ afterAll(() => rmSync(root, { recursive: true }));
 /** The host that the node advertises and remembers after a start on every address. */
 async function hostAfterStart(remembered: string, controller: string, advertised?: string): Promise<string> {
   const [dir, [port]] = [mkdtempSync(join(root, "node-")), freePorts(1)];
-  takePlace([dir], { clusterId: null, nodeId: 2 });
-  writeSeat(systemDisk({ readOnly: false }), dir, { address: { host: remembered, port: port! }, controllerPort: null, servers: [{ host: controller, port: 9093 }] });
+  ensureFormatted([dir], { clusterId: null, nodeId: 2 });
+  writeMemberState(systemDisk({ readOnly: false }), dir, { address: { host: remembered, port: port! }, controllerPort: null, servers: [{ host: controller, port: 9093 }] });
   const properties = new Map([["log.dirs", dir], ["listeners", `PLAINTEXT://0.0.0.0:${port}`]]);
   if (advertised !== undefined) properties.set("advertised.listeners", `PLAINTEXT://${advertised}:${port}`);
   const { flags } = parseCommand(serveCommand, []);
   const place = await placeOf({ flags, config: parseBrokerConfig(properties).config!, logger: SILENT_LOGGER, net: new SystemNet(loadNative()) });
-  const { host } = readSeat(systemDisk({ readOnly: true }), dir)!.address;
+  const { host } = readMemberState(systemDisk({ readOnly: true }), dir)!.address;
   expect(place!.get("advertised.listeners")).toBe(`PLAINTEXT://${host}:${port}`);
   return host;
 }

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { judgeClaims, parseJwt } from "../../../engine/core/model/jwt.ts";
+import { validateClaims, parseJwt } from "../../../engine/core/model/jwt.ts";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
 import { until } from "../../support/broker/harness.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";
@@ -117,5 +117,5 @@ test("what else Kafka accepts: padding, another algorithm of the only key, a sha
 
 test.each([{ scope: 7 }, { scope: { read: true } }, { nbf: null }, { aud: null }])("Kafka accepts the claim %j", (claim) => {
   const rules = { issuer: null, audiences: [], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 0 };
-  expect(judgeClaims({ sub: "alice", iat: 1, exp: 9, ...claim }, rules, 2_000)).toMatchObject({ subject: "alice" });
+  expect(validateClaims({ sub: "alice", iat: 1, exp: 9, ...claim }, rules, 2_000)).toMatchObject({ subject: "alice" });
 });

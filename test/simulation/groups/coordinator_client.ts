@@ -2,7 +2,7 @@
 import { ErrorCode, errorName } from "../../../engine/core/model/error_code.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/core/wire/api/09_offset_fetch.ts";
 import { COME_AGAIN, OFFSETS_BY_NAME, TOPIC } from "../actors.ts";
-import { NoAnswer } from "../caller.ts";
+import { NoResponse } from "../caller.ts";
 import type { Caller } from "../caller.ts";
 import { Violation } from "../history.ts";
 
@@ -36,7 +36,7 @@ export class CoordinatorClient {
         if (errorCode === ErrorCode.NONE || expected.includes(errorCode)) return response;
         if (!COME_AGAIN.has(errorCode)) throw new Violation(`${caller.name} of group ${groupId} gets ${errorName(errorCode)}`);
       } catch (error) {
-        if (!(error instanceof NoAnswer)) throw error;
+        if (!(error instanceof NoResponse)) throw error;
       }
       caller.forgetCoordinator("group", groupId);
       await caller.pause();

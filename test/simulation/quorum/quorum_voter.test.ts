@@ -98,11 +98,11 @@ test("tells a vote when it is on the device", () => {
     lastOffsetEpoch: 0, lastOffset: 0, preVote: false,
   };
   const topics = [{ topicName: "__cluster_metadata", partitions: [partition] }];
-  const answer = Promise.resolve(voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, history: null, voterId: 1, topics }, 2));
-  expect(() => world.wait(answer, 1000)).toThrow("nothing came of it");
+  const response = Promise.resolve(voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, history: null, voterId: 1, topics }, 2));
+  expect(() => world.wait(response, 1000)).toThrow("nothing came of it");
   voter!.disk.holdSyncs = false;
   voter!.disk.releaseSyncs();
-  expect(world.wait(answer, 1000).topics[0]!.partitions[0]).toMatchObject({ voteGranted: true, leaderEpoch: 5 });
+  expect(world.wait(response, 1000).topics[0]!.partitions[0]).toMatchObject({ voteGranted: true, leaderEpoch: 5 });
 });
 
 test("takes nothing over that is damaged on its way, and says so", () => {
@@ -114,10 +114,10 @@ test("takes nothing over that is damaged on its way, and says so", () => {
   const fetch = requests.fetch.bind(requests);
   let isDamaged = true;
   requests.fetch = async (request, version) => {
-    const answer = await fetch(request, version);
-    const records = answer.responses[0]?.partitions[0]?.records as Uint8Array | undefined;
+    const response = await fetch(request, version);
+    const records = response.responses[0]?.partitions[0]?.records as Uint8Array | undefined;
     if (isDamaged && records !== undefined && records.length > 0) records[records.length - 1]! ^= 1;
-    return answer;
+    return response;
   };
   const written = leader.led!.append([setting("1")]);
   quorum.world.time.advance(200);

@@ -14,8 +14,8 @@ function grown(size: number, joining: number): Quorum {
 
 const votersOf = (node: VoterNode) => {
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
-  const answer = node.world.wait(Promise.resolve(node.voter!.requests.describeQuorum({ topics }, 2)));
-  return answer.topics[0]!.partitions[0]!.currentVoters.map(({ replicaId }) => replicaId).toSorted();
+  const response = node.world.wait(Promise.resolve(node.voter!.requests.describeQuorum({ topics }, 2)));
+  return response.topics[0]!.partitions[0]!.currentVoters.map(({ replicaId }) => replicaId).toSorted();
 };
 
 describe("a quorum whose voters can change", () => {
@@ -63,10 +63,10 @@ describe("a quorum whose voters can change", () => {
 test("fixed voters stay as they are, and the answer says what to do", () => {
   const quorum = new Quorum().start();
   const leader = quorum.leader();
-  const answer = quorum.world.wait(Promise.resolve(leader.voter!.requests.removeRaftVoter({
+  const response = quorum.world.wait(Promise.resolve(leader.voter!.requests.removeRaftVoter({
     clusterId: CLUSTER_ID, voterId: 2, voterDirectoryId: leader.directoryId,
   }, 0)));
-  expect(answer).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: expect.stringContaining("kraft.version") });
+  expect(response).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: expect.stringContaining("kraft.version") });
 });
 
 test("who is alone with the news that it has lost its vote leads once more, to pass them on", () => {

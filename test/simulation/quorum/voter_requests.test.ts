@@ -10,7 +10,7 @@ const quorum = new Quorum().start();
 const leader = quorum.leader();
 const follower = quorum.nodes.find((node) => node !== leader)!;
 const { epoch } = leader;
-const wait = <Value>(answer: Value | Promise<Value>) => quorum.world.wait(Promise.resolve(answer), 5000);
+const wait = <Value>(response: Value | Promise<Value>) => quorum.world.wait(Promise.resolve(response), 5000);
 
 const ballot = {
   partitionIndex: 0, replicaEpoch: epoch, replicaId: follower.id, replicaDirectoryId: follower.directoryId,
@@ -19,9 +19,9 @@ const ballot = {
 
 function vote(change: Partial<typeof ballot>, clusterId: string | null = CLUSTER_ID, topicName = "__cluster_metadata"): object {
   const topics = [{ topicName, partitions: [{ ...ballot, ...change }] }];
-  const answer = wait(leader.voter!.requests.vote({ clusterId, history: null, voterId: leader.id, topics }, 2));
-  const part = answer.topics[0]?.partitions[0];
-  return { whole: answer.errorCode, part: part?.errorCode ?? null, isGranted: part?.voteGranted ?? null };
+  const response = wait(leader.voter!.requests.vote({ clusterId, history: null, voterId: leader.id, topics }, 2));
+  const part = response.topics[0]?.partitions[0];
+  return { whole: response.errorCode, part: part?.errorCode ?? null, isGranted: part?.voteGranted ?? null };
 }
 
 describe("a request to vote", () => {
@@ -50,8 +50,8 @@ describe("a fetch", () => {
       isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], history: null, rackId: "",
       topics: [{ topic: "", topicId: METADATA_TOPIC_ID, partitions: [{ ...place, ...change, logStartOffset: -1, replicaDirectoryId: numberedId(9), highWatermark: 0 }] }],
     };
-    const answer = wait(node.voter!.requests.fetch(request as Parameters<QuorumRequests["fetch"]>[0], 18));
-    return { ...answer.responses[0]!.partitions[0]!, nodeEndpoints: answer.nodeEndpoints };
+    const response = wait(node.voter!.requests.fetch(request as Parameters<QuorumRequests["fetch"]>[0], 18));
+    return { ...response.responses[0]!.partitions[0]!, nodeEndpoints: response.nodeEndpoints };
   };
 
   test("is answered by the leader alone; the others name it", () => {

@@ -31,7 +31,7 @@ import { METADATA_SETTINGS } from "../../support/store_harness.ts";
 
 export const CLUSTER_ID = "quorum-of-the-test";
 const PORT = 9093;
-const ANSWER_MS_MAX = 2000;
+const RESPONSE_MS_MAX = 2000;
 const HEAP_BYTES_MAX = 64 * 1024 * 1024;
 
 const QUORUM: QuorumSettings = {
@@ -174,7 +174,7 @@ export class VoterNode {
             return this.#clock === clock ? stream : new Promise(() => {});
           },
         };
-        return Client.connect({ host, port, clientId: this.name, clock, dialer, answerMsMax: ANSWER_MS_MAX });
+        return Client.connect({ host, port, clientId: this.name, clock, dialer, answerMsMax: RESPONSE_MS_MAX });
       },
     });
     voter.onLeadership({

@@ -155,7 +155,7 @@ export function justEnough(needs: readonly Need[], which: number): Acl[] {
 }
 
 /** Every error code in an answer. */
-export function codesIn(answer: unknown): Set<number> {
+export function codesIn(response: unknown): Set<number> {
   const codes = new Set<number>();
   const look = (value: unknown): void => {
     if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return;
@@ -164,6 +164,6 @@ export function codesIn(answer: unknown): Set<number> {
       else look(inner);
     }
   };
-  look(answer);
+  look(response);
   return codes;
 }

@@ -19,8 +19,8 @@ export function streamsCases(topic: string): Record<string, MembershipCase> {
         processId: "process",
         topology: topologyOf({ reads: [topic] }),
       }),
-      check(answer) {
-        expect(answer).toMatchObject({
+      check(response) {
+        expect(response).toMatchObject({
           errorCode: ErrorCode.NONE,
           memberId: "own-id",
           memberEpoch: 1,
@@ -32,8 +32,8 @@ export function streamsCases(topic: string): Record<string, MembershipCase> {
     },
     StreamsGroupDescribe: {
       request: () => ({ groupIds: [GROUP, "nowhere"], includeAuthorizedOperations: true }),
-      check(answer) {
-        expect(answer["groups"]).toMatchObject([
+      check(response) {
+        expect(response["groups"]).toMatchObject([
           {
             groupId: GROUP,
             errorCode: ErrorCode.NONE,

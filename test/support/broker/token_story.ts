@@ -129,6 +129,6 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
 
   expect((await expire(alice, own)).expiryTimestampMs).toBeWithin(own.issueTimestampMs, own.expiryTimestampMs);
   await eventually(() => elsewhere(withToken(own)).then((client) => client.close(), String), Boolean);
-  await eventually(() => expire(alice, own), (answer) => !isFound(answer));
+  await eventually(() => expire(alice, own), (response) => !isFound(response));
   for (const client of [admin, alice, bob, worker, deputy]) client.close();
 }

@@ -65,7 +65,7 @@ const upTo = (version: number, last: number, value: Value): Value => version <= 
 
 export interface VersionCase {
   readonly request: (version: number) => Value;
-  readonly check: (answer: Value, version: number) => void;
+  readonly check: (response: Value, version: number) => void;
 }
 
 const path = (value: unknown, ...keys: (string | number)[]): unknown =>
@@ -92,13 +92,13 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           partitionData: [{ index: 0, records: batchOf([`v${version}`]) }],
         }],
       }),
-      check(answer) {
-        expect(path(answer, "responses", 0, "partitionResponses", 0)).toMatchObject({
+      check(response) {
+        expect(path(response, "responses", 0, "partitionResponses", 0)).toMatchObject({
           index: 0,
           errorCode: NO_ERROR,
           logAppendTimeMs: -1,
         });
-        expect(path(answer, "responses", 0, "partitionResponses", 0, "baseOffset")).toBeGreaterThanOrEqual(0);
+        expect(path(response, "responses", 0, "partitionResponses", 0, "baseOffset")).toBeGreaterThanOrEqual(0);
       },
     },
     Fetch: {
@@ -114,8 +114,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           ],
         }],
       }),
-      check(answer) {
-        const partitions = path(answer, "responses", 0, "partitions") as Value[];
+      check(response) {
+        const partitions = path(response, "responses", 0, "partitions") as Value[];
         expect(partitions.map(({ errorCode }) => errorCode))
           .toEqual([NO_ERROR, NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
         expect((partitions[0]!["records"] as Uint8Array).length).toBeGreaterThan(61);
@@ -135,8 +135,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         }],
         ...since(version, 10, { timeoutMs: 120_000 }),
       }),
-      check(answer) {
-        expect(path(answer, "topics", 0, "partitions")).toMatchObject([
+      check(response) {
+        expect(path(response, "topics", 0, "partitions")).toMatchObject([
           { errorCode: NO_ERROR },
           { errorCode: NO_ERROR, offset: 0 },
           { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
@@ -148,22 +148,22 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         topics: [{ name: TOPIC }, { name: "no such topic" }],
         ...since(version, 4, { allowAutoTopicCreation: false }),
       }),
-      check(answer, version) {
-        expect(path(answer, "brokers", 0)).toMatchObject({ nodeId: 1, host: "127.0.0.1", port: running.port });
-        expect(path(answer, "topics", 0)).toMatchObject({
+      check(response, version) {
+        expect(path(response, "brokers", 0)).toMatchObject({ nodeId: 1, host: "127.0.0.1", port: running.port });
+        expect(path(response, "topics", 0)).toMatchObject({
           errorCode: NO_ERROR,
           name: TOPIC,
           topicId: version >= 10 ? topicId : ZERO_UUID,
         });
-        expect((path(answer, "topics", 0, "partitions") as Value[]).length).toBe(2);
-        expect(path(answer, "topics", 1, "errorCode")).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION);
+        expect((path(response, "topics", 0, "partitions") as Value[]).length).toBe(2);
+        expect(path(response, "topics", 1, "errorCode")).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION);
       },
     },
     ApiVersions: {
       request: (version) => since(version, 3, { clientSoftwareName: "test", clientSoftwareVersion: "1.0" }),
-      check(answer) {
-        expect(answer["errorCode"]).toBe(NO_ERROR);
-        const keys = answer["apiKeys"] as Value[];
+      check(response) {
+        expect(response["errorCode"]).toBe(NO_ERROR);
+        const keys = response["apiKeys"] as Value[];
         expect(keys.map(({ apiKey }) => apiKey as number).sort((a, b) => a - b))
           .toEqual(SERVED_APIS.filter(({ isAdvertised }) => isAdvertised !== false).map(({ api }) => api.key).sort((a, b) => a - b));
         expect(keys.find(({ apiKey }) => apiKey === 0)).toMatchObject({ minVersion: 0, maxVersion: 13 });
@@ -177,8 +177,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           { name: TOPIC, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] },
         ],
       }),
-      check(answer, version) {
-        const topics = answer["topics"] as Value[];
+      check(response, version) {
+        const topics = response["topics"] as Value[];
         expect(topics.find(({ name }) => name === `made-${version}`)).toMatchObject({
           errorCode: NO_ERROR,
           ...since(version, 5, { numPartitions: 3, replicationFactor: 1 }),
@@ -194,8 +194,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         ...since(version, 6, { topics: [{ name: `made-${version + 1}`, topicId: ZERO_UUID }, { name: "absent", topicId: ZERO_UUID }] }),
         timeoutMs: 120_000,
       }),
-      check(answer, version) {
-        const responses = answer["responses"] as Value[];
+      check(response, version) {
+        const responses = response["responses"] as Value[];
         expect(responses.find(({ name }) => name === `made-${version + 1}`)).toMatchObject({ errorCode: NO_ERROR });
         expect(responses.find(({ name }) => name === "absent")).toMatchObject({
           errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -207,8 +207,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, offset: 1 }, { partitionIndex: 1, offset: 9999 }] }],
         timeoutMs: 120_000,
       }),
-      check(answer) {
-        expect(path(answer, "topics", 0, "partitions")).toMatchObject([
+      check(response) {
+        expect(path(response, "topics", 0, "partitions")).toMatchObject([
           { lowWatermark: 1, errorCode: NO_ERROR },
           { lowWatermark: -1, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE },
         ]);
@@ -216,9 +216,9 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     InitProducerId: {
       request: () => ({ transactionalId: null, transactionTimeoutMs: 1000 }),
-      check(answer) {
-        expect(answer).toMatchObject({ errorCode: NO_ERROR, producerEpoch: 0 });
-        expect(answer["producerId"]).toBeGreaterThanOrEqual(0);
+      check(response) {
+        expect(response).toMatchObject({ errorCode: NO_ERROR, producerEpoch: 0 });
+        expect(response["producerId"]).toBeGreaterThanOrEqual(0);
       },
     },
     OffsetForLeaderEpoch: {
@@ -231,8 +231,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           ],
         }],
       }),
-      check(answer) {
-        expect(path(answer, "topics", 0, "partitions")).toMatchObject([
+      check(response) {
+        expect(path(response, "topics", 0, "partitions")).toMatchObject([
           { errorCode: NO_ERROR, partition: 0, leaderEpoch: 0 },
           { errorCode: ErrorCode.UNKNOWN_LEADER_EPOCH, partition: 1 },
         ]);
@@ -243,7 +243,7 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         resourceTypeFilter: 1, resourceNameFilter: null, principalFilter: null, hostFilter: null,
         operation: 1, permissionType: 1,
       }),
-      check: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.SECURITY_DISABLED),
+      check: (response) => expect(response["errorCode"]).toBe(ErrorCode.SECURITY_DISABLED),
     },
     CreateAcls: {
       request: () => ({
@@ -251,7 +251,7 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           resourceType: 2, resourceName: "x", principal: "User:x", host: "*", operation: 3, permissionType: 3,
         }],
       }),
-      check: (answer) => expect(path(answer, "results", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
+      check: (response) => expect(path(response, "results", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
     },
     DeleteAcls: {
       request: () => ({
@@ -260,7 +260,7 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           operation: 1, permissionType: 1,
         }],
       }),
-      check: (answer) => expect(path(answer, "filterResults", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
+      check: (response) => expect(path(response, "filterResults", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
     },
     DescribeConfigs: {
       request: (version) => ({
@@ -272,8 +272,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         includeSynonyms: true,
         ...since(version, 3, { includeDocumentation: true }),
       }),
-      check(answer, version) {
-        const results = answer["results"] as Value[];
+      check(response, version) {
+        const results = response["results"] as Value[];
         expect(results.map(({ errorCode }) => errorCode))
           .toEqual([NO_ERROR, NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
         const retention = path(results, 0, "configs", 0) as Value;
@@ -289,7 +289,7 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         ],
         validateOnly: false,
       }),
-      check: (answer) => expect((answer["responses"] as Value[])[0]!["errorCode"]).toBe(NO_ERROR),
+      check: (response) => expect((response["responses"] as Value[])[0]!["errorCode"]).toBe(NO_ERROR),
     },
     IncrementalAlterConfigs: {
       request: () => ({
@@ -304,16 +304,16 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         }],
         validateOnly: false,
       }),
-      check(answer) {
-        expect((answer["responses"] as Value[]).map(({ errorCode }) => errorCode).sort())
+      check(response) {
+        expect((response["responses"] as Value[]).map(({ errorCode }) => errorCode).sort())
           .toEqual([NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
       },
     },
     DescribeLogDirs: {
       request: () => ({ topics: null }),
-      check(answer) {
-        expect(path(answer, "results", 0)).toMatchObject({ errorCode: NO_ERROR, logDir: running.dir });
-        const topics = path(answer, "results", 0, "topics") as Value[];
+      check(response) {
+        expect(path(response, "results", 0)).toMatchObject({ errorCode: NO_ERROR, logDir: running.dir });
+        const topics = path(response, "results", 0, "topics") as Value[];
         expect(topics.some(({ name }) => name === TOPIC)).toBe(true);
       },
     },
@@ -326,8 +326,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
         timeoutMs: 120_000,
         validateOnly: false,
       }),
-      check(answer) {
-        const results = answer["results"] as Value[];
+      check(response) {
+        const results = response["results"] as Value[];
         expect(results.find(({ name }) => name === "grown")).toMatchObject({ errorCode: NO_ERROR });
         expect(results.find(({ name }) => name === "absent")).toMatchObject({
           errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -336,8 +336,8 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     DescribeCluster: {
       request: () => ({ includeClusterAuthorizedOperations: true }),
-      check(answer) {
-        expect(answer).toMatchObject({
+      check(response) {
+        expect(response).toMatchObject({
           errorCode: NO_ERROR,
           clusterId: running.store.clusterId,
           controllerId: 1,
@@ -347,15 +347,15 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     DescribeProducers: {
       request: () => ({ topics: [{ name: TOPIC, partitionIndexes: [0, 5] }] }),
-      check(answer) {
-        expect((path(answer, "topics", 0, "partitions") as Value[]).map(({ errorCode }) => errorCode))
+      check(response) {
+        expect((path(response, "topics", 0, "partitions") as Value[]).map(({ errorCode }) => errorCode))
           .toEqual([NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
       },
     },
     DescribeTopicPartitions: {
       request: () => ({ topics: [{ name: TOPIC }, { name: "absent" }] }),
-      check(answer) {
-        expect((answer["topics"] as Value[]).map(({ name, errorCode }) => [name, errorCode])).toEqual([
+      check(response) {
+        expect((response["topics"] as Value[]).map(({ name, errorCode }) => [name, errorCode])).toEqual([
           ["absent", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
           [TOPIC, NO_ERROR],
         ]);

@@ -158,10 +158,10 @@ export async function ask<Q extends Fields, S extends Fields>(
 }
 
 /** Asks again until the answer is as wanted; who does not answer is asked again, too. */
-export async function eventually<Answer>(
-  ask: () => Promise<Answer>,
-  isWanted: (answer: Answer) => boolean = () => true,
-): Promise<Answer> {
+export async function eventually<Response>(
+  ask: () => Promise<Response>,
+  isWanted: (answer: Response) => boolean = () => true,
+): Promise<Response> {
   const deadline = performance.now() + READY_MS_MAX;
   for (;;) {
     const answer = await ask().catch((error: Error) => error);

@@ -14,7 +14,7 @@ import { ask } from "./nodes.ts";
 
 const LOOK_MS = 20;
 /** A node that was killed does not answer; nor does one that is not in service yet. */
-const ANSWER_MS_MAX = 5_000;
+const RESPONSE_MS_MAX = 5_000;
 const clock = new SystemClock();
 const codecs = new NativeCodecs();
 
@@ -88,7 +88,7 @@ export class Writer {
     try {
       const { client, topicId } = await this.#leader();
       const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
-        acks: -1, timeoutMs: ANSWER_MS_MAX,
+        acks: -1, timeoutMs: RESPONSE_MS_MAX,
         topicData: [{ name: this.#topic, topicId, partitionData: [{ index: this.#partition, records: batchOf([value]) }] }],
       });
       const { baseOffset, errorCode } = responses[0]!.partitionResponses[0]!;
@@ -111,12 +111,12 @@ export class Writer {
       const port = this.#ports[turn % this.#ports.length]!;
       try {
         const topics = [{ name: this.#topic }];
-        const answer = await ask(port, metadataRequest, metadataResponse, { topics, allowAutoTopicCreation: false });
-        const [topic] = answer.topics;
+        const response = await ask(port, metadataRequest, metadataResponse, { topics, allowAutoTopicCreation: false });
+        const [topic] = response.topics;
         const found = topic!.partitions.find(({ partitionIndex }) => partitionIndex === this.#partition);
-        const leader = answer.brokers.find(({ nodeId }) => nodeId === found?.leaderId);
+        const leader = response.brokers.find(({ nodeId }) => nodeId === found?.leaderId);
         if (leader !== undefined) {
-          const client = await Client.connect({ host: leader.host, port: leader.port, clientId: "writer", clock, answerMsMax: ANSWER_MS_MAX });
+          const client = await Client.connect({ host: leader.host, port: leader.port, clientId: "writer", clock, answerMsMax: RESPONSE_MS_MAX });
           this.#connection = { client, topicId: topic!.topicId };
         }
       } catch {

@@ -5,7 +5,7 @@ import type { KafkaConfig, Message } from "kafkajs";
 import { Cluster } from "../../../engine/cluster/client/cluster.ts";
 import { commit } from "../../../engine/tools/client/group_commit.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import type { Answer, Api, Ask, MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/api.ts";
+import type { ApiResponse, Api, ApiRequest, MessageQuery, MessageRow } from "../../../engine/tools/ui/browser/api.ts";
 import { Program } from "../programs/process.ts";
 
 export const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../engine/cli/main.ts")];
@@ -53,14 +53,14 @@ export class Site {
     return fetch(`${this.url}api/${name}`, { method: "POST", body, headers: { ...usual, ...headers }, tls });
   }
 
-  async call<Name extends keyof Api>(name: Name, ask: Ask<Name>): Promise<Answer<Name>> {
+  async call<Name extends keyof Api>(name: Name, ask: ApiRequest<Name>): Promise<ApiResponse<Name>> {
     const response = await this.post(name, JSON.stringify(ask));
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
-    return await response.json() as Answer<Name>;
+    return await response.json() as ApiResponse<Name>;
   }
 
   /** The status and the reason. */
-  refusal<Name extends keyof Api>(name: Name, ask: Ask<Name>): Promise<string> {
+  refusal<Name extends keyof Api>(name: Name, ask: ApiRequest<Name>): Promise<string> {
     return this.call(name, ask).then(() => `${name} was not refused`, (error: Error) => error.message);
   }
 
@@ -72,7 +72,7 @@ export class Site {
   async walk(topic: string, query: Partial<MessageQuery> = {}): Promise<MessageRow[]> {
     const rows: MessageRow[] = [];
     for (let rest: MessageQuery["rest"] = null; rest?.length !== 0;) {
-      const found: Answer<"messages"> = await this.call("messages", { ...QUERY, topic, ...query, rest });
+      const found: ApiResponse<"messages"> = await this.call("messages", { ...QUERY, topic, ...query, rest });
       rows.push(...found.rows);
       rest = found.rest;
     }

@@ -26,8 +26,8 @@ const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ part
 /** As the leader tells it: the others do not know. */
 async function quorum() {
   for (const node of [...nodes.all, newcomer]) {
-    const answer = await node.ask(describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
-    const partition = answer?.topics[0]?.partitions[0];
+    const response = await node.ask(describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
+    const partition = response?.topics[0]?.partitions[0];
     if (partition?.errorCode === ErrorCode.NONE) return { leader: node, voters: partition.currentVoters };
   }
   throw new Error("nobody leads");

@@ -36,8 +36,8 @@ test("elect a leader, and another one when that is killed", async () => {
     return program;
   }));
   const leader = () => eventually(async () => {
-    const answers = await Promise.all(ports.map((port) => ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null)));
-    const told = answers.map((answer) => answer?.topics[0]?.partitions[0]).find((part) => part?.errorCode === ErrorCode.NONE);
+    const responses = await Promise.all(ports.map((port) => ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null)));
+    const told = responses.map((response) => response?.topics[0]?.partitions[0]).find((part) => part?.errorCode === ErrorCode.NONE);
     if (told === undefined) throw new Error("nobody leads");
     return told;
   });

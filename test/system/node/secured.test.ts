@@ -43,8 +43,8 @@ test("nodes find each other, and replicate", async () => {
   });
   expect(topics.map(({ errorCode }) => errorCode)).toEqual([0]);
   const metadata = { request: metadataRequest, response: metadataResponse };
-  const isWhole = (answer: { topics: readonly { partitions: readonly { isrNodes: readonly number[] }[] }[] }) =>
-    answer.topics[0]!.partitions.length === 3 && answer.topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3);
+  const isWhole = (response: { topics: readonly { partitions: readonly { isrNodes: readonly number[] }[] }[] }) =>
+    response.topics[0]!.partitions.length === 3 && response.topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3);
   await eventually(() => cluster.any(metadata, { topics: [{ name: "copied" }] }), isWhole);
   cluster.close();
   for (const port of [nodes.node(2).port, nodes.node(2).controllerPort]) {

@@ -23,9 +23,9 @@ async function activeController(): Promise<WholeNode> {
   const alive = nodes.all.filter(({ isRunning }) => isRunning);
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
   for (const node of alive) {
-    const answer = await node.ask(describeQuorumRequest, describeQuorumResponse, { topics }, node.controllerPort);
-    const leader = nodes.all[(answer.topics[0]?.partitions[0]?.leaderId ?? 0) - 1];
-    if (answer.errorCode === ErrorCode.NONE && leader?.isRunning === true) return leader;
+    const response = await node.ask(describeQuorumRequest, describeQuorumResponse, { topics }, node.controllerPort);
+    const leader = nodes.all[(response.topics[0]?.partitions[0]?.leaderId ?? 0) - 1];
+    if (response.errorCode === ErrorCode.NONE && leader?.isRunning === true) return leader;
   }
   throw new Error("nobody leads");
 }

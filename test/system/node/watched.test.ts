@@ -34,8 +34,8 @@ beforeAll(async () => {
     name, numPartitions: -1, replicationFactor: -1, configs: [],
     assignments: Array.from({ length: name === "both" ? 8 : 1 }, (_, partitionIndex) => ({ partitionIndex, brokerIds })),
   }));
-  const answer = await nodes.node(2).ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 60_000 });
-  expect(answer.topics.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0]);
+  const response = await nodes.node(2).ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 60_000 });
+  expect(response.topics.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0]);
   await told("kafka_server_replicamanager_partitioncount", null, 9, 9);
 });
 afterAll(() => nodes.remove());

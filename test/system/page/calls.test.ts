@@ -161,9 +161,9 @@ describe("guards", () => {
 });
 
 test("it weighs less than 150 KB", async () => {
-  const answers = await Promise.all(["", "page.js", "page.css", "icon.svg"].map((name) => fetch(site.url + name)));
-  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
-  expect(answers.reduce((sum, { headers }) => sum + Number(headers.get("content-length")), 0)).toBeLessThan(130_000);
+  const responses = await Promise.all(["", "page.js", "page.css", "icon.svg"].map((name) => fetch(site.url + name)));
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
+  expect(responses.reduce((sum, { headers }) => sum + Number(headers.get("content-length")), 0)).toBeLessThan(130_000);
 });
 
 describe("its port", () => {

@@ -54,11 +54,11 @@ afterAll(async () => {
 const topicId = () => running.store.image.topic(TOPIC)!.id;
 
 async function fetched(offset: number, version: number, isolationLevel = 0, partitionMaxBytes = 1 << 20) {
-  const answer = await client.call({ request: fetchRequest, response: fetchResponse }, {
+  const response = await client.call({ request: fetchRequest, response: fetchResponse }, {
     maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, isolationLevel, forgottenTopicsData: [],
     topics: [{ topic: TOPIC, topicId: topicId(), partitions: [{ partition: 0, fetchOffset: offset, partitionMaxBytes }] }],
   }, version);
-  const [partition] = answer.responses[0]!.partitions;
+  const [partition] = response.responses[0]!.partitions;
   expect(partition!.errorCode).toBe(0);
   return partition!;
 }
@@ -136,21 +136,21 @@ test("a share group gets each record, compressed ones included", async () => {
 
 test("producing in the old formats stays refused", async () => {
   const records = oldMessage(1, { offset: 0, timestamp: 1, value: "x".repeat(80) });
-  const answer = await client.call({ request: produceRequest, response: produceResponse }, {
+  const response = await client.call({ request: produceRequest, response: produceResponse }, {
     transactionalId: null, acks: 1, timeoutMs: 1000,
     topicData: [{ name: TOPIC, topicId: topicId(), partitionData: [{ index: 0, records }] }],
   }, 9).catch((error: Error) => error);
-  const code = answer instanceof Error ? answer.message : answer.responses[0]!.partitionResponses[0]!.errorCode;
+  const code = response instanceof Error ? response.message : response.responses[0]!.partitionResponses[0]!.errorCode;
   expect(code).not.toBe(0);
   expect(running.store.partitions.find(TOPIC, 0)!.log.logEndOffset as number).toBe(known.length);
 });
 
 test("their records can be deleted, also up to within a wrapper", async () => {
   for (const before of [10, 200]) {
-    const answer = await client.call({ request: deleteRecordsRequest, response: deleteRecordsResponse }, {
+    const response = await client.call({ request: deleteRecordsRequest, response: deleteRecordsResponse }, {
       topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, offset: before }] }], timeoutMs: 1000,
     });
-    expect<number>(answer.topics[0]!.partitions[0]!.lowWatermark).toBe(before);
+    expect<number>(response.topics[0]!.partitions[0]!.lowWatermark).toBe(before);
     await using log = await openLog({ dir: golden.dir, topic: TOPIC });
     const left = [];
     for await (const { offset } of log.read()) left.push(offset as number);

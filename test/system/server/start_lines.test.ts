@@ -44,8 +44,8 @@ test("the health page names the version, and settings that were left out", async
   const unknown = ["--set", "no.such.thing=1"];
   const serving = serve("--port", "0", "--dir", newFolder(), "--health-port", String(port), ...unknown);
   await serving.ready();
-  const answer = await fetch(`http://127.0.0.1:${port}/health`);
-  expect(await answer.json()).toMatchObject({
+  const response = await fetch(`http://127.0.0.1:${port}/health`);
+  expect(await response.json()).toMatchObject({
     status: "ok",
     version,
     problemCount: 1,

@@ -112,15 +112,15 @@ test.skipIf(process.platform !== "linux")("an I/O error goes to the disk of its 
 
 test.skipIf(process.platform !== "linux")("close waits for an upload to end, leaves no file open, and refuses later calls", async () => {
   const { dir, disk, segment, transfers } = world();
-  const [waiting, answer] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const [waiting, response] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let asked = 0;
-  const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), answer.promise));
+  const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), response.promise));
   const upload = failureOf(transfers.putSegment("0.log", segment, { disk, permit }));
   await waiting.promise;
   expect(filesOpenBelow(dir)).toContain(segment.path);
   const closed = transfers.close();
   expect(await failureOf(transfers.get("0.log"))).toMatchObject({ message: expect.stringContaining("is closed") });
-  answer.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "stopping"));
+  response.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "stopping"));
   await closed;
   expect(await upload).toMatchObject({ message: "stopping" });
   expect(filesOpenBelow(dir)).toEqual([]);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Flags } from "../../../engine/cli/shell/command.ts";
 import { ownAddress } from "../../../engine/cli/serve/node_start.ts";
 import type { NodeStart } from "../../../engine/cli/serve/node_start.ts";
-import { seatProperties } from "../../../engine/node/seat.ts";
+import { memberStateProperties } from "../../../engine/node/seat.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { controllerEndpoints } from "../../../engine/cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../../engine/cluster/store/store_settings.ts";
@@ -18,7 +18,7 @@ test.each<[string, Record<string, string>, Record<string, string>, string, strin
 ])("with %s given", (_, flags, properties, listening, told) => {
   const config = configWith(BrokerConfig.defaults(), new Map(Object.entries(properties)));
   const address = ownAddress({ config, flags: new Flags(flags) } as NodeStart, { host: "found" });
-  const member = configWith(config, seatProperties(config, 2, { address, controllerPort: 2, servers: [{ host: "first", port: 2 }] }));
+  const member = configWith(config, memberStateProperties(config, 2, { address, controllerPort: 2, servers: [{ host: "first", port: 2 }] }));
   expect([...member.listeners.listeners, ...member.listeners.controllers].map(({ host }) => host)).toEqual([listening, listening]);
   expect([...registeredEndpoints(member), ...controllerEndpoints(member)].map(({ host }) => host)).toEqual([told, told]);
 });

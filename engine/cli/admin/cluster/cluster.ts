@@ -8,7 +8,7 @@ import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_met
 import { allBrokers } from "./brokers.ts";
 import { risksOf } from "../../../tools/client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../../../tools/client/cluster_risks.ts";
-import { askQuorum, summaryOf } from "../../../tools/client/cluster_summary.ts";
+import { queryQuorum, summaryOf } from "../../../tools/client/cluster_summary.ts";
 import type { State } from "../../../tools/client/cluster_summary.ts";
 import { removeNodes } from "./cluster_remove.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
@@ -41,11 +41,11 @@ controller quorum and shuts down running brokers. After Ctrl-C, run the same com
       const hint = didYouMean(action, ["remove"]);
       throw new UsageError(`${action}: write \`millrace cluster [remove ID]\`${hint}`);
     }
-    return tell(flags, terminal);
+    return printStatus(flags, terminal);
   },
 };
 
-function tell(flags: Flags, terminal: Terminal): Promise<number> {
+function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
   return withCluster(flags, async (cluster) => {
     const state = await stateOf(cluster);
     const risks = risksOf(state);
@@ -96,7 +96,7 @@ async function stateOf(cluster: Cluster): Promise<State> {
       })),
     ].sort((one, other) => one.id - other.id),
     partitions,
-    ...await askQuorum(cluster),
+    ...await queryQuorum(cluster),
   };
 }
 
@@ -139,11 +139,11 @@ export function lossText(state: State): string {
   if (state.quorum === null && state.isQuorumHidden !== true) {
     return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
   }
-  const away = summaryOf(state).nodes
+  const downNode = summaryOf(state).nodes
     .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
     .find((node) => node.isInService === false || node.controller === "silent");
-  const there = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
-  if (away === undefined || there === undefined) return "";
-  return `\nIf node ${away.id} has lost its disk, add --join ${there.address} --replace ${away.id}\n` +
-    `If it is permanently lost: millrace cluster remove ${away.id}\n`;
+  const runningBroker = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
+  if (downNode === undefined || runningBroker === undefined) return "";
+  return `\nIf node ${downNode.id} has lost its disk, add --join ${runningBroker.address} --replace ${downNode.id}\n` +
+    `If it is permanently lost: millrace cluster remove ${downNode.id}\n`;
 }

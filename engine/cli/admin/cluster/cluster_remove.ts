@@ -1,7 +1,7 @@
 /** `millrace cluster remove`: reassigns the nodes' replicas, removes them as voters, then unregisters them. */
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
-import { describeQuorum, mayPass } from "../../../cluster/client/described_quorum.ts";
+import { describeQuorum, isTransient } from "../../../cluster/client/described_quorum.ts";
 import { isSameData } from "../../../core/base/same_data.ts";
 import { SystemClock, pause } from "../../../io/clock.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -20,7 +20,7 @@ import { allPartitions, currentReassignments, reassign } from "../replicas/reass
 import { checkVotes, planRemoval, znodeRisk } from "./removal_plan.ts";
 import type { LedPartition, Removal } from "./removal_plan.ts";
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 const CHANGE_MS_MAX = 60_000;
 /** A controller accepts at most 10,000 records in one operation. */
 const MOVES_AT_ONCE = 1_000;
@@ -34,7 +34,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
   const [allowsFewer, allowsLoss] = [flags.switch("fewer-replicas"), flags.switch("lose-records")];
   const removal = { ids, allowsFewer, allowsLoss };
   return withCluster(flags, async (cluster) => {
-    const quorum = await persistently(() => describeQuorum(cluster));
+    const quorum = await withRetries(() => describeQuorum(cluster));
     const known = new Set([
       ...[...await allBrokers(cluster, true), ...quorum.voters].map(({ id }) => id),
       ...(await allPartitions(cluster)).flatMap(({ replicas }) => replicas),
@@ -45,9 +45,9 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     const risk = allowsLoss ? null : znodeRisk(quorum, ids);
     if (risk !== null) throw new UsageError(`${risk}, or add --lose-records`);
     let moved = await moveReplicas(cluster, removal, terminal);
-    await persistently(() => takeVotes(cluster, ids));
+    await withRetries(() => removeVoters(cluster, ids));
     moved += await moveReplicas(cluster, removal, terminal); // topics may have been created meanwhile
-    for (const id of ids) await persistently(() => unregister(cluster, id));
+    for (const id of ids) await withRetries(() => unregister(cluster, id));
     terminal.out(flags.switch("json")
       ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
       : `removed node ${ids.join(", ")}; partitions that were moved: ${moved}\n`);
@@ -61,11 +61,11 @@ async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Termin
   let most = 0;
   try {
     for (;;) {
-      const left = await persistently(() => moveOn(cluster, removal));
+      const left = await withRetries(() => startReassignments(cluster, removal));
       if (left === 0) return most;
       most = Math.max(most, left);
       progress.update(most - left, most, "partitions");
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
   } finally {
     progress.end();
@@ -73,14 +73,14 @@ async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Termin
 }
 
 /** Starts the missing reassignments, and returns how many partitions still have replicas on the nodes. */
-async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
+async function startReassignments(cluster: Cluster, removal: Removal): Promise<number> {
   const isThere = ({ replicas }: LedPartition) => replicas.some((id) => removal.ids.includes(id));
   const before = await allPartitions(cluster);
   const left = before.filter(isThere);
   if (left.length === 0) return 0;
   const moving = new Map((await currentReassignments(cluster)).map((each) => [keyOf(each), each]));
   // Brokers see a move finish after the controller. Their stale replica lists would inflate the replication factor.
-  await pause(LOOK_MS);
+  await pause(POLL_MS);
   const now = new Map((await allPartitions(cluster)).map((each) => [keyOf(each), each.replicas]));
   const wanted = before.filter((each) => isSameData(now.get(keyOf(each)), each.replicas)).map((each) => {
     const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
@@ -97,7 +97,7 @@ async function moveOn(cluster: Cluster, removal: Removal): Promise<number> {
   if (leaderless.length > 0 && !removal.allowsLoss) {
     throw new UsageError(`partition ${keyOf(leaderless[0]!)} has lost its leader: see \`millrace cluster\``);
   }
-  if (leaderless.length > 0) await electAnybody(cluster, leaderless.slice(0, MOVES_AT_ONCE));
+  if (leaderless.length > 0) await electUnclean(cluster, leaderless.slice(0, MOVES_AT_ONCE));
   return left.length;
 }
 
@@ -105,7 +105,7 @@ function keyOf({ partition, topic }: PartitionName): string {
   return `${topic}-${partition}`;
 }
 
-async function electAnybody(cluster: Cluster, partitions: readonly PartitionName[]): Promise<void> {
+async function electUnclean(cluster: Cluster, partitions: readonly PartitionName[]): Promise<void> {
   const topicPartitions = Array.from(Map.groupBy(partitions, ({ topic }) => topic), ([topic, some]) =>
     ({ topic, partitions: some.map(({ partition }) => partition) }));
   const { errorCode } = await cluster.any(
@@ -116,7 +116,7 @@ async function electAnybody(cluster: Cluster, partitions: readonly PartitionName
 }
 
 /** Removes unresponsive voters first, so that a majority of the remaining voters is running after each step. */
-async function takeVotes(cluster: Cluster, ids: readonly number[]): Promise<void> {
+async function removeVoters(cluster: Cluster, ids: readonly number[]): Promise<void> {
   for (;;) {
     const quorum = await describeQuorum(cluster);
     const leaving = quorum.voters.filter(({ id }) => ids.includes(id));
@@ -129,7 +129,7 @@ async function takeVotes(cluster: Cluster, ids: readonly number[]): Promise<void
     );
     // When the leader removes itself, the request is forwarded to the next leader, which no longer has that voter.
     if (errorCode !== ErrorCode.VOTER_NOT_FOUND) refuseError(errorCode, `node ${voter.id}`, errorMessage);
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }
 
@@ -140,14 +140,14 @@ async function unregister(cluster: Cluster, brokerId: number): Promise<void> {
   refuseError(errorCode, `node ${brokerId}`, errorMessage);
 }
 
-async function persistently<Result>(work: () => Promise<Result>): Promise<Result> {
+async function withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
   const untilMs = performance.now() + CHANGE_MS_MAX;
   for (;;) {
     try {
       return await work();
     } catch (error) {
-      if (!mayPass(error) || performance.now() > untilMs) throw error;
-      await pause(LOOK_MS);
+      if (!isTransient(error) || performance.now() > untilMs) throw error;
+      await pause(POLL_MS);
     }
   }
 }

@@ -63,9 +63,9 @@ export async function updateFeatures(
   validateOnly = false,
 ): Promise<void> {
   const call = { request: updateFeaturesRequest, response: updateFeaturesResponse };
-  const answer = await cluster.any(call, { featureUpdates, validateOnly, timeoutMs: WAIT_MS });
-  refuseError(answer.errorCode, featureUpdates.map(({ feature }) => feature).join(", "), answer.errorMessage);
-  for (const result of answer.results) refuseError(result.errorCode, result.feature, result.errorMessage);
+  const response = await cluster.any(call, { featureUpdates, validateOnly, timeoutMs: WAIT_MS });
+  refuseError(response.errorCode, featureUpdates.map(({ feature }) => feature).join(", "), response.errorMessage);
+  for (const result of response.results) refuseError(result.errorCode, result.feature, result.errorMessage);
 }
 
 async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {

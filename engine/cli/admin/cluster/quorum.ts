@@ -6,7 +6,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { describeQuorum } from "../../../cluster/client/described_quorum.ts";
-import { addController, letChange, removeController } from "./quorum_changes.ts";
+import { addController, upgradeQuorum, removeController } from "./quorum_changes.ts";
 import { rescue } from "../../data/quorum_rescue.ts";
 import { tableText } from "../../shell/table.ts";
 
@@ -79,7 +79,7 @@ Examples:
 type Change = (cluster: Cluster, flags: Flags, terminal: Terminal) => Promise<void>;
 
 const CHANGES: Readonly<Record<string, Change>> = {
-  upgrade: (cluster, _, terminal) => letChange(cluster, terminal),
+  upgrade: (cluster, _, terminal) => upgradeQuorum(cluster, terminal),
   "add-controller": addController,
   "remove-controller": removeController,
 };
@@ -124,11 +124,11 @@ function listText(replicas: readonly ReplicaView[]): string {
   return `[${texts.join(", ")}]`;
 }
 
-function printReplication(quorum: Quorum, isForPeople: boolean, terminal: Terminal): void {
+function printReplication(quorum: Quorum, isHumanReadable: boolean, terminal: Terminal): void {
   const leader = leaderOf(quorum);
   const now = new SystemClock().wallMs();
   const timeText = (time: number) =>
-    isForPeople && time !== UNKNOWN ? `${now - time} ms ago` : String(time);
+    isHumanReadable && time !== UNKNOWN ? `${now - time} ms ago` : String(time);
   const row = (replica: ReplicaView, status: string) => [
     String(replica.id),
     replica.directoryId,

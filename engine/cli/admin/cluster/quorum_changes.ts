@@ -16,7 +16,7 @@ const WAIT_MS = 30_000;
 const UPGRADE = 1;
 
 /** Irreversibly upgrades to `kraft.version` 1, which allows adding and removing controllers. */
-export async function letChange(cluster: Cluster, terminal: Terminal): Promise<void> {
+export async function upgradeQuorum(cluster: Cluster, terminal: Terminal): Promise<void> {
   await updateFeatures(cluster, [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: UPGRADE }]);
   terminal.out("controllers can be added and removed from now on\n");
 }
@@ -34,10 +34,10 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
   if (listeners.length === 0) throw new UsageError(`--config ${path}: no controller: see process.roles`);
   const call = { request: addRaftVoterRequest, response: addRaftVoterResponse };
   const { clusterId, directoryId } = meta;
-  const answer = await cluster.any(call, {
+  const response = await cluster.any(call, {
     clusterId, timeoutMs: WAIT_MS, voterId: config.nodeId, voterDirectoryId: directoryId, listeners,
   });
-  refuseError(answer.errorCode, `controller ${config.nodeId}`, answer.errorMessage);
+  refuseError(response.errorCode, `controller ${config.nodeId}`, response.errorMessage);
   terminal.out(`controller ${config.nodeId} votes now\n`);
 }
 
@@ -55,8 +55,8 @@ export async function removeController(cluster: Cluster, flags: Flags, terminal:
     throw new UsageError(`--controller-directory-id is missing: controller ${id} has votes for ${ids}`);
   }
   const call = { request: removeRaftVoterRequest, response: removeRaftVoterResponse };
-  const answer = await cluster.any(call, { clusterId, voterId: id, voterDirectoryId: found[0]!.directoryId });
-  refuseError(answer.errorCode, `controller ${id}`, answer.errorMessage);
+  const response = await cluster.any(call, { clusterId, voterId: id, voterDirectoryId: found[0]!.directoryId });
+  refuseError(response.errorCode, `controller ${id}`, response.errorMessage);
   terminal.out(`controller ${id} is no longer a voter\n`);
   const risk = znodeRisk(quorum, [id]);
   if (risk !== null) terminal.error(`keep its disk: ${risk}\n`);

@@ -53,7 +53,7 @@ export class LinesToRecords implements LineReader {
   recordOf(line: Uint8Array): RecordInput {
     const headers = this.#headers;
     const mark = this.#mark;
-    if (this.count++ === 0) this.#judgeFirst(line);
+    if (this.count++ === 0) this.#inspectFirstLine(line);
     if (line[line.length - 1] === CARRIAGE_RETURN) this.#withReturn++;
     if (mark === null) return { value: line, headers };
     const at = Buffer.from(line.buffer, line.byteOffset, line.length).indexOf(mark);
@@ -68,7 +68,7 @@ export class LinesToRecords implements LineReader {
     return place + 1;
   }
 
-  #judgeFirst(line: Uint8Array): void {
+  #inspectFirstLine(line: Uint8Array): void {
     refuseUtf16(line);
     this.#beginsWithMark = textEncodingOf(line)?.name === "UTF-8";
     this.#isRecordJson = looksLikeRecordJson(line);

@@ -87,7 +87,7 @@ async function elect(
   flags: Flags,
   terminal: Terminal,
 ): Promise<number> {
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: electLeadersRequest, response: electLeadersResponse },
     {
       electionType: election.code,
@@ -97,8 +97,8 @@ async function elect(
       timeoutMs: TIMEOUT_MS,
     },
   );
-  refuseError(answer.errorCode, "the election");
-  const results = answer.replicaElectionResults.flatMap(({ partitionResult, topic }) =>
+  refuseError(response.errorCode, "the election");
+  const results = response.replicaElectionResults.flatMap(({ partitionResult, topic }) =>
     partitionResult.map(({ errorCode, errorMessage, partitionId }) => ({
       topic,
       partition: partitionId,

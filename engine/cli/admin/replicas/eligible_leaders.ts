@@ -22,15 +22,15 @@ export async function eligibleLeaders(
   if (topics.length === 0 || cluster.versionOf(describeTopicPartitionsRequest) < 0) return found;
   let cursor: Cursor = null;
   do {
-    const answer: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> =
+    const response: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> =
       await page(cluster, topics, cursor);
-    for (const { name, partitions } of answer.topics) {
+    for (const { name, partitions } of response.topics) {
       for (const { eligibleLeaderReplicas, lastKnownElr, partitionIndex } of partitions) {
         const partition = nameOf({ topic: name!, partition: partitionIndex });
         found.set(partition, { elr: eligibleLeaderReplicas ?? [], lastKnown: lastKnownElr ?? [] });
       }
     }
-    cursor = answer.nextCursor;
+    cursor = response.nextCursor;
   } while (cursor !== null);
   return found;
 }

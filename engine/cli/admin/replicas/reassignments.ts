@@ -26,12 +26,12 @@ export interface Reassignment extends PartitionName {
 
 /** Lists all reassignments in the cluster, sorted by topic and partition. */
 export async function currentReassignments(cluster: Cluster): Promise<Reassignment[]> {
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: listPartitionReassignmentsRequest, response: listPartitionReassignmentsResponse },
     { timeoutMs: TIMEOUT_MS, topics: null },
   );
-  refuseError(answer.errorCode, "the reassignments", answer.errorMessage);
-  return answer.topics
+  refuseError(response.errorCode, "the reassignments", response.errorMessage);
+  return response.topics
     .flatMap(({ name, partitions }) =>
       partitions.map(({ addingReplicas, partitionIndex, removingReplicas, replicas }) =>
         ({ topic: name, partition: partitionIndex, replicas, addingReplicas, removingReplicas })))
@@ -44,7 +44,7 @@ export async function reassign(
   wanted: readonly (PartitionName & { readonly replicas: readonly number[] | null })[],
   allowReplicationFactorChange: boolean,
 ): Promise<void> {
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse },
     {
       timeoutMs: TIMEOUT_MS,
@@ -55,8 +55,8 @@ export async function reassign(
       })),
     },
   );
-  refuseError(answer.errorCode, "the reassignment", answer.errorMessage);
-  const refused = answer.responses.flatMap(({ name, partitions }) =>
+  refuseError(response.errorCode, "the reassignment", response.errorMessage);
+  const refused = response.responses.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
       .map(({ errorCode, errorMessage, partitionIndex }) =>
@@ -69,12 +69,12 @@ export async function replicasOf(
   cluster: Cluster,
   topics: readonly string[],
 ): Promise<Map<string, readonly (readonly number[])[]>> {
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: metadataRequest, response: metadataResponse },
     { topics: [...new Set(topics)].map((name) => ({ name })), allowAutoTopicCreation: false },
   );
   const found = new Map<string, readonly (readonly number[])[]>();
-  for (const { errorCode, name, partitions } of answer.topics) {
+  for (const { errorCode, name, partitions } of response.topics) {
     if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || name === null) continue;
     refuseError(errorCode, `topic ${name}`);
     const replicas: (readonly number[])[] = [];

@@ -52,12 +52,12 @@ export async function findDirectories(
     const client = await cluster.broker(broker);
     const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, some]) =>
       ({ topic, partitions: some.map(({ partition }) => partition) }));
-    const answer = await client.call(
+    const response = await client.call(
       { request: describeLogDirsRequest, response: describeLogDirsResponse },
       { topics },
     );
-    refuseError(answer.errorCode, `broker ${broker}`);
-    for (const { errorCode, logDir, topics: described } of answer.results) {
+    refuseError(response.errorCode, `broker ${broker}`);
+    for (const { errorCode, logDir, topics: described } of response.results) {
       if (errorCode !== ErrorCode.NONE) continue;
       for (const { name, partitions: sized } of described) {
         for (const { isFutureKey, partitionIndex } of sized) {
@@ -111,11 +111,11 @@ async function startMoves(
     topics: [...Map.groupBy(there, ({ topic }) => topic)].map(([name, some]) =>
       ({ name, partitions: some.map(({ partition }) => partition) })),
   }));
-  const answer = await client.call(
+  const response = await client.call(
     { request: alterReplicaLogDirsRequest, response: alterReplicaLogDirsResponse },
     { dirs },
   );
-  const codes = new Map(answer.results.flatMap(({ partitions, topicName }) =>
+  const codes = new Map(response.results.flatMap(({ partitions, topicName }) =>
     partitions.map(({ errorCode, partitionIndex }) =>
       [nameOf({ topic: topicName, partition: partitionIndex }), errorCode] as const)));
   return moves.filter((move) => {

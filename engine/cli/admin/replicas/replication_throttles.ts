@@ -87,10 +87,10 @@ async function alter(
     }],
     validateOnly: false,
   };
-  const answer = typeof name === "number"
+  const response = typeof name === "number"
     ? await (await cluster.broker(name)).call(call, request)
     : await cluster.any(call, request);
-  for (const { errorCode, errorMessage } of answer.responses) {
+  for (const { errorCode, errorMessage } of response.responses) {
     refuseError(errorCode, `the throttle of ${type.slice(0, -1)} ${name}`, errorMessage);
   }
 }

@@ -127,17 +127,17 @@ export function rulesOf(flags: Flags, isFilter: boolean): Rule[] {
   ];
   if (parties.length === 0)
     throw new UsageError("say who: --allow-principal User:NAME, or --deny-principal");
-  return wishesOf(flags, resources).flatMap(({ operations, resource }) =>
+  return resourceOperationsOf(flags, resources).flatMap(({ operations, resource }) =>
     parties.flatMap((party) => operations.map((operation) => ({ resource, ...party, operation }))),
   );
 }
 
-interface Wish {
+interface ResourceOperations {
   readonly resource: Resource;
   readonly operations: readonly Operation[];
 }
 
-function wishesOf(flags: Flags, resources: readonly Resource[]): Wish[] {
+function resourceOperationsOf(flags: Flags, resources: readonly Resource[]): ResourceOperations[] {
   const [isProducer, isConsumer] = [flags.switch("producer"), flags.switch("consumer")];
   if (!isProducer && !isConsumer) {
     const operations = operationsOf(flags);
@@ -149,7 +149,7 @@ function wishesOf(flags: Flags, resources: readonly Resource[]): Wish[] {
       "--producer and --consumer say what is allowed: leave out --operation and --deny-*",
     );
   }
-  const of = (type: ResourceType, operations: readonly Operation[]): Wish[] =>
+  const of = (type: ResourceType, operations: readonly Operation[]): ResourceOperations[] =>
     resources.filter((resource) => resource.type === type).map((resource) => ({ resource, operations }));
   if (!flags.has("topic")) throw new UsageError("--producer and --consumer need --topic");
   if (isConsumer && !flags.has("group")) throw new UsageError("--consumer needs --group");

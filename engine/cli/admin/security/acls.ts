@@ -66,7 +66,7 @@ function list(flags: Flags, terminal: Terminal): Action {
     const acls = [...all.values()].filter(
       ({ principal }) => principals.length === 0 || principals.includes(principal),
     );
-    tell(acls, flags, terminal);
+    printAcls(acls, flags, terminal);
     return 0;
   };
 }
@@ -85,7 +85,7 @@ function add(flags: Flags, terminal: Terminal): Action {
     results.forEach(({ errorCode, errorMessage }, at) =>
       refuseError(errorCode, aclText(acls[at]!), errorMessage),
     );
-    if (flags.switch("json")) tell(acls, flags, terminal);
+    if (flags.switch("json")) printAcls(acls, flags, terminal);
     else for (const text of groupTexts("Added ACLs", acls)) terminal.out(text);
     return 0;
   };
@@ -120,7 +120,7 @@ function remove(flags: Flags, terminal: Terminal): Action {
     const removed = new Map(
       filterResults.flatMap(({ matchingAcls }) => matchingAcls).map((acl) => [aclText(acl), acl]),
     );
-    if (flags.switch("json")) tell([...removed.values()], flags, terminal);
+    if (flags.switch("json")) printAcls([...removed.values()], flags, terminal);
     else for (const text of groupTexts("Removed ACLs", [...removed.values()])) terminal.out(text);
     return 0;
   };
@@ -162,15 +162,15 @@ function find(cluster: Cluster, resource: Resource): Promise<Acl[]> {
 }
 
 async function findBy(cluster: Cluster, filter: Filter): Promise<Acl[]> {
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: describeAclsRequest, response: describeAclsResponse },
     filter,
   );
-  refuseError(answer.errorCode, "ACLs", answer.errorMessage);
-  return answer.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
+  refuseError(response.errorCode, "ACLs", response.errorMessage);
+  return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
 }
 
-function tell(acls: readonly Acl[], flags: Flags, terminal: Terminal): void {
+function printAcls(acls: readonly Acl[], flags: Flags, terminal: Terminal): void {
   if (flags.switch("json")) terminal.out(`${JSON.stringify(sorted(acls).map(named))}\n`);
   else for (const text of groupTexts("Current ACLs", acls)) terminal.out(text);
 }

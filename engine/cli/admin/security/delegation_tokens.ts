@@ -160,9 +160,9 @@ const REFUSALS: ReadonlyMap<number, string> = new Map([
   [ErrorCode.INVALID_PRINCIPAL_TYPE, "renewers are users: write User:NAME"],
 ]);
 
-function granted<Answer extends { readonly errorCode: number }>(answer: Answer): Answer {
-  const code = answer.errorCode as ErrorCode;
-  if (code === ErrorCode.NONE) return answer;
+function granted<Response extends { readonly errorCode: number }>(response: Response): Response {
+  const code = response.errorCode as ErrorCode;
+  if (code === ErrorCode.NONE) return response;
   throw new KafkaError(code, REFUSALS.get(code) ?? findErrorMessage(code));
 }
 
@@ -181,8 +181,8 @@ function shown(token: Token) {
 }
 
 function table(tokens: readonly ReturnType<typeof shown>[]): string {
-  const head = ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"];
-  return tableText(head, tokens.map((token) => [
+  const header = ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"];
+  return tableText(header, tokens.map((token) => [
     token.tokenId, token.hmac, token.owner, token.requester, `[${token.renewers.join(", ")}]`,
     ...[token.issueTimestamp, token.expiryTimestamp, token.maxTimestamp].map(minuteOf),
   ]));

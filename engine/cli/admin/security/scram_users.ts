@@ -58,13 +58,13 @@ export async function describeLogins(
 ): Promise<void> {
   const [user, more] = entities;
   if (user?.type !== "users" || user.name === null || more !== undefined) return;
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: describeUserScramCredentialsRequest, response: describeUserScramCredentialsResponse },
     { users: user.name === undefined ? null : [{ name: user.name }] },
   );
-  refuseError(answer.errorCode, "passwords", answer.errorMessage);
+  refuseError(response.errorCode, "passwords", response.errorMessage);
   const names = new Map([...SCRAM_NUMBERS].map(([name, number]) => [number, name]));
-  const users = [...answer.results].sort((one, other) => (one.user < other.user ? -1 : 1));
+  const users = [...response.results].sort((one, other) => (one.user < other.user ? -1 : 1));
   for (const { credentialInfos, errorCode, errorMessage, user: name } of users) {
     if (errorCode === ErrorCode.RESOURCE_NOT_FOUND) continue; // the user may have only quotas
     refuseError(errorCode, `user ${name}`, errorMessage);

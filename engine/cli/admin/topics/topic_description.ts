@@ -162,7 +162,7 @@ export async function configsOf(
 ): Promise<Map<string, TopicConfigs>> {
   const byTopic = new Map<string, TopicConfigs>();
   if (names.length === 0) return byTopic;
-  const answer = await cluster.any(
+  const response = await cluster.any(
     { request: describeConfigsRequest, response: describeConfigsResponse },
     {
       resources: names.map((resourceName) => ({
@@ -172,7 +172,7 @@ export async function configsOf(
       })),
     },
   );
-  for (const { configs, errorCode, errorMessage, resourceName } of answer.results) {
+  for (const { configs, errorCode, errorMessage, resourceName } of response.results) {
     refuseError(errorCode, `configs of ${resourceName}`, errorMessage);
     const own = configs.filter(({ configSource }) => configSource === TOPIC_CONFIG_SOURCE);
     byTopic.set(resourceName, {

@@ -77,7 +77,7 @@ export class ReplicaPlacer {
 
   place(replicationFactor: number): number[] {
     this.#check(replicationFactor);
-    if (this.#placed === this.#inServiceCount && this.#inServiceCount > 1) this.#drawAnew();
+    if (this.#placed === this.#inServiceCount && this.#inServiceCount > 1) this.#reshuffle();
     const leader = this.#takeLeader();
     const replicas = [leader.id];
     let mustSkip = true; // skip the leader's rack once: it already has a replica
@@ -127,7 +127,7 @@ export class ReplicaPlacer {
     return (rack + 1) % this.#racks.length;
   }
 
-  #drawAnew(): void {
+  #reshuffle(): void {
     this.#placed = 0;
     shuffle(this.#racks, this.#below);
     for (const { fenced, inService } of this.#racks) {

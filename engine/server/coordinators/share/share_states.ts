@@ -41,13 +41,13 @@ const DELETE = { request: deleteShareGroupStateRequest, response: deleteShareGro
 const SUMMARY = { request: readShareGroupStateSummaryRequest, response: readShareGroupStateSummaryResponse };
 
 /** Retriable errors that occur while a coordinator moves to another broker and loads. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
+const RETRIABLE_ERRORS: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.NOT_COORDINATOR,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 ]);
 /** The retry timeout matches that of Kafka's brokers. A single node does not retry. */
-const PATIENCE_MS = 15_000;
+const RETRY_TIMEOUT_MS = 15_000;
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;
 
@@ -87,10 +87,10 @@ export class ShareStates implements Persister {
   }
 
   initialize(key: ShareKey, stateEpoch: number, startOffset: Offset): Promise<Refusal | null> {
-    return this.#patiently(key, (broker) => {
+    return this.#withRetries(key, (broker) => {
       if (broker === null) return this.#coordinator.initialize(key, stateEpoch, startOffset);
-      return told(async () => {
-        const request = about(key, { stateEpoch, startOffset });
+      return catchRefusal(async () => {
+        const request = requestFor(key, { stateEpoch, startOffset });
         checked(await this.#call(broker, key, INITIALIZE, request));
         return null;
       });
@@ -98,23 +98,23 @@ export class ShareStates implements Persister {
   }
 
   delete(key: ShareKey): Promise<Refusal | null> {
-    return this.#patiently(key, (broker) => {
+    return this.#withRetries(key, (broker) => {
       if (broker === null) return this.#coordinator.delete(key);
-      return told(async () => {
-        checked(await this.#call(broker, key, DELETE, about(key, {})));
+      return catchRefusal(async () => {
+        checked(await this.#call(broker, key, DELETE, requestFor(key, {})));
         return null;
       });
     });
   }
 
   write(key: ShareKey, planned: () => ShareWrite | null): Promise<Refusal | null> {
-    return this.#patiently(key, (broker) => {
+    return this.#withRetries(key, (broker) => {
       const write = planned();
       if (write === null) return Promise.resolve(GIVEN_UP);
       const { spans, ...rest } = write;
       if (broker === null) return this.#coordinator.write(key, { ...rest, spans });
-      return told(async () => {
-        const request = about(key, { ...rest, stateBatches: spans.map(batchOf) });
+      return catchRefusal(async () => {
+        const request = requestFor(key, { ...rest, stateBatches: spans.map(batchOf) });
         checked(await this.#call(broker, key, WRITE, request));
         return null;
       });
@@ -122,11 +122,11 @@ export class ShareStates implements Persister {
   }
 
   read(key: ShareKey, leaderEpoch: number): Promise<ReadState | Refusal> {
-    return this.#patiently<ReadState>(key, (broker) => {
+    return this.#withRetries<ReadState>(key, (broker) => {
       if (broker === null) return this.#coordinator.read(key, leaderEpoch);
-      return told(async () => {
-        const answer = await this.#call(broker, key, READ, about(key, { leaderEpoch }));
-        const { startOffset, stateBatches, stateEpoch } = checked(answer);
+      return catchRefusal(async () => {
+        const response = await this.#call(broker, key, READ, requestFor(key, { leaderEpoch }));
+        const { startOffset, stateBatches, stateEpoch } = checked(response);
         return { startOffset: startOffset as Offset, stateEpoch, spans: spansOf({ stateBatches }) };
       });
     });
@@ -134,11 +134,11 @@ export class ShareStates implements Persister {
 
   /** Resolves to null if no state is stored. */
   readSummary(key: ShareKey): Promise<Summary | Refusal | null> {
-    return this.#patiently<Summary | null>(key, (broker) => {
+    return this.#withRetries<Summary | null>(key, (broker) => {
       if (broker === null) return this.#coordinator.readSummary(key);
-      return told(async () => {
-        const answer = await this.#call(broker, key, SUMMARY, about(key, { leaderEpoch: -1 }));
-        const { deliveryCompleteCount, leaderEpoch, startOffset } = checked(answer);
+      return catchRefusal(async () => {
+        const response = await this.#call(broker, key, SUMMARY, requestFor(key, { leaderEpoch: -1 }));
+        const { deliveryCompleteCount, leaderEpoch, startOffset } = checked(response);
         return { deliveryCompleteCount, leaderEpoch, startOffset: startOffset as Offset };
       });
     });
@@ -154,21 +154,21 @@ export class ShareStates implements Persister {
     return this.#store.peers!.call(broker, call, value, lane);
   }
 
-  async #patiently<Answer>(
+  async #withRetries<Response>(
     key: ShareKey,
-    ask: (broker: number | null) => Promise<Answer | Refusal>,
-  ): Promise<Answer | Refusal> {
-    const endMs = this.#clock.monotonicMs() + (this.#store.peers === null ? 0 : PATIENCE_MS);
+    send: (broker: number | null) => Promise<Response | Refusal>,
+  ): Promise<Response | Refusal> {
+    const endMs = this.#clock.monotonicMs() + (this.#store.peers === null ? 0 : RETRY_TIMEOUT_MS);
     for (let pauseMs = PAUSE_MS_MIN;; pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)) {
-      const answer = await ask(this.#elsewhere(key));
-      const isPassing = isRefusal(answer) && PASSING.has(answer.errorCode);
-      if (!isPassing || this.#lifetime.isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return answer;
+      const response = await send(this.#remoteCoordinator(key));
+      const isRetriable = isRefusal(response) && RETRIABLE_ERRORS.has(response.errorCode);
+      if (!isRetriable || this.#lifetime.isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return response;
       await this.#lifetime.sleep(pauseMs);
     }
   }
 
   /** Returns the remote coordinator, or null if it is local or there is none. The local one reports the latter. */
-  #elsewhere(key: ShareKey): number | null {
+  #remoteCoordinator(key: ShareKey): number | null {
     const { nodeId, peers } = this.#store;
     if (peers === null) return null;
     const leader = this.#coordinator.leaderFor(shareKeyText(key));
@@ -177,8 +177,8 @@ export class ShareStates implements Persister {
 }
 
 /** Builds a single-partition request in the shape common to all share state APIs. */
-function about<Asked extends object>({ groupId, partition, topicId }: ShareKey, asked: Asked) {
-  return { groupId, topics: [{ topicId, partitions: [{ partition, ...asked }] }] };
+function requestFor<Extra extends object>({ groupId, partition, topicId }: ShareKey, extra: Extra) {
+  return { groupId, topics: [{ topicId, partitions: [{ partition, ...extra }] }] };
 }
 
 interface Result {
@@ -196,9 +196,9 @@ function checked<One extends Result>(
   throw new KafkaError(one.errorCode as ErrorCode, one.errorMessage ?? "refused");
 }
 
-async function told<Answer>(ask: () => Promise<Answer>): Promise<Answer | Refusal> {
+async function catchRefusal<Response>(send: () => Promise<Response>): Promise<Response | Refusal> {
   try {
-    return await ask();
+    return await send();
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return { errorCode: error.errorCode, message: error.message };

@@ -32,17 +32,17 @@ export async function confirmAt(
   isAdding: boolean,
 ): Promise<readonly ErrorCode[]> {
   const topics = byTopic(partitions);
-  const asked = { transactionalId, producerId, producerEpoch, verifyOnly: !isAdding, topics };
+  const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !isAdding, topics };
   try {
     const lane = `transactions ${statePartition}`;
-    const answer = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [asked] }, lane);
+    const response = await peers.call(brokerId, ADD_PARTITIONS, { transactions: [transaction] }, lane);
     const codes = new CodeMap();
-    for (const { name, resultsByPartition } of answer.resultsByTransaction[0]?.topicResults ?? []) {
+    for (const { name, resultsByPartition } of response.resultsByTransaction[0]?.topicResults ?? []) {
       for (const { partitionErrorCode, partitionIndex } of resultsByPartition) {
         codes.set(name, partitionIndex, partitionErrorCode);
       }
     }
-    const forAll = answer.errorCode === ErrorCode.NONE ? null : (answer.errorCode as ErrorCode);
+    const forAll = response.errorCode === ErrorCode.NONE ? null : (response.errorCode as ErrorCode);
     return partitions.map((partition) => forAll ?? codes.of(partition));
   } catch (error) {
     return partitions.map(() => codeOf(error));
@@ -63,9 +63,9 @@ export async function writeMarkersAt(
     producerId, producerEpoch, coordinatorEpoch, transactionVersion, transactionResult: committed, topics,
   };
   try {
-    const answer = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] }, "markers");
+    const response = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] }, "markers");
     const codes = new CodeMap();
-    for (const { name, partitions: written } of answer.markers[0]?.topics ?? []) {
+    for (const { name, partitions: written } of response.markers[0]?.topics ?? []) {
       for (const { errorCode, partitionIndex } of written) codes.set(name, partitionIndex, errorCode);
     }
     return partitions.map((partition) => codes.of(partition));

@@ -45,18 +45,18 @@ export class AccessControl implements Access {
     return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));
   }
 
-  serve<Request, Answer, Asked extends NodeCall>(
+  serve<Request, Response, CallType extends NodeCall>(
     request: Request,
-    call: Asked,
-    handle: (request: Request, call: Asked) => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    call: CallType,
+    handle: (request: Request, call: CallType) => Response | Promise<Response>,
+  ): Promise<Response> {
     const guard = this.#guards[call.api.name];
     assert(guard !== undefined, "an API without a row in ACCESS", call.api.name);
-    const guarded: Guarded<Request, Answer> = {
+    const guarded: Guarded<Request, Response> = {
       call,
       rights: this.rightsOf(call),
       go: async (allowed) => handle(allowed, call),
     };
-    return guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Answer>;
+    return guard(request, guarded as unknown as Guarded<unknown, unknown>) as Promise<Response>;
   }
 }

@@ -242,12 +242,12 @@ const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeat
 /** Any client may list the brokers. Seeing its authorized operations requires DESCRIBE on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(
   async (request, { go, rights }) => {
-    const answer = await go(request);
-    if (!request.includeClusterAuthorizedOperations || answer.errorCode !== ErrorCode.NONE) return answer;
+    const response = await go(request);
+    if (!request.includeClusterAuthorizedOperations || response.errorCode !== ErrorCode.NONE) return response;
     const clusterAuthorizedOperations = rights.has(DESCRIBE_CLUSTER)
-      ? narrowed(answer.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+      ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
       : 0;
-    return { ...answer, clusterAuthorizedOperations };
+    return { ...response, clusterAuthorizedOperations };
   },
 );
 

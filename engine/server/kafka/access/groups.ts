@@ -38,8 +38,8 @@ import {
   TOPIC_DENIED,
   eachAllowed,
   guard,
-  inTurns,
-  judge,
+  filterInTurns,
+  splitByPermission,
 } from "./guard.ts";
 import { withGroupOperations } from "./operations.ts";
 import { onEach } from "./rows.ts";
@@ -93,8 +93,8 @@ const GROUP_ERROR_SINCE = 2;
 const offsetFetch = guard<typeof offsetFetchRequest, typeof offsetFetchResponse>(
   async (request, { call, go, rights }) => {
     if (call.version >= MANY_GROUPS_SINCE) {
-      const groups = await forGroups(call.services.clock, everythingOnce(request.groups), (asked) =>
-        fetchOffsets(asked, call, rights, async (allowed) => {
+      const groups = await forGroups(call.services.clock, everythingOnce(request.groups), (requested) =>
+        fetchOffsets(requested, call, rights, async (allowed) => {
           const { groups: answered } = await go({ ...request, groups: [allowed] });
           return answered![0]!;
         }),
@@ -102,39 +102,39 @@ const offsetFetch = guard<typeof offsetFetchRequest, typeof offsetFetchResponse>
       return { groups };
     }
     const { groupId } = request;
-    const asked = request.topics?.map((topic) => ({ ...topic, topicId: NO_ID })) ?? null;
-    const group = { groupId, memberId: null, memberEpoch: -1, topics: asked };
+    const requested = request.topics?.map((topic) => ({ ...topic, topicId: NO_ID })) ?? null;
+    const group = { groupId, memberId: null, memberEpoch: -1, topics: requested };
     const { errorCode, topics } = await fetchOffsets(group, call, rights, async (allowed) => {
-      const answer = await go({ ...request, topics: allowed.topics });
+      const response = await go({ ...request, topics: allowed.topics });
       return {
         groupId,
-        errorCode: answer.errorCode,
-        topics: (answer.topics ?? []).map((topic) => ({ ...topic, topicId: NO_ID })),
+        errorCode: response.errorCode,
+        topics: (response.topics ?? []).map((topic) => ({ ...topic, topicId: NO_ID })),
       };
     });
     if (errorCode === NO_GROUP && call.version < GROUP_ERROR_SINCE) {
-      return { topics: (asked ?? []).map((topic) => withoutOffsets(topic, NO_GROUP)) };
+      return { topics: (requested ?? []).map((topic) => withoutOffsets(topic, NO_GROUP)) };
     }
     return { errorCode, topics: topics.map(({ name = "", partitions }) => ({ name, partitions })) };
   },
 );
 
 const NO_ID = "AAAAAAAAAAAAAAAAAAAAAA" as Parameters<MetadataImage["topicById"]>[0];
-type AskedGroup = ValueOf<typeof offsetFetchRequest>["groups"][number];
-type AskedTopic = NonNullable<AskedGroup["topics"]>[number];
+type RequestedGroup = ValueOf<typeof offsetFetchRequest>["groups"][number];
+type RequestedTopic = NonNullable<RequestedGroup["topics"]>[number];
 
 async function fetchOffsets(
-  asked: AskedGroup,
+  requested: RequestedGroup,
   { services }: NodeCall,
   rights: Rights,
-  go: (allowed: AskedGroup) => Promise<FetchedGroup>,
+  go: (allowed: RequestedGroup) => Promise<FetchedGroup>,
 ): Promise<FetchedGroup> {
-  if (!rights.allow(DESCRIBE_GROUP, asked.groupId))
-    return { groupId: asked.groupId, errorCode: NO_GROUP, topics: [] };
+  if (!rights.allow(DESCRIBE_GROUP, requested.groupId))
+    return { groupId: requested.groupId, errorCode: NO_GROUP, topics: [] };
   const { image } = services.store;
-  if (asked.topics === null) {
-    const answer = await go(asked);
-    const isSeen = ({
+  if (requested.topics === null) {
+    const response = await go(requested);
+    const isVisible = ({
       name,
       topicId,
     }: {
@@ -144,19 +144,19 @@ async function fetchOffsets(
       const known = name === undefined || name === "" ? image.topicById(topicId ?? NO_ID)?.name : name;
       return known !== undefined && rights.has(DESCRIBE_TOPIC, known);
     };
-    return { ...answer, topics: await inTurns(services, answer.topics, isSeen) };
+    return { ...response, topics: await filterInTurns(services, response.topics, isVisible) };
   }
-  const { allowed, refused } = await judge(services, asked.topics, mayUse(rights, DESCRIBE_TOPIC, image));
+  const { allowed, refused } = await splitByPermission(services, requested.topics, mayUse(rights, DESCRIBE_TOPIC, image));
   // The handler runs even if no topic is left, because there may be a group-level error.
-  const answer = await go({ ...asked, topics: allowed });
-  if (answer.errorCode !== undefined && answer.errorCode !== ErrorCode.NONE) return answer;
+  const response = await go({ ...requested, topics: allowed });
+  if (response.errorCode !== undefined && response.errorCode !== ErrorCode.NONE) return response;
   return {
-    ...answer,
-    topics: [...answer.topics, ...refused.map((topic) => withoutOffsets(topic, NO_TOPIC))],
+    ...response,
+    topics: [...response.topics, ...refused.map((topic) => withoutOffsets(topic, NO_TOPIC))],
   };
 }
 
-function withoutOffsets({ name, partitionIndexes, topicId }: AskedTopic, errorCode: ErrorCode) {
+function withoutOffsets({ name, partitionIndexes, topicId }: RequestedTopic, errorCode: ErrorCode) {
   const partitions = partitionIndexes.map((partitionIndex) => ({
     partitionIndex,
     committedOffset: -1,
@@ -236,10 +236,10 @@ const describeGroups = onEach<
 
 const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(
   async (request, { call, go, rights }) => {
-    const answer = await go(request);
-    if (rights.has(DESCRIBE_CLUSTER)) return answer;
-    const isSeen = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
-    return { ...answer, groups: await inTurns(call.services, answer.groups, isSeen) };
+    const response = await go(request);
+    if (rights.has(DESCRIBE_CLUSTER)) return response;
+    const isVisible = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
+    return { ...response, groups: await filterInTurns(call.services, response.groups, isVisible) };
   },
 );
 
@@ -262,14 +262,14 @@ const offsetDelete = guard<typeof offsetDeleteRequest, typeof offsetDeleteRespon
   async (request, { call, go, rights }) => {
     if (!rights.allow(DELETE_GROUP, request.groupId)) return { errorCode: NO_GROUP, topics: [] };
     const mayRead = ({ name }: { readonly name: string }) => rights.allow(READ_TOPIC, name);
-    const { allowed, refused } = await judge(call.services, request.topics, mayRead);
-    const answer = await go({ ...request, topics: allowed });
-    if (answer.errorCode !== ErrorCode.NONE) return answer;
-    const told = refused.map(({ name, partitions }) => ({
+    const { allowed, refused } = await splitByPermission(call.services, request.topics, mayRead);
+    const response = await go({ ...request, topics: allowed });
+    if (response.errorCode !== ErrorCode.NONE) return response;
+    const deniedTopics = refused.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: NO_TOPIC })),
     }));
-    return { ...answer, topics: [...answer.topics, ...told] };
+    return { ...response, topics: [...response.topics, ...deniedTopics] };
   },
 );
 

@@ -48,22 +48,22 @@ export const ID_DENIED = {
   errorMessage: "Transactional Id authorization failed.",
 } as const;
 
-export interface Judged<Item> {
+export interface PermissionSplit<Item> {
   readonly allowed: Item[];
   readonly refused: Item[];
 }
 
 /** Splits items into allowed and refused. It yields to the event loop, since a request may have thousands. */
-export async function judge<Item>(
+export async function splitByPermission<Item>(
   { clock }: NodeCall["services"],
   items: Iterable<Item>,
   isAllowed: (item: Item) => boolean,
-): Promise<Judged<Item>> {
-  const judged: Judged<Item> = { allowed: [], refused: [] };
+): Promise<PermissionSplit<Item>> {
+  const split: PermissionSplit<Item> = { allowed: [], refused: [] };
   await mapInTurns(clock, items, (item) => {
-    (isAllowed(item) ? judged.allowed : judged.refused).push(item);
+    (isAllowed(item) ? split.allowed : split.refused).push(item);
   });
-  return judged;
+  return split;
 }
 
 /** Passes the allowed items to the handler in one call, then appends error results for the rest. */
@@ -79,17 +79,17 @@ export async function eachAllowed<Item, Answer>(
     readonly refuse: (item: Item) => Answer;
   },
 ): Promise<Answer[]> {
-  const { allowed, refused } = await judge(services, items, isAllowed);
+  const { allowed, refused } = await splitByPermission(services, items, isAllowed);
   // Many APIs treat an empty list as "all", so the handler is skipped if every item was refused.
-  const answers = allowed.length === 0 && refused.length > 0 ? [] : await go(allowed);
-  return [...answers, ...(await mapInTurns(services.clock, refused, refuse))];
+  const responses = allowed.length === 0 && refused.length > 0 ? [] : await go(allowed);
+  return [...responses, ...(await mapInTurns(services.clock, refused, refuse))];
 }
 
 /** Filters a possibly long list, yielding to the event loop. */
-export async function inTurns<Item>(
+export async function filterInTurns<Item>(
   services: NodeCall["services"],
   items: Iterable<Item>,
   isKept: (item: Item) => boolean,
 ): Promise<Item[]> {
-  return (await judge(services, items, isKept)).allowed;
+  return (await splitByPermission(services, items, isKept)).allowed;
 }

@@ -77,7 +77,7 @@ import {
   GROUP_DENIED,
   TOPIC_DENIED,
   guard,
-  judge,
+  splitByPermission,
   eachAllowed,
 } from "./guard.ts";
 import { withGroupOperations } from "./operations.ts";
@@ -246,7 +246,7 @@ const describeShareGroupOffsets = guard<
   const refused = new Map<string, Group["topics"]>();
   const narrow = async (group: (typeof request.groups)[number]) => {
     if (group.topics === null) return group;
-    const { allowed: topics, refused: others } = await judge(call.services, group.topics, ({ topicName }) =>
+    const { allowed: topics, refused: others } = await splitByPermission(call.services, group.topics, ({ topicName }) =>
       rights.allow(DESCRIBE_TOPIC, topicName),
     );
     if (others.length > 0) {
@@ -292,18 +292,18 @@ const alterShareGroupOffsets = guard<
   typeof alterShareGroupOffsetsResponse
 >(async (request, { call, go, rights }) => {
   if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
-  const judged = await judge(call.services, request.topics, ({ topicName }) =>
+  const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
     rights.allow(READ_TOPIC, topicName),
   );
-  const answer = await go({ ...request, topics: judged.allowed });
-  if (answer.errorCode !== ErrorCode.NONE) return answer;
+  const response = await go({ ...request, topics: split.allowed });
+  if (response.errorCode !== ErrorCode.NONE) return response;
   const { image } = call.services.store;
-  const refused = judged.refused.map(({ partitions, topicName }) => ({
+  const refused = split.refused.map(({ partitions, topicName }) => ({
     topicName,
     topicId: image.topic(topicName)?.id ?? ZERO_UUID,
     partitions: partitions.map(({ partitionIndex }) => ({ ...TOPIC_DENIED, partitionIndex })),
   }));
-  return { ...answer, responses: [...answer.responses, ...refused] };
+  return { ...response, responses: [...response.responses, ...refused] };
 });
 
 const deleteShareGroupOffsets = guard<
@@ -311,13 +311,13 @@ const deleteShareGroupOffsets = guard<
   typeof deleteShareGroupOffsetsResponse
 >(async (request, { call, go, rights }) => {
   if (!rights.allow(DELETE_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
-  const judged = await judge(call.services, request.topics, ({ topicName }) =>
+  const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
     rights.allow(READ_TOPIC, topicName),
   );
-  const answer = await go({ ...request, topics: judged.allowed });
-  if (answer.errorCode !== ErrorCode.NONE) return answer;
-  const refused = judged.refused.map(({ topicName }) => ({ ...TOPIC_DENIED, topicName, topicId: ZERO_UUID }));
-  return { ...answer, responses: [...answer.responses, ...refused] };
+  const response = await go({ ...request, topics: split.allowed });
+  if (response.errorCode !== ErrorCode.NONE) return response;
+  const refused = split.refused.map(({ topicName }) => ({ ...TOPIC_DENIED, topicName, topicId: ZERO_UUID }));
+  return { ...response, responses: [...response.responses, ...refused] };
 });
 
 export const NEW_GROUP_ACCESS = {

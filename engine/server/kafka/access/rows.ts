@@ -24,25 +24,25 @@ export interface ItemRule<Item, Result> {
 }
 
 /**
- * Authorizes each item of the request's list `asked`; the results go in the response's list `answered`. The function is
+ * Authorizes each item of the request's list `requestKey`; the results go in the response's list `responseKey`. The function is
  * curried so that callers give the message types and the compiler infers the lists.
  */
 export function onEach<Request, Response>() {
-  return <Asked extends keyof ValueOf<Request>, Answered extends keyof AnswerOf<Response>>(
-    asked: Asked,
-    answered: Answered,
-    rule: ItemRule<ItemOf<ValueOf<Request>[Asked]>, ItemOf<AnswerOf<Response>[Answered]>>,
+  return <RequestKey extends keyof ValueOf<Request>, ResponseKey extends keyof AnswerOf<Response>>(
+    requestKey: RequestKey,
+    responseKey: ResponseKey,
+    rule: ItemRule<ItemOf<ValueOf<Request>[RequestKey]>, ItemOf<AnswerOf<Response>[ResponseKey]>>,
   ): Guard =>
     guard<Request, Response>(async (request, { call, go, rights }) => {
       const { isAllowed, narrow = (result) => result, refuse } = rule;
-      const items = request[asked] as Parameters<typeof refuse>[0][];
+      const items = request[requestKey] as Parameters<typeof refuse>[0][];
       const results = await eachAllowed(call.services, items, (item) => isAllowed(item, rights), {
         go: async (allowed) => {
-          const answer = await go({ ...request, [asked]: allowed });
-          return (answer[answered] as ReturnType<typeof refuse>[]).map((result) => narrow(result, rights));
+          const response = await go({ ...request, [requestKey]: allowed });
+          return (response[responseKey] as ReturnType<typeof refuse>[]).map((result) => narrow(result, rights));
         },
         refuse,
       });
-      return { [answered]: results } as AnswerOf<Response>;
+      return { [responseKey]: results } as AnswerOf<Response>;
     });
 }

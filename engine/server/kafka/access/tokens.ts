@@ -13,7 +13,7 @@ import type {
 } from "../../../core/wire/api/41_describe_delegation_token.ts";
 import { CREATE_TOKENS_OF_USER, DESCRIBE_TOKEN, DESCRIBE_TOKENS_OF_USER } from "../../security/needs.ts";
 import { ownerOf, withoutToken } from "../token_answers.ts";
-import { FREE, guard, inTurns } from "./guard.ts";
+import { FREE, guard, filterInTurns } from "./guard.ts";
 
 const create = guard<typeof createDelegationTokenRequest, typeof createDelegationTokenResponse>(
   (request, { call, go, rights }) => {
@@ -30,15 +30,15 @@ const create = guard<typeof createDelegationTokenRequest, typeof createDelegatio
 
 const describe = guard<typeof describeDelegationTokenRequest, typeof describeDelegationTokenResponse>(
   async (request, { call: { principal, services }, go, rights }) => {
-    const answer = await go(request);
-    const tokens = await inTurns(services, answer.tokens, ({ tokenId }) => {
+    const response = await go(request);
+    const tokens = await filterInTurns(services, response.tokens, ({ tokenId }) => {
       // Older response versions omit the requester.
       const token = storedToken(services.store.image, tokenId);
       if (token === null) return false;
       return partiesOf(token).includes(formatPrincipal(principal)) ||
         rights.has(DESCRIBE_TOKEN, tokenId) || rights.has(DESCRIBE_TOKENS_OF_USER, token.owner);
     });
-    return { ...answer, tokens };
+    return { ...response, tokens };
   },
 );
 

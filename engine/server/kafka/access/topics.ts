@@ -41,7 +41,7 @@ import {
   DESCRIBE_TOPIC_CONFIGS,
   READ_TOPIC,
 } from "../../security/needs.ts";
-import { TOPIC_DENIED, eachAllowed, guard, inTurns } from "./guard.ts";
+import { TOPIC_DENIED, eachAllowed, guard, filterInTurns } from "./guard.ts";
 import { mapInTurns } from "../turns.ts";
 import { narrowed } from "./operations.ts";
 import { onEach } from "./rows.ts";
@@ -65,14 +65,14 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
     const isAll = topics === null || (topics.length === 0 && call.version === 0);
     const { refused, rest } = isAll
       ? { refused: [], rest: topics }
-      : await judgeTopics(topics, request, call, rights);
-    const answer = await go({ ...request, topics: rest });
+      : await authorizeTopics(topics, request, call, rights);
+    const response = await go({ ...request, topics: rest });
     // In version 0 an empty list means all topics, even if it is empty because every topic was denied.
     const isNothing = !isAll && rest?.length === 0;
-    const isSeen = ({ name }: { readonly name: string | null }): boolean =>
+    const isVisible = ({ name }: { readonly name: string | null }): boolean =>
       !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
-    const seen = isNothing ? [] : await inTurns(call.services, answer.topics, isSeen);
-    const told = seen.map((topic) => ({
+    const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
+    const described = seen.map((topic) => ({
       ...topic,
       topicAuthorizedOperations: narrowed(
         topic.topicAuthorizedOperations,
@@ -82,22 +82,22 @@ const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
       ),
     }));
     return {
-      ...answer,
-      topics: [...told, ...refused],
+      ...response,
+      topics: [...described, ...refused],
       clusterAuthorizedOperations: rights.has(DESCRIBE_CLUSTER)
-        ? narrowed(answer.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+        ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
         : request.includeClusterAuthorizedOperations
           ? 0
-          : answer.clusterAuthorizedOperations,
+          : response.clusterAuthorizedOperations,
     };
   },
 );
 
-type AskedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_UUID };
+type RequestedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_UUID };
 
 /** A client must not learn whether a topic exists unless it may describe it. */
-async function judgeTopics<Asked extends AskedTopic>(
-  topics: readonly Asked[],
+async function authorizeTopics<Requested extends RequestedTopic>(
+  topics: readonly Requested[],
   { allowAutoTopicCreation }: { readonly allowAutoTopicCreation: boolean },
   { services, version }: NodeCall,
   rights: Rights,
@@ -107,7 +107,7 @@ async function judgeTopics<Asked extends AskedTopic>(
     store.config.flag("auto.create.topics.enable") &&
     (version < CREATION_IS_A_CHOICE_SINCE || allowAutoTopicCreation) &&
     !rights.has(CREATE_IN_CLUSTER);
-  const rest: Asked[] = [];
+  const rest: Requested[] = [];
   const refused: {
     errorCode: ErrorCode;
     name: string | null;
@@ -160,17 +160,17 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
     const { image, config } = call.services.store;
     if (!config.flag("delete.topic.enable") || rights.has(DELETE_IN_CLUSTER)) return go(request);
     const byName = call.version < NAMES_AND_IDS_SINCE;
-    const asked: AskedTopic[] = byName
+    const requested: RequestedTopic[] = byName
       ? request.topicNames.map((name) => ({ name, topicId: ZERO_UUID }))
       : [...request.topics];
-    const nameOf = ({ name, topicId }: AskedTopic) => name ?? image.topicById(topicId)?.name;
-    const isAllowed = (topic: AskedTopic): boolean => {
+    const nameOf = ({ name, topicId }: RequestedTopic) => name ?? image.topicById(topicId)?.name;
+    const isAllowed = (topic: RequestedTopic): boolean => {
       const known = nameOf(topic);
       if (known === undefined) return true; // an id that no topic has, or will have
       if (topic.name !== null && !rights.allow(DESCRIBE_TOPIC, known)) return false;
       return rights.allow(DELETE_TOPIC, known);
     };
-    const responses = await eachAllowed(call.services, asked, isAllowed, {
+    const responses = await eachAllowed(call.services, requested, isAllowed, {
       go: async (allowed) => {
         const topicNames = allowed.map(({ name }) => name ?? "");
         return (await go(byName ? { ...request, topicNames } : { ...request, topics: allowed })).responses;
@@ -238,8 +238,8 @@ const describeTopicPartitions = guard<
   // Expanding "all" to the visible topics keeps pages full and keeps hidden topics out of the cursor.
   const { services } = call;
   const named: { readonly name: string }[] = isAll
-    ? await inTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
-    : await inTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
+    ? await filterInTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
+    : await filterInTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
   const names = new Set(named.map(({ name }) => name));
   const refused = isAll
     ? []
@@ -261,8 +261,8 @@ const describeTopicPartitions = guard<
     cursor = { topicName: next, partitionIndex: 0 };
   }
   if (named.length === 0) return { topics: refused };
-  const answer = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
-  const topics = answer.topics.map((topic) => ({
+  const response = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
+  const topics = response.topics.map((topic) => ({
     ...topic,
     topicAuthorizedOperations: narrowed(
       topic.topicAuthorizedOperations,
@@ -271,7 +271,7 @@ const describeTopicPartitions = guard<
       topic.name ?? "",
     ),
   }));
-  return { ...answer, topics: [...topics, ...refused] };
+  return { ...response, topics: [...topics, ...refused] };
 });
 
 export const TOPIC_ACCESS = {

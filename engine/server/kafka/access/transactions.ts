@@ -49,7 +49,7 @@ import {
   TOPIC_DENIED,
   eachAllowed,
   guard,
-  inTurns,
+  filterInTurns,
 } from "./guard.ts";
 import { onEach } from "./rows.ts";
 
@@ -83,7 +83,7 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
     if (call.version >= MANY_SINCE)
       return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
     const topics = request.v3AndBelowTopics;
-    const answer = (codeOf: (name: string, index: number) => ErrorCode) => ({
+    const responseWith = (codeOf: (name: string, index: number) => ErrorCode) => ({
       resultsByTopicV3AndBelow: topics.map(({ name, partitions }) => ({
         name,
         resultsByPartition: partitions.map((partitionIndex) => ({
@@ -92,7 +92,7 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
         })),
       })),
     });
-    if (!rights.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return answer(() => NO_ID);
+    if (!rights.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return responseWith(() => NO_ID);
     const denied = new Set(
       topics
         .map(({ name }) => name)
@@ -101,7 +101,7 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
     if (denied.size === 0) return go(request);
     // One denied topic fails the whole request.
     const { image } = call.services.store;
-    return answer((name, index) => {
+    return responseWith((name, index) => {
       if (denied.has(name)) return NO_TOPIC;
       const exists = image.topic(name)?.partitions[index] !== undefined;
       return exists ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
@@ -170,10 +170,10 @@ const describeTransactions = onEach<
 
 const listTransactions = guard<typeof listTransactionsRequest, typeof listTransactionsResponse>(
   async (request, { call, go, rights }) => {
-    const answer = await go(request);
-    const isSeen = ({ transactionalId }: { readonly transactionalId: string }) =>
+    const responseWith = await go(request);
+    const isVisible = ({ transactionalId }: { readonly transactionalId: string }) =>
       rights.has(DESCRIBE_ID, transactionalId);
-    return { ...answer, transactionStates: await inTurns(call.services, answer.transactionStates, isSeen) };
+    return { ...responseWith, transactionStates: await filterInTurns(call.services, responseWith.transactionStates, isVisible) };
   },
 );
 

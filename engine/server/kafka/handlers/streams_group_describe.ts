@@ -36,12 +36,12 @@ async function handle(
   const operations = includeAuthorizedOperations ? GROUP_OPERATIONS : OPERATIONS_NOT_ASKED;
   const groups = await forGroups(call.services.clock, once(groupIds), async (groupId) => {
     if (!isServed) return refusal(groupId, ErrorCode.UNSUPPORTED_VERSION, null);
-    return answer(groupId, await call.services.groups.describeStreams(groupId), operations);
+    return describedGroup(groupId, await call.services.groups.describeStreams(groupId), operations);
   });
   return { groups };
 }
 
-function answer(
+function describedGroup(
   groupId: string,
   found: StreamsDescription | KafkaError,
   authorizedOperations: number,

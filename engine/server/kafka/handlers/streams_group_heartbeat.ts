@@ -52,13 +52,13 @@ async function handle(request: Request, call: Call): Promise<Response> {
   if (notServed !== null) return refusal(ErrorCode.INVALID_REQUEST, notServed);
   const wrongTopic = topicRefusal(request);
   if (wrongTopic !== null) return refusal(ErrorCode.STREAMS_INVALID_TOPOLOGY, wrongTopic);
-  const asked = heartbeatFrom(request, call);
-  if (asked === null) {
+  const heartbeat = heartbeatFrom(request, call);
+  if (heartbeat === null) {
     return refusal(ErrorCode.INVALID_REQUEST, "If one task-type is non-null, all must be non-null.");
   }
-  const answer = await call.services.groups.streamsHeartbeat(asked);
-  if (answer instanceof KafkaError) return refusal(answer.errorCode, answer.message);
-  const { endpointEpoch, endpoints, heartbeatIntervalMs, memberEpoch, memberId, statuses, tasks } = answer;
+  const response = await call.services.groups.streamsHeartbeat(heartbeat);
+  if (response instanceof KafkaError) return refusal(response.errorCode, response.message);
+  const { endpointEpoch, endpoints, heartbeatIntervalMs, memberEpoch, memberId, statuses, tasks } = response;
   return {
     ...NOTHING,
     errorCode: ErrorCode.NONE,
@@ -124,12 +124,12 @@ function heartbeatFrom(request: Request, call: Call): StreamsHeartbeatRequest | 
     endpointEpoch: request.endpointInformationEpoch,
     clientId: call.clientId ?? "",
     clientHost: clientHostOf(call.caller.remoteAddress),
-    ...creationRight(call),
+    ...creationPermission(call),
     createTopics: topicCreatorFor(call),
   };
 }
 
-function creationRight(call: Call): Pick<StreamsHeartbeatRequest, "mayCreate"> {
+function creationPermission(call: Call): Pick<StreamsHeartbeatRequest, "mayCreate"> {
   const rights = call.services.access?.rightsOf(call);
   if (rights === undefined) return {};
   return { mayCreate: (topic) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, topic) };

@@ -1,32 +1,32 @@
 /** The requests and responses of `POST api/NAME`. Contains only types, because browser and server both import it. */
 export interface Api {
-  session(ask: Nothing): Session;
+  session(request: Nothing): Session;
   /** With an empty mechanism, the server tries each one that the listener offers. */
-  login(ask: { user: string; password: string; mechanism: string }): { token: string };
-  logout(ask: Nothing): Nothing;
-  overview(ask: { since: number }): Overview;
-  cluster(ask: Nothing): ClusterView;
-  leaders(ask: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;
-  topics(ask: ListQuery & { internal: boolean }): Listed<TopicRow>;
-  topic(ask: { topic: string }): TopicRow;
-  partitions(ask: { topic: string; skip: number }): Listed<PartitionRow>;
-  createTopic(ask: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
-  deleteTopic(ask: { topic: string }): Nothing;
-  messages(ask: MessageQuery): Found;
-  message(ask: { topic: string; partition: number; offset: number }): WholeMessage;
-  produce(ask: NewMessage): { partition: number; offset: number };
-  groups(ask: ListQuery & { topic: string | null }): Listed<GroupRow> & { unheard: readonly number[] };
-  group(ask: { group: string }): GroupView;
-  planReset(ask: { group: string; topic: string | null; way: ResetWay; value: number }): readonly Move[];
-  reset(ask: { group: string; moves: readonly Move[] }): Nothing;
-  deleteGroup(ask: { group: string }): Nothing;
-  settings(ask: Resource): readonly Setting[];
+  login(request: { user: string; password: string; mechanism: string }): { token: string };
+  logout(request: Nothing): Nothing;
+  overview(request: { since: number }): Overview;
+  cluster(request: Nothing): ClusterView;
+  leaders(request: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;
+  topics(request: ListQuery & { internal: boolean }): Listed<TopicRow>;
+  topic(request: { topic: string }): TopicRow;
+  partitions(request: { topic: string; skip: number }): Listed<PartitionRow>;
+  createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
+  deleteTopic(request: { topic: string }): Nothing;
+  messages(request: MessageQuery): Found;
+  message(request: { topic: string; partition: number; offset: number }): WholeMessage;
+  produce(request: NewMessage): { partition: number; offset: number };
+  groups(request: ListQuery & { topic: string | null }): Listed<GroupRow> & { unheard: readonly number[] };
+  group(request: { group: string }): GroupView;
+  planReset(request: { group: string; topic: string | null; way: ResetWay; value: number }): readonly Move[];
+  reset(request: { group: string; moves: readonly Move[] }): Nothing;
+  deleteGroup(request: { group: string }): Nothing;
+  settings(request: Resource): readonly Setting[];
   /** A null value deletes the setting. */
-  set(ask: Resource & { setting: string; value: string | null }): Nothing;
+  set(request: Resource & { setting: string; value: string | null }): Nothing;
 }
 
-export type Ask<Name extends keyof Api> = Parameters<Api[Name]>[0];
-export type Answer<Name extends keyof Api> = ReturnType<Api[Name]>;
+export type ApiRequest<Name extends keyof Api> = Parameters<Api[Name]>[0];
+export type ApiResponse<Name extends keyof Api> = ReturnType<Api[Name]>;
 export type Nothing = Record<never, never>;
 
 export interface Session {
@@ -132,7 +132,7 @@ export interface PartitionRow extends Placement {
 }
 
 /** The offsets [from, to) of one partition that a search has yet to read. */
-export interface Stretch {
+export interface SearchRange {
   readonly partition: number;
   readonly from: number;
   readonly to: number;
@@ -152,14 +152,14 @@ export interface MessageQuery {
   readonly committed: boolean;
   readonly rowsMax: number;
   /** Pass `rest` from the previous response to continue a search. */
-  readonly rest: readonly Stretch[] | null;
+  readonly rest: readonly SearchRange[] | null;
   /** Pass `ends` from an earlier response to get only newer messages. */
   readonly after: readonly (number | null)[] | null;
 }
 
 export interface Found {
   readonly rows: readonly MessageRow[];
-  readonly rest: readonly Stretch[];
+  readonly rest: readonly SearchRange[];
   /** The number of offsets by which this call advanced the search. */
   readonly passed: number;
   /** End offsets, indexed by partition. */

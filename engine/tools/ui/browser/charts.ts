@@ -56,12 +56,12 @@ export class Chart {
     const xOf = (time: number) => 100 - ((end - time) / spanMs) * 100;
     const peak = Math.max(0, ...points.map(({ value }) => value));
     const picked = pointer === null ? undefined : points.find(({ time }) => xOf(time) >= pointer * 100);
-    const told = picked ?? points.at(-1);
+    const shown = picked ?? points.at(-1);
     const aside = picked === undefined ? `peak ${this.#format(peak)}` : timeOfDay(picked.time);
     show(
       this.element,
       h("figcaption", {}, h("span", {}, this.#title), h("span", {}, aside)),
-      h("strong", {}, told === undefined ? UNKNOWN : this.#format(told.value)),
+      h("strong", {}, shown === undefined ? UNKNOWN : this.#format(shown.value)),
       svg(
         "svg",
         { ...BOX, "aria-hidden": "true" },

@@ -28,8 +28,8 @@ function loginForm({ entry, mechanisms }: Session): Child {
     field("Password", password),
     mechanisms.length > 1 && field("Mechanism", mechanism),
   ], action, async () => {
-    const ask = { user: user.value, password: password.value, mechanism: mechanism.value };
-    keepToken((await call("login", ask)).token);
+    const request = { user: user.value, password: password.value, mechanism: mechanism.value };
+    keepToken((await call("login", request)).token);
     await renewSession();
   });
 }

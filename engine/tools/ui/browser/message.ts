@@ -25,7 +25,7 @@ export function openMessage(topic: string, partition: number, offset: number): v
 }
 
 function partsOf({ headerCount, headers, key, time, value }: WholeMessage, name: string): Child {
-  const told = (coded: string | null) =>
+  const headerText = (coded: string | null) =>
     coded === null ? "null" : (textOf(bytesOf(coded)) ?? hexDump(bytesOf(coded)));
   return [
     h("p.faint", {}, `${moment(time)} · timestamp ${time}`),
@@ -40,7 +40,7 @@ function partsOf({ headerCount, headers, key, time, value }: WholeMessage, name:
     table(
       [
         { title: "Name", cell: (header) => h("code", { dir: "auto" }, header.key) },
-        { title: "Value", cell: (header) => h("code", { dir: "auto" }, told(header.value)) },
+        { title: "Value", cell: (header) => h("code", { dir: "auto" }, headerText(header.value)) },
       ],
       headers,
       "None.",

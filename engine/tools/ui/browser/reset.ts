@@ -31,8 +31,8 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
     numberField.hidden = way.value !== "offset" && way.value !== "shift";
     const value = way.value === "time" ? Date.parse(time.value) : Number(number.value);
     if (Number.isNaN(value)) return show(preview, notice("quiet", "Enter a date and time."));
-    const ask = { group, topic: topic.value || null, way: way.value as ResetWay, value };
-    const [result] = await Promise.allSettled([call("planReset", ask)]);
+    const request = { group, topic: topic.value || null, way: way.value as ResetWay, value };
+    const [result] = await Promise.allSettled([call("planReset", request)]);
     if (own !== newest) return;
     if (result.status === "rejected") return show(preview, failure(result.reason));
     moves = result.value.filter(({ from, to }) => from !== to);

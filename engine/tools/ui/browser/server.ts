@@ -1,4 +1,4 @@
-import type { Answer, Api, Ask, Session } from "./api.ts";
+import type { ApiResponse, Api, ApiRequest, Session } from "./api.ts";
 
 /** The token is in localStorage, because browsers send cookies to every port of a host and on cross-site requests. */
 const TOKEN_KEY = "millrace.token";
@@ -15,14 +15,14 @@ let session: Session | null = null;
 
 export async function call<Name extends keyof Api>(
   name: Name,
-  ask: Ask<Name>,
+  request: ApiRequest<Name>,
   signal: AbortSignal | null = null,
-): Promise<Answer<Name>> {
+): Promise<ApiResponse<Name>> {
   const token = localStorage.getItem(TOKEN_KEY);
   const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
-  const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(ask), signal })
+  const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(request), signal })
     .catch(() => Promise.reject(new Error("The broker does not respond.")));
-  if (response.ok) return await response.json() as Answer<Name>;
+  if (response.ok) return await response.json() as ApiResponse<Name>;
   if (response.status === 401 && name !== "login" && name !== "session") await renewSession();
   const isJson = response.headers.get("Content-Type") === "application/json";
   throw new Error(isJson ? (await response.json() as { error: string }).error : await response.text());

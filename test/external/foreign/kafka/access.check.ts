@@ -135,7 +135,7 @@ async function ownSide(): Promise<Side & { stop(): Promise<void> }> {
 }
 
 /** Every error code, each as often as it occurs. */
-function codesOf(answer: unknown): number[] {
+function codesOf(response: unknown): number[] {
   const codes: number[] = [];
   const look = (value: unknown): void => {
     if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return;
@@ -144,7 +144,7 @@ function codesOf(answer: unknown): number[] {
       else look(inner);
     }
   };
-  look(answer);
+  look(response);
   return codes.sort((one, other) => one - other);
 }
 

@@ -34,7 +34,7 @@ const TOPIC = "spread";
 const PARTITIONS = 6;
 const COMMON = { "broker.heartbeat.interval.ms": "500", "replica.lag.time.max.ms": "5000" };
 
-async function ask<Answer>(seat: Seat, question: (client: Client) => Promise<Answer>): Promise<Answer> {
+async function ask<Response>(seat: Seat, question: (client: Client) => Promise<Response>): Promise<Response> {
   const client = await Client.connect({ host: "127.0.0.1", port: seat.port, clientId: "look" });
   try {
     return await question(client);

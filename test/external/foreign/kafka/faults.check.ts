@@ -114,7 +114,7 @@ class Clients {
   }
 }
 
-async function ask<Answer>(seat: Seat, question: (client: Client) => Promise<Answer>): Promise<Answer> {
+async function ask<Response>(seat: Seat, question: (client: Client) => Promise<Response>): Promise<Response> {
   const client = await Client.connect({ host: "127.0.0.1", port: seat.port, clientId: "look" });
   try {
     return await question(client);

@@ -53,8 +53,8 @@ const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ part
 /** As the leader itself tells it. */
 async function quorum() {
   for (const port of ports) {
-    const answer = await ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
-    const partition = answer?.topics[0]?.partitions[0];
+    const response = await ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
+    const partition = response?.topics[0]?.partitions[0];
     if (partition?.errorCode === ErrorCode.NONE) return partition;
   }
   throw new Error("nobody leads");

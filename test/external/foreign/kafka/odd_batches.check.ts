@@ -89,10 +89,10 @@ afterAll(async () => {
 
 async function createTopic(client: Client, name: string, configs: Readonly<Record<string, string>>): Promise<void> {
   const all = Object.entries({ "retention.ms": "-1", ...configs }).map(([config, value]) => ({ name: config, value }));
-  const answer = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
+  const response = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
     topics: [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: all }],
   });
-  expect(answer.topics[0]!.errorCode).toBe(0);
+  expect(response.topics[0]!.errorCode).toBe(0);
 }
 
 async function produce(client: Client, topic: string, records: Uint8Array) {
@@ -103,8 +103,8 @@ async function produce(client: Client, topic: string, records: Uint8Array) {
     topicData: [{ name: topic, partitionData: [{ index: 0, records }] }],
   };
   for (;;) {
-    const answer = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
-    const [partition] = answer.responses[0]!.partitionResponses;
+    const response = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
+    const [partition] = response.responses[0]!.partitionResponses;
     // Kafka grants a topic before it leads it.
     const isEarly = partition!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
       partition!.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER;
@@ -113,12 +113,12 @@ async function produce(client: Client, topic: string, records: Uint8Array) {
 }
 
 async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promise<Outcome> {
-  const answer = await produce(client, topic, sent);
-  if (answer.errorCode !== 0) {
+  const response = await produce(client, topic, sent);
+  if (response.errorCode !== 0) {
     // Kafka has no code for a stream that it cannot unpack; and names records only for keys and timestamps.
-    const isNameless = answer.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR;
-    const error = isNameless ? ErrorCode.INVALID_RECORD : answer.errorCode;
-    const blames = answer.recordErrors.map(({ batchIndex }) => batchIndex);
+    const isNameless = response.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR;
+    const error = isNameless ? ErrorCode.INVALID_RECORD : response.errorCode;
+    const blames = response.recordErrors.map(({ batchIndex }) => batchIndex);
     return { error: String(error), ...(error === ErrorCode.INVALID_TIMESTAMP ? { blames } : {}) };
   }
   const fetched = await client.call({ request: fetchRequest, response: fetchResponse }, {
@@ -126,7 +126,7 @@ async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promi
     minBytes: 1,
     topics: [{
       topic,
-      partitions: [{ partition: 0, fetchOffset: answer.baseOffset, partitionMaxBytes: 1 << 20 }],
+      partitions: [{ partition: 0, fetchOffset: response.baseOffset, partitionMaxBytes: 1 << 20 }],
     }],
   }, 11);
   const stored = Buffer.concat([fetched.responses[0]!.partitions[0]!.records as unknown as Uint8Array]);
@@ -134,7 +134,7 @@ async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promi
   return {
     error: "none",
     // Kafka notes times before 1970 as none.
-    maxTimestamp: answer.logAppendTimeMs > 0 && answer.logAppendTimeMs === maxTimestamp ? "now" : Math.max(-1, maxTimestamp),
+    maxTimestamp: response.logAppendTimeMs > 0 && response.logAppendTimeMs === maxTimestamp ? "now" : Math.max(-1, maxTimestamp),
     isAsSent: stored.subarray(batch.BATCH_HEADER_BYTES).equals(sent.subarray(batch.BATCH_HEADER_BYTES)),
   };
 }
@@ -172,11 +172,11 @@ describe.skipIf(WHY_NOT !== null)("afterwards", () => {
       }
     }
     const find = async (client: Client, timestamp: number) => {
-      const answer = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
+      const response = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
         replicaId: -1,
         topics: [{ name: "times", partitions: [{ partitionIndex: 0, timestamp }] }],
       }, 7);
-      const { offset, timestamp: found } = answer.topics[0]!.partitions[0]!;
+      const { offset, timestamp: found } = response.topics[0]!.partitions[0]!;
       return { timestamp, offset, found };
     };
     for (let time = BASE_TIME - 6000; time < BASE_TIME + oddTimes.length * 10_000; time += 1000) {

@@ -60,10 +60,10 @@ async function fetchAt(port: number, rackId: string) {
     const asked = { topics: [{ name: TOPIC }], allowAutoTopicCreation: false };
     const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, asked);
     const partition = { partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 };
-    const answer = await client.call({ request: fetchRequest, response: fetchResponse }, {
+    const response = await client.call({ request: fetchRequest, response: fetchResponse }, {
       maxWaitMs: 0, minBytes: 0, rackId, topics: [{ topicId: topics[0]!.topicId, partitions: [partition] }],
     });
-    const { errorCode, highWatermark, preferredReadReplica, records } = answer.responses[0]!.partitions[0]!;
+    const { errorCode, highWatermark, preferredReadReplica, records } = response.responses[0]!.partitions[0]!;
     return { errorCode, highWatermark, preferredReadReplica, hasRecords: (records?.length ?? 0) > 0 };
   } finally {
     client.close();

@@ -42,8 +42,8 @@ export class Inspector {
   async activeController(): Promise<number> {
     const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
     return eventually(async () => {
-      const answer = await this.#caller.anybody({ request: describeQuorumRequest, response: describeQuorumResponse }, { topics });
-      return answer.topics[0]?.partitions[0]?.leaderId ?? -1;
+      const response = await this.#caller.anybody({ request: describeQuorumRequest, response: describeQuorumResponse }, { topics });
+      return response.topics[0]?.partitions[0]?.leaderId ?? -1;
     }, (id) => id > 0);
   }
 
@@ -100,8 +100,8 @@ export class Inspector {
     const host = await this.#caller.leaderOf(TOPIC, partition);
     const topics = [{ topic: TOPIC, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
     const body = { maxWaitMs: 100, minBytes: 1, isolationLevel: 1, topics };
-    const answer = await this.#caller.ask(host, { request: fetchRequest, response: fetchResponse }, body, FETCH_BY_NAME);
-    return answer.responses[0]!.partitions[0]!;
+    const response = await this.#caller.ask(host, { request: fetchRequest, response: fetchResponse }, body, FETCH_BY_NAME);
+    return response.responses[0]!.partitions[0]!;
   }
 }
 

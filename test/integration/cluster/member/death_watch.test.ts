@@ -14,7 +14,7 @@ import { broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { replayed } from "../../../support/images.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
-type Answer = "there" | "ECONNREFUSED" | "ETIMEDOUT";
+type Response = "there" | "ECONNREFUSED" | "ETIMEDOUT";
 
 /** Its process may stand still: then time has gone by when the next timer fires. */
 class StallingClock extends ManualClock {
@@ -28,7 +28,7 @@ class StallingClock extends ManualClock {
 const BROKERS = [broker(1), broker(2), broker(3)];
 
 /** A controller that led from the start, and a watch that has seen all of the brokers unless one says no. */
-async function world(first: Answer = "there", configs: Record<string, string> = {}, partitions = [partition([1, 2, 3])]) {
+async function world(first: Response = "there", configs: Record<string, string> = {}, partitions = [partition([1, 2, 3])]) {
   const clock = new StallingClock();
   let image: MetadataImage = clusterImage({ brokers: BROKERS, partitions, configs });
   const metadata = {
@@ -45,12 +45,12 @@ async function world(first: Answer = "there", configs: Record<string, string> = 
   });
   controller.start();
   clock.advance(1);
-  let answers: Answer[] = [first];
+  let responses: Response[] = [first];
   const dialer = {
     connect(): Promise<TcpStream> {
-      const answer = answers.length > 1 ? answers.shift()! : answers[0]!;
-      if (answer === "there") return Promise.resolve({ write() {}, pendingBytes: 0, drained: () => Promise.resolve(), close() {}, reset() {} });
-      return Promise.reject(Object.assign(new Error(answer), { code: answer }));
+      const response = responses.length > 1 ? responses.shift()! : responses[0]!;
+      if (response === "there") return Promise.resolve({ write() {}, pendingBytes: 0, drained: () => Promise.resolve(), close() {}, reset() {} });
+      return Promise.reject(Object.assign(new Error(response), { code: response }));
     },
   };
   const role = { active: controller } as ControllerRole;
@@ -61,8 +61,8 @@ async function world(first: Answer = "there", configs: Record<string, string> = 
     clock,
     controller,
     image: () => image,
-    async suspect(id: number, ...then: Answer[]): Promise<boolean> {
-      answers = then;
+    async suspect(id: number, ...then: Response[]): Promise<boolean> {
+      responses = then;
       const found = watch.suspect(id);
       for (let turn = 0; turn < 5; turn++) {
         await Bun.sleep(0);
@@ -89,7 +89,7 @@ test("a dying process whose listener closes after its connections is found dead"
   expect(await suspect(1, "there", "ECONNREFUSED")).toBe(true);
 });
 
-test.each<[string, Answer, Answer[]]>([
+test.each<[string, Response, Response[]]>([
   ["it is there", "there", ["there"]],
   ["it is there the second time", "there", ["ECONNREFUSED", "there"]],
   ["its machine does not answer", "there", ["ETIMEDOUT"]],
@@ -118,17 +118,17 @@ test("a controller that stood still takes nobody for dead, and then it counts ag
   expect(fenced()).toBe(3);
 });
 
-test.each<[string, Record<string, [alive: Answer, later: Answer]>, boolean]>([
+test.each<[string, Record<string, [alive: Response, later: Response]>, boolean]>([
   ["an unreachable first listener", { OUTSIDE: ["ETIMEDOUT", "ETIMEDOUT"], INSIDE: ["there", "ECONNREFUSED"] }, true],
   ["a proxy that still accepts", { OUTSIDE: ["there", "there"], PLAINTEXT: ["there", "ECONNREFUSED"] }, true],
   ["a proxy that has stopped", { OUTSIDE: ["there", "ECONNREFUSED"], INSIDE: ["there", "there"] }, false],
-])("the order of listeners does not matter: %s", async (_, answers, isDead) => {
-  const endpoints = Object.keys(answers).map((name) => ({ name, host: name, port: 1, securityProtocol: 0 }));
+])("the order of listeners does not matter: %s", async (_, responses, isDead) => {
+  const endpoints = Object.keys(responses).map((name) => ({ name, host: name, port: 1, securityProtocol: 0 }));
   const image = clusterImage({ brokers: [broker(1, { endpoints })], partitions: [] });
   let phase: 0 | 1 = 0;
-  const connect = (host: string): Promise<TcpStream> => answers[host]![phase] === "there"
+  const connect = (host: string): Promise<TcpStream> => responses[host]![phase] === "there"
     ? Promise.resolve({ close() {} } as TcpStream)
-    : Promise.reject(Object.assign(new Error(host), { code: answers[host]![phase] }));
+    : Promise.reject(Object.assign(new Error(host), { code: responses[host]![phase] }));
   const role = { active: { declareDead: () => Promise.resolve(true) } } as unknown as ControllerRole;
   const clock = new ManualClock();
   const watch = new DeathWatch({

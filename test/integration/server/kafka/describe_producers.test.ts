@@ -15,8 +15,8 @@ test("a follower tells of the producers in its log, too", async () => {
     partition.append([makeBatch(["x"], { producerId: 7 })], "client");
     partition.follow(1 as LeaderEpoch, null);
     const topics = [{ name: "t", partitionIndexes: [0, 1] }];
-    const answer = await client.call({ request: describeProducersRequest, response: describeProducersResponse }, { topics });
-    expect(answer.topics[0]!.partitions).toMatchObject([
+    const response = await client.call({ request: describeProducersRequest, response: describeProducersResponse }, { topics });
+    expect(response.topics[0]!.partitions).toMatchObject([
       { errorCode: ErrorCode.NONE, activeProducers: [{ producerId: 7 }] },
       { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, activeProducers: [] },
     ]);

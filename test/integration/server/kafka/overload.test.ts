@@ -104,7 +104,7 @@ describe("with the disk of partition 0 hung", () => {
     for (const bytes of [10, 900_000, 900_000]) expect(await errorsOf(other, [1], bytes)).toEqual([0]);
     expect<number>(log.logEndOffset).toBe(2);
     releaseSyncs();
-    const offsets = (await responses).map((ofOne) => ofOne.map(([answer]) => answer!.baseOffset));
+    const offsets = (await responses).map((ofOne) => ofOne.map(([response]) => response!.baseOffset));
     for (const own of offsets) expect(own).toEqual(own.toSorted((one, another) => one - another));
     expect(new Set(offsets.flat())).toEqual(new Set(many(36, (at) => at + 1)));
     await leapUntil(() => !running.broker.memory.requestMemory.isPressed, "metering ends");

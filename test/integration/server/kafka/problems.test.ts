@@ -7,7 +7,7 @@ import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { Problems } from "../../../../engine/core/model/problem.ts";
-import type { ToldProblem } from "../../../../engine/core/model/problem.ts";
+import type { ReportedProblem } from "../../../../engine/core/model/problem.ts";
 import { BATCH_HEADER_BYTES } from "../../../../engine/core/model/record_batch.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
@@ -37,7 +37,7 @@ async function start(options: TestBrokerOptions): Promise<TestBroker> {
   return running;
 }
 
-const problemsOf = ({ details }: Health) => details["problems"] as readonly ToldProblem[];
+const problemsOf = ({ details }: Health) => details["problems"] as readonly ReportedProblem[];
 
 /** A disk on which topic `t` has a record. */
 async function filledDisk(): Promise<SimulatedDisk> {
@@ -196,7 +196,7 @@ test("a long list reaches also who takes it in small pieces, whole", () => {
   peer.send(new TextEncoder().encode("GET /health HTTP/1.1\r\n\r\n"));
   let text = "";
   for (let piece = peer.read(); piece.length > 0; piece = peer.read()) text += new TextDecoder().decode(piece);
-  const told = JSON.parse(text.slice(text.indexOf("\r\n\r\n"))) as { count: number; problems: ToldProblem[] };
+  const told = JSON.parse(text.slice(text.indexOf("\r\n\r\n"))) as { count: number; problems: ReportedProblem[] };
   expect([told.count, told.problems.length, told.problems[0]!.kind]).toEqual([501, 100, "disk_failed"]);
   page.stop();
 });

@@ -90,7 +90,7 @@ test("everything sent while waiting is answered, also what the broker did not re
   const request = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff]);
   const sent = Buffer.concat(Array.from({ length: requests }, () => request));
   let at = 0;
-  let answerBytes = 0;
+  let responseBytes = 0;
   let received = 0;
   const peer = await Bun.connect({
     hostname: "127.0.0.1",
@@ -99,14 +99,14 @@ test("everything sent while waiting is answered, also what the broker did not re
       open: (socket) => void (at += socket.write(sent, at)),
       drain: (socket) => void (at += socket.write(sent.subarray(at))),
       data(_socket, bytes) {
-        if (received === 0) answerBytes = 4 + bytes.readInt32BE();
+        if (received === 0) responseBytes = 4 + bytes.readInt32BE();
         received += bytes.length;
       },
     },
   });
   await until(waiting(running, 1), "it waits");
   one.close();
-  await until(() => received > 0 && received === requests * answerBytes, "all are answered");
+  await until(() => received > 0 && received === requests * responseBytes, "all are answered");
   peer.end();
 });
 

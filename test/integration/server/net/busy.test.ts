@@ -32,8 +32,8 @@ const requestOf = (index: number, batch: Uint8Array, acks: number) =>
   ({ acks, timeoutMs: 120_000, topicData: [{ name: "t", partitionData: [{ index, records: batch }] }] });
 
 async function produce(client: Client, index: number, batch: Uint8Array) {
-  const answer = await client.call({ request: produceRequest, response: produceResponse }, requestOf(index, batch, -1), 9);
-  const { baseOffset, errorCode } = answer.responses[0]!.partitionResponses[0]!;
+  const response = await client.call({ request: produceRequest, response: produceResponse }, requestOf(index, batch, -1), 9);
+  const { baseOffset, errorCode } = response.responses[0]!.partitionResponses[0]!;
   expect(errorCode).toBe(0);
   return { index, batch, baseOffset };
 }
@@ -43,8 +43,8 @@ type Stored = Awaited<ReturnType<typeof produce>>;
 async function expectStored(client: Client, { baseOffset, batch, index }: Stored) {
   const partitions = [{ partition: index, fetchOffset: baseOffset, partitionMaxBytes: batch.length }];
   const request = { maxWaitMs: 0, minBytes: 0, topics: [{ topic: "t", partitions }], forgottenTopicsData: [] };
-  const answer = await client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
-  const records = answer.responses[0]!.partitions[0]!.records as Uint8Array;
+  const response = await client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
+  const records = response.responses[0]!.partitions[0]!.records as Uint8Array;
   expect(Buffer.compare(records.subarray(MAGIC_AT), batch.subarray(MAGIC_AT))).toBe(0);
 }
 

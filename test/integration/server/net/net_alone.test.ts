@@ -12,7 +12,7 @@ import { SystemNet } from "../../../../engine/io/runtime/net_system.ts";
 import { Outbox } from "../../../../engine/io/reactor/outbox.ts";
 import { until } from "../../../support/broker/harness.ts";
 
-const ANSWER_BYTES = 1024 * 1024;
+const RESPONSE_BYTES = 1024 * 1024;
 const native = loadNative();
 const folder = mkdtempSync(join(tmpdir(), "millrace-alone-"));
 let listener: Listener;
@@ -32,7 +32,7 @@ class Client {
   async ask(count: number): Promise<string[]> {
     using starts = spyOn(Outbox.prototype, "start");
     for (let asked = 0; asked < count; asked++) {
-      const end = this.received + ANSWER_BYTES;
+      const end = this.received + RESPONSE_BYTES;
       this.#socket.write("?");
       await until(() => this.received >= end, "the response has come");
     }
@@ -47,14 +47,14 @@ class Client {
 beforeAll(async () => {
   const file = new NodeDisk({ native, descriptors: new DescriptorPool(16), readOnly: false }).file(join(folder, "data"));
   file.create();
-  file.write([new Uint8Array(ANSWER_BYTES)], 0);
+  file.write([new Uint8Array(RESPONSE_BYTES)], 0);
   const net = new SystemNet(native, { mode: "load", processors: 2 });
   listener = net.listen({
     host: "127.0.0.1",
     port: 0,
     buffers: { sendBytes: 262_144, receiveBytes: -1, isSendGrowing: true },
     accept: (socket) => ({
-      onData: () => void socket.sendFile(new Uint8Array(0), 0, file, 0, ANSWER_BYTES),
+      onData: () => void socket.sendFile(new Uint8Array(0), 0, file, 0, RESPONSE_BYTES),
       onWritable() {},
       onEnd: () => socket.close(),
       onClose() {},

@@ -126,8 +126,8 @@ describe("with an authorizer", () => {
     await allow(broker, rule(ALL, "a"));
     const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }];
     const asBroker = { replicaId: 2, maxWaitMs: 0, minBytes: 1, topics: [{ topic: "a", partitions }] };
-    const answer = await client.call({ request: fetchRequest, response: fetchResponse }, asBroker, 12);
-    expect(codesOf(answer)).toEqual([`a ${DENIED}`]);
+    const response = await client.call({ request: fetchRequest, response: fetchResponse }, asBroker, 12);
+    expect(codesOf(response)).toEqual([`a ${DENIED}`]);
   });
 
   test("topics that one may not see are left out, and named ones do not tell whether they exist", async () => {
@@ -177,8 +177,8 @@ describe("with an authorizer", () => {
     const { broker, client } = await start();
     await allow(broker, rule(CREATE, "made"));
     const topic = { name: "made", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
-    const answer = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics: [topic] }, 7);
-    expect(answer.topics).toMatchObject([{ errorCode: 0, topicConfigErrorCode: DENIED, numPartitions: -1, configs: [] }]);
+    const response = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics: [topic] }, 7);
+    expect(response.topics).toMatchObject([{ errorCode: 0, topicConfigErrorCode: DENIED, numPartitions: -1, configs: [] }]);
   });
 
   test("authorized operations are those that are allowed", async () => {
@@ -203,12 +203,12 @@ describe("with an authorizer", () => {
     await allow(broker, rule(READ, "g", GROUP), rule(READ, "logs-seen"));
     const call = { request: consumerGroupHeartbeatRequest, response: consumerGroupHeartbeatResponse };
     const asked = { groupId: "g", memberId: "m", subscribedTopicRegex: "logs-.*", topicPartitions: [] };
-    let answer = await client.call(call, { ...asked, memberEpoch: 0, rebalanceTimeoutMs: 60_000 });
-    while ((answer.assignment?.topicPartitions ?? []).length === 0) {
-      expect(answer.errorCode).toBe(0);
-      answer = await client.call(call, { ...asked, memberEpoch: answer.memberEpoch, rebalanceTimeoutMs: 60_000 });
+    let response = await client.call(call, { ...asked, memberEpoch: 0, rebalanceTimeoutMs: 60_000 });
+    while ((response.assignment?.topicPartitions ?? []).length === 0) {
+      expect(response.errorCode).toBe(0);
+      response = await client.call(call, { ...asked, memberEpoch: response.memberEpoch, rebalanceTimeoutMs: 60_000 });
     }
-    const ids = answer.assignment!.topicPartitions.map(({ topicId }) => broker.store.image.topicById(topicId)!.name);
+    const ids = response.assignment!.topicPartitions.map(({ topicId }) => broker.store.image.topicById(topicId)!.name);
     expect(ids).toEqual(["logs-seen"]);
   });
 

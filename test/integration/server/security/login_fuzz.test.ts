@@ -12,7 +12,7 @@ import { SystemClock } from "../../../../engine/io/clock.ts";
 import { clientKeyOf, keptKeysOf, maskedKey } from "../../../../engine/io/crypto/scram_keys.ts";
 import { trustedOf } from "../../../../engine/io/crypto/trust_store.ts";
 import { parseJaas } from "../../../../engine/core/config/jaas.ts";
-import { judgeClaims } from "../../../../engine/core/model/jwt.ts";
+import { validateClaims } from "../../../../engine/core/model/jwt.ts";
 import { parsePrincipalRules } from "../../../../engine/core/config/principal_rules.ts";
 import { escapedName } from "../../../../engine/core/model/scram_message.ts";
 import { Chance } from "../../../support/chance.ts";
@@ -116,7 +116,7 @@ fuzz("claims of any type name somebody for a time to come, or are refused", (cha
   const values = [undefined, null, true, -1, 0, 2_000, 1e308, "", " ", "2000", anyText(chance), [], ["a"], [1], {}];
   const claims: Record<string, unknown> = { sub: "alice", iat: 1, exp: 2_000 };
   for (const name of ["sub", "iat", "exp", "nbf", "aud", "iss", "scope"]) if (chance.is(0.2)) claims[name] = chance.one(values);
-  const holder = judgeClaims(claims, RULES, 1_000_000);
+  const holder = validateClaims(claims, RULES, 1_000_000);
   if (typeof holder === "string") return;
   expect(holder.subject.trim()).not.toBe("");
   expect(holder.expiresAtMs).toBeGreaterThan(1_000_000);

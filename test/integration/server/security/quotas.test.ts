@@ -58,9 +58,9 @@ function fetch(client: Client, from = 0) {
 }
 
 /** Settles when it is answered; until then nobody may have. */
-function pending(answer: Promise<unknown>): { isOver: boolean } {
+function pending(response: Promise<unknown>): { isOver: boolean } {
   const state = { isOver: false };
-  void answer.then(() => (state.isOver = true));
+  void response.then(() => (state.isOver = true));
   return state;
 }
 
@@ -171,8 +171,8 @@ test("topics that Metadata creates count against the rate of changes", async () 
   const { broker, clock, connect } = await limited({ controller_mutation_rate: 0.1 });
   const create = async (client: Client, prefix: string) => {
     const topics = Array.from({ length: 10 }, (_, index) => ({ name: `${prefix}${index}` }));
-    const answer = await client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: true });
-    return answer.topics.map(({ errorCode }) => errorCode).join("");
+    const response = await client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: true });
+    return response.topics.map(({ errorCode }) => errorCode).join("");
   };
   expect(await create(await connect("busy"), "a")).toBe("0033333333");
   expect(await create(await connect("calm"), "b")).toBe("0000000000");

@@ -69,13 +69,13 @@ async function logIn(value: string, user = "", at = running): Promise<{ code: nu
   const step = { request: saslAuthenticateRequest, response: saslAuthenticateResponse };
   await client.call(handshake, { mechanism: "OAUTHBEARER" });
   const message = `n,${user},\x01host=a\x01auth=Bearer ${value}\x01\x01`;
-  let answer = await client.call(step, { authBytes: Buffer.from(message) });
-  if (answer.authBytes.length > 0) {
-    expect(Buffer.from(answer.authBytes).toString()).toBe('{"status":"invalid_token"}');
-    answer = await client.call(step, { authBytes: Buffer.from([1]) });
+  let response = await client.call(step, { authBytes: Buffer.from(message) });
+  if (response.authBytes.length > 0) {
+    expect(Buffer.from(response.authBytes).toString()).toBe('{"status":"invalid_token"}');
+    response = await client.call(step, { authBytes: Buffer.from([1]) });
   }
   client.close();
-  return { code: answer.errorCode, text: answer.errorMessage ?? "", lifetimeMs: answer.sessionLifetimeMs };
+  return { code: response.errorCode, text: response.errorMessage ?? "", lifetimeMs: response.sessionLifetimeMs };
 }
 
 describe("is taken", () => {

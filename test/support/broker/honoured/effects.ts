@@ -42,44 +42,44 @@ const brokersOf = async (world: World): Promise<unknown> =>
   ((await metadata(world))["brokers"] as Value[]).map(({ host, nodeId, rack }) => [host, nodeId, rack]);
 
 const created = (fields: Value) => async (world: World): Promise<unknown> => {
-  const answer = await world.ask("CreateTopics", {
+  const response = await world.ask("CreateTopics", {
     topics: [{ name: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...fields }],
     timeoutMs: 1000,
   });
-  return (answer["topics"] as Value[]).map(({ errorCode, numPartitions }) => [errorCode, numPartitions]);
+  return (response["topics"] as Value[]).map(({ errorCode, numPartitions }) => [errorCode, numPartitions]);
 };
 
 const LOADING: readonly number[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE];
 
 /** Asks until the coordinator is there. */
 async function coordinated(world: World, api: string, keyType: number, request: Value): Promise<Value> {
-  let answer: Value = {};
+  let response: Value = {};
   await until(async () => {
     const found = await world.ask("FindCoordinator", { keyType, coordinatorKeys: ["k"] });
     if ((found["coordinators"] as Value[])[0]!["errorCode"] !== 0) return false;
-    answer = await world.ask(api, request);
-    return !LOADING.includes(answer["errorCode"] as number);
+    response = await world.ask(api, request);
+    return !LOADING.includes(response["errorCode"] as number);
   }, `the coordinator of ${api}`);
-  return answer;
+  return response;
 }
 
 const joined = (sessionTimeoutMs: number) => async (world: World): Promise<unknown> => {
   const protocols = [{ name: "p", metadata: new Uint8Array(0) }];
   const request = { groupId: "k", memberId: "", protocolType: "consumer", protocols };
-  const answer = await coordinated(world, "JoinGroup", 0, { ...request, sessionTimeoutMs, rebalanceTimeoutMs: 1000 });
-  return answer["errorCode"];
+  const response = await coordinated(world, "JoinGroup", 0, { ...request, sessionTimeoutMs, rebalanceTimeoutMs: 1000 });
+  return response["errorCode"];
 };
 
 async function committed(world: World): Promise<unknown> {
   const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "long" }];
   const topics = [{ topicId: world.topicId, partitions }];
   await joined(10_000)(world);
-  const answer = await world.ask("OffsetCommit", { groupId: "k2", generationIdOrMemberEpoch: -1, memberId: "", topics });
-  return firstErrorCode(answer, "topics", "partitions");
+  const response = await world.ask("OffsetCommit", { groupId: "k2", generationIdOrMemberEpoch: -1, memberId: "", topics });
+  return firstErrorCode(response, "topics", "partitions");
 }
 
-const firstErrorCode = (answer: Value, outer: string, inner: string): unknown =>
-  ((answer[outer] as Value[])[0]![inner] as Value[])[0]!["errorCode"];
+const firstErrorCode = (response: Value, outer: string, inner: string): unknown =>
+  ((response[outer] as Value[])[0]![inner] as Value[])[0]!["errorCode"];
 
 async function hasFetchSession(world: World): Promise<unknown> {
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }];
@@ -97,8 +97,8 @@ async function unverified(world: World): Promise<unknown> {
     baseSequence: 0,
   });
   const topicData = [{ name: "plain", partitionData: [{ index: 0, records }] }];
-  const answer = await world.ask("Produce", { transactionalId: "k", acks: -1, timeoutMs: 1000, topicData }, 11);
-  return firstErrorCode(answer, "responses", "partitionResponses");
+  const response = await world.ask("Produce", { transactionalId: "k", acks: -1, timeoutMs: 1000, topicData }, 11);
+  return firstErrorCode(response, "responses", "partitionResponses");
 }
 
 const transactionTimeout = async (world: World): Promise<unknown> =>
@@ -106,16 +106,16 @@ const transactionTimeout = async (world: World): Promise<unknown> =>
 
 async function controllers(world: World): Promise<unknown> {
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
-  const answer = await world.ask("DescribeQuorum", { topics });
-  return (answer["nodes"] as Value[])[0]!["listeners"];
+  const response = await world.ask("DescribeQuorum", { topics });
+  return (response["nodes"] as Value[])[0]!["listeners"];
 }
 
 const absentTopic = async (world: World): Promise<unknown> =>
   ((await metadata(world, "absent"))["topics"] as Value[])[0]!["errorCode"];
 
 async function deleted(world: World): Promise<unknown> {
-  const answer = await world.ask("DeleteTopics", { topics: [{ name: "compacted", topicId: ZERO_UUID }], timeoutMs: 1000 });
-  return (answer["responses"] as Value[])[0]!["errorCode"];
+  const response = await world.ask("DeleteTopics", { topics: [{ name: "compacted", topicId: ZERO_UUID }], timeoutMs: 1000 });
+  return (response["responses"] as Value[])[0]!["errorCode"];
 }
 
 const described = async (world: World): Promise<unknown> =>
@@ -133,8 +133,8 @@ const hasRequestMemory = (bytes: number) => (world: World): Promise<unknown> =>
 async function largeRequest(world: World): Promise<unknown> {
   const client = await world.running.connect();
   const topics = Array.from({ length: 100 }, () => ({ name: "x".repeat(200) }));
-  const answer = world.ask("Metadata", { topics, allowAutoTopicCreation: false }, 12, client);
-  const isAnswered = await answer.then(() => true, () => false);
+  const response = world.ask("Metadata", { topics, allowAutoTopicCreation: false }, 12, client);
+  const isAnswered = await response.then(() => true, () => false);
   client.close();
   return isAnswered;
 }

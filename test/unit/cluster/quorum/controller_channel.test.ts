@@ -9,10 +9,10 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 const CALL = { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse };
 const [FROZEN, NEXT] = [{ host: "frozen", port: 1 }, { host: "next", port: 1 }];
 
-function connection(answers: boolean): Promise<Client> {
-  const answer = Promise.withResolvers<object>();
-  if (answers) answer.resolve({ errorCode: 0 });
-  const client = { isLost: false, call: () => answer.promise, close: () => answer.reject(new ConnectionLost("closed")) };
+function connection(responses: boolean): Promise<Client> {
+  const response = Promise.withResolvers<object>();
+  if (responses) response.resolve({ errorCode: 0 });
+  const client = { isLost: false, call: () => response.promise, close: () => response.reject(new ConnectionLost("closed")) };
   return Promise.resolve(client as unknown as Client);
 }
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
-import { HEARINGS, VERDICTS, answerVote, isSameReplica, restored, step } from "../../../../engine/cluster/raft/election.ts";
+import { HEARINGS, VERDICTS, decideVote, isSameReplica, restored, step } from "../../../../engine/cluster/raft/election.ts";
 import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/raft/election.ts";
 import { commitPoint } from "../../../../engine/cluster/raft/log_agreement.ts";
 import { numberedId } from "../../../support/images.ts";
@@ -56,7 +56,7 @@ test("every event has an outcome in every state that a voter can come to, and no
       if (next.role !== before.role) row[event.kind] = [...new Set(row[event.kind]).add(next.role)].sort();
       return next;
     });
-    for (const next of [...stepped, restored(before, THREE), ...requests.map((request) => answerVote(before, request).next)]) {
+    for (const next of [...stepped, restored(before, THREE), ...requests.map((request) => decideVote(before, request).next)]) {
       if (!keepsPromises(before, next)) throw new Error(`from ${JSON.stringify(before)} to ${JSON.stringify(next)}`);
       if (epochs.includes(next.epoch)) states.set(JSON.stringify(next), next);
     }
@@ -107,7 +107,7 @@ describe("a voter", () => {
   test("that led and was started again does not lead that epoch, nor vote in it", () => {
     const again = restored(LEADER, THREE);
     expect(again.role).toBe("resigned");
-    expect(answerVote(again, { candidate: key(2), isPreVote: false, isUpToDate: true }).isGranted).toBe(false);
+    expect(decideVote(again, { candidate: key(2), isPreVote: false, isUpToDate: true }).isGranted).toBe(false);
     expect(after(again, timeout)).toMatchObject({ role: "unattached", epoch: 6 });
     // Its disk was lost, and others tell it of its past.
     expect(after(BEGIN, heard(5, 1))).toMatchObject({ role: "resigned", epoch: 5, voted: key(1) });
@@ -116,7 +116,7 @@ describe("a voter", () => {
 
 describe("a vote", () => {
   const ask = (election: Election, id: number, isPreVote = false, isUpToDate = true) =>
-    answerVote(election, { candidate: key(id), isPreVote, isUpToDate });
+    decideVote(election, { candidate: key(id), isPreVote, isUpToDate });
 
   test("is given once an epoch, and repeated to the same replica", () => {
     const { isGranted, next } = ask(BEGIN, 2);

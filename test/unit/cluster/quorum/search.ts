@@ -8,9 +8,9 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
 import type { EpochEntry } from "../../../../engine/storage/log/epoch_history.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
-import { answerVote, restored, step } from "../../../../engine/cluster/raft/election.ts";
+import { decideVote, restored, step } from "../../../../engine/cluster/raft/election.ts";
 import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/raft/election.ts";
-import { commitPoint, cutOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/raft/log_agreement.ts";
+import { commitPoint, truncationOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/raft/log_agreement.ts";
 
 export interface Limits {
   readonly epochs: number;
@@ -176,7 +176,7 @@ function ask(world: World, id: number, other: number, rules: Rules): World {
   const peer = heard.nodes[other]!;
   if (peer.election.epoch > epoch) return heard;
   const isBetter = isUpToDate(placeOf(log), placeOf(peer.log));
-  const { isGranted, next } = answerVote(peer.election, { candidate: keyOf(id), isPreVote: false, isUpToDate: isBetter });
+  const { isGranted, next } = decideVote(peer.election, { candidate: keyOf(id), isPreVote: false, isUpToDate: isBetter });
   const voted = next === peer.election ? heard : decided(heard, other, next, rules);
   return isGranted ? changed(voted, id, { promised: [...promised, other] }) : voted;
 }
@@ -206,7 +206,7 @@ function fetched(world: World, id: number, other: number, rules: Rules, isAnswer
   const place = placeOfFollower(view, count as Offset, lastEpoch as LeaderEpoch);
   if (place.kind === "parted") {
     if (!isAnswered) return world;
-    const cut = cutOffset(historyOf(follower.log), count as Offset, place.end);
+    const cut = truncationOffset(historyOf(follower.log), count as Offset, place.end);
     return changed(world, other, { log: follower.log.slice(0, cut), syncedCount: cut });
   }
   const ends = leader.ends.map((end, at) => (at === other ? count : end));

@@ -56,7 +56,7 @@ class Share {
   constructor(tasks: number, members: number) {
     this.#tasks = tasks;
     this.#members = members;
-    this.#settle();
+    this.#recompute();
   }
 
   get size(): number {
@@ -68,10 +68,10 @@ class Share {
     if (count !== this.#size || this.#members === 0) return;
     this.#members--;
     this.#tasks -= count;
-    this.#settle();
+    this.#recompute();
   }
 
-  #settle(): void {
+  #recompute(): void {
     this.#size = this.#members === 0 ? 0 : Math.ceil(this.#tasks / this.#members);
   }
 }

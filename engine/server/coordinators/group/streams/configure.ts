@@ -13,7 +13,7 @@ export const Status = {
   ASSIGNMENT_DELAYED: 5,
 } as const;
 
-export interface StatusAnswer {
+export interface HeartbeatStatus {
   readonly statusCode: number;
   readonly statusDetail: string;
 }
@@ -28,7 +28,7 @@ export interface ConfiguredSubtopology extends Subtopology {
 /** A topology resolved against the existing topics. */
 export interface ConfiguredTopology {
   /** Null if tasks can be assigned. */
-  readonly problem: StatusAnswer | null;
+  readonly problem: HeartbeatStatus | null;
   /** Sorted by id. Empty if the partition counts could not be derived. */
   readonly subtopologies: ReadonlyMap<string, ConfiguredSubtopology>;
   /** Internal topics that must be created. */

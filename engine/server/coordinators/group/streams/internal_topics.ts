@@ -16,7 +16,7 @@ interface Failure {
 /** Selects the broker default in CreateTopics. A topology uses 0 for this. */
 const DEFAULT_REPLICATION = -1;
 /** The maximum number of creation failures that a status message lists. */
-const TOLD_MAX = 3;
+const LISTED_MAX = 3;
 
 /**
  * Creates the repartition and changelog topics of applications in the background. Later heartbeats either find the
@@ -26,7 +26,7 @@ export class InternalTopics {
   readonly #create: CreateTopics;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #underWay = new Set<string>();
+  readonly #inFlight = new Set<string>();
   readonly #failures = new Map<string, Failure>();
 
   constructor(create: CreateTopics, clock: Clock, logger: Logger) {
@@ -39,19 +39,19 @@ export class InternalTopics {
   ensure(topics: readonly InternalTopic[], pauseMs: number, create = this.#create): string | null {
     const nowMs = this.#clock.monotonicMs();
     for (const [name, { untilMs }] of this.#failures) if (untilMs <= nowMs) this.#failures.delete(name);
-    const wanted = topics.filter(({ name }) => !this.#underWay.has(name) && !this.#failures.has(name));
+    const wanted = topics.filter(({ name }) => !this.#inFlight.has(name) && !this.#failures.has(name));
     if (wanted.length > 0) void this.#createAll(wanted, pauseMs, create);
     const failed = topics.filter(({ name }) => this.#failures.has(name)).map(({ name }) => name);
     if (failed.length === 0) return null;
     const reasonOf = (name: string): string => `${name} (${this.#failures.get(name)!.reason})`;
-    const told = failed.slice(0, TOLD_MAX).map(reasonOf).join(", ");
-    return failed.length > TOLD_MAX ? `${told} and ${failed.length - TOLD_MAX} more` : told;
+    const listed = failed.slice(0, LISTED_MAX).map(reasonOf).join(", ");
+    return failed.length > LISTED_MAX ? `${listed} and ${failed.length - LISTED_MAX} more` : listed;
   }
 
   async #createAll(topics: readonly InternalTopic[], pauseMs: number, create: CreateTopics): Promise<void> {
-    for (const { name } of topics) this.#underWay.add(name);
+    for (const { name } of topics) this.#inFlight.add(name);
     const outcomes = await this.#outcomes(topics, create);
-    for (const { name } of topics) this.#underWay.delete(name);
+    for (const { name } of topics) this.#inFlight.delete(name);
     for (const { errorCode, errorMessage, name } of outcomes) {
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue;
       const reason = errorMessage ?? errorName(errorCode);

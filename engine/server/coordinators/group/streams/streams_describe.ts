@@ -26,8 +26,8 @@ export function describeStreamsGroup(group: StreamsGroup, topics: Topics) {
 function describeTopology({ topology }: StreamsGroup, topics: Topics) {
   if (topology === null) return null;
   const { problem, subtopologies } = configuredTopology(topology, topics);
-  const told = problem === null ? [...subtopologies.values()] : topology.subtopologies;
-  const ordered = [...told].sort((one, other) => (one.subtopologyId < other.subtopologyId ? -1 : 1));
+  const described = problem === null ? [...subtopologies.values()] : topology.subtopologies;
+  const ordered = [...described].sort((one, other) => (one.subtopologyId < other.subtopologyId ? -1 : 1));
   return { epoch: topology.epoch, subtopologies: ordered.map(describeSubtopology) };
 }
 

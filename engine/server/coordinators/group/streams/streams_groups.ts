@@ -13,7 +13,7 @@ import { GroupHost } from "../group_host.ts";
 import type { TransientState } from "../group_host.ts";
 import type { StreamsGroupRecord } from "../group_records.ts";
 import { Status, configuredTopology } from "./configure.ts";
-import type { ConfiguredTopology, StatusAnswer } from "./configure.ts";
+import type { ConfiguredTopology, HeartbeatStatus } from "./configure.ts";
 import { endpointPartitions } from "./endpoints.ts";
 import type { EndpointPartitions } from "./endpoints.ts";
 import { InternalTopics } from "./internal_topics.ts";
@@ -41,7 +41,7 @@ export interface StreamsHeartbeatAnswer {
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
-  readonly statuses: readonly StatusAnswer[];
+  readonly statuses: readonly HeartbeatStatus[];
   /** Null if the assignment is unchanged since the last response. */
   readonly tasks: OwnedTasks | null;
   readonly endpointEpoch: number;
@@ -151,13 +151,13 @@ export class StreamsGroups {
     upkeep.startSession(memberId, rules.sessionTimeoutMs);
     for (const timer of plan.timers) upkeep.apply(timer);
     if (begins) this.#delay(groupId, rules.initialDelayMs);
-    const answer = this.#answer(groupId, request, plan.answer, rules);
+    const answer = this.#buildResponse(groupId, request, plan.answer, rules);
     await written;
     return answer;
   }
 
   /** Builds the response from the plan, updates transient state and starts creating missing internal topics. */
-  #answer(
+  #buildResponse(
     groupId: string,
     request: StreamsHeartbeatRequest,
     { configured, member, statuses, tasks }: PlannedHeartbeat,
@@ -172,12 +172,12 @@ export class StreamsGroups {
     const endpoints = knowsEndpoints
       ? null
       : endpointPartitions(members.values(), configured, this.#context.image());
-    const told = this.#withFailures(statuses, configured, heartbeatIntervalMs, request);
+    const reportedStatuses = this.#withFailures(statuses, configured, heartbeatIntervalMs, request);
     return {
       memberId: member.memberId,
       memberEpoch: member.epoch,
       heartbeatIntervalMs,
-      statuses: [...told, ...shutdownStatus(transient)],
+      statuses: [...reportedStatuses, ...shutdownStatus(transient)],
       tasks,
       endpointEpoch: transient.endpointEpoch,
       endpoints,
@@ -185,11 +185,11 @@ export class StreamsGroups {
   }
 
   #withFailures(
-    statuses: readonly StatusAnswer[],
+    statuses: readonly HeartbeatStatus[],
     { missing }: ConfiguredTopology,
     heartbeatIntervalMs: number,
     { createTopics, mayCreate }: StreamsHeartbeatRequest,
-  ): readonly StatusAnswer[] {
+  ): readonly HeartbeatStatus[] {
     if (missing.length === 0) return statuses;
     const denied = mayCreate === undefined ? [] : missing.filter(({ name }) => !mayCreate(name));
     const failures = denied.length === 0
@@ -294,12 +294,12 @@ export class StreamsGroups {
     return new StreamsTransient(new Upkeep(
       this.#context.clock,
       (memberIds) => this.#removeAll(groupId, "session", memberIds, "their sessions expired"),
-      (timer, memberId, epoch) => this.#passed(groupId, timer, memberId, epoch),
+      (timer, memberId, epoch) => this.#onTimeout(groupId, timer, memberId, epoch),
     ));
   }
 
   /** Removes a member that has not revoked its tasks within the rebalance timeout and is still at the same epoch. */
-  #passed(groupId: string, timer: TimerKind, memberId: string, epoch: number | null): void {
+  #onTimeout(groupId: string, timer: TimerKind, memberId: string, epoch: number | null): void {
     if (timer !== "rebalance" || this.find(groupId)?.member(memberId)?.epoch !== epoch) return;
     this.#removeAll(groupId, timer, [memberId], "they did not give up their tasks in time");
   }
@@ -330,7 +330,7 @@ export class StreamsGroups {
   }
 }
 
-function shutdownStatus({ shutDownBy }: StreamsTransient): StatusAnswer[] {
+function shutdownStatus({ shutDownBy }: StreamsTransient): HeartbeatStatus[] {
   if (shutDownBy === null) return [];
   const statusDetail = `Member ${shutDownBy} met a fatal error and asked the whole application to end.`;
   return [{ statusCode: Status.SHUTDOWN_APPLICATION, statusDetail }];

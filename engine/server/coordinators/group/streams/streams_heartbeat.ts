@@ -7,7 +7,7 @@ import { refuse } from "../consumer/plan.ts";
 import type { Topics } from "../consumer/topics.ts";
 import type { CreateTopics } from "./internal_topics.ts";
 import { Status, configuredTopology } from "./configure.ts";
-import type { ConfiguredTopology, StatusAnswer } from "./configure.ts";
+import type { ConfiguredTopology, HeartbeatStatus } from "./configure.ts";
 import type { StreamsGroup } from "./streams_group.ts";
 import {
   MemberState,
@@ -78,7 +78,7 @@ export interface PlannedHeartbeat {
   readonly member: StreamsMember;
   /** Null if the assignment is unchanged since the last response. */
   readonly tasks: OwnedTasks | null;
-  readonly statuses: readonly StatusAnswer[];
+  readonly statuses: readonly HeartbeatStatus[];
   readonly configured: ConfiguredTopology;
 }
 
@@ -119,7 +119,7 @@ export function planStreamsHeartbeat(
 ): Plan<PlannedHeartbeat> {
   const { groupId } = group;
   const records: StateRecord[] = [];
-  const statuses: StatusAnswer[] = [];
+  const statuses: HeartbeatStatus[] = [];
   const member = findSender(group, request, context.rules.membersMax);
   const updated = described(member, request);
   const isChanged = group.member(member.memberId) === null || !sameDescription(member, updated);
@@ -134,9 +134,9 @@ export function planStreamsHeartbeat(
   if (configured.problem !== null) statuses.push(configured.problem);
   // A member whose reported tasks differ from its assignment missed the last response. Kafka does not resend them.
   const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
-  const tells = request.memberEpoch === JOIN_EPOCH || isBehind ||
+  const sendsTasks = request.memberEpoch === JOIN_EPOCH || isBehind ||
     !sameOwnedTasks(member.assigned, settled.assigned);
-  const answer = { member: settled, tasks: tells ? settled.assigned : null, statuses, configured };
+  const answer = { member: settled, tasks: sendsTasks ? settled.assigned : null, statuses, configured };
   return { records, timers, answer };
 }
 
@@ -211,17 +211,17 @@ function described(member: StreamsMember, request: StreamsHeartbeatRequest): Str
 }
 
 /** Returns the group's topology from now on. A member with an older one is accepted and gets STALE_TOPOLOGY. */
-function planTopology(group: StreamsGroup, told: Topology | null, records: StateRecord[]): Topology {
+function planTopology(group: StreamsGroup, requested: Topology | null, records: StateRecord[]): Topology {
   const { groupId, topology } = group;
   if (topology === null) {
-    if (told === null) {
+    if (requested === null) {
       const message = "The group has no topology any more: the member must join again.";
       return refuse(ErrorCode.FENCED_MEMBER_EPOCH, message);
     }
-    records.push(topologyRecord(groupId, told));
-    return told;
+    records.push(topologyRecord(groupId, requested));
+    return requested;
   }
-  if (told !== null && told.epoch >= topology.epoch && !sameTopology(told, topology)) {
+  if (requested !== null && requested.epoch >= topology.epoch && !sameTopology(requested, topology)) {
     refuse(
       ErrorCode.INVALID_REQUEST,
       "Topology updates are not supported yet: delete the group, or give the application another id.",
@@ -230,7 +230,7 @@ function planTopology(group: StreamsGroup, told: Topology | null, records: State
   return topology;
 }
 
-function staleTopology({ topologyEpoch }: StreamsMember, { epoch }: Topology): StatusAnswer {
+function staleTopology({ topologyEpoch }: StreamsMember, { epoch }: Topology): HeartbeatStatus {
   const statusDetail = `The member's topology has epoch ${topologyEpoch}, that of the group ${epoch}.`;
   return { statusCode: Status.STALE_TOPOLOGY, statusDetail };
 }
@@ -277,7 +277,7 @@ function planTarget(
   configured: ConfiguredTopology,
   context: StreamsPlanContext,
   records: StateRecord[],
-  statuses: StatusAnswer[],
+  statuses: HeartbeatStatus[],
 ): MemberTarget {
   const delayed = (reason: string): void => {
     const statusDetail = `Assignment delayed due to the configured ${reason}.`;

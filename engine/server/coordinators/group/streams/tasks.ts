@@ -50,8 +50,8 @@ export function ownsAll(owned: OwnedTasks, reported: ReportedTasks): boolean {
 /** Whether the reported tasks equal `owned`. */
 export function isReported(owned: OwnedTasks, reported: ReportedTasks): boolean {
   return ownsAll(owned, reported) && TASK_KINDS.every((kind) => {
-    const told = tasksFrom(reported[kind]);
-    return [...owned[kind]].every(([subtopologyId, epochs]) => told.get(subtopologyId)?.size === epochs.size);
+    const reportedTasks = tasksFrom(reported[kind]);
+    return [...owned[kind]].every(([subtopologyId, epochs]) => reportedTasks.get(subtopologyId)?.size === epochs.size);
   });
 }
 

@@ -37,8 +37,8 @@ const without = (work: (world: World) => Promise<Value>): Promise<Value> =>
   });
 
 type Asking = (world: World) => Promise<Value>;
-const cases = (api: string, answers: Record<string, Asking>): ErrorCase[] =>
-  Object.entries(answers).map(([code, answer]) => ({ api, code: code as ErrorCase["code"], answer }));
+const cases = (api: string, responses: Record<string, Asking>): ErrorCase[] =>
+  Object.entries(responses).map(([code, answer]) => ({ api, code: code as ErrorCase["code"], answer }));
 
 const describeGroup = (groupId: string): Asking => (world) =>
   world.ask("StreamsGroupDescribe", { groupIds: [groupId], includeAuthorizedOperations: false });

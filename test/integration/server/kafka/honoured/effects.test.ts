@@ -41,10 +41,10 @@ test("group.initial.rebalance.delay.ms is how long the first member waits for ot
   const world = await World.start({ clock, properties: { "group.initial.rebalance.delay.ms": "800000" } });
   const isDelay = (ms: number) => ms > 790_000 && ms <= 800_000;
   expect([...clock.delaysMs].some(isDelay)).toBe(false);
-  const answer = firstRebalance(world).catch(() => null); // the connection is closed before
+  const response = firstRebalance(world).catch(() => null); // the connection is closed before
   await until(() => [...clock.delaysMs].some(isDelay), "the delay");
   await world.stop();
-  await answer;
+  await response;
 });
 
 test("buffers of sockets and the length of the queue are asked for with each listener", async () => {

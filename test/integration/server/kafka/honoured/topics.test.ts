@@ -22,8 +22,8 @@ async function produced(configs: Readonly<Record<string, string>>, batch: Uint8A
   const [created] = await world.running.store.createTopics([topic], { validateOnly: false });
   expect(created!.errorMessage).toBeNull();
   const topicData = [{ name, partitionData: [{ index: 0, records: batch }] }];
-  const answer = await world.ask("Produce", { acks: -1, timeoutMs: 1000, topicData }, 12);
-  const [partition] = (answer["responses"] as Value[])[0]!["partitionResponses"] as Value[];
+  const response = await world.ask("Produce", { acks: -1, timeoutMs: 1000, topicData }, 12);
+  const [partition] = (response["responses"] as Value[])[0]!["partitionResponses"] as Value[];
   return { errorCode: partition!["errorCode"], sizeBytes: world.running.store.partitions.find(name, 0)!.log.sizeBytes };
 }
 

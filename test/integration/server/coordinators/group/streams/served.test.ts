@@ -28,7 +28,7 @@ const RETENTION_MS = 7 * 24 * 3_600_000;
 const NOTHING_OWNED = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 
 type Beat = Partial<InputOf<typeof streamsGroupHeartbeatRequest>>;
-type Answer = Awaited<ReturnType<typeof beat>>;
+type Response = Awaited<ReturnType<typeof beat>>;
 
 const clock = new LeapingClock();
 let running: TestBroker;
@@ -48,12 +48,12 @@ async function describeGroup(groupId: string) {
   return (await client.call(DESCRIBE, { groupIds: [groupId], includeAuthorizedOperations: true })).groups[0]!;
 }
 
-const tasksOf = ({ activeTasks, standbyTasks, warmupTasks }: Answer): Beat =>
+const tasksOf = ({ activeTasks, standbyTasks, warmupTasks }: Response): Beat =>
   ({ activeTasks, standbyTasks, warmupTasks });
-const statusesOf = ({ status }: Answer) => status!.map(({ statusCode }) => statusCode);
+const statusesOf = ({ status }: Response) => status!.map(({ statusCode }) => statusCode);
 
 /** A member of a group whose internal topics are there. */
-async function ready(groupId: string, memberId = "m1", fields: Beat = {}): Promise<Answer> {
+async function ready(groupId: string, memberId = "m1", fields: Beat = {}): Promise<Response> {
   await join(groupId, memberId, fields);
   await until(() => running.store.image.topic("word-counts") !== undefined, "internal topics are created");
   return join(groupId, memberId, fields);

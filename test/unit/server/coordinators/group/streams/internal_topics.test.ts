@@ -15,10 +15,10 @@ test("a topic that is refused is named with the reason, in whatever order the an
   const clock = new ManualClock();
   const internal = new InternalTopics((requests) => {
     asked.push(requests.map(({ name }) => name));
-    const answers = requests.map(({ name }) => ({
+    const responses = requests.map(({ name }) => ({
       name, errorCode: name === "a" ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE, errorMessage: "not here",
     }));
-    return Promise.resolve(answers.reverse() as unknown as CreatedTopic[]);
+    return Promise.resolve(responses.reverse() as unknown as CreatedTopic[]);
   }, clock, SILENT_LOGGER);
   expect(internal.ensure(topics, 1000)).toBeNull();
   // They are under way.

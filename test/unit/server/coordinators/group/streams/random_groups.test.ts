@@ -51,7 +51,7 @@ class Thread {
   async heartbeat(stage: StreamsStage, loses: boolean): Promise<string> {
     const joins = this.epoch === 0;
     try {
-      const answer = await stage.heartbeat({
+      const response = await stage.heartbeat({
         memberId: this.memberId,
         memberEpoch: this.epoch,
         ...(joins ? { topology: WORD_COUNT, rebalanceTimeoutMs: REBALANCE_MS, processId: this.processId } : {}),
@@ -59,8 +59,8 @@ class Thread {
       });
       this.#mustSayAll = loses;
       if (loses) return "lost";
-      this.epoch = answer.memberEpoch;
-      const { tasks } = answer;
+      this.epoch = response.memberEpoch;
+      const { tasks } = response;
       if (tasks !== null) {
         this.assigned = byKind((kind) => new Set([...tasks[kind]].flatMap(([subtopologyId, epochs]) =>
           [...epochs.keys()].map((partition) => `${subtopologyId}_${partition}`))));
