@@ -9,7 +9,7 @@ const BATCH_BYTES = 16_000;
 
 using root = scratchDirectory();
 await using node = await startNode(`${root.path}/data`, { t: partitions }, { "flush.mode": "os" });
-for (let count = 0; count < megabytes * 1e6 / BATCH_BYTES; count++) {
+for (let count = 0; count < (megabytes * 1e6) / BATCH_BYTES; count++) {
   const value = crypto.getRandomValues(new Uint8Array(BATCH_BYTES));
   const result = node.partition("t", count % partitions).append([batchOf([{ value }])], "client");
   if (!result.ok) throw new Error(result.message);
@@ -21,8 +21,8 @@ const STEPS = {
   "cp and sync": ["sh", "-c", "cp -a data copy && sync -f copy"],
   "first backup": [process.execPath, MAIN, "backup", "data", "backups"],
   "next backup": [process.execPath, MAIN, "backup", "data", "backups"],
-  "verify": [process.execPath, MAIN, "backup", "--verify", "backups"],
-  "restore": [process.execPath, MAIN, "restore", "backups", "restored"],
+  verify: [process.execPath, MAIN, "backup", "--verify", "backups"],
+  restore: [process.execPath, MAIN, "restore", "backups", "restored"],
 };
 for (const [name, command] of Object.entries(STEPS)) {
   const startMs = performance.now();

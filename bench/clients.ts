@@ -26,12 +26,20 @@ const text = { type: "string" } as const;
 const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
   options: {
-    "nodes": { ...text, multiple: true, default: ["1", "3"] }, "rounds": { ...text, default: "10" },
-    "warm-rounds": { ...text, default: "2" }, "records": text, "vs": text, "set": { ...text, multiple: true, default: [] },
-    "publish": { type: "boolean" }, "to": text, "json": { type: "boolean" }, "help": { type: "boolean" },
+    nodes: { ...text, multiple: true, default: ["1", "3"] },
+    rounds: { ...text, default: "10" },
+    "warm-rounds": { ...text, default: "2" },
+    records: text,
+    vs: text,
+    set: { ...text, multiple: true, default: [] },
+    publish: { type: "boolean" },
+    to: text,
+    json: { type: "boolean" },
+    help: { type: "boolean" },
   },
 });
-const isUnderstood = names.every((name) => TOOL_NAMES.includes(name)) && flags.nodes.every((count) => /^[13]$/.test(count));
+const isUnderstood =
+  names.every((name) => TOOL_NAMES.includes(name)) && flags.nodes.every((count) => /^[13]$/.test(count));
 if (flags.help === true || !isUnderstood) {
   console.log(USAGE);
   process.exit(flags.help === true ? 0 : 2);
@@ -52,7 +60,7 @@ for (const nodes of flags.nodes.map(Number)) {
   try {
     const records = Number(flags.records ?? (nodes === 1 ? 1_000_000 : 400_000));
     const rounds = { rounds: Number(flags.rounds), warmRounds: Number(flags["warm-rounds"]) };
-    rows.push(...await measureClients({ ...rounds, nodes, records, sides, tools, tell }));
+    rows.push(...(await measureClients({ ...rounds, nodes, records, sides, tools, tell })));
   } finally {
     await Promise.all(sides.map((side) => side.kill()));
   }
@@ -63,7 +71,9 @@ if (flags.publish === true || flags.to !== undefined) {
   const folder = flags.to ?? RESULTS;
   mkdirSync(folder, { recursive: true });
   const before = readRelease(currentVersion(), folder);
-  const kept = clientRows(before).filter((old) => !rows.some(({ nodes, title }) => old.nodes === nodes && old.title === title));
+  const kept = clientRows(before).filter(
+    (old) => !rows.some(({ nodes, title }) => old.nodes === nodes && old.title === title),
+  );
   const placeOf = (row: ClientRow): number => allTools.findIndex(({ title }) => title === row.title);
   const release = withMeasurement(before, {
     scenario: "clients",
@@ -73,10 +83,14 @@ if (flags.publish === true || flags.to !== undefined) {
     tookSeconds: Math.round(performance.now() / 1_000),
     lines: [],
     notes: [],
-    details: { rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes || placeOf(one) - placeOf(other)) },
+    details: {
+      rows: [...rows, ...kept].toSorted((one, other) => one.nodes - other.nodes || placeOf(one) - placeOf(other)),
+    },
   });
   writeRelease(release, folder);
   renderRelease(release, flags.to ?? null);
 }
-console.log(flags.json === true ? JSON.stringify({ machine, rows }) : `${clientsTable(rows)}\n\n${machineLine(machine)}`);
+console.log(
+  flags.json === true ? JSON.stringify({ machine, rows }) : `${clientsTable(rows)}\n\n${machineLine(machine)}`,
+);
 process.exit(0);

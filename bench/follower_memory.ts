@@ -15,22 +15,30 @@ const wanted = Number(process.argv[2] ?? 10_000);
 if (!Number.isInteger(wanted) || wanted < 1) throw new Error("PARTITIONS: write a whole number from 1 on");
 // Nobody is to leave the in-sync sets on a busy machine.
 const nodes = new Nodes(["broker", "broker", "controller"], {
-  "broker.session.timeout.ms": String(PATIENCE_MS), "replica.lag.time.max.ms": String(PATIENCE_MS),
-  "broker.heartbeat.interval.ms": "2000", "min.insync.replicas": "2",
+  "broker.session.timeout.ms": String(PATIENCE_MS),
+  "replica.lag.time.max.ms": String(PATIENCE_MS),
+  "broker.heartbeat.interval.ms": "2000",
+  "min.insync.replicas": "2",
 });
 
 async function fill(name: string, count: number): Promise<void> {
   const leader = nodes.node(1);
   const assignments = Array.from({ length: count }, (_, partitionIndex) => ({ partitionIndex, brokerIds: [1, 2] }));
   const topics = [{ name, numPartitions: -1, replicationFactor: -1, configs: [], assignments }];
-  const { topicId } = (await leader.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: PATIENCE_MS })).topics[0]!;
+  const { topicId } = (await leader.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: PATIENCE_MS }))
+    .topics[0]!;
   await eventually(
     () => leader.ask(metadataRequest, metadataResponse, { topics: [{ name }], allowAutoTopicCreation: false }),
     (response) => response.topics[0]!.errorCode === 0,
   );
   const partitionData = assignments.map((_, index) => ({ index, records: [makeBatch(["x".repeat(100)])] }));
   await eventually(
-    () => leader.ask(produceRequest, produceResponse, { acks: -1, timeoutMs: PATIENCE_MS, topicData: [{ topicId, partitionData }] }),
+    () =>
+      leader.ask(produceRequest, produceResponse, {
+        acks: -1,
+        timeoutMs: PATIENCE_MS,
+        topicData: [{ topicId, partitionData }],
+      }),
     ({ responses }) => responses[0]!.partitionResponses.every(({ errorCode }) => errorCode === 0),
   );
 }

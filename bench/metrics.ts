@@ -27,7 +27,10 @@ const WARMING_ROUNDS = 2;
 const SCRAPES = 30;
 const STORED_BATCHES = 2_000;
 
-const { positionals: [what], values } = parseArgs({
+const {
+  positionals: [what],
+  values,
+} = parseArgs({
   allowPositionals: true,
   options: { topics: { type: "string", default: "100" }, rounds: { type: "string", default: "20" } },
 });
@@ -52,17 +55,24 @@ function spread(figures: readonly number[]): string {
 
 async function fill(port: number, topicCount: number): Promise<void> {
   const partitions = PARTITIONS / topicCount;
-  for (let index = 0; index < topicCount; index++) await createTopic(port, { name: `orders-${index}`, partitions, configs: {} });
+  for (let index = 0; index < topicCount; index++)
+    await createTopic(port, { name: `orders-${index}`, partitions, configs: {} });
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "bench" });
-  await client.call({ request: findCoordinatorRequest, response: findCoordinatorResponse }, { coordinatorKeys: ["any"] });
+  await client.call(
+    { request: findCoordinatorRequest, response: findCoordinatorResponse },
+    { coordinatorKeys: ["any"] },
+  );
   for (let group = 0; group < GROUPS; group++) {
-    const topics = Array.from({ length: PARTITIONS / GROUPS }, (_, index) => group * PARTITIONS / GROUPS + index).map((at) => ({
-      name: `orders-${Math.floor(at / partitions)}`,
-      partitions: [{ partitionIndex: at % partitions, committedOffset: 1_000_000 + at, committedMetadata: "" }],
-    }));
+    const topics = Array.from({ length: PARTITIONS / GROUPS }, (_, index) => (group * PARTITIONS) / GROUPS + index).map(
+      (at) => ({
+        name: `orders-${Math.floor(at / partitions)}`,
+        partitions: [{ partitionIndex: at % partitions, committedOffset: 1_000_000 + at, committedMetadata: "" }],
+      }),
+    );
     const call = { request: offsetCommitRequest, response: offsetCommitResponse };
     const response = await client.call(call, { groupId: `service-${group}`, memberId: "", topics }, 9);
-    if (response.topics[0]!.partitions[0]!.errorCode !== 0) throw new Error(`not committed: ${JSON.stringify(response)}`);
+    if (response.topics[0]!.partitions[0]!.errorCode !== 0)
+      throw new Error(`not committed: ${JSON.stringify(response)}`);
   }
   client.close();
 }
@@ -73,7 +83,9 @@ async function page(): Promise<void> {
   const broker = await startMillrace({ ...MEASURED, bunArguments, environment: { MILLRACE_STALL_PROBE: probe } });
   await fill(broker.port, Number(values.topics));
   const first = await scrape();
-  console.log(`${(first.bytes / 1e6).toFixed(1)} MB; the first scrape, which opens the logs: ${first.tookMs.toFixed(0)} ms`);
+  console.log(
+    `${(first.bytes / 1e6).toFixed(1)} MB; the first scrape, which opens the logs: ${first.tookMs.toFixed(0)} ms`,
+  );
   const [times, made, turns]: [number[], number[], number[]] = [[], [], []];
   const cpuBefore = processCpuSeconds(broker.pid);
   for (let index = 0; index < SCRAPES; index++) {
@@ -83,12 +95,14 @@ async function page(): Promise<void> {
     times.push(tookMs);
     made.push(madeMs);
     // The probe tells by how much a timer of 1 ms came late.
-    turns.push(((await askProbe(probe) as Stalls).own?.maxMs ?? NaN) + 1);
+    turns.push((((await askProbe(probe)) as Stalls).own?.maxMs ?? NaN) + 1);
   }
   console.log(`a scrape: ${spread(times)}; goal 50; of it until the first byte ${spread(made)}`);
   console.log(`its longest turn of the loop: ${spread(turns)}; goal 5`);
-  const cpuMs = (processCpuSeconds(broker.pid) - cpuBefore) * 1000 / SCRAPES;
-  console.log(`processor time, with the probe's: ${cpuMs.toFixed(0)} ms a scrape; memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`);
+  const cpuMs = ((processCpuSeconds(broker.pid) - cpuBefore) * 1000) / SCRAPES;
+  console.log(
+    `processor time, with the probe's: ${cpuMs.toFixed(0)} ms a scrape; memory: ${processMemory(broker.pid).residentMib.toFixed(0)} MiB`,
+  );
   await broker.stop();
 }
 
@@ -106,14 +120,19 @@ async function cost(): Promise<void> {
   await scrape(); // the first one loads its code
   const scraping = setInterval(() => void scrape(), 1_000);
   for (const settings of [
-    { "mode": "fetch", "connections": 10, "batches": STORED_BATCHES },
-    { "mode": "produce", "connections": 10, "in-flight": 10, "coalesce": 10 },
+    { mode: "fetch", connections: 10, batches: STORED_BATCHES },
+    { mode: "produce", connections: 10, "in-flight": 10, coalesce: 10 },
   ] as Record<string, string | number>[]) {
     const plan = { rounds: Number(values.rounds), warmRounds: () => WARMING_ROUNDS };
     const [scraped, alone] = await inRounds([measured, plain], plan, (broker) => slice(broker, settings));
     for (const figure of ["requestsPerSecond", "cpuUsPerRequest"] as const) {
-      const { high, low, median } = ratioOf(scraped!.map((one) => one[figure]), alone!.map((one) => one[figure]));
-      console.log(`${settings["mode"]}, ${figure}, with / without: ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`);
+      const { high, low, median } = ratioOf(
+        scraped!.map((one) => one[figure]),
+        alone!.map((one) => one[figure]),
+      );
+      console.log(
+        `${settings["mode"]}, ${figure}, with / without: ${median.toFixed(3)} (${low.toFixed(3)} to ${high.toFixed(3)})`,
+      );
     }
   }
   clearInterval(scraping);

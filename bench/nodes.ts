@@ -23,8 +23,11 @@ const USAGE = `bun bench/nodes.ts [ROW...] [options]      rows: ${ROW_NAMES.join
 const { positionals: names, values: flags } = parseArgs({
   allowPositionals: true,
   options: {
-    "vs": { type: "string" }, "samples": { type: "string" },
-    "set": { type: "string", multiple: true, default: [] }, "json": { type: "boolean" }, "help": { type: "boolean" },
+    vs: { type: "string" },
+    samples: { type: "string" },
+    set: { type: "string", multiple: true, default: [] },
+    json: { type: "boolean" },
+    help: { type: "boolean" },
   },
 });
 
@@ -45,14 +48,29 @@ function printCells(label: string, numbers: readonly string[], goal: string): vo
   console.log(`${label.padEnd(66)}${numbers.map((cell) => cell.padStart(10)).join("")}  ${goal}`);
 }
 
-function print({ goal, label, unit }: Figure, ours: number[], theirs: number[], pick: (values: number[]) => number): void {
+function print(
+  { goal, label, unit }: Figure,
+  ours: number[],
+  theirs: number[],
+  pick: (values: number[]) => number,
+): void {
   const of = (values: number[]) => (values.length === 0 ? null : pick(values));
   const better: Line["better"] = goal?.bound === "at least" ? "more" : "less";
-  const found = { figure: label, label: [label, unit, better] as const, millrace: of(ours), kafka: of(theirs), floor: null };
+  const found = {
+    figure: label,
+    label: [label, unit, better] as const,
+    millrace: of(ours),
+    kafka: of(theirs),
+    floor: null,
+  };
   const line = lineOf(found, goal === undefined ? [] : [{ figure: label, ...goal }]);
   if (flags.json === true) return console.log(JSON.stringify({ ...line, samples: { millrace: ours, kafka: theirs } }));
-  const numbers = [line.millrace, line.kafka, line.toKafka?.median ?? null].map((value) => (value === null ? "-" : shortNumber(value)));
-  const verdicts = line.verdicts.map((verdict) => `${verdict.met ? "met" : "MISSED"}${verdict.goal.slice(label.length)}`);
+  const numbers = [line.millrace, line.kafka, line.toKafka?.median ?? null].map((value) =>
+    value === null ? "-" : shortNumber(value),
+  );
+  const verdicts = line.verdicts.map(
+    (verdict) => `${verdict.met ? "met" : "MISSED"}${verdict.goal.slice(label.length)}`,
+  );
   printCells(`${label}, ${unit}`, numbers, verdicts.join());
 }
 
@@ -66,7 +84,9 @@ async function takeSamples(row: Row): Promise<Samples> {
       samples[side].push(values);
       tell(`${row.name}, ${side}: ${values.map(shortNumber).join("  ")}`);
     } catch (error) {
-      tell(`${row.name}, ${side} FAILED: ${(error as Error).message}\n${trio.nodes.map(({ log }) => log.slice(-600)).join("\n")}`);
+      tell(
+        `${row.name}, ${side} FAILED: ${(error as Error).message}\n${trio.nodes.map(({ log }) => log.slice(-600)).join("\n")}`,
+      );
       process.exitCode = 1;
     }
     await trio.makeWhole();
@@ -80,7 +100,11 @@ async function measure(row: Row): Promise<void> {
     const valuesOf = (side: Kind["name"]) => samples[side].map((values) => values[at]!).filter(Number.isFinite);
     print(figure, valuesOf("millrace"), valuesOf("kafka"), median);
     if (figure.worstMax === undefined) continue;
-    const worst: Figure = { label: "  at worst", unit: figure.unit, goal: { of: null, bound: "at most", value: figure.worstMax } };
+    const worst: Figure = {
+      label: "  at worst",
+      unit: figure.unit,
+      goal: { of: null, bound: "at most", value: figure.worstMax },
+    };
     print(worst, valuesOf("millrace"), valuesOf("kafka"), (values) => Math.max(...values));
   }
 }

@@ -41,14 +41,31 @@ async function view(): Promise<void> {
   let { program, site } = await serve();
   const cluster = await Cluster.connect(site.broker, "bench");
   for (let thousand = 0; thousand < 10; thousand++) {
-    const topics = Array.from({ length: 1_000 }, (_, at) =>
-      ({ name: `topic-${thousand}-${at}`, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }));
+    const topics = Array.from({ length: 1_000 }, (_, at) => ({
+      name: `topic-${thousand}-${at}`,
+      numPartitions: 1,
+      replicationFactor: 1,
+      assignments: [],
+      configs: [],
+    }));
     await cluster.any({ request: createTopicsRequest, response: createTopicsResponse }, { topics });
   }
   cluster.close();
   // Started here, so that it is scheduled like the broker: Playwright would detach it.
-  const flags = ["--headless", "--no-sandbox", "--disable-background-networking", "--disable-component-update", ...CHROMIUM_FLAGS];
-  const started = Program.start([CHROMIUM!, ...flags, "--remote-debugging-port=0", `--user-data-dir=${root}/browser`, "about:blank"]);
+  const flags = [
+    "--headless",
+    "--no-sandbox",
+    "--disable-background-networking",
+    "--disable-component-update",
+    ...CHROMIUM_FLAGS,
+  ];
+  const started = Program.start([
+    CHROMIUM!,
+    ...flags,
+    "--remote-debugging-port=0",
+    `--user-data-dir=${root}/browser`,
+    "about:blank",
+  ]);
   const browser = await chromium.connectOverCDP((await started.waitFor(/(ws:\S+)\n/, 60_000))[1]);
   for (let round = 0; round < 4; round++) {
     const [place, selector] = round % 2 === 0 ? ["overview", ".figures"] : ["topics", "tbody tr"];
@@ -62,7 +79,7 @@ async function view(): Promise<void> {
       const tookMs = await page.evaluate<number>("shown");
       console.error(`${place}, ${visit}: ${Math.round(tookMs)} ms (${await page.evaluate<string>(STEPS)})`);
       note(`${place}, ${visit}, ms`, tookMs);
-      note(`${place}, KB`, await page.evaluate<number>(WEIGHT) / 1000);
+      note(`${place}, KB`, (await page.evaluate<number>(WEIGHT)) / 1000);
     }
   }
   await started.stop();
@@ -75,7 +92,7 @@ async function beside(name: string, site: Site, topic: string, work: () => Promi
   await cluster.topic(topic, false);
   const began = performance.now();
   let isOver = false;
-  const working = work().finally(() => isOver = true);
+  const working = work().finally(() => (isOver = true));
   while (!isOver) {
     const asked = performance.now();
     await cluster.topic(topic, false);
@@ -94,12 +111,15 @@ async function search(): Promise<void> {
   await mustRun([...command, "produce", "--bootstrap-server", site.broker, "--topic", "text"], { input });
   await beside("no search", site, "text", () => Bun.sleep(2_000));
   for (const start of ["newest", "oldest"] as const) {
-    await beside(`1,000,000 messages from the ${start}`, site, "text", () => site.walk("text", { start, text: "absent" }));
+    await beside(`1,000,000 messages from the ${start}`, site, "text", () =>
+      site.walk("text", { start, text: "absent" }),
+    );
   }
 }
 
 async function start(other?: string): Promise<void> {
-  const without = other === undefined ? [...command, "serve", "--page-port", "off"] : [process.execPath, other, "serve"];
+  const without =
+    other === undefined ? [...command, "serve", "--page-port", "off"] : [process.execPath, other, "serve"];
   for (let round = 0; round < 60; round++) {
     for (const [name, words] of Object.entries({ with: [...command, "serve"], without })) {
       const began = performance.now();
@@ -120,8 +140,13 @@ try {
   const part = { view, search, start }[process.argv[2] ?? ""];
   if (part === undefined) throw new Error("usage: bun bench/page.ts view | search | start [MAIN.js]");
   await part(process.argv[3]);
-  const row = (values: number[]) => Object.fromEntries(Object.entries({ least: 0, median: 0.5, p99: 0.99, most: 1 })
-    .map(([name, share]) => [name, Number(quantile(values, share).toFixed(1))]));
+  const row = (values: number[]) =>
+    Object.fromEntries(
+      Object.entries({ least: 0, median: 0.5, p99: 0.99, most: 1 }).map(([name, share]) => [
+        name,
+        Number(quantile(values, share).toFixed(1)),
+      ]),
+    );
   console.table(Object.fromEntries(Array.from(figures, ([name, values]) => [name, row(values)])));
 } finally {
   await Program.killAll();

@@ -10,7 +10,14 @@ import { parseArgs } from "node:util";
 import { median } from "../engine/cli/bench/statistics.ts";
 import { shortNumber } from "../engine/cli/shell/units.ts";
 import { Program, mustRun } from "../test/support/programs/process.ts";
-import { BUN, OTHER_RUNTIMES, RUNTIME_ENV, installProject, installRuntimes, pack } from "../test/support/runtimes/runtimes.ts";
+import {
+  BUN,
+  OTHER_RUNTIMES,
+  RUNTIME_ENV,
+  installProject,
+  installRuntimes,
+  pack,
+} from "../test/support/runtimes/runtimes.ts";
 import type { Runtime } from "../test/support/runtimes/runtimes.ts";
 import { createTopic } from "./load/admin.ts";
 import { generatorCommand, measureWith } from "./load/generator.ts";
@@ -36,7 +43,9 @@ const WARM_MS = 4_000;
 const SLICE_MS = 700;
 
 const text = { type: "string" } as const;
-const { values } = parseArgs({ options: { rounds: { ...text, default: "5" }, only: text, project: text, json: { type: "boolean" } } });
+const { values } = parseArgs({
+  options: { rounds: { ...text, default: "5" }, only: text, project: text, json: { type: "boolean" } },
+});
 const rounds = Number(values.rounds);
 if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
 const cwd = values.project ?? newDir(null, "project");
@@ -60,12 +69,14 @@ function served(title: string, name: string): Row {
     const broker = Program.start([...command, ...args], { cwd, env: RUNTIME_ENV });
     const port = Number((await broker.waitFor(/ready on (\d+)/, 60_000))[1]);
     const load = async (more: Record<string, string | number>) => {
-      const measured = await measureWith(generatorCommand({ ...generator, topic: "t", port, pid: broker.pid, ...more }));
+      const measured = await measureWith(
+        generatorCommand({ ...generator, topic: "t", port, pid: broker.pid, ...more }),
+      );
       if (measured.errors !== 0) throw new Error(measured.firstProblem);
       return figuresOf(measured).megabytesPerSecond;
     };
     await createTopic(port, { name: "t", partitions: 1, configs: fillBatches === null ? PRODUCE_TOPIC : {} });
-    if (fillBatches !== null) await load({ "mode": "produce", "count": fillBatches, "connections": 1, "in-flight": 8 });
+    if (fillBatches !== null) await load({ mode: "produce", count: fillBatches, connections: 1, "in-flight": 8 });
     await load({ "warmup-ms": WARM_MS, "duration-ms": SLICE_MS });
     return () => {
       if (fillBatches === null) touchMemory(SLICE_MS);
@@ -102,7 +113,13 @@ async function measureRow(row: Row) {
 
 await installRuntimes();
 if (values.project === undefined) await installProject(cwd, await pack(cwd));
-await Bun.build({ entrypoints: [join(import.meta.dir, "runtimes/child.ts")], outdir: cwd, naming: "child.mjs", target: "node", packages: "external" });
+await Bun.build({
+  entrypoints: [join(import.meta.dir, "runtimes/child.ts")],
+  outdir: cwd,
+  naming: "child.mjs",
+  target: "node",
+  packages: "external",
+});
 const report = [];
 try {
   for (const [index, row] of ROWS.entries()) {
@@ -112,7 +129,16 @@ try {
 } finally {
   await Program.killAll();
 }
-const cells = report.map(({ results, title }) => [title, ...results.map(({ median: figure, ofBun, ofSqlite }) => [
-  shortNumber(figure), ...ofBun === undefined ? [] : [`${ofBun.toFixed(2)} x`], ...ofSqlite === undefined ? [] : [`${ofSqlite.toFixed(1)} x SQLite`],
-].join("; "))]);
-console.log(values.json === true ? JSON.stringify(report) : markdownTable(["", ...RUNTIMES.map(({ name }) => name)], cells));
+const cells = report.map(({ results, title }) => [
+  title,
+  ...results.map(({ median: figure, ofBun, ofSqlite }) =>
+    [
+      shortNumber(figure),
+      ...(ofBun === undefined ? [] : [`${ofBun.toFixed(2)} x`]),
+      ...(ofSqlite === undefined ? [] : [`${ofSqlite.toFixed(1)} x SQLite`]),
+    ].join("; "),
+  ),
+]);
+console.log(
+  values.json === true ? JSON.stringify(report) : markdownTable(["", ...RUNTIMES.map(({ name }) => name)], cells),
+);

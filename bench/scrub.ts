@@ -45,15 +45,21 @@ const { flush, rate } = values;
 if (flush !== "commit" && flush !== "os") throw new Error("--flush: write commit or os");
 const metricsPort = freePort();
 const broker = await startMillrace({
-  flush, dirRoot: null, properties: {}, environment: {}, bunArguments: [], flags: ["--metrics-port", String(metricsPort)],
+  flush,
+  dirRoot: null,
+  properties: {},
+  environment: {},
+  bunArguments: [],
+  flags: ["--metrics-port", String(metricsPort)],
 });
 const { pid, port } = broker;
 
 /** The interval is so short that the limit decides the rate. */
 async function setScrub(mibPerSecond: number): Promise<void> {
-  const settings = mibPerSecond === 0
-    ? { "log.scrub.interval.ms": -1 }
-    : { "log.scrub.interval.ms": 1_000, "log.scrub.max.bytes.per.second": mibPerSecond * MIB };
+  const settings =
+    mibPerSecond === 0
+      ? { "log.scrub.interval.ms": -1 }
+      : { "log.scrub.interval.ms": 1_000, "log.scrub.max.bytes.per.second": mibPerSecond * MIB };
   const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: String(value) }));
   const resources = [{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }];
   const client = await connect(port);
@@ -63,22 +69,34 @@ async function setScrub(mibPerSecond: number): Promise<void> {
 }
 
 async function scrubbedBytes(): Promise<number> {
-  return [...await scrape(metricsPort)].find(([name]) => name.startsWith("millrace_scrub_read_bytes_total"))![1];
+  return [...(await scrape(metricsPort))].find(([name]) => name.startsWith("millrace_scrub_read_bytes_total"))![1];
 }
 
 async function slice(mibPerSecond: number): Promise<Slice> {
   await setScrub(mibPerSecond);
   const [before, startMs] = [await scrubbedBytes(), performance.now()];
-  const measured = await measureWith(generatorCommand({
-    pid, port, rate, "mode": "produce", "topic": "live", "acks": -1, "in-flight": 1_000,
-    "batch-bytes": 1_100, "value-bytes": 1_024, "warmup-ms": WARMUP_MS, "duration-ms": SLICE_MS,
-  }));
-  const scrubbedMibPerSecond = (await scrubbedBytes() - before) / MIB / ((performance.now() - startMs) / 1_000);
+  const measured = await measureWith(
+    generatorCommand({
+      pid,
+      port,
+      rate,
+      mode: "produce",
+      topic: "live",
+      acks: -1,
+      "in-flight": 1_000,
+      "batch-bytes": 1_100,
+      "value-bytes": 1_024,
+      "warmup-ms": WARMUP_MS,
+      "duration-ms": SLICE_MS,
+    }),
+  );
+  const scrubbedMibPerSecond = ((await scrubbedBytes()) - before) / MIB / ((performance.now() - startMs) / 1_000);
   return { ...figuresOf(measured), scrubbedMibPerSecond };
 }
 
 function report(slices: readonly (readonly Slice[])[]): void {
-  const valuesOf = (rate: number, figure: keyof Slice): number[] => slices[SCRUB_RATES.indexOf(rate)]!.map((one) => one[figure]);
+  const valuesOf = (rate: number, figure: keyof Slice): number[] =>
+    slices[SCRUB_RATES.indexOf(rate)]!.map((one) => one[figure]);
   for (const scrubRate of SCRUB_RATES) {
     const medianOf = (figure: keyof Slice): number => bootstrapMedian(valuesOf(scrubRate, figure), 1).median;
     const ratioText = (figure: keyof Slice): string => {
@@ -87,20 +105,35 @@ function report(slices: readonly (readonly Slice[])[]): void {
     };
     console.log(scrubRate === 0 ? "no scrub" : `scrub limited to ${scrubRate} MiB/s`);
     console.log(`  verified ${medianOf("scrubbedMibPerSecond").toFixed(1)} MiB/s`);
-    for (const figure of ["p50Us", "p99Us"] as const) console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioText(figure)}`);
+    for (const figure of ["p50Us", "p99Us"] as const)
+      console.log(`  ${figure} ${medianOf(figure).toFixed(0)}${ratioText(figure)}`);
   }
 }
 
 try {
-  await createTopic(port, { name: "history", partitions: 1, configs: { "segment.bytes": String(512 * MIB), "flush.mode": "commit" } });
+  await createTopic(port, {
+    name: "history",
+    partitions: 1,
+    configs: { "segment.bytes": String(512 * MIB), "flush.mode": "commit" },
+  });
   await createTopic(port, { name: "live", partitions: 1, configs: {} });
-  await measureWith(generatorCommand({
-    pid, port, "mode": "produce", "topic": "history", "count": HISTORY_BATCHES, "batch-bytes": HISTORY_BATCH_BYTES, "in-flight": 64,
-  }));
-  report(await inRounds(SCRUB_RATES, { rounds: Number(values.rounds), warmRounds: () => 1 }, (scrubRate, round) => {
-    if (scrubRate === 0) process.stderr.write(`round ${round + 1} of ${values.rounds}\n`);
-    return slice(scrubRate);
-  }));
+  await measureWith(
+    generatorCommand({
+      pid,
+      port,
+      mode: "produce",
+      topic: "history",
+      count: HISTORY_BATCHES,
+      "batch-bytes": HISTORY_BATCH_BYTES,
+      "in-flight": 64,
+    }),
+  );
+  report(
+    await inRounds(SCRUB_RATES, { rounds: Number(values.rounds), warmRounds: () => 1 }, (scrubRate, round) => {
+      if (scrubRate === 0) process.stderr.write(`round ${round + 1} of ${values.rounds}\n`);
+      return slice(scrubRate);
+    }),
+  );
 } finally {
   await broker.stop();
 }

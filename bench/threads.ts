@@ -40,17 +40,41 @@ const SLICE_MS = 800;
 /** The loop, and by default at most eight threads of each kind. */
 const THREADS_MAX = 17;
 
-const LARGE = { "mode": "produce", "value-bytes": 1024, "acks": 1, "connections": 16, "in-flight": 5, "partitions": PARTITIONS };
+const LARGE = {
+  mode: "produce",
+  "value-bytes": 1024,
+  acks: 1,
+  connections: 16,
+  "in-flight": 5,
+  partitions: PARTITIONS,
+};
 const ROWS: readonly Row[] = [
   { title: "Produce, 256 KiB batches", batchBytes: 2 ** 18, generator: LARGE },
   { title: "Produce, 16 KiB batches", batchBytes: 2 ** 14, generator: LARGE },
-  { title: "Produce, one 100 B record", batchBytes: 170, generator: { ...LARGE, "value-bytes": 100, "connections": 128, "in-flight": 1 } },
-  { title: "Fetch, 170 B responses", batchBytes: 170, generator: { "mode": "fetch", "value-bytes": 100, "batches": 16_384, "connections": 128 } },
+  {
+    title: "Produce, one 100 B record",
+    batchBytes: 170,
+    generator: { ...LARGE, "value-bytes": 100, connections: 128, "in-flight": 1 },
+  },
+  {
+    title: "Fetch, 170 B responses",
+    batchBytes: 170,
+    generator: { mode: "fetch", "value-bytes": 100, batches: 16_384, connections: 128 },
+  },
   { title: "TLS produce, 256 KiB batches", isTls: true, batchBytes: 2 ** 18, generator: LARGE },
-  { title: "TLS fetch, 1 MiB responses", isTls: true, batchBytes: 2 ** 20, generator: { "mode": "fetch", "value-bytes": 1024, "batches": 256, "connections": 16 } },
+  {
+    title: "TLS fetch, 1 MiB responses",
+    isTls: true,
+    batchBytes: 2 ** 20,
+    generator: { mode: "fetch", "value-bytes": 1024, batches: 256, connections: 16 },
+  },
 ];
 
-async function start(root: string, environment: Record<string, string>, more: Record<string, string> = {}): Promise<Side> {
+async function start(
+  root: string,
+  environment: Record<string, string>,
+  more: Record<string, string> = {},
+): Promise<Side> {
   const [port, tlsPort] = freePorts(2);
   const listeners = `PLAINTEXT://127.0.0.1:${port},SSL://127.0.0.1:${tlsPort}`;
   const properties = { ...BROKER_PROPERTIES, ...KEYS, listeners, ...more };
@@ -65,13 +89,16 @@ async function measure(row: Row, topic: string, sides: readonly Side[], rounds: 
   const { batches, mode } = row.generator;
   const slice = async ({ target, tlsPort }: Side, ms: number): Promise<Figures> => {
     if (mode === "produce") touchMemory(ms);
-    return figuresOf(await load({ target, port: row.isTls === true ? tlsPort : target.port }, { ...settings, "duration-ms": ms }));
+    return figuresOf(
+      await load({ target, port: row.isTls === true ? tlsPort : target.port }, { ...settings, "duration-ms": ms }),
+    );
   };
   for (const side of sides) {
     const { port } = side.target;
     const configs = mode === "fetch" ? {} : { ...PRODUCE_TOPIC, "retention.bytes": String(2 ** 27 / PARTITIONS) };
     await createTopic(port, { name: topic, partitions: mode === "fetch" ? 1 : PARTITIONS, configs });
-    if (batches !== undefined) await load({ ...side, port }, { ...settings, "mode": "produce", "count": batches, "connections": 1, "in-flight": 8 });
+    if (batches !== undefined)
+      await load({ ...side, port }, { ...settings, mode: "produce", count: batches, connections: 1, "in-flight": 8 });
     await slice(side, WARM_MS);
   }
   const slices = await inRounds(sides, { rounds }, (side) => slice(side, SLICE_MS));
@@ -80,11 +107,19 @@ async function measure(row: Row, topic: string, sides: readonly Side[], rounds: 
 }
 
 function cellsOf({ batchBytes, title }: Row, [threads, other]: Figures[][]): string[] {
-  const ratio = (metric: keyof Figures) => ratioOf(threads!.map((one) => one[metric]), other!.map((one) => one[metric])).median;
-  const [loopUs, allUs] = (["loopUsPerRequest", "cpuUsPerRequest"] as const).map((metric) => median(threads!.map((one) => one[metric])));
+  const ratio = (metric: keyof Figures) =>
+    ratioOf(
+      threads!.map((one) => one[metric]),
+      other!.map((one) => one[metric]),
+    ).median;
+  const [loopUs, allUs] = (["loopUsPerRequest", "cpuUsPerRequest"] as const).map((metric) =>
+    median(threads!.map((one) => one[metric])),
+  );
   const projected = (cores: number): string => {
     const perSecond = 1e6 * Math.min(1 / loopUs!, Math.min(cores, THREADS_MAX) / allUs!);
-    return batchBytes < 1024 ? `${shortNumber(Math.round(perSecond / 1000) * 1000)}/s` : `${(perSecond * batchBytes / 1e9).toFixed(1)} GB/s`;
+    return batchBytes < 1024
+      ? `${shortNumber(Math.round(perSecond / 1000) * 1000)}/s`
+      : `${((perSecond * batchBytes) / 1e9).toFixed(1)} GB/s`;
   };
   return [
     title,

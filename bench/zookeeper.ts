@@ -24,7 +24,9 @@ const WATCHERS = 1_000;
 const ZNODES = 200_000;
 
 const text = { type: "string" } as const;
-const { values } = parseArgs({ options: { "rounds": { ...text, default: "3" }, "warm-seconds": { ...text, default: "20" }, "json": { type: "boolean" } } });
+const { values } = parseArgs({
+  options: { rounds: { ...text, default: "3" }, "warm-seconds": { ...text, default: "20" }, json: { type: "boolean" } },
+});
 
 /** At a follower, where two of three clients are. */
 async function connect(ensemble: Ensemble): Promise<ZooClient> {
@@ -34,21 +36,32 @@ async function connect(ensemble: Ensemble): Promise<ZooClient> {
 async function load(inFlight: number, goesOn: (count: number) => boolean, call: (count: number) => Promise<Reply>) {
   const [begun, latencies] = [performance.now(), [] as number[]];
   let count = 0;
-  await Promise.all(Array.from({ length: inFlight }, async () => {
-    while (goesOn(count)) {
-      const sent = performance.now();
-      const { error } = await call(count++);
-      if (error !== 0) throw new Error(`a call failed with ${error}`);
-      latencies.push(performance.now() - sent);
-    }
-  }));
-  return { rate: 1000 * count / (performance.now() - begun), p99: Float64Array.from(latencies).sort()[Math.floor(0.99 * count)]! };
+  await Promise.all(
+    Array.from({ length: inFlight }, async () => {
+      while (goesOn(count)) {
+        const sent = performance.now();
+        const { error } = await call(count++);
+        if (error !== 0) throw new Error(`a call failed with ${error}`);
+        latencies.push(performance.now() - sent);
+      }
+    }),
+  );
+  return {
+    rate: (1000 * count) / (performance.now() - begun),
+    p99: Float64Array.from(latencies).sort()[Math.floor(0.99 * count)]!,
+  };
 }
 
 async function throughput(ensemble: Ensemble, ms: number): Promise<Figures> {
   const [client, figures] = [await connect(ensemble), {} as Figures];
   await client.create("/value", VALUE);
-  for (const [what, inFlight] of [["Writes", 1], ["Writes", 64], ["Writes", 1000], ["Reads", 64], ["Reads", 1000]] as const) {
+  for (const [what, inFlight] of [
+    ["Writes", 1],
+    ["Writes", 64],
+    ["Writes", 1000],
+    ["Reads", 64],
+    ["Reads", 1000],
+  ] as const) {
     const end = performance.now() + ms;
     const call = what === "Writes" ? () => client.set("/value", VALUE) : () => client.read(Op.GET_DATA, "/value");
     const { p99, rate } = await load(inFlight, () => performance.now() < end, call);
@@ -62,7 +75,9 @@ async function throughput(ensemble: Ensemble, ms: number): Promise<Figures> {
 async function fanOut(ensemble: Ensemble): Promise<Figures> {
   const [writer, watchers, times] = [await connect(ensemble), [] as ZooClient[], [] as number[]];
   while (watchers.length < WATCHERS) {
-    watchers.push(...await Promise.all(Array.from({ length: 25 }, (_, at) => ZooClient.connect(ensemble.ports[at % 3]!))));
+    watchers.push(
+      ...(await Promise.all(Array.from({ length: 25 }, (_, at) => ZooClient.connect(ensemble.ports[at % 3]!)))),
+    );
   }
   for (let round = 0; round < 20; round++) {
     await Promise.all(watchers.map((watcher) => watcher.read(Op.EXISTS, "/value", true)));
@@ -82,7 +97,11 @@ async function failover(ensemble: Ensemble): Promise<Figures> {
   await first.set("/value", VALUE);
   const begun = performance.now();
   await ensemble.programs[leader!]!.kill();
-  for (let client: ZooClient | null = first; await client?.set("/value", VALUE).catch(() => null) == null; await Bun.sleep(5)) {
+  for (
+    let client: ZooClient | null = first;
+    (await client?.set("/value", VALUE).catch(() => null)) == null;
+    await Bun.sleep(5)
+  ) {
     client = await ZooClient.connect(ensemble.ports[follower!]!, { session: first.session }).catch(() => null);
     if (client?.session.timeoutMs === 0) throw new Error("a session was lost");
   }
@@ -99,11 +118,24 @@ async function start(ensemble: Ensemble, title: string): Promise<Figures> {
 
 async function large(ensemble: Ensemble): Promise<Figures> {
   const client = await connect(ensemble);
-  await load(1, (count) => count < 200, (count) => client.create(`/${count}`));
-  await load(1000, (count) => count < ZNODES, (count) => client.create(`/${count % 200}/znode-${count}`, VALUE));
-  const resident = ensemble.programs.map(({ pid }) => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024);
+  await load(
+    1,
+    (count) => count < 200,
+    (count) => client.create(`/${count}`),
+  );
+  await load(
+    1000,
+    (count) => count < ZNODES,
+    (count) => client.create(`/${count % 200}/znode-${count}`, VALUE),
+  );
+  const resident = ensemble.programs.map(
+    ({ pid }) => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024,
+  );
   await Promise.all(ensemble.programs.map((program) => program.stop()));
-  return { "Resident memory with 200,000 znodes, MiB": Math.max(...resident), ...await start(ensemble, "Start with 200,000 znodes, ms") };
+  return {
+    "Resident memory with 200,000 znodes, MiB": Math.max(...resident),
+    ...(await start(ensemble, "Start with 200,000 znodes, ms")),
+  };
 }
 
 await using ours = new Ensemble("millrace", 3);
@@ -115,7 +147,10 @@ async function measure(title: string, rounds: number, slice: (ensemble: Ensemble
   await inRounds([...[ours, apache].entries()], { rounds }, async ([side, ensemble], round) => {
     if (side === 0) console.error(`${title}: round ${round + 1} of ${rounds}`);
     for (const [name, figure] of Object.entries(await slice(ensemble))) {
-      results.set(name, results.get(name) ?? [[], []]).get(name)![side]!.push(figure);
+      results
+        .set(name, results.get(name) ?? [[], []])
+        .get(name)!
+        [side]!.push(figure);
     }
   });
 }
@@ -128,5 +163,14 @@ await measure("watchers", 1, fanOut);
 await measure("failover", rounds, failover);
 await measure("200,000 znodes", 1, large);
 const rows = Array.from(results, ([title, sides]) => ({ title, millrace: median(sides[0]), apache: median(sides[1]) }));
-const cells = rows.map((row) => [row.title, shortNumber(row.millrace), shortNumber(row.apache), `${(row.millrace / row.apache).toFixed(2)} x`]);
-console.log(values.json === true ? JSON.stringify(rows) : markdownTable(["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"], cells));
+const cells = rows.map((row) => [
+  row.title,
+  shortNumber(row.millrace),
+  shortNumber(row.apache),
+  `${(row.millrace / row.apache).toFixed(2)} x`,
+]);
+console.log(
+  values.json === true
+    ? JSON.stringify(rows)
+    : markdownTable(["", "Millrace", "ZooKeeper", "Millrace / ZooKeeper"], cells),
+);

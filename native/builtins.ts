@@ -1,6 +1,19 @@
 /** The runtime's hashes, codecs and raw memory. The Node.js and Deno bundle replaces bun/ with nodejs/. */
 export {
-  POOL_BYTES, addressForCall, addressOf, addressOfView, alignedBytes, copyBytes, crc32Ieee, digest, freeArray,
-  gunzipUnbounded, isMainThread, memoryAt, unzstdUnbounded, xxHash3, xxHash32,
+  POOL_BYTES,
+  addressForCall,
+  addressOf,
+  addressOfView,
+  alignedBytes,
+  copyBytes,
+  crc32Ieee,
+  digest,
+  freeArray,
+  gunzipUnbounded,
+  isMainThread,
+  memoryAt,
+  unzstdUnbounded,
+  xxHash3,
+  xxHash32,
 } from "./bun/builtins.ts";
 export type { DigestName } from "./bun/builtins.ts";

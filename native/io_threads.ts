@@ -38,8 +38,20 @@ const JOB_BYTES = 4096;
  *   UNPACK          walk, bytes, blocks and room as pieces, `length` blocks -> as for mr_unpack_and_walk
  */
 export const JobKind = {
-  WRITE: 0, SYNC: 1, SCAN: 2, OPEN: 3, CLOSE: 4, MAKE_DIRECTORY: 5, RENAME: 6, UNLINK: 7, STAT: 8,
-  FREE_BYTES: 9, TRUNCATE: 10, ALLOCATE: 11, SYNC_FILE_SYSTEM: 12, UNPACK: 13,
+  WRITE: 0,
+  SYNC: 1,
+  SCAN: 2,
+  OPEN: 3,
+  CLOSE: 4,
+  MAKE_DIRECTORY: 5,
+  RENAME: 6,
+  UNLINK: 7,
+  STAT: 8,
+  FREE_BYTES: 9,
+  TRUNCATE: 10,
+  ALLOCATE: 11,
+  SYNC_FILE_SYSTEM: 12,
+  UNPACK: 13,
 } as const;
 export type JobKind = (typeof JobKind)[keyof typeof JobKind];
 
@@ -149,8 +161,10 @@ export class IoThreads {
     let idlest: IoThread | undefined;
     const { threads } = crew;
     for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
-    const wantsMore = idlest === undefined || idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax;
-    const thread = (wantsMore ? this.#acquireThread(this.#idle, crew) : null) ?? idlest ??
+    const wantsMore = idlest === undefined || (idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax);
+    const thread =
+      (wantsMore ? this.#acquireThread(this.#idle, crew) : null) ??
+      idlest ??
       this.#all.find(({ home }) => home === this.#idle);
     if (thread === undefined) queueMicrotask(() => done(-EAGAIN, this.#out));
     else this.#enqueue(thread, job, done, crew.watch);

@@ -22,7 +22,9 @@ const TARGETS = { x64: "x86_64-linux-gnu", arm64: "aarch64-linux-gnu" };
 /** Must match the hash in shim_build.ts, which loads only a library built from the same sources. */
 function hashSources() {
   const hash = createHash("sha256");
-  for (const name of readdirSync(SOURCES).filter((each) => /\.[ch]$/.test(each)).sort()) {
+  for (const name of readdirSync(SOURCES)
+    .filter((each) => /\.[ch]$/.test(each))
+    .sort()) {
     hash.update(readFileSync(join(SOURCES, name)));
   }
   return hash.digest("hex").slice(0, 24);

@@ -53,7 +53,7 @@ export class Slot {
 
   /** The shard stops at this position of the stream, less than 2 GiB ahead, until the next Command.READ. */
   readUntil(position: number): void {
-    this.#words[READ_UNTIL] = position === Infinity ? 0 : (position | 0 || 1);
+    this.#words[READ_UNTIL] = position === Infinity ? 0 : position | 0 || 1;
   }
 
   /** Directs input to `target`. No thread may be reading. The caller keeps it alive until the shard releases it. */

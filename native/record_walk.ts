@@ -194,8 +194,12 @@ function takeNumber(memory: Float64Array, cut: PartialRecord): number {
       if (value <= 0) return SCAN_BAD_RECORD_LENGTH;
       cut.recordLeft = value;
       break;
-    case Field.timestamp: cut.timestamp = memory[BASE_TIMESTAMP]! + value; break;
-    case Field.offset: cut.delta = value; break;
+    case Field.timestamp:
+      cut.timestamp = memory[BASE_TIMESTAMP]! + value;
+      break;
+    case Field.offset:
+      cut.delta = value;
+      break;
     case Field.headers:
       if (value < 0 || value > cut.recordLeft) return SCAN_BAD_HEADERS;
       cut.headers = value;

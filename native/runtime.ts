@@ -2,6 +2,11 @@
 export { Doorbell } from "./bun/doorbell.ts";
 export { setFileLock } from "./bun/file_lock.ts";
 export {
-  SHARES_DESCRIPTORS, compileInMemory, findProgram, isSingleExecutable, openLibrary, runProgram,
+  SHARES_DESCRIPTORS,
+  compileInMemory,
+  findProgram,
+  isSingleExecutable,
+  openLibrary,
+  runProgram,
 } from "./bun/library.ts";
 export { ThreadChannel } from "./bun/thread_channel.ts";

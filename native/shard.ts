@@ -1,14 +1,21 @@
 import { memoryAt } from "./builtins.ts";
 import type { ShimSymbols } from "./symbols.ts";
 
-export const Command = {
-  READ: 0, STOP: 1, STOP_AND_TELL: 2, SEND: 3, CANCEL: 4, TAKE_SLAB: 5, QUIT: 6,
-} as const;
+export const Command = { READ: 0, STOP: 1, STOP_AND_TELL: 2, SEND: 3, CANCEL: 4, TAKE_SLAB: 5, QUIT: 6 } as const;
 export type Command = (typeof Command)[keyof typeof Command];
 
 export const ShardEvent = {
-  DATA: 0, SLAB_FULL: 1, ENDED: 2, FAILED: 3, SENT: 4, STOPPED: 5, ACCEPTABLE: 6, SECURED: 7, REFUSED: 8,
-  FILLED: 9, COPYING: 10,
+  DATA: 0,
+  SLAB_FULL: 1,
+  ENDED: 2,
+  FAILED: 3,
+  SENT: 4,
+  STOPPED: 5,
+  ACCEPTABLE: 6,
+  SECURED: 7,
+  REFUSED: 8,
+  FILLED: 9,
+  COPYING: 10,
 } as const;
 export type ShardEvent = (typeof ShardEvent)[keyof typeof ShardEvent];
 

@@ -43,11 +43,18 @@ export class NativeTls {
   newContext(material: TlsMaterial): number | null {
     const { anchors, chain, ciphers, key, passphrase } = material;
     const text = (value: string) => Buffer.from(`${value}\0`);
-    return this.#c.mr_tls_context(
-      (VERSIONS[material.versionMin] << 16) | VERSIONS[material.versionMax], text(ciphers), text(key),
-      text(passphrase), text(chain.join("\n")), text(anchors.join("\n")), Number(material.namesAnchors),
-      this.#functions,
-    ) || null;
+    return (
+      this.#c.mr_tls_context(
+        (VERSIONS[material.versionMin] << 16) | VERSIONS[material.versionMax],
+        text(ciphers),
+        text(key),
+        text(passphrase),
+        text(chain.join("\n")),
+        text(anchors.join("\n")),
+        Number(material.namesAnchors),
+        this.#functions,
+      ) || null
+    );
   }
 
   /** Open connections keep their reference to the context. */

@@ -46,17 +46,12 @@ export class UnpackThreads {
   #run(slot: Slot, job: UnpackJob): void {
     const pieces = [bytesOf(job.walk.memory), slot.bytes, bytesOf(slot.blocks.memory), slot.room];
     this.#running++;
-    this.#threads.run(
-      this.#crew,
-      THREADS,
-      { kind: JobKind.UNPACK, length: slot.blocks.count, pieces },
-      (reason) => {
-        this.#running--;
-        this.#free.push(slot);
-        this.#serve();
-        job.done(reason < 0 ? UNPACKS_TO_MORE : reason); // without a thread, the caller falls back
-      },
-    );
+    this.#threads.run(this.#crew, THREADS, { kind: JobKind.UNPACK, length: slot.blocks.count, pieces }, (reason) => {
+      this.#running--;
+      this.#free.push(slot);
+      this.#serve();
+      job.done(reason < 0 ? UNPACKS_TO_MORE : reason); // without a thread, the caller falls back
+    });
   }
 }
 

@@ -19,11 +19,18 @@ const SMOKE = "test/system/smoke.test.ts";
 const QUICK = ["--parallel", "--no-isolate", "./test/unit", "./test/integration", `./${SMOKE}`];
 /** System tests choose ports before their processes listen, and so cannot run side by side. */
 const REST = ["--path-ignore-patterns", SMOKE, "./test/system", "./test/simulation", "./test/external"];
-const TIERS = new Map([[undefined, [QUICK]], ["--rest", [REST]], ["--all", [QUICK, REST]]]);
+const TIERS = new Map([
+  [undefined, [QUICK]],
+  ["--rest", [REST]],
+  ["--all", [QUICK, REST]],
+]);
 
 /** Resolves to the exit code. */
 async function bunTest(args: readonly string[]): Promise<number> {
-  const child = Bun.spawn([process.execPath, "test", `--timeout=${TIMEOUT_MS}`, ...args], { env: { ...process.env, ...NO_CLOUD }, stdio: ["inherit", "inherit", "inherit"] });
+  const child = Bun.spawn([process.execPath, "test", `--timeout=${TIMEOUT_MS}`, ...args], {
+    env: { ...process.env, ...NO_CLOUD },
+    stdio: ["inherit", "inherit", "inherit"],
+  });
   const forward = (signal: NodeJS.Signals) => child.kill(signal);
   const signals = ["SIGHUP", "SIGINT", "SIGTERM"] as const;
   for (const signal of signals) process.on(signal, forward);
@@ -40,8 +47,12 @@ async function runTiers(tiers: readonly (readonly string[])[]): Promise<number> 
   let worst = 0;
   for (const tier of tiers) worst = Math.max(worst, await bunTest(["--timings", timings, "--update-timings", ...tier]));
   const { files } = JSON.parse(readFileSync(timings, "utf8")) as { files: Record<string, number> };
-  const slowest = Object.entries(files).sort(([, one], [, other]) => other - one).slice(0, SLOWEST_SHOWN);
-  console.error(`\nslowest files:\n${slowest.map(([path, ms]) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${path}`).join("\n")}`);
+  const slowest = Object.entries(files)
+    .sort(([, one], [, other]) => other - one)
+    .slice(0, SLOWEST_SHOWN);
+  console.error(
+    `\nslowest files:\n${slowest.map(([path, ms]) => `${(ms / 1000).toFixed(1).padStart(7)} s  ${path}`).join("\n")}`,
+  );
   return worst;
 }
 

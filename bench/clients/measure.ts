@@ -28,7 +28,9 @@ export async function measureClients(run: ClientsRun): Promise<ClientRow[]> {
   const warmRounds = (): number => run.warmRounds;
   const taken = await inRounds(sides, { rounds, warmRounds }, (side, round) => takeRound(run, side, round));
   return tools.map((tool) => ({
-    title: tool.title, unit: tool.unit, nodes,
+    title: tool.title,
+    unit: tool.unit,
+    nodes,
     sides: sides.map(({ name, peer }, at) => ({ name, peer, samples: taken[at]!.map((round) => round.get(tool)!) })),
   }));
 }
@@ -41,11 +43,13 @@ async function takeRound(run: ClientsRun, side: Side, round: number): Promise<Ma
     const job = { servers, topic: `${family}-${round + warmRounds}`, partitions: PARTITIONS, records };
     await side.createTopic(job.topic);
     // The kernel does not hand out exactly the pages that were touched last, so the data counts twice.
-    touchMib(CLIENT_MIB + 2 * run.nodes * records * RECORD_BYTES / 2 ** 20);
+    touchMib(CLIENT_MIB + (2 * run.nodes * records * RECORD_BYTES) / 2 ** 20);
     for (const tool of own) {
       const sample = await takeSample(tool, job, side);
-      tell(`${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
-        `${shortNumber(sample.value)} ${tool.unit}, ${shortNumber(sample.cpuSecondsPerGib)} CPU-s/GiB`);
+      tell(
+        `${round < 0 ? "warm-up" : `round ${round + 1} of ${rounds}`}, ${side.name}, ${tool.title}: ` +
+          `${shortNumber(sample.value)} ${tool.unit}, ${shortNumber(sample.cpuSecondsPerGib)} CPU-s/GiB`,
+      );
       samples.set(tool, sample);
     }
     await side.deleteTopic(job.topic);
@@ -59,8 +63,9 @@ async function takeSample(tool: ClientTool, job: Job, { pids }: Side): Promise<S
   const child = Bun.spawn([...tool.command(job)], { stdout: "pipe", stderr: "pipe", timeout: RUN_MS_MAX });
   const output = (await Promise.all([child.stdout.text(), child.stderr.text()])).join("\n");
   const value = figureIn(output, tool);
-  if (await child.exited !== 0 || Number.isNaN(value)) throw new Error(`${tool.title} failed:\n${output.slice(-2_000)}`);
-  const gib = job.records * RECORD_BYTES / 2 ** 30;
+  if ((await child.exited) !== 0 || Number.isNaN(value))
+    throw new Error(`${tool.title} failed:\n${output.slice(-2_000)}`);
+  const gib = (job.records * RECORD_BYTES) / 2 ** 30;
   return {
     value,
     cpuSecondsPerGib: (total(processCpuSeconds) - cpu) / gib,

@@ -35,18 +35,20 @@ type Brokers = Omit<Side, "name" | "peer">;
 const COMMON = { "log.segment.delete.delay.ms": "100" };
 
 export async function startSides({ nodes, otherEntry, properties }: SidesOptions): Promise<Side[]> {
-  const millrace = async (entry: string, flush: "commit" | "os", own: SidesOptions["properties"]) => (nodes === 1
-    ? single(await startSecured({ entry, flush }, "millrace", "SSL", { ...COMMON, ...own }))
-    : trio(millraceKind(entry, { "flush.mode": flush, ...own })));
+  const millrace = async (entry: string, flush: "commit" | "os", own: SidesOptions["properties"]) =>
+    nodes === 1
+      ? single(await startSecured({ entry, flush }, "millrace", "SSL", { ...COMMON, ...own }))
+      : trio(millraceKind(entry, { "flush.mode": flush, ...own }));
   const entry = process.env["MILLRACE_ENTRY"] ?? bundledEntry(newDir(null, "bundle"));
   const sides: Side[] = [];
   for (const flush of ["commit", "os"] as const) {
     const peer = otherEntry === undefined ? SIDE_NAMES.kafka : `other checkout, ${flush}`;
-    sides.push({ name: SIDE_NAMES[flush], peer, ...await millrace(entry, flush, properties) });
-    if (otherEntry !== undefined) sides.push({ name: peer, peer: null, ...await millrace(otherEntry, flush, {}) });
+    sides.push({ name: SIDE_NAMES[flush], peer, ...(await millrace(entry, flush, properties)) });
+    if (otherEntry !== undefined) sides.push({ name: peer, peer: null, ...(await millrace(otherEntry, flush, {})) });
   }
   if (otherEntry !== undefined) return sides;
-  const kafka = nodes === 1 ? single(await startSecured({ entry }, "kafka", "SSL", COMMON)) : await trio(await kafkaKind());
+  const kafka =
+    nodes === 1 ? single(await startSecured({ entry }, "kafka", "SSL", COMMON)) : await trio(await kafkaKind());
   return [...sides, { name: SIDE_NAMES.kafka, peer: null, ...kafka }];
 }
 
@@ -71,6 +73,6 @@ async function trio(kind: Kind): Promise<Brokers> {
     pids: cluster.nodes.map(({ pid }) => pid),
     createTopic: (name) => cluster.spread(name, PARTITIONS).then(() => cluster.makeWhole()),
     deleteTopic: (name) => deleteTopic(cluster.leader.port, name),
-    kill: async () => void await Promise.all(cluster.nodes.map((node) => node.kill())),
+    kill: async () => void (await Promise.all(cluster.nodes.map((node) => node.kill()))),
   };
 }

@@ -36,26 +36,41 @@ export function medianOf({ samples }: SideSamples, figure: keyof Sample): number
 
 /** Medians, and their ratios to the peer's. */
 export function clientsTable(rows: readonly ClientRow[]): string {
-  return markdownTable(HEAD, rows.flatMap(({ nodes, sides, title, unit }) => [
-    [`**${title}, ${nodes === 1 ? "one node" : "three nodes"}**, ${sides[0]!.samples.length} rounds`, "", "", "", "", ""],
-    ...sides.map((side) => {
-      const peer = sides.find(({ name }) => name === side.peer);
-      const ratio = (figure: keyof Sample) =>
-        ratioOf(side.samples.map((sample) => sample[figure]), peer!.samples.map((sample) => sample[figure]));
-      const result = peer === undefined ? null : ratio("value");
-      const interval = result === null || side.samples.length < INTERVAL_COUNT_MIN
-        ? "" : ` (95%: ${result.low.toFixed(2)} to ${result.high.toFixed(2)})`;
-      const movesData = unit === "MB/s";
-      return [
-        side.name,
-        `${shortNumber(medianOf(side, "value"))} ${unit}`,
-        result === null ? "" : times(result.median) + interval,
-        movesData ? medianOf(side, "cpuSecondsPerGib").toFixed(2) : "",
-        peer === undefined ? "" : times(ratio("cpuSecondsPerGib").median),
-        movesData && !side.name.includes("Kafka") ? medianOf(side, "loopSecondsPerGib").toFixed(2) : "",
-      ];
-    }),
-  ]));
+  return markdownTable(
+    HEAD,
+    rows.flatMap(({ nodes, sides, title, unit }) => [
+      [
+        `**${title}, ${nodes === 1 ? "one node" : "three nodes"}**, ${sides[0]!.samples.length} rounds`,
+        "",
+        "",
+        "",
+        "",
+        "",
+      ],
+      ...sides.map((side) => {
+        const peer = sides.find(({ name }) => name === side.peer);
+        const ratio = (figure: keyof Sample) =>
+          ratioOf(
+            side.samples.map((sample) => sample[figure]),
+            peer!.samples.map((sample) => sample[figure]),
+          );
+        const result = peer === undefined ? null : ratio("value");
+        const interval =
+          result === null || side.samples.length < INTERVAL_COUNT_MIN
+            ? ""
+            : ` (95%: ${result.low.toFixed(2)} to ${result.high.toFixed(2)})`;
+        const movesData = unit === "MB/s";
+        return [
+          side.name,
+          `${shortNumber(medianOf(side, "value"))} ${unit}`,
+          result === null ? "" : times(result.median) + interval,
+          movesData ? medianOf(side, "cpuSecondsPerGib").toFixed(2) : "",
+          peer === undefined ? "" : times(ratio("cpuSecondsPerGib").median),
+          movesData && !side.name.includes("Kafka") ? medianOf(side, "loopSecondsPerGib").toFixed(2) : "",
+        ];
+      }),
+    ]),
+  );
 }
 
 function times(ratio: number): string {

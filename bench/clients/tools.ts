@@ -36,55 +36,116 @@ export interface Installed {
 }
 
 export const TOOL_NAMES = [
-  "java-producer", "java-consumer", "java-latency", "rdkafka-producer", "rdkafka-consumer", "tls-producer", "tls-consumer",
+  "java-producer",
+  "java-consumer",
+  "java-latency",
+  "rdkafka-producer",
+  "rdkafka-consumer",
+  "tls-producer",
+  "tls-consumer",
   "zstd-producer",
 ];
 
-const TLS = ["security.protocol=SSL", "ssl.truststore.type=PEM", `ssl.truststore.location=${certificatePath("authority")}`];
+const TLS = [
+  "security.protocol=SSL",
+  "ssl.truststore.type=PEM",
+  `ssl.truststore.location=${certificatePath("authority")}`,
+];
 
 /** One of Kafka's tools with further client properties. */
 function variant(tool: ClientTool, family: string, about: string, properties: readonly string[]): ClientTool {
   // The producer takes a list after one flag, and the consumer one flag for each.
-  const flags = tool.name === "java-producer"
-    ? ["--command-property", ...properties]
-    : properties.flatMap((property) => ["--command-property", property]);
+  const flags =
+    tool.name === "java-producer"
+      ? ["--command-property", ...properties]
+      : properties.flatMap((property) => ["--command-property", property]);
   const name = tool.name.replace("java", family);
-  return { ...tool, family, name, title: `${tool.title}, ${about}`, command: (job) => [...tool.command(job), ...flags] };
+  return {
+    ...tool,
+    family,
+    name,
+    title: `${tool.title}, ${about}`,
+    command: (job) => [...tool.command(job), ...flags],
+  };
 }
 
 export function clientTools({ jars, payloads, rdkafka }: Installed): ClientTool[] {
   const java = (name: string): string[] => ["java", "-Xmx512m", "-cp", jars, `org.apache.kafka.tools.${name}`];
-  const javaJob = ({ records, servers, topic }: Job) =>
-    ["--bootstrap-server", servers, "--topic", topic, "--num-records", String(records)];
-  const rdkafkaJob = ({ records, servers, topic }: Job) => [rdkafka!, "-b", servers, "-t", topic, "-c", String(records)];
+  const javaJob = ({ records, servers, topic }: Job) => [
+    "--bootstrap-server",
+    servers,
+    "--topic",
+    topic,
+    "--num-records",
+    String(records),
+  ];
+  const rdkafkaJob = ({ records, servers, topic }: Job) => [
+    rdkafka!,
+    "-b",
+    servers,
+    "-t",
+    topic,
+    "-c",
+    String(records),
+  ];
   const throughput = { unit: "MB/s", scale: MB_PER_RECORD } as const;
   const ofRdkafka = { ...throughput, family: "rdkafka", pattern: /([\d.]+) msgs\/s/g };
   const tools: ClientTool[] = [
     {
-      ...throughput, name: "java-producer", family: "java", title: "kafka-producer-perf-test",
+      ...throughput,
+      name: "java-producer",
+      family: "java",
+      title: "kafka-producer-perf-test",
       pattern: /, ([\d.]+) records\/sec/g,
-      command: (job) => [...java("ProducerPerformance"), ...javaJob(job), "--payload-file", payloads, "--throughput", "-1"],
+      command: (job) => [
+        ...java("ProducerPerformance"),
+        ...javaJob(job),
+        "--payload-file",
+        payloads,
+        "--throughput",
+        "-1",
+      ],
     },
     {
-      ...throughput, name: "java-consumer", family: "java", title: "kafka-consumer-perf-test",
+      ...throughput,
+      name: "java-consumer",
+      family: "java",
+      title: "kafka-consumer-perf-test",
       pattern: /, ([\d.]+)\s*$/gm, // without the rebalance
       command: (job) => [...java("ConsumerPerformance"), ...javaJob(job)],
     },
     {
-      name: "java-latency", family: "latency", title: "kafka-e2e-latency, mean", unit: "ms", scale: 1,
+      name: "java-latency",
+      family: "latency",
+      title: "kafka-e2e-latency, mean",
+      unit: "ms",
+      scale: 1,
       pattern: /Avg latency: ([\d.]+) ms/g,
-      command: ({ servers, topic }) =>
-        [...java("EndToEndLatency"), servers, topic, String(END_TO_END_RECORDS), "all", String(RECORD_BYTES)],
+      command: ({ servers, topic }) => [
+        ...java("EndToEndLatency"),
+        servers,
+        topic,
+        String(END_TO_END_RECORDS),
+        "all",
+        String(RECORD_BYTES),
+      ],
     },
     {
-      ...ofRdkafka, name: "rdkafka-producer", title: "rdkafka_performance -P",
+      ...ofRdkafka,
+      name: "rdkafka-producer",
+      title: "rdkafka_performance -P",
       // The tool sets linger.ms to 1000; 5 is the library's default.
       command: (job) => [...rdkafkaJob(job), "-P", "-s", String(RECORD_BYTES), "-X", "linger.ms=5"],
     },
     {
-      ...ofRdkafka, name: "rdkafka-consumer", title: "rdkafka_performance -C",
+      ...ofRdkafka,
+      name: "rdkafka-consumer",
+      title: "rdkafka_performance -C",
       command: (job) => [
-        ...rdkafkaJob(job), "-C", "-o", "beginning",
+        ...rdkafkaJob(job),
+        "-C",
+        "-o",
+        "beginning",
         ...Array.from({ length: job.partitions }, (_, partition) => ["-p", String(partition)]).flat(),
       ],
     },

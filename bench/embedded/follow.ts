@@ -21,7 +21,7 @@ const value = new Uint8Array(100).fill(90);
 async function latencyUs(): Promise<number> {
   await using follower = log.follow({ from: log.highWatermark });
   const latencies: number[] = [];
-  for (const until = performance.now() + Number(ms); performance.now() < until; ) {
+  for (const until = performance.now() + Number(ms); performance.now() < until;) {
     const next = follower.next();
     await new Promise((resolve) => setImmediate(resolve)); // the follower waits by then
     const calledAt = performance.now();

@@ -30,7 +30,12 @@ export function isWarm(before: CompilerTimes, after: CompilerTimes, betweenMs: n
 }
 
 /** Repeats `load`, which takes `loadMs`, until the process compiles next to nothing. False: it still does. */
-export async function warm(pid: number, load: () => Promise<unknown>, loadMs: number, timesMax: number): Promise<boolean> {
+export async function warm(
+  pid: number,
+  load: () => Promise<unknown>,
+  loadMs: number,
+  timesMax: number,
+): Promise<boolean> {
   for (let times = 0; times < timesMax; times++) {
     const before = compilerTimes(pid);
     await load();

@@ -34,7 +34,10 @@ function aclAt(at: number): Acl {
   };
 }
 
-const { records } = planAclCreation(planContext(EMPTY_IMAGE), Array.from({ length: ACLS }, (_, at) => aclAt(at)));
+const { records } = planAclCreation(
+  planContext(EMPTY_IMAGE),
+  Array.from({ length: ACLS }, (_, at) => aclAt(at)),
+);
 const image = replayed(EMPTY_IMAGE, records);
 const index = new AclIndex({ isAllowedWithoutAcl: false });
 const startedNs = Bun.nanoseconds();

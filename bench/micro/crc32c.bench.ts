@@ -12,7 +12,10 @@ const bytes = new Uint8Array(16 * 1024).map((_, index) => index * 31);
 
 summary(() => {
   for (let kind = Infinity; kind > 0; kind--) {
-    const native = new ShimNative({ ...symbols, mr_crc_prepare: (tables) => (kind = symbols.mr_crc_prepare(tables, kind)) }, "cc");
+    const native = new ShimNative(
+      { ...symbols, mr_crc_prepare: (tables) => (kind = symbols.mr_crc_prepare(tables, kind)) },
+      "cc",
+    );
     bench(`16 KiB, ${native.capabilities.crc}`, () => native.crc32c(bytes, 0, bytes.length));
   }
 });

@@ -24,12 +24,20 @@ interface Return {
   readonly p99BesideMs: number;
 }
 
-function load(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+function load(
+  cluster: BenchCluster,
+  topic: string,
+  settings: Readonly<Record<string, string | number>>,
+): Promise<Measured> {
   const { pid, port } = cluster.leader;
   return measureWith(generatorCommand({ port, pid, topic, acks: ALL, ...settings }));
 }
 
-function bulk(cluster: BenchCluster, topic: string, settings: Readonly<Record<string, string | number>>): Promise<Measured> {
+function bulk(
+  cluster: BenchCluster,
+  topic: string,
+  settings: Readonly<Record<string, string | number>>,
+): Promise<Measured> {
   return load(cluster, topic, { "batch-bytes": BATCH_BYTES, "in-flight": 5, ...settings });
 }
 
@@ -56,7 +64,7 @@ export async function bringBack(cluster: BenchCluster, round: number): Promise<R
     const p99 = async (fromMs: number, toMs: number) => quantile(await producer.latenciesMs(fromMs, toMs), 0.99);
     return {
       inSyncSeconds: (inSyncMs - startedMs) / 1_000,
-      startSeconds: (await serving - startedMs) / 1_000,
+      startSeconds: ((await serving) - startedMs) / 1_000,
       p99AloneMs: await p99(aloneMs, startedMs),
       p99BesideMs: await p99(startedMs, inSyncMs),
     };

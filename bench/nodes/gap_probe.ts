@@ -10,8 +10,14 @@ const BEFORE_MS = 500;
 
 /** At its defaults librdkafka waits half a minute for a frozen broker, whoever leads by then. */
 export const IMPATIENT: readonly string[] = [
-  "linger.ms=0", "retry.backoff.ms=20", "retry.backoff.max.ms=100", "reconnect.backoff.ms=20", "reconnect.backoff.max.ms=100",
-  "request.timeout.ms=1000", "socket.timeout.ms=1000", "socket.connection.setup.timeout.ms=1000",
+  "linger.ms=0",
+  "retry.backoff.ms=20",
+  "retry.backoff.max.ms=100",
+  "reconnect.backoff.ms=20",
+  "reconnect.backoff.max.ms=100",
+  "request.timeout.ms=1000",
+  "socket.timeout.ms=1000",
+  "socket.connection.setup.timeout.ms=1000",
   "topic.metadata.refresh.interval.ms=1000",
 ];
 
@@ -22,7 +28,17 @@ async function build(dir: string): Promise<string> {
   if (absent !== null) throw new Error(`no librdkafka: ${absent}`);
   const library = join(librdkafkaFolder(), "src");
   const source = join(import.meta.dir, "gap_probe.c");
-  await mustRun(["cc", "-O2", `-I${library}`, "-o", program, source, `-L${library}`, `-Wl,-rpath,${library}`, "-lrdkafka"]);
+  await mustRun([
+    "cc",
+    "-O2",
+    `-I${library}`,
+    "-o",
+    program,
+    source,
+    `-L${library}`,
+    `-Wl,-rpath,${library}`,
+    "-lrdkafka",
+  ]);
   return program;
 }
 
@@ -33,7 +49,12 @@ export async function longestGap(
   event: () => Promise<void> | void,
   settings: readonly string[] = [],
 ): Promise<number> {
-  const probe = Program.start([await build(trio.dir), trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(), topic, ...settings]);
+  const probe = Program.start([
+    await build(trio.dir),
+    trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(),
+    topic,
+    ...settings,
+  ]);
   const report = async (number: number) => {
     probe.signal("SIGUSR1");
     const [, ms, failed] = await probe.waitFor(new RegExp(`^report ${number}: (\\d+) (\\d+)\n`, "m"), REPORT_MS_MAX);

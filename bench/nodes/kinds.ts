@@ -24,10 +24,11 @@ export async function kafkaKind(): Promise<Kind> {
     name: "kafka",
     properties: {},
     // Kafka logs nothing when its jars lack an SLF4J binding, as those that the benchmarks download do.
-    untilReady: (_, port) => eventually(
-      () => ask(port, metadataRequest, metadataResponse, { topics: [] }),
-      ({ brokers }) => brokers.some((broker) => broker.port === port),
-    ),
+    untilReady: (_, port) =>
+      eventually(
+        () => ask(port, metadataRequest, metadataResponse, { topics: [] }),
+        ({ brokers }) => brokers.some((broker) => broker.port === port),
+      ),
     format: (file) => kafkaFormatCommand(libs, file),
     serve: (file) => kafkaCommand(libs, file).toSpliced(1, 0, logging),
   };

@@ -45,18 +45,25 @@ async function secondsOf(work: () => Promise<unknown>): Promise<number> {
 /** Until each partition has acknowledged a record with acks=all, from whoever leads it as `informer` says. */
 async function writeToAll(trio: Trio, name: string, count: number, informer: TrioNode): Promise<void> {
   const done = new Set<number>();
-  await eventually(async () => {
-    const { topics } = await ask(informer.port, metadataRequest, metadataResponse, { topics: [{ name }] });
-    const { partitions, topicId } = topics[0]!;
-    await Promise.allSettled(trio.nodes.map(async ({ id, port }) => {
-      const partitionData = partitions.filter(({ leaderId, partitionIndex }) => leaderId === id && !done.has(partitionIndex))
-        .map(({ partitionIndex }) => ({ index: partitionIndex, records: RECORD }));
-      if (partitionData.length === 0) return;
-      const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name, topicId, partitionData }] };
-      const { responses } = await ask(port, produceRequest, produceResponse, body);
-      for (const { errorCode, index } of responses[0]!.partitionResponses) if (errorCode === ErrorCode.NONE) done.add(index);
-    }));
-  }, () => done.size === count);
+  await eventually(
+    async () => {
+      const { topics } = await ask(informer.port, metadataRequest, metadataResponse, { topics: [{ name }] });
+      const { partitions, topicId } = topics[0]!;
+      await Promise.allSettled(
+        trio.nodes.map(async ({ id, port }) => {
+          const partitionData = partitions
+            .filter(({ leaderId, partitionIndex }) => leaderId === id && !done.has(partitionIndex))
+            .map(({ partitionIndex }) => ({ index: partitionIndex, records: RECORD }));
+          if (partitionData.length === 0) return;
+          const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name, topicId, partitionData }] };
+          const { responses } = await ask(port, produceRequest, produceResponse, body);
+          for (const { errorCode, index } of responses[0]!.partitionResponses)
+            if (errorCode === ErrorCode.NONE) done.add(index);
+        }),
+      );
+    },
+    () => done.size === count,
+  );
 }
 
 export const START: Row = {
@@ -87,13 +94,17 @@ async function victimOf(trio: Trio, index: number): Promise<TrioNode> {
 export const EVENTS: readonly Row[] = [
   {
     name: "freeze",
-    figures: ["that is the active controller", "that is not"].map((which) =>
-      ({ label: `leader frozen ${which}: longest wait`, unit: "s", goal: atMost(1, "kafka") })),
+    figures: ["that is the active controller", "that is not"].map((which) => ({
+      label: `leader frozen ${which}: longest wait`,
+      unit: "s",
+      goal: atMost(1, "kafka"),
+    })),
     samples: { millrace: 2, kafka: 2 },
     async sample(trio, index) {
       const { pid } = await victimOf(trio, index);
-      const gap = await longestGap(trio, SPREAD, () => void process.kill(pid, "SIGSTOP"), IMPATIENT)
-        .finally(() => process.kill(pid, "SIGCONT"));
+      const gap = await longestGap(trio, SPREAD, () => void process.kill(pid, "SIGSTOP"), IMPATIENT).finally(() =>
+        process.kill(pid, "SIGCONT"),
+      );
       return index % 2 === 0 ? [gap, NaN] : [NaN, gap];
     },
   },
@@ -101,10 +112,17 @@ export const EVENTS: readonly Row[] = [
     name: "restart",
     figures: [{ label: "rolling restart: longest wait", unit: "s", goal: atMost(0.3), worstMax: 0.7 }],
     samples: { millrace: 6, kafka: 2 },
-    sample: async (trio, index) => [await longestGap(trio, SPREAD, async () => {
-      await trio.nodes[index % trio.nodes.length]!.stop();
-      await trio.makeWhole();
-    }, IMPATIENT)],
+    sample: async (trio, index) => [
+      await longestGap(
+        trio,
+        SPREAD,
+        async () => {
+          await trio.nodes[index % trio.nodes.length]!.stop();
+          await trio.makeWhole();
+        },
+        IMPATIENT,
+      ),
+    ],
   },
   {
     name: "kill",
@@ -149,10 +167,12 @@ export const EVENTS: readonly Row[] = [
       await trio.makeWhole();
       await Bun.sleep(IDLE_MS);
       const victim = await victimOf(trio, index);
-      return [await secondsOf(async () => {
-        await victim.kill();
-        await writeToAll(trio, "many", MANY, trio.after(victim));
-      })];
+      return [
+        await secondsOf(async () => {
+          await victim.kill();
+          await writeToAll(trio, "many", MANY, trio.after(victim));
+        }),
+      ];
     },
   },
 ];

@@ -73,27 +73,34 @@ export class Trio extends BenchCluster {
     const dir = newDir(null, kind.name);
     const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
     const tlsPorts = "ssl.keystore.location" in kind.properties ? freePorts(IDS.length) : [];
-    const nodes = await Promise.all(IDS.map(async (id, index) => {
-      const file = join(dir, `${id}.properties`);
-      const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]}`;
-      writeFileSync(file, formatProperties(Object.entries({
-        "process.roles": "broker,controller",
-        "node.id": String(id),
-        "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
-        "controller.listener.names": "CONTROLLER",
-        "listeners": `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
-        "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
-        "min.insync.replicas": "2",
-        "auto.create.topics.enable": "false",
-        "auto.leader.rebalance.enable": "false",
-        // Or the warming fills the disk.
-        "log.segment.delete.delay.ms": "100",
-        ...kind.properties,
-      })));
-      await mustRun(kind.format(file));
-      return new TrioNode(kind, id, ports[index]!, file);
-    }));
+    const nodes = await Promise.all(
+      IDS.map(async (id, index) => {
+        const file = join(dir, `${id}.properties`);
+        const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]}`;
+        writeFileSync(
+          file,
+          formatProperties(
+            Object.entries({
+              "process.roles": "broker,controller",
+              "node.id": String(id),
+              "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
+              "controller.listener.names": "CONTROLLER",
+              listeners: `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
+              "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
+              "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
+              "min.insync.replicas": "2",
+              "auto.create.topics.enable": "false",
+              "auto.leader.rebalance.enable": "false",
+              // Or the warming fills the disk.
+              "log.segment.delete.delay.ms": "100",
+              ...kind.properties,
+            }),
+          ),
+        );
+        await mustRun(kind.format(file));
+        return new TrioNode(kind, id, ports[index]!, file);
+      }),
+    );
     return new Trio(kind.name, dir, nodes, tlsPorts);
   }
 
@@ -117,11 +124,14 @@ export class Trio extends BenchCluster {
 
   /** Each node leads a third of it. Asks again until it is made. */
   async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
-    const assignments = Array.from({ length: partitions }, (_, partitionIndex) =>
-      ({ partitionIndex, brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!) }));
+    const assignments = Array.from({ length: partitions }, (_, partitionIndex) => ({
+      partitionIndex,
+      brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!),
+    }));
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
     await eventually(
-      async () => (await ask(port, createTopicsRequest, createTopicsResponse, { topics, timeoutMs: TIMEOUT_MS })).topics[0]!,
+      async () =>
+        (await ask(port, createTopicsRequest, createTopicsResponse, { topics, timeoutMs: TIMEOUT_MS })).topics[0]!,
       ({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
     );
   }

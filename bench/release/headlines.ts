@@ -15,11 +15,7 @@ const HEADLINES: readonly Headline[] = [
   { scenario: "produce-256k", figure: "megabytesPerSecond", title: "produce throughput, 256 KiB batches, no fsync" },
   { scenario: "fetch-1m", figure: "megabytesPerSecond", title: "fetch throughput, 1 MiB responses, one consumer" },
   { scenario: "fetch-16k-100", figure: "requestsPerSecond", title: "fetch requests, 16 KiB responses, 100 consumers" },
-  {
-    scenario: "durable-128",
-    figure: "requestsPerSecond",
-    title: "1 KB records fsynced before the ack, 128 in flight",
-  },
+  { scenario: "durable-128", figure: "requestsPerSecond", title: "1 KB records fsynced before the ack, 128 in flight" },
   { scenario: "latency-half", figure: "p99Us", title: "p99 end-to-end latency at half of Kafka's peak throughput" },
   { scenario: "life", figure: "startMs", title: "startup time to the first response" },
   { scenario: "life", figure: "idleMib", title: "memory, idle" },
@@ -36,8 +32,25 @@ export function headlineTable(release: Release): string {
 
 function clientHeadlines(release: Release): string[] {
   const names = [SIDE_NAMES.commit, SIDE_NAMES.os, SIDE_NAMES.kafka];
-  const rows = clientRows(release).filter(({ nodes }) => nodes === 1).map(({ sides, title, unit }) =>
-    [title, ...names.map((name) => valueText(medianOf(sides.find((side) => side.name === name)!, "value"), unit))]);
-  const head = ["Real clients at their defaults", "Millrace (fsync before the ack)", SIDE_NAMES.os, "Apache Kafka (no fsync)"];
+  const rows = clientRows(release)
+    .filter(({ nodes }) => nodes === 1)
+    .map(({ sides, title, unit }) => [
+      title,
+      ...names.map((name) =>
+        valueText(
+          medianOf(
+            sides.find((side) => side.name === name)!,
+            "value",
+          ),
+          unit,
+        ),
+      ),
+    ]);
+  const head = [
+    "Real clients at their defaults",
+    "Millrace (fsync before the ack)",
+    SIDE_NAMES.os,
+    "Apache Kafka (no fsync)",
+  ];
   return rows.length === 0 ? [] : [markdownTable(head, rows)];
 }

@@ -53,14 +53,19 @@ export async function startSecured(
 ): Promise<SecuredTarget> {
   const [port, securedPort, controller] = freePorts(3);
   const [plain, secured] = [`PLAINTEXT://127.0.0.1:${port}`, `${protocol}://127.0.0.1:${securedPort}`];
-  const all = { ...KEYS, "listeners": `${plain},${secured}`, "log.segment.delete.delay.ms": "0", ...properties };
-  const target = kind === "millrace" ? await startMillrace(brokerOptions(run, all)) : await startKafka(brokerOptions(run, {
-    ...all,
-    "listeners": `${all.listeners},CONTROLLER://127.0.0.1:${controller}`,
-    "advertised.listeners": `${secured},${plain}`,
-    "controller.quorum.voters": `1@127.0.0.1:${controller}`,
-    "listener.security.protocol.map": `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,${protocol}:${protocol}`,
-  }));
+  const all = { ...KEYS, listeners: `${plain},${secured}`, "log.segment.delete.delay.ms": "0", ...properties };
+  const target =
+    kind === "millrace"
+      ? await startMillrace(brokerOptions(run, all))
+      : await startKafka(
+          brokerOptions(run, {
+            ...all,
+            listeners: `${all.listeners},CONTROLLER://127.0.0.1:${controller}`,
+            "advertised.listeners": `${secured},${plain}`,
+            "controller.quorum.voters": `1@127.0.0.1:${controller}`,
+            "listener.security.protocol.map": `PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,${protocol}:${protocol}`,
+          }),
+        );
   return { ...target, securedPort: securedPort! };
 }
 
@@ -97,11 +102,20 @@ export async function inPairs(
 ): Promise<void> {
   // Java takes that long to compile.
   const warmRounds = ({ target }: Side): number => (target.name === "millrace" ? 3 : 3 * run.rounds);
-  const slices = (await inRounds(sides, { rounds: run.rounds, warmRounds }, async (side, round): Promise<Slice> =>
-    ({ target: side.name, round, measured: await measure(side), thrownOut: null }))).flat();
+  const slices = (
+    await inRounds(sides, { rounds: run.rounds, warmRounds }, async (side, round): Promise<Slice> => ({
+      target: side.name,
+      round,
+      measured: await measure(side),
+      thrownOut: null,
+    }))
+  ).flat();
   for (const { name } of sides) {
     const own = slices.filter(({ target }) => target === name).map(({ measured }) => figuresOf(measured));
-    run.tell(`${row}: ${name}`, Object.fromEntries(metrics.map((metric) => [metric, median(own.map((one) => one[metric]))])));
+    run.tell(
+      `${row}: ${name}`,
+      Object.fromEntries(metrics.map((metric) => [metric, median(own.map((one) => one[metric]))])),
+    );
   }
   for (const { name } of sides.slice(1)) {
     for (const metric of metrics) {

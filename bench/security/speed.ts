@@ -13,7 +13,7 @@ import type { Properties, Run, Side } from "./sides.ts";
 const OF_REQUESTS = ["requestsPerSecond", "cpuUsPerRequest"] as const;
 const OF_BYTES = ["megabytesPerSecond", "cpuSecondsPerGib"] as const;
 const ACLS = 10_000;
-const FETCHED = { "batch-bytes": 1024 * 1024, "batches": 64 };
+const FETCHED = { "batch-bytes": 1024 * 1024, batches: 64 };
 const STARTS_A_ROUND = 3;
 
 function plainSide(name: string, target: Target): Side {
@@ -29,11 +29,18 @@ async function produce(side: Side, settings: Readonly<Record<string, number>>) {
 }
 
 export async function acls(run: Run): Promise<void> {
-  const guarded = await startMillrace(brokerOptions(run, { "authorizer": "acl", "allow.everyone.if.no.acl.found": "true" }));
+  const guarded = await startMillrace(
+    brokerOptions(run, { authorizer: "acl", "allow.everyone.if.no.acl.found": "true" }),
+  );
   const open = await startMillrace(brokerOptions(run, {}));
   const creations = Array.from({ length: ACLS }, (_, at) => ({
-    resourceType: ResourceType.TOPIC, resourceName: `load-${at}`, resourcePatternType: PatternType.LITERAL,
-    principal: "User:ANONYMOUS", host: "*", operation: Operation.ALL, permissionType: Permission.ALLOW,
+    resourceType: ResourceType.TOPIC,
+    resourceName: `load-${at}`,
+    resourcePatternType: PatternType.LITERAL,
+    principal: "User:ANONYMOUS",
+    host: "*",
+    operation: Operation.ALL,
+    permissionType: Permission.ALLOW,
   }));
   const admin = await connectAt(guarded.port, {});
   const { results } = await admin.call({ request: createAclsRequest, response: createAclsResponse }, { creations });
@@ -41,13 +48,14 @@ export async function acls(run: Run): Promise<void> {
   admin.close();
   const sides = [plainSide("ACLs", guarded), plainSide("none", open)];
   await inPairs(run, { row: "one record a request", metrics: OF_REQUESTS }, sides, (side) =>
-    produce(side, { "batch-bytes": 170, "value-bytes": 100, "connections": 10, "in-flight": 5 }));
+    produce(side, { "batch-bytes": 170, "value-bytes": 100, connections: 10, "in-flight": 5 }),
+  );
   await Promise.all([guarded.stop(), open.stop()]);
 }
 
 async function withTls(run: Run, work: (sides: readonly Side[]) => Promise<void>): Promise<void> {
   const sides: Side[] = [];
-  for (const name of run.hasKafka ? ["millrace", "kafka"] as const : ["millrace"] as const) {
+  for (const name of run.hasKafka ? (["millrace", "kafka"] as const) : (["millrace"] as const)) {
     const target = await startSecured(run, name, "SSL");
     sides.push({ name, target, port: target.securedPort });
   }
@@ -65,9 +73,11 @@ export function tls(run: Run): Promise<void> {
       topics.set(target, topic);
     }
     await inPairs(run, { row: "TLS, fetch 1 MiB", metrics: OF_BYTES }, sides, (side) =>
-      load(side, { mode: "fetch", topic: topics.get(side.target)!, ...FETCHED }));
+      load(side, { mode: "fetch", topic: topics.get(side.target)!, ...FETCHED }),
+    );
     await inPairs(run, { row: "TLS, produce 256 KiB", metrics: OF_BYTES }, sides, (side) =>
-      produce(side, { "batch-bytes": 256 * 1024, "in-flight": 5 }));
+      produce(side, { "batch-bytes": 256 * 1024, "in-flight": 5 }),
+    );
   });
 }
 
@@ -96,7 +106,7 @@ export async function start(run: Run): Promise<void> {
     return ms;
   };
   await tookMs({});
-  const secured = { ...KEYS, "listeners": "SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512" };
+  const secured = { ...KEYS, listeners: "SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512" };
   const pairs: [number, number][] = [];
   while (pairs.length < run.rounds * STARTS_A_ROUND) pairs.push([await tookMs({}), await tookMs(secured)]);
   run.tell("start with TLS and SCRAM", {

@@ -14,7 +14,7 @@ import type { Run, SecuredTarget } from "./sides.ts";
 
 const HELD = 1_000;
 const STRANGERS_A_SECOND = 500;
-const PRODUCER = { "mode": "produce", "batch-bytes": 170, "value-bytes": 100, "rate": 5_000, "in-flight": 100 };
+const PRODUCER = { mode: "produce", "batch-bytes": 170, "value-bytes": 100, rate: 5_000, "in-flight": 100 };
 
 export async function strangers(run: Run): Promise<void> {
   const properties = {
@@ -25,7 +25,7 @@ export async function strangers(run: Run): Promise<void> {
   for (const [name, stranger] of Object.entries(STRANGERS)) {
     const target = await startSecured(run, "millrace", "SASL_SSL", properties);
     const kibEach = await memoryOfEach(target, stranger);
-    run.tell(`stranger: ${name}`, { kibEach, ...await delayOfOthers(run, target, stranger) });
+    run.tell(`stranger: ${name}`, { kibEach, ...(await delayOfOthers(run, target, stranger)) });
     await target.kill();
   }
 }

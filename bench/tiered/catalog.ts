@@ -28,7 +28,11 @@ async function prepare(s3: Seaweed, dir: string, count: number): Promise<void> {
   const { port } = broker;
   const client = await connect(port);
   const produce = async (name: string, index: number, values: readonly Uint8Array[]): Promise<void> => {
-    const records = plainBatch(values.map((value) => ({ value })), Date.now() as never, scans().crc32c);
+    const records = plainBatch(
+      values.map((value) => ({ value })),
+      Date.now() as never,
+      scans().crc32c,
+    );
     const request = { acks: 1, timeoutMs: 60_000, topicData: [{ name, partitionData: [{ index, records }] }] };
     const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
     const { errorCode } = responses[0]!.partitionResponses[0]!;
@@ -43,18 +47,27 @@ async function prepare(s3: Seaweed, dir: string, count: number): Promise<void> {
     produce(REMOTE_METADATA_TOPIC, metadataPartitionOf(partition, 50), [encodeEvent({ partition, event }, 1, 0)]);
   for (let from = 0; from < count; from += AT_ONCE) {
     await produce(TOPIC, 0, Array(AT_ONCE).fill(Uint8Array.of(1)));
-    await Promise.all(Array.from({ length: AT_ONCE }, (_, more) => from + more).flatMap((baseOffset) => {
-      const segment = {
-        id: random.uuid(), baseOffset, nextOffset: baseOffset + 1, maxTimestamp: Date.now(), sizeBytes: 128 * MIB,
-        brokerId: 1, copiedAtMs: Date.now(), hasAborted: false, epochs: [{ epoch: 0, startOffset: baseOffset }],
-      } as unknown as RemoteSegment;
-      const finished = { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED } as const;
-      return [publish({ kind: "added", segment }), publish(finished)];
-    }));
+    await Promise.all(
+      Array.from({ length: AT_ONCE }, (_, more) => from + more).flatMap((baseOffset) => {
+        const segment = {
+          id: random.uuid(),
+          baseOffset,
+          nextOffset: baseOffset + 1,
+          maxTimestamp: Date.now(),
+          sizeBytes: 128 * MIB,
+          brokerId: 1,
+          copiedAtMs: Date.now(),
+          hasAborted: false,
+          epochs: [{ epoch: 0, startOffset: baseOffset }],
+        } as unknown as RemoteSegment;
+        const finished = { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED } as const;
+        return [publish({ kind: "added", segment }), publish(finished)];
+      }),
+    );
   }
   client.close();
   await configure(port, TOPIC, "remote.storage.enable=true,local.retention.ms=1");
-  await until(async () => await offsetOf(port, TOPIC, SPECIAL.earliestLocal) === count);
+  await until(async () => (await offsetOf(port, TOPIC, SPECIAL.earliestLocal)) === count);
   await broker.stop();
 }
 
@@ -68,7 +81,9 @@ async function startOn(s3: Seaweed, dir: string, count: number): Promise<Start> 
   const starting = startTiered(s3, { "remote.log.manager.task.interval.ms": "30000" }, dir);
   const ready = await secondsOf(() => starting);
   const { pid, port, stop } = await starting;
-  const more = await secondsOf(() => until(async () => await offsetOf(port, TOPIC, SPECIAL.latestTiered) === count - 1, 5));
+  const more = await secondsOf(() =>
+    until(async () => (await offsetOf(port, TOPIC, SPECIAL.latestTiered)) === count - 1, 5),
+  );
   await Bun.sleep(SETTLE_MS);
   const residentKib = Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
   await stop();

@@ -5,7 +5,19 @@ import { createTopic, deleteTopic } from "../load/admin.ts";
 import { generatorCommand, measureWith } from "../load/generator.ts";
 import { newDir } from "../load/targets.ts";
 import type { Target } from "../load/targets.ts";
-import { MIB, SPECIAL, configure, consume, fill, medianOf, offsetOf, secondsOf, startTiered, tell, until } from "./tools.ts";
+import {
+  MIB,
+  SPECIAL,
+  configure,
+  consume,
+  fill,
+  medianOf,
+  offsetOf,
+  secondsOf,
+  startTiered,
+  tell,
+  until,
+} from "./tools.ts";
 import type { Figures } from "./tools.ts";
 
 const HISTORY_MIB = 1024;
@@ -21,7 +33,7 @@ async function offloadHistory({ port }: Target): Promise<number> {
   await createTopic(port, { name: "history", partitions: 1, configs });
   await fill(port, "history", HISTORY_MIB);
   const end = await offsetOf(port, "history", SPECIAL.latest);
-  await until(async () => await offsetOf(port, "history", SPECIAL.earliestLocal) === end);
+  await until(async () => (await offsetOf(port, "history", SPECIAL.earliestLocal)) === end);
   return end;
 }
 
@@ -64,10 +76,21 @@ export async function* cold(s3: Seaweed, count: number): Figures {
 }
 
 async function p99Ms({ pid, port }: Target): Promise<number> {
-  const { latencyUs } = await measureWith(generatorCommand({
-    pid, port, "rate": 2_000, "mode": "produce", "topic": "live", "acks": -1, "in-flight": 1_000,
-    "batch-bytes": 1_100, "value-bytes": 1_024, "warmup-ms": 200, "duration-ms": SLICE_MS,
-  }));
+  const { latencyUs } = await measureWith(
+    generatorCommand({
+      pid,
+      port,
+      rate: 2_000,
+      mode: "produce",
+      topic: "live",
+      acks: -1,
+      "in-flight": 1_000,
+      "batch-bytes": 1_100,
+      "value-bytes": 1_024,
+      "warmup-ms": 200,
+      "duration-ms": SLICE_MS,
+    }),
+  );
   return latencyUs.p99 / 1_000;
 }
 
@@ -97,8 +120,12 @@ export async function* latency(s3: Seaweed, count: number): Figures {
   await createTopic(broker.port, { name: "live", partitions: 1, configs: {} });
   for (const limitMib of [LIMITED_MIB, Infinity]) {
     await broker.stop();
-    const limits = limitMib === Infinity ? [] : ["copy", "fetch"].map((way) =>
-      [`remote.log.manager.${way}.max.bytes.per.second`, String(limitMib * MIB)] as const);
+    const limits =
+      limitMib === Infinity
+        ? []
+        : ["copy", "fetch"].map(
+            (way) => [`remote.log.manager.${way}.max.bytes.per.second`, String(limitMib * MIB)] as const,
+          );
     broker = await startTiered(s3, { ...SMALL_CACHE, ...Object.fromEntries(limits) }, broker.dir);
     const { port } = broker;
     const rounds: { alone: number; beside: number; plain: number }[] = [];
@@ -118,8 +145,14 @@ export async function* latency(s3: Seaweed, count: number): Figures {
     rounds.shift();
     const what = limitMib === Infinity ? "without a limit" : `at ${limitMib} MiB/s each`;
     yield ["a producer's p99 alone, ms", medianOf(rounds, ({ alone }) => alone)];
-    yield [`  beside upload and cold reads ${what}, through that`, medianOf(rounds, (round) => round.beside / round.alone)];
-    yield ["  beside another process that does the PUTs and GETs, through that", medianOf(rounds, (round) => round.plain / round.alone)];
+    yield [
+      `  beside upload and cold reads ${what}, through that`,
+      medianOf(rounds, (round) => round.beside / round.alone),
+    ];
+    yield [
+      "  beside another process that does the PUTs and GETs, through that",
+      medianOf(rounds, (round) => round.plain / round.alone),
+    ];
   }
   await broker.stop();
 }

@@ -29,8 +29,9 @@ async function secondsToJoin(trio: Trio, name: string, configs: Texts): Promise<
   await until(async () => (await partition()).replicaNodes.length === 1);
   tell(`replica: writing ${SIZE_MIB} MiB to ${name}`);
   await fill(port, name, SIZE_MIB);
-  const localFrom = await offsetOf(port, name, SPECIAL.latest) * (1 - (LOCAL_MIB + 1.5 * SEGMENT_MIB) / SIZE_MIB);
-  if ("remote.storage.enable" in configs) await until(async () => await offsetOf(port, name, SPECIAL.earliestLocal) >= localFrom);
+  const localFrom = (await offsetOf(port, name, SPECIAL.latest)) * (1 - (LOCAL_MIB + 1.5 * SEGMENT_MIB) / SIZE_MIB);
+  if ("remote.storage.enable" in configs)
+    await until(async () => (await offsetOf(port, name, SPECIAL.earliestLocal)) >= localFrom);
   Bun.spawnSync(["sync"]);
   const seconds = await secondsOf(async () => {
     await assign([1, 2]);
@@ -41,12 +42,14 @@ async function secondsToJoin(trio: Trio, name: string, configs: Texts): Promise<
 }
 
 export async function* replica(s3: Seaweed): Figures {
-  const trio = await Trio.format(millraceKind(entryOfRun(), {
-    ...TIERING,
-    "rsm.config.storage.s3.endpoint.url": s3.endpoint,
-    "rsm.config.storage.aws.access.key.id": s3.env.AWS_ACCESS_KEY_ID,
-    "rsm.config.storage.aws.secret.access.key": s3.env.AWS_SECRET_ACCESS_KEY,
-  }));
+  const trio = await Trio.format(
+    millraceKind(entryOfRun(), {
+      ...TIERING,
+      "rsm.config.storage.s3.endpoint.url": s3.endpoint,
+      "rsm.config.storage.aws.access.key.id": s3.env.AWS_ACCESS_KEY_ID,
+      "rsm.config.storage.aws.secret.access.key": s3.env.AWS_SECRET_ACCESS_KEY,
+    }),
+  );
   await trio.makeWhole();
   const plain = await secondsToJoin(trio, "plain", {});
   yield ["a new replica of 10 GiB until it is in sync, s", plain];

@@ -34,8 +34,13 @@ export function entryOfRun(): string {
 
 export function startTiered(s3: Seaweed, properties: Texts = {}, dir?: string): Promise<Target> {
   return startMillrace({
-    flush: "commit", dirRoot: null, properties: { ...TIERING, ...properties }, environment: s3.env,
-    bunArguments: [], entry: entryOfRun(), ...(dir !== undefined && { dir }),
+    flush: "commit",
+    dirRoot: null,
+    properties: { ...TIERING, ...properties },
+    environment: s3.env,
+    bunArguments: [],
+    entry: entryOfRun(),
+    ...(dir !== undefined && { dir }),
   });
 }
 
@@ -61,7 +66,9 @@ export function medianOf<Round>(rounds: readonly Round[], pick: (round: Round) =
 
 export async function fill(port: number, topic: string, mib: number): Promise<void> {
   const count = (mib * MIB) / BATCH_BYTES;
-  await measureWith(generatorCommand({ port, topic, count, "mode": "produce", "batch-bytes": BATCH_BYTES, "in-flight": 256 }));
+  await measureWith(
+    generatorCommand({ port, topic, count, mode: "produce", "batch-bytes": BATCH_BYTES, "in-flight": 256 }),
+  );
 }
 
 export async function configure(port: number, topic: string, config: string): Promise<void> {
@@ -70,7 +77,11 @@ export async function configure(port: number, topic: string, config: string): Pr
 
 export async function offsetOf(port: number, name: string, timestamp: number): Promise<number> {
   const topics = [{ name, partitions: [{ partitionIndex: 0, timestamp }] }];
-  const response = await ask(port, listOffsetsRequest, listOffsetsResponse, { replicaId: -1, isolationLevel: 0, topics });
+  const response = await ask(port, listOffsetsRequest, listOffsetsResponse, {
+    replicaId: -1,
+    isolationLevel: 0,
+    topics,
+  });
   return response.topics[0]!.partitions[0]!.offset;
 }
 

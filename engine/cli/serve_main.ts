@@ -2,6 +2,7 @@
  * What the bundle loads first (bundle.ts): the broker, without what the other commands need; for those,
  * the bundle of main.ts that lies beside it.
  */
+import { sleep } from "../io/async/wait.ts";
 import { SystemClock } from "../io/clock.ts";
 import { runProcess } from "./shell/process.ts";
 
@@ -19,5 +20,5 @@ const ended = process.argv[2] === "serve"
  */
 export const mayCollect = Promise.race([
   ended,
-  new Promise<void>((resolve) => new SystemClock().after(FIRST_ANSWERS_MS, resolve)),
+  sleep(new SystemClock(), FIRST_ANSWERS_MS),
 ]);

@@ -99,11 +99,9 @@ export class Positions {
       retentionMs: RETENTION_MS,
       isTransactional: false,
       apiVersion: API_VERSION,
-      topics: [{
-        name: topic,
-        id: topicId,
-        partitions: [{ partition: index, offset: next, leaderEpoch: -1, metadata: null }],
-      }],
+      topics: [
+        { name: topic, id: topicId, partitions: [{ partition: index, offset: next, leaderEpoch: -1, metadata: null }] },
+      ],
     });
     const errorCode = typeof codes === "number" ? codes : codes[0]![0]!;
     if (errorCode !== ErrorCode.NONE) throw this.#refused(name, errorCode);

@@ -104,36 +104,60 @@ export function fail(error: unknown): Steps {
 }
 
 export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {
-  return step(() => file.create(ifThere), () => file.createSoon(ifThere));
+  return step(
+    () => file.create(ifThere),
+    () => file.createSoon(ifThere),
+  );
 }
 
 export function write(file: DiskFile, pieces: readonly Uint8Array[], position: number): Steps {
-  return step(() => file.write(pieces, position), () => file.writeSoon(pieces, position));
+  return step(
+    () => file.write(pieces, position),
+    () => file.writeSoon(pieces, position),
+  );
 }
 
 export function truncate(file: DiskFile, size: number): Steps {
-  return step(() => file.truncate(size), () => file.truncateSoon(size));
+  return step(
+    () => file.truncate(size),
+    () => file.truncateSoon(size),
+  );
 }
 
 export function rename(file: DiskFile, path: string): Steps {
-  return step(() => file.renameTo(path), () => file.renameToSoon(path));
+  return step(
+    () => file.renameTo(path),
+    () => file.renameToSoon(path),
+  );
 }
 
 export function remove(file: DiskFile): Steps {
-  return step(() => file.remove(), () => file.removeSoon());
+  return step(
+    () => file.remove(),
+    () => file.removeSoon(),
+  );
 }
 
 export function stat(disk: Disk, path: string): Steps<PathFacts | null> {
-  return step(() => disk.stat(path), () => disk.statSoon(path));
+  return step(
+    () => disk.stat(path),
+    () => disk.statSoon(path),
+  );
 }
 
 export function makeDirectory(disk: Disk, path: string): Steps {
-  return step(() => disk.makeDirectory(path), () => disk.makeDirectorySoon(path));
+  return step(
+    () => disk.makeDirectory(path),
+    () => disk.makeDirectorySoon(path),
+  );
 }
 
 /** Lets the next read of the range find it in the page cache. Only a disk with threads does anything. */
 export function warm(disk: Disk, file: DiskFile, position: number, length: number): Steps {
-  return step(() => {}, () => (disk.hasThreads ? file.warm(position, length) : undefined));
+  return step(
+    () => {},
+    () => (disk.hasThreads ? file.warm(position, length) : undefined),
+  );
 }
 
 export function replaceFile(disk: Disk, path: string, bytes: Uint8Array): Steps {
@@ -148,5 +172,8 @@ export function syncDirectory(disk: Disk, dir: string): Steps {
 
 /** For work that no append waits for: off the loop even where the disk has no threads. */
 export function syncDirectoryLater(disk: Disk, dir: string): Steps {
-  return step(() => disk.syncDirectory(dir), () => disk.syncDirectoryLater(dir));
+  return step(
+    () => disk.syncDirectory(dir),
+    () => disk.syncDirectoryLater(dir),
+  );
 }

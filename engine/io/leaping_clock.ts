@@ -17,11 +17,11 @@ export class LeapingClock extends SystemClock {
   readonly #timers = new Set<Timer>();
 
   override wallMs(): TimestampMs {
-    return super.wallMs() + this.#aheadMs as TimestampMs;
+    return (super.wallMs() + this.#aheadMs) as TimestampMs;
   }
 
   override monotonicMs(): MonotonicMs {
-    return super.monotonicMs() + this.#aheadMs as MonotonicMs;
+    return (super.monotonicMs() + this.#aheadMs) as MonotonicMs;
   }
 
   override after(delayMs: number, action: () => void): Cancel {

@@ -13,9 +13,7 @@ export function memoryBudget(config: MemoryConfig): MemoryBudget {
 export function warnOfLargeBudget({ requestBytes, totalBytes }: MemoryBudget, logger: Logger): void {
   if (2 * Math.max(requestBytes, totalBytes) <= (machineBytes ?? Infinity)) return;
   const name = requestBytes > totalBytes ? "queued.max.request.bytes" : "memory.budget.bytes";
-  logger.warn(`overload can exhaust the memory: lower ${name} to at most half of it`, {
-    memoryBytes: machineBytes,
-  });
+  logger.warn(`overload can exhaust the memory: lower ${name} to at most half of it`, { memoryBytes: machineBytes });
 }
 
 /** The cgroup's limit, or else the machine's memory. Deno would prompt for permission to read either. */

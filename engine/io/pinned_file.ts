@@ -53,7 +53,8 @@ export class PinnedFile {
     let at = 0;
     while (at < bytes.length) {
       const count = FAULTS.run("read", this.path, () =>
-        readSync(this.#descriptor, bytes, at, bytes.length - at, position + at));
+        readSync(this.#descriptor, bytes, at, bytes.length - at, position + at),
+      );
       if (count === 0) break;
       at += count;
     }

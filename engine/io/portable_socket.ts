@@ -66,12 +66,7 @@ export class PortableSocket implements Socket {
   /** The handshake timeout, and later the linger timeout. */
   #timer: ReturnType<typeof setTimeout> | null = null;
 
-  constructor(
-    raw: RawSocket,
-    addresses: SocketAddresses,
-    leaving: LeavingCount,
-    options: ListenOptions,
-  ) {
+  constructor(raw: RawSocket, addresses: SocketAddresses, leaving: LeavingCount, options: ListenOptions) {
     this.#leaving = leaving;
     this.#raw = raw;
     this.#options = options;
@@ -98,7 +93,7 @@ export class PortableSocket implements Socket {
   /** Returns the reason for rejecting the peer, or null. */
   secured(isDone: boolean, needsCertificate: boolean, trustsNobody: boolean): string | null {
     this.#stopTimer();
-    const certificate = isDone ? this.#raw.getPeerCertificate(true)?.raw ?? null : null;
+    const certificate = isDone ? (this.#raw.getPeerCertificate(true)?.raw ?? null) : null;
     // A certificate that is presented must be valid, even if client authentication is optional.
     const isAccepted = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
     if (!isDone || !isAccepted) {
@@ -132,13 +127,7 @@ export class PortableSocket implements Socket {
     return SOCKET_CLOSED;
   }
 
-  sendFile(
-    head: Uint8Array,
-    headBytes: number,
-    file: DiskFile,
-    position: number,
-    length: number,
-  ): number {
+  sendFile(head: Uint8Array, headBytes: number, file: DiskFile, position: number, length: number): number {
     assert(length > 0, "sendFile without file bytes", length);
     const buffer = (copyBuffer ??= new Uint8Array(COPY_BYTES));
     const range = { head, headBytes, file, position, length };

@@ -7,8 +7,15 @@ import type { Native } from "../../native/native.ts";
  */
 export type Scans = Pick<
   Native,
-  | "capabilities" | "copyOf" | "crc32c" | "crc32cPieces" | "scanBatch" | "scanRun"
-  | "walkRecords" | "unpackAndWalk" | "unpackBeside"
+  | "capabilities"
+  | "copyOf"
+  | "crc32c"
+  | "crc32cPieces"
+  | "scanBatch"
+  | "scanRun"
+  | "walkRecords"
+  | "unpackAndWalk"
+  | "unpackBeside"
 >;
 
 let loaded: Scans | null = null;

@@ -18,7 +18,7 @@ export function sendCopied(
 ): number {
   let taken = headBytes === 0 ? 0 : write(head, 0, headBytes);
   if (taken < headBytes) return taken;
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const wanted = Math.min(buffer.length, length - done);
     if (file.read(buffer, 0, wanted, position + done) < wanted) return FILE_TOO_SHORT;
     const written = write(buffer, 0, wanted);

@@ -32,7 +32,11 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   const { clock, hostName } = platform;
   let controller = null as ControllerNode | null;
   const ownSource: JoinOptions["ownSource"] = (joining, clusterId, leader) => {
-    const { directory: { wasCleanlyClosed }, directoryId, environment } = joining;
+    const {
+      directory: { wasCleanlyClosed },
+      directoryId,
+      environment,
+    } = joining;
     controller = openController(platform, options, { clusterId, directoryId, environment, wasCleanlyClosed });
     return new OwnSource(controller, leader);
   };
@@ -49,10 +53,12 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     return { kind: "excluded", error };
   });
   const isRemoved = () => !store.image.brokers.has(store.nodeId);
-  const removed = new Promise<NodeEnd>((resolve) => store.onImage(() => {
-    const hasVote = controller?.quorum.controllers.has(store.nodeId) === true; // the quorum may need its vote
-    if (isRemoved() && !hasVote) resolve({ kind: "removed" });
-  }));
+  const removed = new Promise<NodeEnd>((resolve) =>
+    store.onImage(() => {
+      const hasVote = controller?.quorum.controllers.has(store.nodeId) === true; // the quorum may need its vote
+      if (isRemoved() && !hasVote) resolve({ kind: "removed" });
+    }),
+  );
   return {
     store,
     member,
@@ -98,10 +104,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
 }
 
 /** The identity and state of a data directory that this process has locked. */
-export type Held = Pick<
-  ControllerNodeOptions,
-  "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed"
->;
+export type Held = Pick<ControllerNodeOptions, "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed">;
 
 export interface ControllerDirectory {
   readonly held: Held;
@@ -139,10 +142,25 @@ export function holdForController(platform: Platform, options: NodeOptions): Con
 
 function openController(platform: Platform, options: NodeOptions, held: Held): ControllerNode {
   const { clock, hostName, random } = platform;
-  const { config, dirs: [dir], events, logger, requestMeter, znodes } = options;
+  const {
+    config,
+    dirs: [dir],
+    events,
+    logger,
+    requestMeter,
+    znodes,
+  } = options;
   const [net, dialer] = [platform.netOf("controller"), platform.dialerOf("controller")];
   const controller = new ControllerNode({
-    ...held, clock, random, hostName, net, dialer, config, dir, logger,
+    ...held,
+    clock,
+    random,
+    hostName,
+    net,
+    dialer,
+    config,
+    dir,
+    logger,
     ...(requestMeter !== undefined && { requestMeter }),
     hasOtherQuorums: znodes !== undefined,
   });

@@ -85,29 +85,32 @@ export class ControllerNode {
     this.#options = options;
     let configNow = () => config; // until the metadata log is open
     const security = followSecurity(securityTowardsControllers, config, () => configNow());
-    const connect = this.connect = (address) => connectController(options, security(), address);
-    const quorum = this.quorum = openQuorum(options, connect);
+    const connect = (this.connect = (address) => connectController(options, security(), address));
+    const quorum = (this.quorum = openQuorum(options, connect));
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
     const rewound = new RewoundMark(environment.disk, dir);
-    const role: ControllerRole = this.role = new ControllerRole({
+    const role: ControllerRole = (this.role = new ControllerRole({
       ...options,
       ownBrokerId,
       rewound,
       begun: () => watch.lookAtAll(),
       settings: {
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),
-        balanceMs: config.effectiveText("auto.leader.rebalance.enable") === "false"
-          ? null
-          : memberNumber(config, "leader.imbalance.check.interval.seconds") * 1_000,
+        balanceMs:
+          config.effectiveText("auto.leader.rebalance.enable") === "false"
+            ? null
+            : memberNumber(config, "leader.imbalance.check.interval.seconds") * 1_000,
         uncleanMs: memberNumber(config, "unclean.leader.election.interval.ms"),
         // No-op records are opt-in, so that an idle cluster does not wake every disk twice a second.
         idleMs: config.isSet(IDLE_INTERVAL) ? memberNumber(config, IDLE_INTERVAL) : 0,
       },
       firstRecords: () => firstRecords(environment.disk, dir),
-    });
+    }));
     const watch = new DeathWatch({
-      ...options, ownBrokerId, role,
+      ...options,
+      ownBrokerId,
+      role,
       preferredListener: quorumPlace(config).interBrokerListener,
       image: () => quorum.image,
     });
@@ -115,10 +118,12 @@ export class ControllerNode {
     if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
     quorum.onLeadership(role);
     this.#sameCluster = new SameCluster({ ...options, others: otherControllers(options, quorum), connect });
-    this.#growth = !config.flag("controller.quorum.auto.grow.enable") ? [] : [
-      new VoteGiver({ ...options, nodeId: config.nodeId, quorum, rules: metadataVoting(quorum, role) }),
-      new InternalCopies({ ...options, role, image: () => quorum.image }),
-    ];
+    this.#growth = !config.flag("controller.quorum.auto.grow.enable")
+      ? []
+      : [
+          new VoteGiver({ ...options, nodeId: config.nodeId, quorum, rules: metadataVoting(quorum, role) }),
+          new InternalCopies({ ...options, role, image: () => quorum.image }),
+        ];
     this.#registration = new SelfRegistration({
       ...options,
       quorum,

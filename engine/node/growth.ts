@@ -79,7 +79,7 @@ export class Growth {
     const { config, net } = this.#options;
     const { addresses, store } = this.#broker;
     const bound = addresses.find(({ listener }) => listener === nodeListener(config).name)!;
-    const address = { host: namedHost(config) ?? await this.#hostOf(request), port: bound.port };
+    const address = { host: namedHost(config) ?? (await this.#hostOf(request)), port: bound.port };
     const [described] = config.listeners.controllers;
     const below = described === undefined ? bound : { ...described, port: described.port - 1 };
     const controllerPort = this.#listener?.port ?? freeControllerPort(net, below, [request.sparedPort]);
@@ -112,7 +112,7 @@ export class Growth {
     for (const name of identity.hostNames) {
       if ((await net.resolve(name)).some((address) => addresses.includes(address))) return name;
     }
-    return addresses.length === 0 ? loopback : addresses.find((one) => identity.isValidFor(one)) ?? null;
+    return addresses.length === 0 ? loopback : (addresses.find((one) => identity.isValidFor(one)) ?? null);
   }
 
   #memberConfig(properties: Properties): BrokerConfig {
@@ -145,7 +145,9 @@ function isControllerLessSecure(config: BrokerConfig): boolean {
   const { controllers, security } = config.listeners;
   const own = nodeListener(config);
   const protocol = security.get(own.name)?.protocol;
-  return controllers.some(({ host, name }) =>
-    isLoopback(own.host) && !isLoopback(host) ||
-    protocol !== undefined && security.get(name)?.protocol !== protocol);
+  return controllers.some(
+    ({ host, name }) =>
+      (isLoopback(own.host) && !isLoopback(host)) ||
+      (protocol !== undefined && security.get(name)?.protocol !== protocol),
+  );
 }

@@ -31,12 +31,7 @@ const LEAVING_MS_MAX = 10_000;
 const WARN_AFTER_MS = 15_000;
 
 /** Adds the role to a node that has just started. Stops that node if it fails. */
-export async function withZnodes(
-  platform: Platform,
-  options: NodeOptions,
-  zoo: ZooService,
-  node: Node,
-): Promise<Node> {
+export async function withZnodes(platform: Platform, options: NodeOptions, zoo: ZooService, node: Node): Promise<Node> {
   let znodes = null as HostedZnodes | null;
   let stopped: Promise<boolean> | null = null;
   const stop = async (handOverMsMax?: number): Promise<boolean> => {
@@ -139,11 +134,7 @@ class HostedZnodes implements ZnodeRole {
       this.#publisher?.look();
       this.#warnIfLasting(this.#findProblem());
     } catch (error) {
-      if (!(
-        error instanceof DataDirectoryError ||
-        error instanceof DiskFault ||
-        error instanceof UsageError
-      )) {
+      if (!(error instanceof DataDirectoryError || error instanceof DiskFault || error instanceof UsageError)) {
         throw error;
       }
       this.#fail(error);
@@ -230,10 +221,7 @@ class HostedZnodes implements ZnodeRole {
   }
 
   #otherControllers(): HostAndPort[] {
-    const registered = Array.from(
-      this.#image.controllers,
-      ([id, { endpoints }]) => [id, endpoints[0]] as const,
-    );
+    const registered = Array.from(this.#image.controllers, ([id, { endpoints }]) => [id, endpoints[0]] as const);
     const all = new Map([...registered, ...(this.#node.controller?.quorum.controllers ?? [])]);
     return [...all].flatMap(([id, address]) => (id === this.#node.nodeId ? [] : (address ?? [])));
   }

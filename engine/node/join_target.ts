@@ -70,7 +70,8 @@ export class JoinTarget {
         throw this.#denied("Describe and ClusterAction");
       }
       const quorum = await describeQuorum({ any: client.call.bind(client) });
-      const controllers = quorum.voters.flatMap(({ endpoints }) => parseListener(endpoints[0] ?? "") ?? [])
+      const controllers = quorum.voters
+        .flatMap(({ endpoints }) => parseListener(endpoints[0] ?? "") ?? [])
         .filter(({ host }) => isLoopback(this.#address.host) || !isLoopback(host));
       return { ...quorum, brokers: about.brokers, controllers };
     }, answerMsMax);
@@ -83,10 +84,12 @@ export class JoinTarget {
       const listeners = [{ name: OPENING_LISTENER, host: this.#address.host, port: sparedPort }];
       // Any directory will do: a cluster that is open refuses to add its leader once more.
       const voter = { voterId: leaderId, voterDirectoryId: METADATA_TOPIC_ID, listeners };
-      const { errorCode, errorMessage } = await this.ask((client) => client.call(
-        { request: addRaftVoterRequest, response: addRaftVoterResponse },
-        { ...voter, clusterId, timeoutMs: RESPONSE_MS_MAX },
-      ));
+      const { errorCode, errorMessage } = await this.ask((client) =>
+        client.call(
+          { request: addRaftVoterRequest, response: addRaftVoterResponse },
+          { ...voter, clusterId, timeoutMs: RESPONSE_MS_MAX },
+        ),
+      );
       if (errorCode === ErrorCode.NONE) throw new ConnectionLost("it is restarting as a cluster member");
       if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) throw this.#denied("Alter");
       if (errorCode === ErrorCode.INVALID_CONFIG) {

@@ -30,8 +30,7 @@ const PORTS_TRIED = 100;
 /** The listener that other nodes connect to. */
 export function nodeListener(config: BrokerConfig): Listener {
   const { listeners } = config.listeners;
-  const isChosen = config.isSet("inter.broker.listener.name") ||
-    config.isSet("security.inter.broker.protocol");
+  const isChosen = config.isSet("inter.broker.listener.name") || config.isSet("security.inter.broker.protocol");
   const chosen = isChosen ? quorumPlace(config).interBrokerListener : null;
   return listeners.find(({ name }) => name === chosen) ?? listeners[0]!;
 }
@@ -54,8 +53,10 @@ export function memberStateProperties(config: BrokerConfig, nodeId: number, seat
   const before = nodeListener(config);
   const own = { ...before, port: address.port, host: listeningHost(config, address) };
   const listeners = config.listeners.listeners.map((each) => (each === before ? own : each));
-  const advertised = listeners.flatMap((each) => config.listeners.advertised.get(each.name) ??
-    (isAnyHost(each.host) ? { ...each, host: address.host } : []));
+  const advertised = listeners.flatMap(
+    (each) =>
+      config.listeners.advertised.get(each.name) ?? (isAnyHost(each.host) ? { ...each, host: address.host } : []),
+  );
   const [described] = config.listeners.controllers;
   const { host, name } = described ?? { host: own.host, name: CONTROLLER };
   if (controllerPort !== null) {
@@ -64,7 +65,7 @@ export function memberStateProperties(config: BrokerConfig, nodeId: number, seat
   }
   const properties = new Map([
     ...OPENED,
-    ...described === undefined ? controllerSecurity(config, own.name) : [],
+    ...(described === undefined ? controllerSecurity(config, own.name) : []),
     ["controller.quorum.auto.grow.enable", "true"],
     ["process.roles", controllerPort === null ? "broker" : "broker,controller"],
     ["node.id", String(nodeId)],
@@ -89,7 +90,10 @@ function* controllerSecurity(config: BrokerConfig, like: string): Generator<[str
   const protocol = config.listeners.security.get(like)?.protocol;
   if (protocol === undefined) return;
   const map = "listener.security.protocol.map";
-  const others = config.effectiveText(map)!.split(",").filter((each) => !/^\s*CONTROLLER:/i.test(each));
+  const others = config
+    .effectiveText(map)!
+    .split(",")
+    .filter((each) => !/^\s*CONTROLLER:/i.test(each));
   yield [map, [...others, `${CONTROLLER}:${protocol}`].join(",")];
   yield ["sasl.mechanism.controller.protocol", config.effectiveText("sasl.mechanism.inter.broker.protocol")!];
   const prefix = `listener.name.${like.toLowerCase()}.`;

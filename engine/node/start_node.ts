@@ -39,7 +39,7 @@ async function startKafkaRoles(platform: Platform, options: NodeOptions): Promis
   const role = options.openStore === undefined ? clusterRole(options.config) : "alone";
   if (role === "controller") return clusterRoles().startController(platform, options);
   const membership = role === "alone" ? null : await clusterRoles().join(platform, options);
-  const store = membership?.store ?? await (options.openStore?.() ?? openOwnStore(platform, options));
+  const store = membership?.store ?? (await (options.openStore?.() ?? openOwnStore(platform, options)));
   try {
     options.events?.storeOpened?.(store);
     const { clock, codecs, random } = platform;
@@ -68,11 +68,12 @@ interface Expecting {
 function expectOthers(platform: Platform, options: NodeOptions, broker: Broker): Expecting {
   const { promise: ended, resolve } = Promise.withResolvers<NodeEnd>();
   let growth: Growths.Growth | undefined;
-  const load = () => (growth ??= new (require("./growth.ts") as typeof Growths).Growth(
-    { ...options, net: platform.netOf("controller") },
-    broker,
-    (config) => resolve({ kind: "growing", config }),
-  ));
+  const load = () =>
+    (growth ??= new (require("./growth.ts") as typeof Growths).Growth(
+      { ...options, net: platform.netOf("controller") },
+      broker,
+      (config) => resolve({ kind: "growing", config }),
+    ));
   broker.openToOthers = (wish) => load().open(wish);
   if (options.config.listeners.controllers.length > 0) load().watchControllerPort();
   return { ended, stop: () => growth?.stop() };

@@ -5,7 +5,12 @@ import type { NodeOptions } from "./node.ts";
 /** What a node's data directories are opened with. */
 export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreOptions {
   const { clock, codecs, objects, random } = platform;
-  const { adopt, config, dirs: [dir, ...more], logger } = options;
+  const {
+    adopt,
+    config,
+    dirs: [dir, ...more],
+    logger,
+  } = options;
   const others = more.map((other) => ({ dir: other, disk: platform.diskOf(other) }));
   const disk = platform.diskOf(dir);
   const optional = { ...(adopt !== undefined && { adopt }), ...(objects !== undefined && { objects }) };

@@ -33,8 +33,7 @@ export class VoterPublisher {
 
   look(): void {
     const { image, leaderAddress } = this.#controller.quorum;
-    if (!this.#voter.isLeading || leaderAddress === null || this.#clock.monotonicMs() < this.#nextTryMs)
-      return;
+    if (!this.#voter.isLeading || leaderAddress === null || this.#clock.monotonicMs() < this.#nextTryMs) return;
     const value = this.#voter.voters.map(({ id }) => id).join();
     if (value === znodeVotersOf(image).join()) return;
     this.#nextTryMs = this.#clock.monotonicMs() + RETRY_MS;

@@ -92,9 +92,7 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
 
 function peerPortOf({ id, listensEverywhere, quorumTls, servers }: ZooConfig): Port | null {
   const own = servers.get(id);
-  return own === undefined
-    ? null
-    : { host: listensEverywhere ? "" : own.host, port: own.port, tls: quorumTls };
+  return own === undefined ? null : { host: listensEverywhere ? "" : own.host, port: own.port, tls: quorumTls };
 }
 
 /** Throws UsageError for key stores that cannot be read. */
@@ -117,8 +115,7 @@ function holdDirectory(platform: Platform, disk: Disk, options: ZooKeeperOptions
   }
   const { meta } = inspectDirectory(disk, dir, { clusterId: ENSEMBLE_ID, nodeId: null });
   if (meta !== null && meta.nodeId !== zoo.id) {
-    const advice =
-      "correct myid and this server's line in zoo.cfg, or move that folder away if it is a clone";
+    const advice = "correct myid and this server's line in zoo.cfg, or move that folder away if it is a clone";
     const problem = `${dir} belongs to server ${meta.nodeId}, and this is server ${zoo.id}`;
     throw new DataDirectoryError("FOREIGN", `${problem}: ${advice}`);
   }

@@ -61,14 +61,10 @@ export function planData(found: FoundData, { autocreates, dataDir, logDir, serve
   if (log === "unused" || found.hasInitializeFile || (note === null && autocreates)) return "open";
   if (servers.size > 0) return "copy";
   if (note === null) {
-    throw refusal(
-      `${own} has no znodes, and db.autocreate is false: to start empty, create ${dataDir}/initialize`,
-    );
+    throw refusal(`${own} has no znodes, and db.autocreate is false: to start empty, create ${dataDir}/initialize`);
   }
   const anew = version2Zxid === 0 ? "start empty" : "import the outdated version-2 again";
-  throw refusal(
-    `${own} has lost its znodes: mount its disk or restore a backup. To ${anew}, delete ${notePath}`,
-  );
+  throw refusal(`${own} has lost its znodes: mount its disk or restore a backup. To ${anew}, delete ${notePath}`);
 }
 
 function refusal(text: string): DataDirectoryError {

@@ -107,9 +107,7 @@ export function readVersion2(disk: Disk, place: Version2Place): Imported {
 /** Oldest first. */
 function filesOf(disk: Disk, dir: string, kind: string): Numbered[] {
   const folder = `${dir}/version-2`;
-  const names = disk.isDirectory(folder)
-    ? disk.list(folder).filter((name) => name.startsWith(`${kind}.`))
-    : [];
+  const names = disk.isDirectory(folder) ? disk.list(folder).filter((name) => name.startsWith(`${kind}.`)) : [];
   return names
     .map((name) => ({ path: `${folder}/${name}`, zxid: parseInt(name.slice(kind.length + 1), 16) }))
     .sort((one, other) => one.zxid - other.zxid);
@@ -154,10 +152,7 @@ function readSnapshot(bytes: Uint8Array): Map<string, Znode> | null {
     const [version, creates, aversion] = [reader.int(), reader.int(), reader.int()];
     const { owner, ttlMs } = lifeOf(reader.int(), reader.int() >>> 0);
     const node = newZnode({ path: path || ROOT, data, acl, owner, ttlMs, zxid: czxid, timeMs: ctime });
-    nodes.set(
-      node.path,
-      Object.assign(node, { mzxid, mtime, version, creates, aversion, pzxid: reader.long() }),
-    );
+    nodes.set(node.path, Object.assign(node, { mzxid, mtime, version, creates, aversion, pzxid: reader.long() }));
   }
   return adler32(bytes.subarray(0, reader.at)) === reader.long() && nodes.has(ROOT) ? nodes : null;
 }
@@ -188,7 +183,7 @@ function* transactionsOf(bytes: Uint8Array, path: string): Generator<JuteReader>
 }
 
 function hasTransactionAfter(bytes: Uint8Array, from: number): boolean {
-  for (let at = from; (at = bytes.indexOf(END_OF_TRANSACTION, at) + 1) > 0 && at + 12 < bytes.length; ) {
+  for (let at = from; (at = bytes.indexOf(END_OF_TRANSACTION, at) + 1) > 0 && at + 12 < bytes.length;) {
     const [start, end] = [at + 12, at + 12 + readInt32(bytes, at + 8)];
     const isFramed = readInt32(bytes, at) === 0 && end > start && bytes[end] === END_OF_TRANSACTION;
     if (isFramed && adler32(bytes.subarray(start, end)) === readUint32(bytes, at + 4)) return true;
@@ -196,13 +191,7 @@ function hasTransactionAfter(bytes: Uint8Array, from: number): boolean {
   return false;
 }
 
-function replay(
-  nodes: Map<string, Znode>,
-  op: number,
-  reader: JuteReader,
-  zxid: number,
-  timeMs: number,
-): void {
+function replay(nodes: Map<string, Znode>, op: number, reader: JuteReader, zxid: number, timeMs: number): void {
   const remove = (path: string): void => {
     const parent = nodes.get(parentOf(path));
     if (parent !== undefined) parent.pzxid = Math.max(parent.pzxid, zxid);

@@ -42,8 +42,7 @@ const REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 /** Throws a UsageError that lists all problems. */
 export function readZooConfig(properties: ReadonlyMap<string, string>, readText: ReadText): ZooConfig {
   const file = new ZooProperties(properties, readText);
-  const dataDir =
-    file.text("dataDir") ?? file.refuse("dataDir is missing: name the directory for the data", "");
+  const dataDir = file.text("dataDir") ?? file.refuse("dataDir is missing: name the directory for the data", "");
   const lines = readServers(file);
   const id = readId(file, dataDir, lines);
   const logDir = file.text("dataLogDir") ?? dataDir;

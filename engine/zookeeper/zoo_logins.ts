@@ -35,9 +35,7 @@ export function readLoginRules(file: ZooProperties): LoginRules {
 }
 
 function readRequiresSasl(file: ZooProperties, hasUsers: boolean): boolean {
-  const [requiredBy] = ["sessionRequireClientSASLAuth", "enforce.auth.enabled"].filter((name) =>
-    file.flag(name),
-  );
+  const [requiredBy] = ["sessionRequireClientSASLAuth", "enforce.auth.enabled"].filter((name) => file.flag(name));
   if (file.text("enforce.auth.schemes") !== "sasl" && requiredBy === "enforce.auth.enabled") {
     file.problems.push("enforce.auth.enabled: set enforce.auth.schemes=sasl, or use only secureClientPort");
   }

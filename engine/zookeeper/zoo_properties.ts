@@ -52,10 +52,7 @@ const OFF = /^(false|no|)$/i;
 const UNSUPPORTED: readonly (readonly [name: RegExp, advice: string, allowed?: RegExp])[] = [
   [/^(enforceQuota|skipACL|reconfigEnabled|observerMasterPort|oraclePath|(group|weight)\.\d+)$/, "remove it"],
   [/^sslQuorum$/, "inside `serve`, give the controller listener TLS instead"],
-  [
-    /^quorum\.auth\.(enable|serverRequire|learnerRequire)Sasl$/,
-    "authenticate the servers with sslQuorum instead",
-  ],
+  [/^quorum\.auth\.(enable|serverRequire|learnerRequire)Sasl$/, "authenticate the servers with sslQuorum instead"],
   [/^portUnification$/, "remove it, and switch all servers to sslQuorum at once"],
   [/^client\.portUnification$/, "serve TLS on secureClientPort instead"],
   [/^ssl\.(quorum\.)?(crl|ocsp)$/, "remove it, and replace the authority of a revoked certificate"],
@@ -67,13 +64,7 @@ const UNSUPPORTED: readonly (readonly [name: RegExp, advice: string, allowed?: R
 ];
 
 /** Ignoring these would leave a server unsecured or standalone, so wrong capitalization is an error. */
-const ESSENTIAL = [
-  "sslQuorum",
-  "secureClientPort",
-  "sessionRequireClientSASLAuth",
-  "dynamicConfigFile",
-  "dataLogDir",
-];
+const ESSENTIAL = ["sslQuorum", "secureClientPort", "sessionRequireClientSASLAuth", "dynamicConfigFile", "dataLogDir"];
 
 /** A system property has the name of its setting with `zookeeper.` in front. */
 export function withoutPrefix(properties: Iterable<readonly [string, string]>): Map<string, string> {
@@ -131,8 +122,7 @@ export class ZooProperties {
       const meant = ESSENTIAL.find((each) => each !== name && each.toLowerCase() === name.toLowerCase());
       if (meant !== undefined) this.problems.push(`${name}: write ${meant}`);
       else if (advice === undefined) (WITHOUT_EFFECT.test(name) ? withoutEffect : unknown).push(name);
-      else if (!allowed.test(this.#values.get(name)!))
-        this.problems.push(`${name} is not supported: ${advice}`);
+      else if (!allowed.test(this.#values.get(name)!)) this.problems.push(`${name} is not supported: ${advice}`);
     }
     if (this.problems.length > 0) throw new UsageError(this.problems.join("; "));
     return { withoutEffect, unknown, warnings: this.warnings };

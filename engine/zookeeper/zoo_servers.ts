@@ -14,17 +14,14 @@ export interface ServerLine {
 export const SERVER_NAME = /^\W*servers?(\.|[_-]?\d|$)/i;
 
 /** `host:peerPort:electionPort[:role][;[clientHost:]clientPort]` */
-const SERVER =
-  /^(\[[^\]]+\]|[^:|\s]+):(\d+)(?::\d+)?(?::(participant|observer))?(?:;(?:([^\s=]+):)?(\d+))?$/i;
+const SERVER = /^(\[[^\]]+\]|[^:|\s]+):(\d+)(?::\d+)?(?::(participant|observer))?(?:;(?:([^\s=]+):)?(\d+))?$/i;
 
 export function readServers(file: ZooProperties): Map<number, ServerLine> {
   const texts = serverTexts(file);
   const lines = new Map<number, ServerLine>();
   for (const [name, text] of texts) {
     const id = Number(/^server\.(\d{1,9})$/.exec(name)?.[1]);
-    const line = Number.isNaN(id)
-      ? "write server.N, where N is a number of up to nine digits"
-      : parseServer(text);
+    const line = Number.isNaN(id) ? "write server.N, where N is a number of up to nine digits" : parseServer(text);
     if (typeof line === "string") {
       file.problems.push(`${name}: ${line}`);
       continue;
@@ -48,8 +45,7 @@ const NO_OBSERVERS = "observers are not supported: make it a participant in ever
 /** Returns an error message if the line is invalid. */
 function parseServer(text: string): ServerLine | string {
   const [, host, port, role, clientHost, clientPort] = SERVER.exec(text) ?? [];
-  if (host === undefined || Math.max(Number(port), Number(clientPort ?? 0)) > PORT_MAX)
-    return "write HOST:PORT:PORT";
+  if (host === undefined || Math.max(Number(port), Number(clientPort ?? 0)) > PORT_MAX) return "write HOST:PORT:PORT";
   if (role?.toLowerCase() === "observer") return NO_OBSERVERS;
   return {
     peer: { host: unbracketed(host), port: Number(port) },
@@ -65,8 +61,7 @@ function serverTexts(file: ZooProperties): Map<string, string> {
   const dynamic = parseDynamicConfig(file.readText(path));
   if (typeof dynamic === "string") return file.refuse(`dynamicConfigFile ${path}: ${dynamic}`, fixed);
   for (const [name, text] of fixed) {
-    if (dynamic.get(name) !== text)
-      file.problems.push(`${name} differs from ${path}: list the servers in one file`);
+    if (dynamic.get(name) !== text) file.problems.push(`${name} differs from ${path}: list the servers in one file`);
   }
   return dynamic;
 }
@@ -88,8 +83,7 @@ export function lostServerLines(text: string): string[] {
   const last = new Map(properties);
   return properties.flatMap(([name, value]) => {
     const swallowed = /(server\.\d+)\s*=/.exec(value)?.[1];
-    if (swallowed !== undefined)
-      return [`${swallowed} is part of the value of ${name}: give it its own line`];
+    if (swallowed !== undefined) return [`${swallowed} is part of the value of ${name}: give it its own line`];
     const isReplaced = SERVER_NAME.test(name) && last.get(name)!.trim() !== value.trim();
     return isReplaced ? [`${name} is there twice: give each server its own number`] : [];
   });

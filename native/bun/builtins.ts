@@ -81,5 +81,5 @@ export function memoryAt(address: number, size: number): ArrayBuffer {
 /** Zeroed memory whose address is a multiple of `alignment`, as O_DIRECT needs it. */
 export function alignedBytes(size: number, alignment: number): Uint8Array {
   const memory = new ArrayBuffer(size + alignment);
-  return new Uint8Array(memory, alignment - addressOf(memory) % alignment, size);
+  return new Uint8Array(memory, alignment - (addressOf(memory) % alignment), size);
 }

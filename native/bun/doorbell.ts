@@ -31,7 +31,7 @@ export class Doorbell {
     const paired = c.mr_socket_pair(this.#ends);
     if (paired < 0) throw new NativeError("socketpair", paired);
     const [near, far] = [this.#ends[0]!, this.#ends[1]!];
-    const fd = this.#number = c.mr_dup(set);
+    const fd = (this.#number = c.mr_dup(set));
     if (fd < 0) {
       for (const end of this.#ends) c.mr_close(end);
       throw new NativeError("dup", fd);
@@ -49,9 +49,10 @@ export class Doorbell {
         ring();
       },
       // Bun would swallow what `ring` throws.
-      error: (_: Socket, error: Error) => queueMicrotask(() => {
-        throw error;
-      }),
+      error: (_: Socket, error: Error) =>
+        queueMicrotask(() => {
+          throw error;
+        }),
     };
     // Bun accepts an open descriptor, although its type declarations allow only a path.
     void Bun.connect({ fd, socket } as unknown as UnixSocketOptions);

@@ -38,28 +38,23 @@ export function setFileLock(fd: number): boolean {
 }
 
 function openLinux(): LibcLock {
-  const { symbols } = openFirst(LINUX_LIBRARIES, (name) => dlopen(name, {
-    fcntl: { args: ["i32", "i32", "ptr"], returns: "i32" },
-    __errno_location: { args: [], returns: "ptr" },
-  }));
+  const { symbols } = openFirst(LINUX_LIBRARIES, (name) =>
+    dlopen(name, {
+      fcntl: { args: ["i32", "i32", "ptr"], returns: "i32" },
+      __errno_location: { args: [], returns: "ptr" },
+    }),
+  );
   const range = new Int16Array(FLOCK_WORDS);
   range[0] = F_WRLCK;
-  return {
-    set: (fd: number): number => symbols.fcntl(fd, F_OFD_SETLK, range),
-    errnoAddress: symbols.__errno_location,
-  };
+  return { set: (fd: number): number => symbols.fcntl(fd, F_OFD_SETLK, range), errnoAddress: symbols.__errno_location };
 }
 
 /** On macOS flock and fcntl locks conflict with each other, and bun:ffi cannot call the variadic fcntl. */
 function openDarwin(): LibcLock {
-  const { symbols } = openFirst(["/usr/lib/libSystem.B.dylib"], (name) => dlopen(name, {
-    flock: { args: ["i32", "i32"], returns: "i32" },
-    __error: { args: [], returns: "ptr" },
-  }));
-  return {
-    set: (fd: number): number => symbols.flock(fd, LOCK_EX | LOCK_NB),
-    errnoAddress: symbols.__error,
-  };
+  const { symbols } = openFirst(["/usr/lib/libSystem.B.dylib"], (name) =>
+    dlopen(name, { flock: { args: ["i32", "i32"], returns: "i32" }, __error: { args: [], returns: "ptr" } }),
+  );
+  return { set: (fd: number): number => symbols.flock(fd, LOCK_EX | LOCK_NB), errnoAddress: symbols.__error };
 }
 
 function openFirst<Library>(names: readonly string[], open: (name: string) => Library): Library {

@@ -76,5 +76,5 @@ export function memoryAt(address: number, size: number): ArrayBuffer {
 export function alignedBytes(size: number, alignment: number): Uint8Array {
   if (!hasAddon()) return new Uint8Array(size);
   const memory = new ArrayBuffer(size + alignment);
-  return new Uint8Array(memory, alignment - addressOf(memory) % alignment, size);
+  return new Uint8Array(memory, alignment - (addressOf(memory) % alignment), size);
 }

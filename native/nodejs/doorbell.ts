@@ -13,16 +13,20 @@ export class Doorbell {
   #isHeld = true;
 
   constructor(_c: ShimSymbols, fd: number, ring: () => void) {
-    const handle = addon().watch(fd, () => {
-      try {
-        ring();
-      } catch (error) {
-        // Node-API would leave the exception pending and never report it.
-        queueMicrotask(() => {
-          throw error;
-        });
-      }
-    }, Number(IS_DENO));
+    const handle = addon().watch(
+      fd,
+      () => {
+        try {
+          ring();
+        } catch (error) {
+          // Node-API would leave the exception pending and never report it.
+          queueMicrotask(() => {
+            throw error;
+          });
+        }
+      },
+      Number(IS_DENO),
+    );
     if (handle < 0) throw new NativeError("poll", handle);
     this.#handle = handle;
   }

@@ -19,7 +19,10 @@ export function setFileLock(fd: number): boolean {
   const args = ["--no-install", "--no-env-file", "lock_program.ts"];
   for (const bun of bunPrograms()) {
     const { status, stdout } = spawnSync(bun, args, {
-      cwd: folder, stdio: ["ignore", "pipe", "ignore", fd], encoding: "utf8", timeout: PROGRAM_MS_MAX,
+      cwd: folder,
+      stdio: ["ignore", "pipe", "ignore", fd],
+      encoding: "utf8",
+      timeout: PROGRAM_MS_MAX,
     });
     if (status !== 0) continue;
     if (stdout === "true" || stdout === "false") return stdout === "true";

@@ -20,11 +20,16 @@ function start(script: string): Promise<Program> {
 }
 
 test("a transient failure is retried and reported", async () => {
-  await (await start("if [ -e tried ]; then echo ready; else touch tried; echo busy; fi")).exited;
+  await (
+    await start("if [ -e tried ]; then echo ready; else touch tried; echo busy; fi")
+  ).exited;
   expect(reported.mock.calls).toEqual([[expect.stringMatching(/^retried: start of a peer/)]]);
 });
 
-test.each([["busy", 1], ["corrupt", 0]])("a peer that always says %s fails after %d retries", async (word, retries) => {
+test.each([
+  ["busy", 1],
+  ["corrupt", 0],
+])("a peer that always says %s fails after %d retries", async (word, retries) => {
   await expect(start(`echo ${word}`)).rejects.toThrow("ended early");
   expect(reported).toHaveBeenCalledTimes(retries);
 });

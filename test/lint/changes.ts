@@ -25,13 +25,16 @@ export function whyNoHistory(root: string, git: Git, base: string): string | nul
     return "it judges what is newer than a commit, and here is no history: run it in a clone made by `git clone`";
   }
   if (git("cat-file", "-e", `${base}^{commit}`) !== null) return null;
-  return `it judges what is newer than commit ${base.slice(0, 7)}, which this clone lacks: ` +
-    "run `git fetch --unshallow` first";
+  return (
+    `it judges what is newer than commit ${base.slice(0, 7)}, which this clone lacks: ` +
+    "run `git fetch --unshallow` first"
+  );
 }
 
 /** The new lines of each file that differs from `base`, of files that git does not know yet, too. */
 export function newLines(root: string, git: Git, base: string): Map<string, NewLines> {
-  const diff = git("diff", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix", base) ?? "";
+  const diff =
+    git("diff", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix", base) ?? "";
   const found = parseDiff(diff);
   const untracked = git("ls-files", "--others", "--exclude-standard") ?? "";
   for (const path of untracked.split("\n").filter((line) => line !== "")) found.set(path, "all");

@@ -30,9 +30,5 @@ export default tseslint.config(
     files: ["engine/tools/ui/browser/*.ts"],
     languageOptions: { parserOptions: { project: "engine/tools/ui/browser/tsconfig.json" } },
   },
-  {
-    files: ["**/*.{js,mjs}"],
-    extends: [js.configs.recommended],
-    languageOptions: { globals: globals.node },
-  },
+  { files: ["**/*.{js,mjs}"], extends: [js.configs.recommended], languageOptions: { globals: globals.node } },
 );

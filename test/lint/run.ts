@@ -26,11 +26,7 @@ interface Complaint {
 /** What ESLint prints with `--format json`, as far as it is used here. */
 interface LintedFile {
   readonly filePath: string;
-  readonly messages: readonly {
-    readonly line?: number;
-    readonly ruleId: string | null;
-    readonly message: string;
-  }[];
+  readonly messages: readonly { readonly line?: number; readonly ruleId: string | null; readonly message: string }[];
 }
 
 class LintError extends Error {}
@@ -67,7 +63,7 @@ function lintScripts(paths: readonly string[]): Complaint[] {
       path: relative(ROOT, filePath),
       line: line ?? 1,
       text: ruleId === null ? message : `${message} (${ruleId})`,
-    }))
+    })),
   );
 }
 
@@ -133,8 +129,10 @@ function main(args: readonly string[]): number {
     console.log(`format: ${runPrettier(scripts, "--write").length} files changed`);
     return 0;
   }
-  const complaints = [...lintScripts(scripts), ...readOthers(paths.filter((path) => changes.get(path) === "all"))]
-    .filter(({ path, line }) => isNew(changes.get(path), line));
+  const complaints = [
+    ...lintScripts(scripts),
+    ...readOthers(paths.filter((path) => changes.get(path) === "all")),
+  ].filter(({ path, line }) => isNew(changes.get(path), line));
   for (const path of runPrettier(scripts)) complaints.push({ path, line: 1, text: "run `npm run format`" });
   for (const { path, line, text } of complaints) console.log(`${path}:${line}: ${text}`);
   console.log(`lint: ${scripts.length} new or changed scripts, ${complaints.length} complaints`);

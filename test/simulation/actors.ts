@@ -31,11 +31,20 @@ export const OFFSETS_BY_NAME = 9;
 export const TOPIC = "t";
 
 export const COME_AGAIN: ReadonlySet<number> = new Set([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.REQUEST_TIMED_OUT, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
-  ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR,
-  ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.FENCED_LEADER_EPOCH,
-  ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.OFFSET_NOT_AVAILABLE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_LEADER_EPOCH,
+  ErrorCode.OFFSET_NOT_AVAILABLE,
 ]);
 
 export interface Identity {
@@ -59,17 +68,28 @@ abstract class Sender {
   }
 
   protected become(identity: Identity): void {
-    const isSame = identity.producerId === this.identity?.producerId && identity.producerEpoch === this.identity.producerEpoch;
+    const isSame =
+      identity.producerId === this.identity?.producerId && identity.producerEpoch === this.identity.producerEpoch;
     this.identity = { producerId: identity.producerId, producerEpoch: identity.producerEpoch };
     if (!isSame) this.#sequences.clear();
   }
 
   /** Until it is acknowledged. Resolves to its offset, -1 when it was there already. */
-  protected async send(partition: number, value: string, transactionalId: string | null, version = PRODUCE_BY_NAME): Promise<number> {
+  protected async send(
+    partition: number,
+    value: string,
+    transactionalId: string | null,
+    version = PRODUCE_BY_NAME,
+  ): Promise<number> {
     const baseSequence = this.#sequences.get(partition) ?? 0;
     const attributes = transactionalId === null ? 0 : batch.TRANSACTIONAL_BIT;
     const records = [makeBatch([value], { ...this.identity!, baseSequence, attributes })];
-    const body = { transactionalId, acks: -1, timeoutMs: 1_500, topicData: [{ name: this.topic, partitionData: [{ index: partition, records }] }] };
+    const body = {
+      transactionalId,
+      acks: -1,
+      timeoutMs: 1_500,
+      topicData: [{ name: this.topic, partitionData: [{ index: partition, records }] }],
+    };
     for (;;) {
       const host = await this.caller.leaderOf(this.topic, partition);
       try {
@@ -135,7 +155,7 @@ export class TransactionalProducer extends Sender {
         await this.send(partition, value, this.#id, this.#keepsEpoch ? OLD_VERSIONS.produce : PRODUCE_BY_NAME);
         await this.caller.pause(pauseMs);
       }
-      if (await sendOffsets?.(this.identity!) === false) throw new MustBegin("the offsets were refused");
+      if ((await sendOffsets?.(this.identity!)) === false) throw new MustBegin("the offsets were refused");
       outcome = "unknown";
       await this.#end(isCommit);
       outcome = isCommit ? "committed" : "aborted";
@@ -171,7 +191,9 @@ export class TransactionalProducer extends Sender {
   async #add(partition: number): Promise<void> {
     const { producerEpoch, producerId } = this.identity!;
     const body = {
-      v3AndBelowTransactionalId: this.#id, v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch,
+      v3AndBelowTransactionalId: this.#id,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowProducerEpoch: producerEpoch,
       v3AndBelowTopics: [{ name: this.topic, partitions: [partition] }],
     };
     await this.#ask(async (host) => {
@@ -221,12 +243,18 @@ export class Reader {
       const response = await this.#caller.ask(host, FETCH, body, FETCH_BY_NAME);
       const found = response.responses[0]!.partitions[0]!;
       if (found.errorCode === ErrorCode.NONE) {
-        const { next, records } = readCommitted(found.records ?? new Uint8Array(), found.abortedTransactions ?? [], fetchOffset);
+        const { next, records } = readCommitted(
+          found.records ?? new Uint8Array(),
+          found.abortedTransactions ?? [],
+          fetchOffset,
+        );
         this.#history.sawRecords(partition, records);
         return next;
       }
       if (!COME_AGAIN.has(found.errorCode)) {
-        throw new Violation(`a consumer at ${partition}:${fetchOffset} is answered ${errorName(found.errorCode as ErrorCode)}`);
+        throw new Violation(
+          `a consumer at ${partition}:${fetchOffset} is answered ${errorName(found.errorCode as ErrorCode)}`,
+        );
       }
     } catch (error) {
       if (!(error instanceof NoResponse)) throw error;
@@ -256,7 +284,11 @@ export function readCommitted(
     if (!isIntact(bytes, span)) break;
     next = batch.nextOffsetOf(bytes, span.start);
     if (producers.covers(bytes, span)) continue;
-    for (const { offset, value } of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {
+    for (const { offset, value } of readRecords(
+      bytes,
+      span.start,
+      bytes.subarray(span.start + batch.RECORDS_AT, span.end),
+    )) {
       if (offset >= from) records.push({ offset, value: utf8.decode(value!) });
     }
   }
@@ -281,7 +313,12 @@ export class Committer {
     const committedOffset = ++this.#asked;
     const topics = [{ name: TOPIC, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: "" }] }];
     const errorCode = await this.#ask(async (host) => {
-      const response = await this.#caller.ask(host, COMMIT_OFFSETS, { groupId: this.#groupId, memberId: "", topics }, OFFSETS_BY_NAME);
+      const response = await this.#caller.ask(
+        host,
+        COMMIT_OFFSETS,
+        { groupId: this.#groupId, memberId: "", topics },
+        OFFSETS_BY_NAME,
+      );
       return response.topics[0]!.partitions[0]!.errorCode;
     });
     if (errorCode === ErrorCode.NONE) this.#told = committedOffset;
@@ -296,7 +333,7 @@ export class Committer {
       offset = group!.topics[0]?.partitions[0]?.committedOffset ?? -1;
       return group!.errorCode;
     });
-    const isRight = offset >= this.#told && offset <= this.#asked || this.#told === 0 || this.#givenUp.has(offset);
+    const isRight = (offset >= this.#told && offset <= this.#asked) || this.#told === 0 || this.#givenUp.has(offset);
     if (errorCode === ErrorCode.NONE && !isRight) {
       throw new Violation(`group ${this.#groupId} has committed ${this.#told}, and is given ${offset}`);
     }
@@ -317,4 +354,3 @@ export class Committer {
     }
   }
 }
-

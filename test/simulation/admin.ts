@@ -15,12 +15,17 @@ import { Violation } from "./history.ts";
 
 const CREATE = { request: createTopicsRequest, response: createTopicsResponse } as const;
 const CONFIGURE = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse } as const;
-const REASSIGN = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
+const REASSIGN = {
+  request: alterPartitionReassignmentsRequest,
+  response: alterPartitionReassignmentsResponse,
+} as const;
 const TOPIC_RESOURCE = 2;
 const SET = 0;
 
 const OF_REASSIGNMENTS: ReadonlySet<number> = new Set([
-  ErrorCode.NONE, ErrorCode.REQUEST_TIMED_OUT, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS,
+  ErrorCode.NONE,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.NO_REASSIGNMENT_IN_PROGRESS,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, // an internal topic that nobody needed yet
   ErrorCode.INVALID_REPLICA_ASSIGNMENT, // going back would lose records
 ]);
@@ -33,7 +38,9 @@ export async function createTopic(
   configs: Readonly<Record<string, string>>,
 ): Promise<void> {
   const topic = {
-    name, numPartitions: -1, replicationFactor: -1,
+    name,
+    numPartitions: -1,
+    replicationFactor: -1,
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     assignments: replicas.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds })),
   };
@@ -45,17 +52,28 @@ export async function createTopic(
 }
 
 export async function configure(caller: Caller, topic: string, name: string, value: string): Promise<void> {
-  const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: topic, configs: [{ name, configOperation: SET, value }] }];
-  const { errorCode, errorMessage } = (await caller.anybody(CONFIGURE, { resources, validateOnly: false })).responses[0]!;
+  const resources = [
+    { resourceType: TOPIC_RESOURCE, resourceName: topic, configs: [{ name, configOperation: SET, value }] },
+  ];
+  const { errorCode, errorMessage } = (await caller.anybody(CONFIGURE, { resources, validateOnly: false }))
+    .responses[0]!;
   if (errorCode === ErrorCode.INVALID_CONFIG) throw new Violation(`${name}=${value} is refused: ${errorMessage}`);
 }
 
 /** Null: back to where it was. */
-export async function reassign(caller: Caller, name: string, partitionIndex: number, replicas: readonly number[] | null): Promise<void> {
+export async function reassign(
+  caller: Caller,
+  name: string,
+  partitionIndex: number,
+  replicas: readonly number[] | null,
+): Promise<void> {
   const response = await caller.anybody(REASSIGN, { topics: [{ name, partitions: [{ partitionIndex, replicas }] }] });
-  const errorCode = response.errorCode === ErrorCode.NONE ? response.responses[0]!.partitions[0]!.errorCode : response.errorCode;
+  const errorCode =
+    response.errorCode === ErrorCode.NONE ? response.responses[0]!.partitions[0]!.errorCode : response.errorCode;
   if (OF_REASSIGNMENTS.has(errorCode)) return;
-  throw new Violation(`${name}-${partitionIndex} cannot move to [${replicas?.join() ?? "where it was"}]: ${errorName(errorCode as ErrorCode)}`);
+  throw new Violation(
+    `${name}-${partitionIndex} cannot move to [${replicas?.join() ?? "where it was"}]: ${errorName(errorCode as ErrorCode)}`,
+  );
 }
 
 /** From `least` to three different brokers. */

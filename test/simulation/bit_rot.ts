@@ -24,11 +24,14 @@ export interface Rot {
 /** In one partition with several replicas: in one of them, or in each, but never twice in the same records. */
 export function rot({ image, nodes }: WholeCluster, chance: Chance): Rot[] {
   const shared = [...image.topics()].flatMap(({ name, partitions }) =>
-    partitions.flatMap(({ replicas }, index) => (replicas.length > 1 ? [{ name, index, replicas }] : [])));
+    partitions.flatMap(({ replicas }, index) => (replicas.length > 1 ? [{ name, index, replicas }] : [])),
+  );
   if (shared.length === 0) return [];
   const { index, name, replicas } = chance.one(shared);
   const hit: [first: number, last: number][] = [];
-  return (chance.is(0.6) ? [chance.one(replicas)] : replicas).flatMap((id) => flip(nodes[id - 1]!, name, index, hit, chance));
+  return (chance.is(0.6) ? [chance.one(replicas)] : replicas).flatMap((id) =>
+    flip(nodes[id - 1]!, name, index, hit, chance),
+  );
 }
 
 function flip(node: Machine, topic: string, index: number, hit: [number, number][], chance: Chance): Rot[] {
@@ -36,13 +39,24 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
   const { log } = partition;
   const all = log.segments.flatMap(({ logPath, sizeBytes }) => {
     const bytes = node.disk.readAll(logPath)!;
-    return [...batchesIn(bytes, 0, sizeBytes)]
-      .map((span) => ({ ...span, logPath, bytes, first: baseOffsetOf(bytes, span.start), last: lastOffsetOf(bytes, span.start) }));
+    return [...batchesIn(bytes, 0, sizeBytes)].map((span) => ({
+      ...span,
+      logPath,
+      bytes,
+      first: baseOffsetOf(bytes, span.start),
+      last: lastOffsetOf(bytes, span.start),
+    }));
   });
   // Nobody can tell afterwards that the gaps around a damaged batch were compaction's.
   const batches = all
-    .map((each, at) => ({ ...each, from: (all[at - 1]?.last ?? -1) + 1, to: (all[at + 1]?.first ?? log.logEndOffset) - 1 }))
-    .filter(({ from, last, to }) => last >= log.logStartOffset && hit.every((other) => to < other[0] || from > other[1]));
+    .map((each, at) => ({
+      ...each,
+      from: (all[at - 1]?.last ?? -1) + 1,
+      to: (all[at + 1]?.first ?? log.logEndOffset) - 1,
+    }))
+    .filter(
+      ({ from, last, to }) => last >= log.logStartOffset && hit.every((other) => to < other[0] || from > other[1]),
+    );
   if (batches.length === 0) return [];
   const { bytes, end, first, from, last, logPath, start, to } = chance.one(batches);
   const at = start + chance.below(end - start);
@@ -54,16 +68,22 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
   if (shift !== 0 && first + shift >= from && last + shift <= to) return [];
   hit.push([from, to]);
   node.disk.flip(logPath, at, mask);
-  return [{
-    partition, first, last,
-    told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
-    isChecksummed: at - start >= CRC_AT,
-    explains: (error) => error.startsWith(`${node.name} ${log.dir}/`) && node.disk.exists(logPath) &&
-      (node.store?.partitions.openedAt(topic, index)?.log.logStartOffset ?? 0) > last,
-    isOver: () => {
-      const now = node.store?.partitions.openedAt(topic, index)?.log;
-      const isThere = rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array());
-      return (!isThere || (now?.logStartOffset ?? 0) > last) && now?.impairment !== Impairment.DAMAGED;
+  return [
+    {
+      partition,
+      first,
+      last,
+      told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
+      isChecksummed: at - start >= CRC_AT,
+      explains: (error) =>
+        error.startsWith(`${node.name} ${log.dir}/`) &&
+        node.disk.exists(logPath) &&
+        (node.store?.partitions.openedAt(topic, index)?.log.logStartOffset ?? 0) > last,
+      isOver: () => {
+        const now = node.store?.partitions.openedAt(topic, index)?.log;
+        const isThere = rotten.equals(node.disk.readAll(logPath)?.subarray(0, end) ?? new Uint8Array());
+        return (!isThere || (now?.logStartOffset ?? 0) > last) && now?.impairment !== Impairment.DAMAGED;
+      },
     },
-  }];
+  ];
 }

@@ -41,14 +41,25 @@ const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
   "has fsyncs that hang": ({ victim }) => victim.stallDisk(HARM_MS),
   "is deaf": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(other, own)),
   "is mute": (scene) => forLinks(scene, (own, other) => scene.cluster.world.network.cut(own, other)),
-  [CUT_FROM_BROKERS]: ({ cluster: { nodes, world: { network } }, victim }) => {
+  [CUT_FROM_BROKERS]: ({
+    cluster: {
+      nodes,
+      world: { network },
+    },
+    victim,
+  }) => {
     for (const other of nodes) if (other !== victim) network.cut(other.name, victim.name);
   },
-  "drops connections and SYNs in silence": (scene) => forLinks(scene, (own, other) => {
-    scene.cluster.world.network.holdConnections(own, other, HARM_MS);
-    scene.cluster.world.network.dropSyns(own, HARM_MS);
-  }),
-  "is well, and a heartbeat connection goes silent": ({ cluster: { world: { network } } }) => {
+  "drops connections and SYNs in silence": (scene) =>
+    forLinks(scene, (own, other) => {
+      scene.cluster.world.network.holdConnections(own, other, HARM_MS);
+      scene.cluster.world.network.dropSyns(own, HARM_MS);
+    }),
+  "is well, and a heartbeat connection goes silent": ({
+    cluster: {
+      world: { network },
+    },
+  }) => {
     network.delayOf = (_, bytes) => {
       if (bytes[API_KEY_AT] !== brokerHeartbeatRequest.apiKey) return 0;
       network.delayOf = null;
@@ -79,7 +90,14 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   const isBroker = cluster.nodes.includes(victim);
   const bystanders = cluster.nodes.filter((node) => node !== victim);
   const [leader, coordinator] = bystanders.map(({ id }) => id) as [number, number];
-  const callers = ["stuck", "healthy"].map((name) => new Caller(cluster.world, name, bystanders.map((node) => node.name)));
+  const callers = ["stuck", "healthy"].map(
+    (name) =>
+      new Caller(
+        cluster.world,
+        name,
+        bystanders.map((node) => node.name),
+      ),
+  );
   const admin = callers[0]!;
   await place(cluster, admin, [
     [TOPIC, HEALTHY, [leader, coordinator]],
@@ -87,7 +105,9 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
     [STATE_TOPIC, 0, [coordinator, leader]],
     [STATE_TOPIC, 1, [coordinator, leader]],
   ]);
-  const [stuck, healthy] = callers.map((caller) => new TransactionalProducer(caller, history, caller.name, chance.is(0.5)));
+  const [stuck, healthy] = callers.map(
+    (caller) => new TransactionalProducer(caller, history, caller.name, chance.is(0.5)),
+  );
   let count = 0;
   const transact = (producer: TransactionalProducer, partition: number, pauseMs = 0) =>
     producer.run([{ partition, value: `bystander-${count++}` }], true, pauseMs);
@@ -104,12 +124,14 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
     const [wasIn, isIn] = [base, image].map((each) => each.topic(TOPIC)!.partitions[EXPOSED]!.isr.includes(victim.id));
     // Its last fetch counts for replica.lag.time.max.ms.
     const isSilent = time.nowMs - beganMs > MEMBER_SETTINGS.lagMsMax + 1_000 && time.nowMs - beganMs < HARM_MS;
-    if (isIn! && !wasIn! && isSilent && name === CUT_FROM_BROKERS) failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
+    if (isIn! && !wasIn! && isSilent && name === CUT_FROM_BROKERS)
+      failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
     const fenced = bystanders.find(({ id }) => image.brokers.get(id)!.fenced);
     if (fenced !== undefined) failed(new Violation(`${fenced.name} is fenced because ${victim.name} ${name}`));
   };
   HARMS[name]!({ chance, cluster, victim });
-  const late = () => failed(new Violation(`a transaction on a healthy partition stalls because ${victim.name} ${name}`));
+  const late = () =>
+    failed(new Violation(`a transaction on a healthy partition stalls because ${victim.name} ${name}`));
   for (const endMs = time.nowMs + HARM_MS; time.nowMs < endMs; await admin.pause(400)) {
     await transact(healthy!, HEALTHY).finally(time.after(TRANSACTION_MS_MAX, late));
   }
@@ -128,10 +150,15 @@ async function place(
   admin: Caller,
   wanted: readonly (readonly [topic: string, index: number, replicas: readonly number[]])[],
 ): Promise<void> {
-  const isPlaced = ([topic, index, replicas]: (typeof wanted)[number]) => nodes.every(({ store }) => {
-    const state = store?.image.topic(topic)?.partitions[index];
-    return state?.replicas.join() === replicas.join() && state.isr.length === replicas.length && state.leader === replicas[0];
-  });
+  const isPlaced = ([topic, index, replicas]: (typeof wanted)[number]) =>
+    nodes.every(({ store }) => {
+      const state = store?.image.topic(topic)?.partitions[index];
+      return (
+        state?.replicas.join() === replicas.join() &&
+        state.isr.length === replicas.length &&
+        state.leader === replicas[0]
+      );
+    });
   for (const [topic, index, replicas] of wanted) await reassign(admin, topic, index, replicas);
   while (!wanted.every(isPlaced)) await admin.pause();
 }

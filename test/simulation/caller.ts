@@ -33,9 +33,14 @@ function surroundingsIn(world: World, name: string, hosts: number): Surroundings
   return {
     first: world.random(`${name} begins`).below(hosts),
     after: (ms, then) => world.time.after(ms, then),
-    connect: (host) => Client.connect({
-      host, port: PORT, clientId: name, clock: new SimulatedClock(world.time, NOW), dialer: world.network.host(name),
-    }),
+    connect: (host) =>
+      Client.connect({
+        host,
+        port: PORT,
+        clientId: name,
+        clock: new SimulatedClock(world.time, NOW),
+        dialer: world.network.host(name),
+      }),
   };
 }
 
@@ -122,7 +127,10 @@ export class Caller {
   }
 
   /** The first who answers. */
-  async anybody<Q extends Fields, S extends Fields>(call: Call<Q, S>, value: InputOfFields<Q>): Promise<ValueOfFields<S>> {
+  async anybody<Q extends Fields, S extends Fields>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+  ): Promise<ValueOfFields<S>> {
     for (;;) {
       const host = this.#hosts[this.#next % this.#hosts.length]!;
       try {
@@ -151,7 +159,10 @@ export class Caller {
       return await Promise.race([answered, late.promise]);
     } catch (error) {
       if (this.#clients.get(host) === connecting) this.#clients.delete(host);
-      connecting.then((client) => client.close(), () => {});
+      connecting.then(
+        (client) => client.close(),
+        () => {},
+      );
       throw error instanceof NoResponse ? error : new NoResponse(`${host}: ${(error as Error).message}`);
     } finally {
       cancel();
@@ -159,7 +170,11 @@ export class Caller {
   }
 
   close(): void {
-    for (const connecting of this.#clients.values()) connecting.then((client) => client.close(), () => {});
+    for (const connecting of this.#clients.values())
+      connecting.then(
+        (client) => client.close(),
+        () => {},
+      );
     this.#clients.clear();
   }
 }

@@ -11,7 +11,13 @@ export const SECOND_DIR = "/second";
 
 /** Short ones: a story of minutes is one of seconds then. */
 export const MEMBER_SETTINGS: MemberSettings = {
-  heartbeatMs: 400, lagMsMax: 2_000, waitMsMax: 1_000, minBytes: 1, answerBytesMax: 1 << 20, partitionBytesMax: 1 << 18, backoffMs: 200,
+  heartbeatMs: 400,
+  lagMsMax: 2_000,
+  waitMsMax: 1_000,
+  minBytes: 1,
+  answerBytesMax: 1 << 20,
+  partitionBytesMax: 1 << 18,
+  backoffMs: 200,
 };
 export const SESSION_MS = 1_500;
 

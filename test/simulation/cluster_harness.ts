@@ -7,7 +7,10 @@ import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
 import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
 import type { RecordInput } from "../../engine/core/model/records.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
-import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
+import {
+  alterPartitionReassignmentsRequest,
+  alterPartitionReassignmentsResponse,
+} from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
 import type { Fields, InputOfFields, ValueOfFields } from "../../engine/core/wire/schema.ts";
 import { makeBatch, readValues } from "../support/log_harness.ts";
 import type { ClusterOptions } from "./cluster.ts";
@@ -16,7 +19,10 @@ import type { WholeNode } from "./whole_node.ts";
 import { World } from "./world.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
-const REASSIGN = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
+const REASSIGN = {
+  request: alterPartitionReassignmentsRequest,
+  response: alterPartitionReassignmentsResponse,
+} as const;
 const PRODUCE_BY_NAME = 12;
 const WAIT_MS_MAX = 60_000;
 
@@ -40,19 +46,28 @@ export class ClusterHarness {
   }
 
   /** One partition for each list of replicas. */
-  createTopic(name: string, assignments: readonly (readonly number[])[], configs: Readonly<Record<string, string>> = {}): void {
+  createTopic(
+    name: string,
+    assignments: readonly (readonly number[])[],
+    configs: Readonly<Record<string, string>> = {},
+  ): void {
     const topic = {
-      name, numPartitions: -1, replicationFactor: -1,
+      name,
+      numPartitions: -1,
+      replicationFactor: -1,
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
       assignments: assignments.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds })),
     };
-    const { results } = this.world.wait(this.cluster.controller.change((context) => planCreateTopics(context, [topic])));
+    const { results } = this.world.wait(
+      this.cluster.controller.change((context) => planCreateTopics(context, [topic])),
+    );
     if (results[0]!.errorCode !== 0) throw new Error(`no topic: ${results[0]!.errorMessage}`);
   }
 
   deleteTopic(name: string): void {
-    const { results } = this.world.wait(this.cluster.controller.change((context) =>
-      planDeleteTopics(context, [{ name, topicId: ZERO_UUID }])));
+    const { results } = this.world.wait(
+      this.cluster.controller.change((context) => planDeleteTopics(context, [{ name, topicId: ZERO_UUID }])),
+    );
     if (results[0]!.errorCode !== 0) throw new Error(`not deleted: ${results[0]!.errorMessage}`);
   }
 
@@ -82,7 +97,12 @@ export class ClusterHarness {
     return this.cluster.image.topic(topic)!.partitions[index]!;
   }
 
-  call<Q extends Fields, S extends Fields>(to: number, call: Call<Q, S>, body: InputOfFields<Q>, version?: number): ValueOfFields<S> {
+  call<Q extends Fields, S extends Fields>(
+    to: number,
+    call: Call<Q, S>,
+    body: InputOfFields<Q>,
+    version?: number,
+  ): ValueOfFields<S> {
     const client = this.world.connect(this.node(to).name);
     const response = this.world.wait(client.call(call, body, version));
     client.close();
@@ -94,7 +114,8 @@ export class ClusterHarness {
     const partitionData = [{ index, records: [makeBatch([value].flat())] }];
     const body = { acks, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] };
     this.until(() => this.partition(topic, index).leader > 0 && this.isLed(topic, index));
-    return this.call(this.partition(topic, index).leader, PRODUCE, body, PRODUCE_BY_NAME).responses[0]!.partitionResponses[0]!;
+    return this.call(this.partition(topic, index).leader, PRODUCE, body, PRODUCE_BY_NAME).responses[0]!
+      .partitionResponses[0]!;
   }
 
   isLed(topic: string, index = 0): boolean {
@@ -109,7 +130,9 @@ export class ClusterHarness {
 
   /** Folders of a topic's partitions on a node, those that are about to go included. */
   foldersAt(id: number, topic: string): string[] {
-    return this.node(id).disk.list("/data").filter((name) => name.startsWith(`${topic}-`));
+    return this.node(id)
+      .disk.list("/data")
+      .filter((name) => name.startsWith(`${topic}-`));
   }
 
   /** Lets time go on until it is so. */

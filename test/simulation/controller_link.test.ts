@@ -9,8 +9,11 @@ import { WholeHarness } from "./whole_harness.ts";
 
 const DELETE = { request: deleteTopicsRequest, response: deleteTopicsResponse };
 const DEFAULT_TIMES = {
-  "broker.session.timeout.ms": "9000", "broker.heartbeat.interval.ms": "2000", "controller.socket.timeout.ms": "30000",
-  "controller.quorum.election.timeout.ms": "1000", "controller.quorum.fetch.timeout.ms": "2000",
+  "broker.session.timeout.ms": "9000",
+  "broker.heartbeat.interval.ms": "2000",
+  "controller.socket.timeout.ms": "30000",
+  "controller.quorum.election.timeout.ms": "1000",
+  "controller.quorum.fetch.timeout.ms": "2000",
   "controller.quorum.retry.backoff.ms": "20",
 };
 
@@ -62,19 +65,28 @@ test("the machine of the active controller goes silent, six times: no broker is 
 });
 
 test.each([
-  ["9000", "2000"], ["5000", "2000"], ["1500", "400"],
-])("a heartbeat connection is silently dropped (session %s, interval %s): the broker is not fenced", (session, interval) => {
-  const properties = { ...DEFAULT_TIMES, "broker.session.timeout.ms": session, "broker.heartbeat.interval.ms": interval };
-  const harness = new WholeHarness({ brokers: 1, controllers: 1, isApart: true, properties });
-  const { network } = harness.world;
-  network.delayOf = (_, bytes) => {
-    if (bytes[5] !== brokerHeartbeatRequest.apiKey) return 0;
-    network.delayOf = null;
-    return 600_000;
-  };
-  expect(fencedWithin(harness, 40_000)).toEqual([]);
-  expect(network.delayOf).toBeNull();
-});
+  ["9000", "2000"],
+  ["5000", "2000"],
+  ["1500", "400"],
+])(
+  "a heartbeat connection is silently dropped (session %s, interval %s): the broker is not fenced",
+  (session, interval) => {
+    const properties = {
+      ...DEFAULT_TIMES,
+      "broker.session.timeout.ms": session,
+      "broker.heartbeat.interval.ms": interval,
+    };
+    const harness = new WholeHarness({ brokers: 1, controllers: 1, isApart: true, properties });
+    const { network } = harness.world;
+    network.delayOf = (_, bytes) => {
+      if (bytes[5] !== brokerHeartbeatRequest.apiKey) return 0;
+      network.delayOf = null;
+      return 600_000;
+    };
+    expect(fencedWithin(harness, 40_000)).toEqual([]);
+    expect(network.delayOf).toBeNull();
+  },
+);
 
 test("heartbeats go on over their open connection while the metadata connection cannot be replaced", () => {
   const harness = new WholeHarness({ brokers: 1, controllers: 1, isApart: true, properties: DEFAULT_TIMES });

@@ -52,7 +52,8 @@ export function damage(node: WholeNode, chance: Chance): string {
   const spans = [...batchesIn(bytes, 0, bytes.length)].filter(({ start }, at, all) => {
     if (isUnread(start)) return true;
     // At the edge of an epoch that is in no file yet, another number can be as likely as the true one.
-    const isAlike = (other?: { start: number }) => other !== undefined && leaderEpochOf(bytes, other.start) === leaderEpochOf(bytes, start);
+    const isAlike = (other?: { start: number }) =>
+      other !== undefined && leaderEpochOf(bytes, other.start) === leaderEpochOf(bytes, start);
     return decay !== OF_EPOCH || [-2, -1, 1].every((step) => isAlike(all[at + step]));
   });
   if (spans.length === 0) return `${node.name} loses power`;
@@ -64,7 +65,8 @@ export function damage(node: WholeNode, chance: Chance): string {
   node.disk.install(`${dir}/${name}`, bytes);
   const told = `${decay} on ${node.name}, in ${dir}/${name} from ${start} to ${end}`;
   if (known === null) return told;
-  if (findingsIn(node.disk, dir).every((line) => known.includes(line))) throw new Violation(`no check finds that ${told}`);
+  if (findingsIn(node.disk, dir).every((line) => known.includes(line)))
+    throw new Violation(`no check finds that ${told}`);
   giveUpReplica(node.disk, dir);
   return `${told}; it is found, and the folder removed`;
 }
@@ -72,7 +74,7 @@ export function damage(node: WholeNode, chance: Chance): string {
 /** The newest snapshot that the recovery point vouches for. */
 function recoveryStart(disk: SimulatedDisk, index: number, names: readonly string[]): number {
   const points = parseOffsetCheckpoint(disk.readAll(`${DATA_DIR}/${RECOVERY_POINT_FILE}`) ?? new Uint8Array());
-  const point = points.ok ? points.value.get(TOPIC, index) ?? 0 : 0;
+  const point = points.ok ? (points.value.get(TOPIC, index) ?? 0) : 0;
   const snapshots = names.filter((name) => name.endsWith(".snapshot")).map((name) => Number.parseInt(name, 10));
   return snapshots.findLast((offset) => offset <= point) ?? 0;
 }

@@ -42,7 +42,8 @@ function flip({ disk }: WholeNode, batch: number, at: number, bit: number): void
 function filled() {
   const warnings: string[] = [];
   const logger = (name: string): Logger => {
-    const warn: Logger["warn"] = (message, fields) => void warnings.push(`${name} ${message} ${JSON.stringify(fields)}`);
+    const warn: Logger["warn"] = (message, fields) =>
+      void warnings.push(`${name} ${message} ${JSON.stringify(fields)}`);
     return { debug: SILENT_LOGGER.debug, info: SILENT_LOGGER.info, warn, error: warn };
   };
   const harness = new WholeHarness({ isApart: true, logger, properties: { "min.insync.replicas": "2" } });
@@ -75,7 +76,16 @@ test.each(FLIPS)("a bit of %s: a check finds it, and the replica is copied anew"
 });
 
 test("a replica that was given up is not elected, though it was eligible and all others are gone", () => {
-  const { first, harness: { world }, restart, second, state, third, untilWhole, whole } = filled();
+  const {
+    first,
+    harness: { world },
+    restart,
+    second,
+    state,
+    third,
+    untilWhole,
+    whole,
+  } = filled();
   world.wait(third.stop());
   restart(first, () => {
     expect(state()).toMatchObject({ leader: second.id, eligibleLeaderReplicas: [first.id] });
@@ -95,18 +105,26 @@ test.each(FLIPS)("a bit of %s on the leader: who copies stops before it, and say
   // At that very moment: the leader repairs itself milliseconds later.
   const seen: { isr: readonly number[]; bytes: Uint8Array }[] = [];
   using _push = spyOn(warnings, "push").mockImplementation((line) =>
-    /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line) ? seen.push({ isr: state().isr, bytes: bytesOn(third) }) : 0);
+    /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line)
+      ? seen.push({ isr: state().isr, bytes: bytesOn(third) })
+      : 0,
+  );
   restart(third, () => giveUpReplica(third.disk, DIR));
   harness.until(() => seen.length > 0, 5_000);
   expect(seen[0]!.isr).not.toContain(third.id);
-  expect(seen[0]!.bytes).toEqual(whole.subarray(0, 2 * whole.length / BATCHES));
+  expect(seen[0]!.bytes).toEqual(whole.subarray(0, (2 * whole.length) / BATCHES));
   restart(first, () => giveUpReplica(first.disk, DIR));
   untilWhole();
   for (const node of harness.cluster.nodes) expect(bytesOn(node)).toEqual(whole);
 });
 
 test("a follower whose last batch claims an epoch that is yet to come fetches it again", () => {
-  const { harness: { world }, third, untilWhole, whole } = filled();
+  const {
+    harness: { world },
+    third,
+    untilWhole,
+    whole,
+  } = filled();
   third.kill();
   flip(third, BATCHES - 1, LEADER_EPOCH_AT, 1);
   world.wait(third.start());

@@ -69,9 +69,22 @@ test("a leader that is followed meanwhile says so", () => {
 
 test("a diverged replica rejoins when its log ends at the leader's start, inside a batch", () => {
   const harness = filled(45);
-  const produce = (id: number, acks: number, values: string[]) => harness.call(id, { request: produceRequest, response: produceResponse }, {
-    acks, timeoutMs: 5_000, topicData: [{ name: "t", topicId: harness.cluster.image.topic("t")!.id, partitionData: [{ index: 0, records: makeBatch(values) }] }],
-  }).responses[0]!.partitionResponses[0]!.baseOffset;
+  const produce = (id: number, acks: number, values: string[]) =>
+    harness.call(
+      id,
+      { request: produceRequest, response: produceResponse },
+      {
+        acks,
+        timeoutMs: 5_000,
+        topicData: [
+          {
+            name: "t",
+            topicId: harness.cluster.image.topic("t")!.id,
+            partitionData: [{ index: 0, records: makeBatch(values) }],
+          },
+        ],
+      },
+    ).responses[0]!.partitionResponses[0]!.baseOffset;
   for (const other of ["n2", "n3"]) harness.world.network.cut("n1", other);
   expect(produce(1, 1, ["lost"])).toBe(4);
   harness.node(1).kill();

@@ -9,7 +9,8 @@ test("only a transaction coordinator that still leads says that an ID is unknown
   const harness = new ClusterHarness(1, 3);
   harness.createTopic(STATE_TOPIC, [[1, 2, 3]], { "cleanup.policy": "compact" });
   const { who } = new TransactionSteps(harness, "earlier");
-  const endAtFirst = (transactionalId: string) => harness.call(1, END_TXN, { ...who, transactionalId, committed: true }, OLD_VERSIONS.endTxn).errorCode;
+  const endAtFirst = (transactionalId: string) =>
+    harness.call(1, END_TXN, { ...who, transactionalId, committed: true }, OLD_VERSIONS.endTxn).errorCode;
   expect(endAtFirst("never used")).toBe(ErrorCode.INVALID_PRODUCER_ID_MAPPING);
   harness.world.network.cut("n1", CONTROLLER);
   harness.world.network.cut(CONTROLLER, "n1");

@@ -23,8 +23,10 @@ export class DiskHarness extends WholeHarness {
   constructor(properties: Readonly<Record<string, string>> = {}) {
     const lines: string[] = [];
     const logger = (name: string): Logger => {
-      const at = (level: string) => (message: string, fields?: LogFields): void =>
-        void lines.push(`${name} ${level} ${message} ${JSON.stringify(fields)}`);
+      const at =
+        (level: string) =>
+        (message: string, fields?: LogFields): void =>
+          void lines.push(`${name} ${level} ${message} ${JSON.stringify(fields)}`);
       return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
     };
     super({ logger, properties: { "min.insync.replicas": "2", ...properties } });
@@ -57,7 +59,8 @@ export class DiskHarness extends WholeHarness {
     this.until(() => leader()?.store?.partitions.find(topic, 0)?.isLed === true);
     const client = this.world.connect(leader()!.name);
     const topicData = [{ name: topic, partitionData: [{ index: 0, records: [makeBatch([value])] }] }];
-    return client.call(PRODUCE, { acks, timeoutMs: 30_000, topicData }, PRODUCE_BY_NAME)
+    return client
+      .call(PRODUCE, { acks, timeoutMs: 30_000, topicData }, PRODUCE_BY_NAME)
       .then(({ responses }) => responses[0]!.partitionResponses[0]!.errorCode)
       .finally(() => client.close());
   }
@@ -70,6 +73,8 @@ export class DiskHarness extends WholeHarness {
     const { TOPIC } = ConfigResourceType;
     const resources = [{ resourceType: TOPIC, resourceName: topic, configs: [{ name, configOperation: 0, value }] }];
     this.world.wait(this.caller.anybody(ALTER, { resources, validateOnly: false }));
-    this.until(() => this.cluster.nodes.every(({ store }) => store === null || store.image.configs(TOPIC, topic).get(name) === value));
+    this.until(() =>
+      this.cluster.nodes.every(({ store }) => store === null || store.image.configs(TOPIC, topic).get(name) === value),
+    );
   }
 }

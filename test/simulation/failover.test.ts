@@ -7,9 +7,13 @@ import { WholeHarness } from "./whole_harness.ts";
 const SESSION_MS = 9_000;
 const AT_ONCE_MS = 1_000;
 const DEFAULT_TIMES = {
-  "broker.session.timeout.ms": String(SESSION_MS), "broker.heartbeat.interval.ms": "2000", "replica.lag.time.max.ms": "30000",
-  "controller.quorum.election.timeout.ms": "1000", "controller.quorum.fetch.timeout.ms": "2000",
-  "controller.quorum.retry.backoff.ms": "20", "leader.imbalance.check.interval.seconds": "300",
+  "broker.session.timeout.ms": String(SESSION_MS),
+  "broker.heartbeat.interval.ms": "2000",
+  "replica.lag.time.max.ms": "30000",
+  "controller.quorum.election.timeout.ms": "1000",
+  "controller.quorum.fetch.timeout.ms": "2000",
+  "controller.quorum.retry.backoff.ms": "20",
+  "leader.imbalance.check.interval.seconds": "300",
 };
 
 /** The victim has the only replica of "lone", and one of three of TOPIC. */
@@ -19,7 +23,10 @@ function clusterWith(role: "active" | "standby", part: "leads" | "follows") {
   const victim = cluster.nodes.find((node) => (node === cluster.active) === (role === "active"))!;
   const others = cluster.nodes.filter((node) => node !== victim);
   harness.createTopic("lone", [victim.id]);
-  harness.createTopic(TOPIC, (part === "leads" ? [victim, ...others] : [...others, victim]).map(({ id }) => id));
+  harness.createTopic(
+    TOPIC,
+    (part === "leads" ? [victim, ...others] : [...others, victim]).map(({ id }) => id),
+  );
   const producer = new IdempotentProducer(caller, new History());
   const produce = (value: string) => world.wait(producer.produce(0, value));
   produce("first");
@@ -28,7 +35,10 @@ function clusterWith(role: "active" | "standby", part: "leads" | "follows") {
 }
 
 test.each([
-  ["active", "leads"], ["active", "follows"], ["standby", "leads"], ["standby", "follows"],
+  ["active", "leads"],
+  ["active", "follows"],
+  ["standby", "leads"],
+  ["standby", "follows"],
 ] as const)("the %s controller, which %s, dies with a last replica: other partitions go on at once", (role, part) => {
   const { cluster, harness, produce, stateOf, victim, world } = clusterWith(role, part);
   const diedMs = world.time.nowMs;
@@ -43,7 +53,14 @@ test.each([
 });
 
 test("a firewall refuses for a node that lives: its last replica leads on, and the others get in sync again", () => {
-  const { cluster, harness, produce, stateOf, victim, world: { network } } = clusterWith("standby", "leads");
+  const {
+    cluster,
+    harness,
+    produce,
+    stateOf,
+    victim,
+    world: { network },
+  } = clusterWith("standby", "leads");
   const before = stateOf("lone");
   network.refuse(victim.name, AT_ONCE_MS);
   network.resetConnections(victim.name, cluster.active!.seat.controllerHost!);
@@ -54,7 +71,12 @@ test("a firewall refuses for a node that lives: its last replica leads on, and t
 });
 
 test("the active controller is frozen: what it led has another leader within a session, the election included", () => {
-  const { harness, stateOf, victim, world: { time } } = clusterWith("active", "leads");
+  const {
+    harness,
+    stateOf,
+    victim,
+    world: { time },
+  } = clusterWith("active", "leads");
   const frozenMs = time.nowMs;
   victim.freeze(60_000);
   harness.until(() => stateOf(TOPIC).leader !== victim.id);

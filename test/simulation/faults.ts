@@ -112,7 +112,8 @@ export class Faults {
           const was = before?.partitions[index];
           if (was === undefined || was === partition) return;
           if (partition.isr.length > was.isr.length && chance.below(LATE_NEWS_ONE_IN) === 0) this.#delayNews(partition);
-          if (partition.leader > 0 && partition.leader !== was.leader && chance.below(SHORT_REIGN_ONE_IN) === 0) this.#endSoon(partition);
+          if (partition.leader > 0 && partition.leader !== was.leader && chance.below(SHORT_REIGN_ONE_IN) === 0)
+            this.#endSoon(partition);
         });
       }
     };
@@ -126,7 +127,7 @@ export class Faults {
   wasCut(node: Machine, topic: string, index: number, end: number): void {
     const { chance, cluster } = this.#options;
     const highWatermark = node.store?.partitions.openedAt(topic, index)?.highWatermark ?? end;
-    if (this.#isCalm || highWatermark >= end && chance.below(AFTER_CUT_ONE_IN) > 0) return;
+    if (this.#isCalm || (highWatermark >= end && chance.below(AFTER_CUT_ONE_IN) > 0)) return;
     this.#after(0, () => {
       const leading = cluster.nodes[(cluster.image.topic(topic)?.partitions[index]?.leader ?? 0) - 1];
       if (leading === undefined) return;
@@ -159,7 +160,13 @@ export class Faults {
   }
 
   #plan(): void {
-    const { chance, cluster: { world: { time } }, progress } = this.#options;
+    const {
+      chance,
+      cluster: {
+        world: { time },
+      },
+      progress,
+    } = this.#options;
     const enough = progress() + chance.below(OPERATIONS_MAX);
     const latestMs = time.nowMs + STANDSTILL_MS_MAX;
     const look = (): void => {
@@ -191,7 +198,10 @@ export class Faults {
     const { chance, cluster } = this.#options;
     const { network } = cluster.world;
     const node = chance.one(cluster.machines);
-    const other = chance.one([...cluster.nodes.map(({ name }) => name).filter((name) => name !== node.name), CONTROLLER]);
+    const other = chance.one([
+      ...cluster.nodes.map(({ name }) => name).filter((name) => name !== node.name),
+      CONTROLLER,
+    ]);
     const kinds: Record<string, () => void> = {
       kill: () => this.#kill(node),
       "power off": () => this.#powerOff(node),
@@ -252,7 +262,12 @@ export class Faults {
 
   /** Somebody starts the machine again later, also in the calm. */
   #failDisk(node: Machine): void {
-    const { chance, cluster: { world: { time } } } = this.#options;
+    const {
+      chance,
+      cluster: {
+        world: { time },
+      },
+    } = this.#options;
     this.#atSomePoint(node, () => {
       this.#tell(`${node.name}: EIO`);
       node.injected.inject("EIO", time.nowMs);
@@ -275,7 +290,13 @@ export class Faults {
 
   /** The next requests of one kind arrive when their senders have given them up, or were replaced. */
   #delayRequest(): void {
-    const { chance, cluster: { machines, world: { network } } } = this.#options;
+    const {
+      chance,
+      cluster: {
+        machines,
+        world: { network },
+      },
+    } = this.#options;
     const key = chance.one(this.#strikeQuorum === null ? LATE_REQUESTS : [...LATE_REQUESTS, ...LATE_TO_CONTROLLERS]);
     let left = 1 + chance.below(LATE_REQUESTS_MAX);
     network.delayOf = (from, bytes) => {
@@ -292,7 +313,12 @@ export class Faults {
   }
 
   #lateMs(msMin = LATE_MS_MIN): number {
-    const { chance, cluster: { world: { time } } } = this.#options;
+    const {
+      chance,
+      cluster: {
+        world: { time },
+      },
+    } = this.#options;
     const ms = msMin + chance.below(LATE_MS_MAX - msMin);
     this.lateUntilMs = Math.max(this.lateUntilMs, time.nowMs + ms);
     return ms;
@@ -300,7 +326,10 @@ export class Faults {
 
   /** Nothing else happens meanwhile. */
   #besiege(): void {
-    const { chance, cluster: { nodes } } = this.#options;
+    const {
+      chance,
+      cluster: { nodes },
+    } = this.#options;
     const name = chance.one(Object.keys(SIEGES));
     const { index, topic } = this.#target(SIEGED_TOPICS.get(name));
     const { leader, replicas } = topic.partitions[index]!;
@@ -312,7 +341,10 @@ export class Faults {
   }
 
   #target(name?: string): { readonly topic: TopicImage; readonly index: number } {
-    const { chance, cluster: { image } } = this.#options;
+    const {
+      chance,
+      cluster: { image },
+    } = this.#options;
     const wanted = image.topic(name ?? TOPIC);
     const isWanted = wanted !== undefined && (name !== undefined || chance.is(AIMED_AT_RECORDS));
     const topic = isWanted ? wanted : chance.one([...image.topics()]);
@@ -385,7 +417,12 @@ export class Faults {
   // What there is
 
   #hang(node: Machine): void {
-    const { chance, cluster: { world: { time } } } = this.#options;
+    const {
+      chance,
+      cluster: {
+        world: { time },
+      },
+    } = this.#options;
     const ms = chance.below(HUNG_MS_MAX);
     this.hungUntilMs = Math.max(this.hungUntilMs, time.nowMs + ms);
     node.stallDisk(ms, Math.round(ms) % 2 === 0 ? "everything" : "syncs");
@@ -472,7 +509,10 @@ export class Faults {
   #stop(node: Machine): void {
     if (this.#down.has(node) || !node.isRunning) return;
     this.#down.add(node);
-    node.stop().then(() => this.#bringBack(node)).catch(this.#options.failed);
+    node
+      .stop()
+      .then(() => this.#bringBack(node))
+      .catch(this.#options.failed);
   }
 
   #bringBack(node: Machine): void {

@@ -15,7 +15,9 @@ export const CHANGEABLE_VOTERS_SINCE = 21;
 export function bootstrapWith(disk: SimulatedDisk, metadataVersion: number): void {
   const content = {
     records: [featureLevelRecord("metadata.version", metadataVersion)],
-    controls: [], epoch: 0 as LeaderEpoch, lastContainedLogTimestamp: 0 as TimestampMs,
+    controls: [],
+    epoch: 0 as LeaderEpoch,
+    lastContainedLogTimestamp: 0 as TimestampMs,
   };
   disk.replaceFile(`${DATA_DIR}/${BOOTSTRAP_FILE}`, encodeSnapshot(content, NOW, loadNative().crc32c));
 }

@@ -35,7 +35,7 @@ function copy(throttled: string): number[] {
 }
 
 test("a throttled follower takes its time, the others do not", () => {
-  const leastMs = (VALUE.length * RECORDS - AT_ONCE) * 1_000 / RATE;
+  const leastMs = ((VALUE.length * RECORDS - AT_ONCE) * 1_000) / RATE;
   const [free, held] = copy("0:2") as [number, number];
   expect(held).toBeGreaterThan(leastMs);
   expect(held).toBeLessThan(2 * leastMs + 5_000);

@@ -36,7 +36,11 @@ test("followers compact what is committed, and end with what the leader has", ()
     expect(harness.produce("t", { key: bytes(key), value: bytes(value) }).errorCode).toBe(0);
   for (let round = 0; round < 4; round++) for (const key of ["a", "b"]) put(key, `${key}${round}`);
   for (const key of ["c", "d"]) put(key, key.repeat(600_000)); // the second one has a segment of its own
-  const keptAt = (id: number) => harness.valuesAt(id, "t")!.map((value) => value.slice(0, 2)).join();
+  const keptAt = (id: number) =>
+    harness
+      .valuesAt(id, "t")!
+      .map((value) => value.slice(0, 2))
+      .join();
   harness.until(() => IDS.every((id) => keptAt(id) === "a3,b3,cc,dd"));
   harness.node(1).kill();
   harness.until(() => harness.partition("t").leader !== 1);

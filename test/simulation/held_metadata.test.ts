@@ -15,7 +15,8 @@ function withLostLeader(before: (harness: ClusterHarness) => void = () => {}) {
   harness.node(1).kill();
   const { lostLeaders } = harness.node(3).store!.peers!;
   harness.until(() => !lostLeaders.isEmpty);
-  const leaderOf = (name: string) => harness.call(3, METADATA, { topics: [{ name }] }).topics[0]!.partitions[0]!.leaderId;
+  const leaderOf = (name: string) =>
+    harness.call(3, METADATA, { topics: [{ name }] }).topics[0]!.partitions[0]!.leaderId;
   return { harness, leaderOf, lostLeaders };
 }
 
@@ -57,9 +58,13 @@ test("a request that comes just before the broker notices the death waits, too",
 
 test("the dead leader stays among the brokers for a moment, for clients that ask for topics", () => {
   const { harness } = withLostLeader();
-  const brokersFor = (topics: { name: string }[]) => harness.call(3, METADATA, { topics }).brokers.map(({ nodeId }) => nodeId);
+  const brokersFor = (topics: { name: string }[]) =>
+    harness.call(3, METADATA, { topics }).brokers.map(({ nodeId }) => nodeId);
   const lostMs = harness.world.time.nowMs;
-  expect([brokersFor([{ name: "t" }]), brokersFor([])]).toEqual([[1, 2, 3], [2, 3]]);
+  expect([brokersFor([{ name: "t" }]), brokersFor([])]).toEqual([
+    [1, 2, 3],
+    [2, 3],
+  ]);
   harness.until(() => harness.world.time.nowMs > lostMs + LISTED_MS);
   expect(brokersFor([{ name: "t" }])).toEqual([2, 3]);
 });

@@ -41,7 +41,8 @@ export class History {
     logs.forEach((records, partition) => {
       for (const { offset, value } of records) {
         const other = places.get(value);
-        if (other !== undefined) throw new Violation(`${value} is there twice: ${tell(other)}, ${tell({ partition, offset })}`);
+        if (other !== undefined)
+          throw new Violation(`${value} is there twice: ${tell(other)}, ${tell({ partition, offset })}`);
         places.set(value, { partition, offset });
       }
     });
@@ -62,10 +63,14 @@ export class History {
   #judgeTransactions(places: ReadonlyMap<string, Place>): void {
     for (const { outcome, values } of this.transactions) {
       const found = values.filter((value) => places.has(value));
-      const isWrong = outcome === "committed" ? found.length < values.length
-        : outcome === "aborted" ? found.length > 0
-          : found.length > 0 && found.length < values.length;
-      if (isWrong) throw new Violation(`of a transaction that is ${outcome}, [${values.join()}], one sees [${found.join()}]`);
+      const isWrong =
+        outcome === "committed"
+          ? found.length < values.length
+          : outcome === "aborted"
+            ? found.length > 0
+            : found.length > 0 && found.length < values.length;
+      if (isWrong)
+        throw new Violation(`of a transaction that is ${outcome}, [${values.join()}], one sees [${found.join()}]`);
     }
   }
 
@@ -74,11 +79,16 @@ export class History {
       const final = new Map(logs[partition]!.map(({ offset, value }) => [offset, value]));
       for (const [offset, value] of read) {
         if (final.get(offset) === value) continue;
-        throw new Violation(`a consumer has read ${value} at ${tell({ partition, offset })}, where ${final.get(offset) ?? "nothing"} is now`);
+        throw new Violation(
+          `a consumer has read ${value} at ${tell({ partition, offset })}, where ${final.get(offset) ?? "nothing"} is now`,
+        );
       }
       const last = Math.max(-1, ...read.keys());
       const passedOver = logs[partition]!.find(({ offset }) => offset <= last && !read.has(offset));
-      if (passedOver !== undefined) throw new Violation(`no consumer was given ${passedOver.value} at ${tell({ partition, offset: passedOver.offset })}`);
+      if (passedOver !== undefined)
+        throw new Violation(
+          `no consumer was given ${passedOver.value} at ${tell({ partition, offset: passedOver.offset })}`,
+        );
     }
   }
 }

@@ -79,9 +79,18 @@ export class Housekeeper {
     const { brokers, isTiered = false, policy, replicasMin } = this.#options;
     if (!this.#isCreated) {
       await createTopic(this.#caller, this.#topic, [someBrokers(chance, brokers, replicasMin)], {
-        "cleanup.policy": policy, "min.insync.replicas": "2", "internal.segment.bytes": "400", "segment.ms": "1000",
-        "min.cleanable.dirty.ratio": "0.01", "file.delete.delay.ms": "1000",
-        ...(isTiered && { "remote.storage.enable": "true", "internal.segment.bytes": "200", "local.retention.bytes": "1", "retention.ms": "-1" }),
+        "cleanup.policy": policy,
+        "min.insync.replicas": "2",
+        "internal.segment.bytes": "400",
+        "segment.ms": "1000",
+        "min.cleanable.dirty.ratio": "0.01",
+        "file.delete.delay.ms": "1000",
+        ...(isTiered && {
+          "remote.storage.enable": "true",
+          "internal.segment.bytes": "200",
+          "local.retention.bytes": "1",
+          "retention.ms": "-1",
+        }),
       });
       this.#isCreated = true;
     }
@@ -93,14 +102,23 @@ export class Housekeeper {
   }
 
   async produce(chance: Chance): Promise<void> {
-    const sent = Array.from({ length: 1 + chance.below(4) }, () => ({ key: chance.one(KEYS), value: `v${this.#count++}` }));
+    const sent = Array.from({ length: 1 + chance.below(4) }, () => ({
+      key: chance.one(KEYS),
+      value: `v${this.#count++}`,
+    }));
     const records = [makeBatch(sent.map(({ key, value }) => ({ key: Buffer.from(key), value: Buffer.from(value) })))];
-    const body = { acks: -1, timeoutMs: 1_500, topicData: [{ name: this.#topic, partitionData: [{ index: 0, records }] }] };
-    const response = await this.#ask(async (host) =>
-      (await this.#caller.ask(host, PRODUCE, body, BY_NAME)).responses[0]!.partitionResponses[0]!);
+    const body = {
+      acks: -1,
+      timeoutMs: 1_500,
+      topicData: [{ name: this.#topic, partitionData: [{ index: 0, records }] }],
+    };
+    const response = await this.#ask(
+      async (host) => (await this.#caller.ask(host, PRODUCE, body, BY_NAME)).responses[0]!.partitionResponses[0]!,
+    );
     if (response === null) return;
     const last = this.#acknowledged.at(-1)?.offset ?? -1;
-    if (response.baseOffset <= last) throw new Violation(`${this.#topic} gives out offset ${response.baseOffset} after ${last}`);
+    if (response.baseOffset <= last)
+      throw new Violation(`${this.#topic} gives out offset ${response.baseOffset} after ${last}`);
     this.#acknowledged.push(...sent.map((record, index) => ({ ...record, offset: response.baseOffset + index })));
   }
 
@@ -109,7 +127,12 @@ export class Housekeeper {
     const [name, value] = chance.one([
       ["min.insync.replicas", String(replicasMin + chance.below(2))],
       ["internal.segment.bytes", chance.one(["200", "400", "100000"])],
-      ...(policy === "delete" ? [["retention.ms", chance.one(["1", "-1"])], ["retention.bytes", chance.one(["300", "-1"])]] : []),
+      ...(policy === "delete"
+        ? [
+            ["retention.ms", chance.one(["1", "-1"])],
+            ["retention.bytes", chance.one(["300", "-1"])],
+          ]
+        : []),
     ]);
     if (name!.startsWith("retention") && value !== "-1") this.#deletableBelow = Infinity;
     await configure(this.#caller, this.#topic, name!, value!);
@@ -121,8 +144,11 @@ export class Housekeeper {
     const offset = Math.max(0, end - chance.one(this.#options.isTiered === true ? [0, 5, 12, 20] : [0, 0, 1, 2, 5]));
     this.#deletableBelow = Math.max(this.#deletableBelow, offset);
     const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, offset }] }];
-    await this.#ask(async (host) =>
-      (await this.#caller.ask(host, DELETE_RECORDS, { topics, timeoutMs: 1_500 })).topics[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
+    await this.#ask(
+      async (host) =>
+        (await this.#caller.ask(host, DELETE_RECORDS, { topics, timeoutMs: 1_500 })).topics[0]!.partitions[0]!,
+      ErrorCode.OFFSET_OUT_OF_RANGE,
+    );
   }
 
   /** Nothing is written for a while then: a write would cover up what new replicas have not stored. */
@@ -140,7 +166,7 @@ export class Housekeeper {
 
   /** Goes on until it has seen every record. */
   async checkAll(): Promise<void> {
-    while (!await this.#verify()) await this.#caller.pause();
+    while (!(await this.#verify())) await this.#caller.pause();
   }
 
   /** Reads the topic as a new consumer does. False: not to its end. */
@@ -149,7 +175,8 @@ export class Housekeeper {
     if (end === 0) return true;
     const start = await this.#offsetAt(EARLIEST);
     if (start === null) return false;
-    if (start > this.#deletableBelow) throw new Violation(`${this.#topic} starts at ${start}, and may start at ${this.#deletableBelow}`);
+    if (start > this.#deletableBelow)
+      throw new Violation(`${this.#topic} starts at ${start}, and may start at ${this.#deletableBelow}`);
     const read = await this.#readFrom(start, end);
     if (read === null) return false;
     const { found, position } = read;
@@ -161,16 +188,21 @@ export class Housekeeper {
       if (isCompacted) continue;
       // The newer value may lie above a new leader's high watermark. Only the end offset tells a consumer that it has all.
       const mayFollow = this.#options.policy === "compact" && !values.has(offset);
-      if (mayFollow && (await this.#offsetAt(LATEST) ?? Infinity) > position) return false;
-      throw new Violation(`${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`);
+      if (mayFollow && ((await this.#offsetAt(LATEST)) ?? Infinity) > position) return false;
+      throw new Violation(
+        `${this.#topic} has ${values.get(offset) ?? "nothing"} at ${offset}, and should have ${value}`,
+      );
     }
     return true;
   }
 
   async #offsetAt(timestamp: number): Promise<number | null> {
     const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, timestamp }] }];
-    const response = await this.#ask(async (host) =>
-      (await this.#caller.ask(host, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics })).topics[0]!.partitions[0]!);
+    const response = await this.#ask(
+      async (host) =>
+        (await this.#caller.ask(host, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics })).topics[0]!
+          .partitions[0]!,
+    );
     return response?.offset ?? null;
   }
 
@@ -178,33 +210,45 @@ export class Housekeeper {
   async #readFrom(start: number, end: number): Promise<{ found: Stored[]; position: number } | null> {
     const found: Stored[] = [];
     const wait = this.#options.isTiered === true ? { maxWaitMs: 300, minBytes: 1 } : { maxWaitMs: 0, minBytes: 0 };
-    for (let fetchOffset = start; ; ) {
+    for (let fetchOffset = start; ;) {
       const topics = [{ topic: this.#topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
-      const response = await this.#ask(async (host) =>
-        (await this.#caller.ask(host, FETCH, { ...wait, topics }, BY_NAME)).responses[0]!.partitions[0]!, ErrorCode.OFFSET_OUT_OF_RANGE);
+      const response = await this.#ask(
+        async (host) =>
+          (await this.#caller.ask(host, FETCH, { ...wait, topics }, BY_NAME)).responses[0]!.partitions[0]!,
+        ErrorCode.OFFSET_OUT_OF_RANGE,
+      );
       if (response === null || response.highWatermark < end) return null;
       const bytes = response.records ?? new Uint8Array();
       const before = fetchOffset;
       for (const span of batchesIn(bytes, 0, bytes.length)) {
         if (!isIntact(bytes, span)) return null;
-        for (const { key, offset, value } of readRecords(bytes, span.start, bytes.subarray(span.start + batch.RECORDS_AT, span.end))) {
+        for (const { key, offset, value } of readRecords(
+          bytes,
+          span.start,
+          bytes.subarray(span.start + batch.RECORDS_AT, span.end),
+        )) {
           found.push({ offset, key: utf8.decode(key!), value: utf8.decode(value!) });
         }
         fetchOffset = batch.nextOffsetOf(bytes, span.start);
       }
       if (fetchOffset >= response.highWatermark) return { found, position: fetchOffset };
       if (fetchOffset === before && this.#options.isTiered === true) return null; // a download is under way
-      if (fetchOffset === before) throw new Violation(`${this.#topic} gives nothing at ${before}, below ${response.highWatermark}`);
+      if (fetchOffset === before)
+        throw new Violation(`${this.#topic} gives nothing at ${before}, below ${response.highWatermark}`);
     }
   }
 
   /** Once. Null: no answer, or an error that passes. */
-  async #ask<Response extends { errorCode: number }>(ask: (host: string) => Promise<Response>, possible?: ErrorCode): Promise<Response | null> {
+  async #ask<Response extends { errorCode: number }>(
+    ask: (host: string) => Promise<Response>,
+    possible?: ErrorCode,
+  ): Promise<Response | null> {
     try {
       const response = await ask(await this.#caller.leaderOf(this.#topic, 0));
       const { errorCode } = response;
       if (errorCode === ErrorCode.NONE) return response;
-      if (!COME_AGAIN.has(errorCode) && errorCode !== possible) throw new Violation(`${this.#topic} answers ${errorName(errorCode as ErrorCode)}`);
+      if (!COME_AGAIN.has(errorCode) && errorCode !== possible)
+        throw new Violation(`${this.#topic} answers ${errorName(errorCode as ErrorCode)}`);
     } catch (error) {
       if (!(error instanceof NoResponse)) throw error;
     }

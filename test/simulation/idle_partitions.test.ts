@@ -8,7 +8,10 @@ const WRITES = 30;
 
 function cluster(): ClusterHarness {
   const harness = new ClusterHarness(1, 3);
-  harness.createTopic("t", Array.from({ length: 1 + IDLE }, () => [1, 2, 3]));
+  harness.createTopic(
+    "t",
+    Array.from({ length: 1 + IDLE }, () => [1, 2, 3]),
+  );
   expect(harness.produce("t", "first").errorCode).toBe(0);
   harness.world.time.advance(2_000);
   return harness;

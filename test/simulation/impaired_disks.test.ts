@@ -10,52 +10,62 @@ const MIB = 1 << 20;
 const NEARLY_FULL_BYTES = 100 * MIB;
 const HOUR_MS = 3_600_000;
 /** The defaults: with the simulation's short lag time the leader would shrink the ISR by itself. */
-const TIMES = { "replica.lag.time.max.ms": "30000", "broker.heartbeat.interval.ms": "2000", "broker.session.timeout.ms": "9000" };
+const TIMES = {
+  "replica.lag.time.max.ms": "30000",
+  "broker.heartbeat.interval.ms": "2000",
+  "broker.session.timeout.ms": "9000",
+};
 
 const isrOf = ({ isr }: PartitionImage): number[] => isr.toSorted();
 
-test.each([true, false])("a leader whose fsyncs hang hands over within 10 s; it is the active controller: %p", (isActive) => {
-  const harness = new DiskHarness(TIMES);
-  const { cluster, world } = harness;
-  const hung = cluster.nodes.find((node) => (node === cluster.active) === isActive)!;
-  const others = [1, 2, 3].filter((id) => id !== hung.id);
-  harness.createTopic("t", [hung.id, ...others]);
-  harness.createTopic("single", [hung.id]);
-  expect(harness.produce("t", "one")).toBe(ErrorCode.NONE);
+test.each([true, false])(
+  "a leader whose fsyncs hang hands over within 10 s; it is the active controller: %p",
+  (isActive) => {
+    const harness = new DiskHarness(TIMES);
+    const { cluster, world } = harness;
+    const hung = cluster.nodes.find((node) => (node === cluster.active) === isActive)!;
+    const others = [1, 2, 3].filter((id) => id !== hung.id);
+    harness.createTopic("t", [hung.id, ...others]);
+    harness.createTopic("single", [hung.id]);
+    expect(harness.produce("t", "one")).toBe(ErrorCode.NONE);
 
-  hung.stallDisk(30_000);
-  const waiting = harness.send("t", "waits");
-  harness.until(() => harness.state("t").leader !== hung.id, 10_000);
-  expect(isrOf(harness.state("t"))).toEqual(others);
-  expect(world.wait(waiting, 2_000)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER);
-  expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
-  // Clients that ask the hung node must learn of the new leader, too.
-  expect(hung.store!.image.topic("t")!.partitions[0]!.leader).toBe(harness.state("t").leader);
-  expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
-  expect(harness.logged(`${hung.name} error disk is stalled`)).toBe(true);
-  expect(harness.logged("its fsyncs hang")).toBe(true);
-  expect(harness.state("single").leader).toBe(hung.id);
+    hung.stallDisk(30_000);
+    const waiting = harness.send("t", "waits");
+    harness.until(() => harness.state("t").leader !== hung.id, 10_000);
+    expect(isrOf(harness.state("t"))).toEqual(others);
+    expect(world.wait(waiting, 2_000)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER);
+    expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
+    // Clients that ask the hung node must learn of the new leader, too.
+    expect(hung.store!.image.topic("t")!.partitions[0]!.leader).toBe(harness.state("t").leader);
+    expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
+    expect(harness.logged(`${hung.name} error disk is stalled`)).toBe(true);
+    expect(harness.logged("its fsyncs hang")).toBe(true);
+    expect(harness.state("single").leader).toBe(hung.id);
 
-  harness.until(() => harness.state("t").isr.length === 3 && harness.state("t").leader === hung.id);
-  expect(hung.broker!.health().ok).toBe(true);
-  expect(harness.valuesAt(hung.id, "t")).toEqual(harness.valuesAt(others[0]!, "t"));
-});
+    harness.until(() => harness.state("t").isr.length === 3 && harness.state("t").leader === hung.id);
+    expect(hung.broker!.health().ok).toBe(true);
+    expect(harness.valuesAt(hung.id, "t")).toEqual(harness.valuesAt(others[0]!, "t"));
+  },
+);
 
-test.each([true, false])("so does one whose writes hang, without fsyncs; it is the active controller: %p", (isActive) => {
-  const harness = new DiskHarness({ ...TIMES, "flush.mode": "os" });
-  const { cluster } = harness;
-  const hung = cluster.nodes.find((node) => (node === cluster.active) === isActive)!;
-  const others = [1, 2, 3].filter((id) => id !== hung.id);
-  harness.createTopic("t", [hung.id, ...others]);
-  expect(harness.produce("t", "one")).toBe(ErrorCode.NONE);
-  hung.stallDisk(30_000, "everything");
-  void harness.send("t", "waits");
-  harness.until(() => harness.state("t").leader !== hung.id, 10_000);
-  expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
-  expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
-  harness.until(() => harness.state("t").isr.length === 3);
-  for (const id of [1, 2, 3]) expect(harness.valuesAt(id, "t")).toEqual(["one", "two"]);
-});
+test.each([true, false])(
+  "so does one whose writes hang, without fsyncs; it is the active controller: %p",
+  (isActive) => {
+    const harness = new DiskHarness({ ...TIMES, "flush.mode": "os" });
+    const { cluster } = harness;
+    const hung = cluster.nodes.find((node) => (node === cluster.active) === isActive)!;
+    const others = [1, 2, 3].filter((id) => id !== hung.id);
+    harness.createTopic("t", [hung.id, ...others]);
+    expect(harness.produce("t", "one")).toBe(ErrorCode.NONE);
+    hung.stallDisk(30_000, "everything");
+    void harness.send("t", "waits");
+    harness.until(() => harness.state("t").leader !== hung.id, 10_000);
+    expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
+    expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
+    harness.until(() => harness.state("t").isr.length === 3);
+    for (const id of [1, 2, 3]) expect(harness.valuesAt(id, "t")).toEqual(["one", "two"]);
+  },
+);
 
 test("brokers find the next active controller at once when the last one's fsyncs hang", () => {
   const harness = new WholeHarness({ isApart: true, properties: { "log.flush.stall.timeout.ms": "400" } });
@@ -97,26 +107,29 @@ test("a full disk hands over what others can lead, keeps a single replica, and i
   harness.until(() => harness.state("t").leader === 1);
 });
 
-test.each([NEARLY_FULL_BYTES, MIB])("disks of %d bytes fill together: the ISR keeps its minimum, and retention frees them", (bytes) => {
-  const harness = new DiskHarness({ "log.segment.delete.delay.ms": "0", "replica.lag.time.max.ms": "30000" });
-  const { cluster, world } = harness;
-  harness.createTopic("t", [2, 1, 3]);
-  harness.produce("t", "one");
-  for (const id of [1, 3]) harness.node(id).disk.capacityBytes = bytes;
-  world.time.advance(3_000);
-  expect(harness.produce("t", "of the leader", 1)).toBe(ErrorCode.NONE);
-  harness.node(2).disk.capacityBytes = bytes;
-  world.time.advance(3_000);
-  expect(harness.produce("t", "refused")).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
-  expect([...cluster.image.brokers.values()].filter(({ fenced }) => fenced)).toEqual([]);
-  expect(harness.state("t").isr.length).toBeGreaterThanOrEqual(2);
+test.each([NEARLY_FULL_BYTES, MIB])(
+  "disks of %d bytes fill together: the ISR keeps its minimum, and retention frees them",
+  (bytes) => {
+    const harness = new DiskHarness({ "log.segment.delete.delay.ms": "0", "replica.lag.time.max.ms": "30000" });
+    const { cluster, world } = harness;
+    harness.createTopic("t", [2, 1, 3]);
+    harness.produce("t", "one");
+    for (const id of [1, 3]) harness.node(id).disk.capacityBytes = bytes;
+    world.time.advance(3_000);
+    expect(harness.produce("t", "of the leader", 1)).toBe(ErrorCode.NONE);
+    harness.node(2).disk.capacityBytes = bytes;
+    world.time.advance(3_000);
+    expect(harness.produce("t", "refused")).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
+    expect([...cluster.image.brokers.values()].filter(({ fenced }) => fenced)).toEqual([]);
+    expect(harness.state("t").isr.length).toBeGreaterThanOrEqual(2);
 
-  harness.setConfig("t", "retention.ms", "1");
-  // Long before the next regular retention check, the followers have deleted all that they have.
-  harness.until(() => [1, 3].every((id) => harness.logAt(id, "t").sizeBytes === 0), 15_000);
-  for (const id of [1, 3]) harness.node(id).disk.capacityBytes = Infinity;
-  harness.until(() => harness.logAt(2, "t").sizeBytes === 0, 15_000);
-});
+    harness.setConfig("t", "retention.ms", "1");
+    // Long before the next regular retention check, the followers have deleted all that they have.
+    harness.until(() => [1, 3].every((id) => harness.logAt(id, "t").sizeBytes === 0), 15_000);
+    for (const id of [1, 3]) harness.node(id).disk.capacityBytes = Infinity;
+    harness.until(() => harness.logAt(2, "t").sizeBytes === 0, 15_000);
+  },
+);
 
 test("a follower stops copying before its disk has no room left for the metadata log", () => {
   const harness = new DiskHarness(TIMES);

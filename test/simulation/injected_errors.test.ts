@@ -9,7 +9,11 @@ test("an injected error explains only that error, on that machine, in a process 
   harness.node(1).limitDisk(1 << 30);
   harness.restart(1);
   harness.node(1).limitDisk(Infinity);
-  expect([full, "sync /data/t-0: EIO", "no controller responds"].map((message) => injected.explains(message))).toEqual([true, false, false]);
+  expect([full, "sync /data/t-0: EIO", "no controller responds"].map((message) => injected.explains(message))).toEqual([
+    true,
+    false,
+    false,
+  ]);
   expect(harness.node(2).injected.explains(full)).toBe(false);
   harness.restart(1);
   expect(injected.explains(full)).toBe(false);

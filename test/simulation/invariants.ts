@@ -64,7 +64,9 @@ export class Invariants {
       for (const partition of node.store?.partitions.opened() ?? []) {
         const wrong = this.#whatIsWrong(node, partition, image);
         if (wrong === null) continue;
-        throw new Violation(`broker ${node.id}, ${partition.topic}-${partition.index} in epoch ${partition.leaderEpoch}: ${wrong}`);
+        throw new Violation(
+          `broker ${node.id}, ${partition.topic}-${partition.index} in epoch ${partition.leaderEpoch}: ${wrong}`,
+        );
       }
     }
   }
@@ -74,9 +76,11 @@ export class Invariants {
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
     const isRefetching = this.#hasDroppedRot(partition, replica.committed) && partition.isFollowing;
-    if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed)) return null;
+    if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed))
+      return null;
     // A replica that starts over has nothing in between, and is not electable: InSyncHasAll.
-    if (highWatermark < replica.committed && log.sizeBytes > 0) return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
+    if (highWatermark < replica.committed && log.sizeBytes > 0)
+      return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
     if (log.stableOffset < past.committed && mayBeElected(node, partition, image)) {
@@ -84,14 +88,14 @@ export class Invariants {
     }
     if (!partition.isLed) return null;
     past.committed = Math.max(past.committed, highWatermark);
-    const leader = past.leaders[leaderEpoch] ??= node.id;
+    const leader = (past.leaders[leaderEpoch] ??= node.id);
     return leader === node.id ? null : `broker ${leader} leads it, too`;
   }
 
   #meet(partition: Partition) {
     const pasts = this.#pasts.get(partition.topicId) ?? [];
     this.#pasts.set(partition.topicId, pasts);
-    const replica = { past: pasts[partition.index] ??= { leaders: [], committed: 0 }, committed: 0 };
+    const replica = { past: (pasts[partition.index] ??= { leaders: [], committed: 0 }), committed: 0 };
     this.#replicas.set(partition, replica);
     return replica;
   }
@@ -103,7 +107,10 @@ export function checkFencing(index: number, log: Uint8Array): void {
   for (const { start } of batchesIn(log, 0, log.length)) {
     const [id, epoch] = [producerIdOf(log, start), producerEpochOf(log, start)];
     const before = epochs.get(id) ?? epoch;
-    if (epoch < before) throw new Violation(`${index}:${baseOffsetOf(log, start)} is of epoch ${epoch} of producer ${id}, behind epoch ${before}`);
+    if (epoch < before)
+      throw new Violation(
+        `${index}:${baseOffsetOf(log, start)} is of epoch ${epoch} of producer ${id}, behind epoch ${before}`,
+      );
     epochs.set(id, epoch);
   }
 }

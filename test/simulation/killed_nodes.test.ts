@@ -37,7 +37,11 @@ function allKilled(properties: Readonly<Record<string, string>> = {}) {
 }
 
 test.each([
-  ["1", 0], ["1", 2], ["2", 0], ["2", 1], ["2", 2],
+  ["1", 0],
+  ["1", 2],
+  ["2", 0],
+  ["2", 1],
+  ["2", 2],
 ])("min.insync.replicas=%s: all are killed, and all but node index %p return and lead", (minIsr, absent) => {
   const { harness, nodes, producer, start, stateOf } = allKilled({ "min.insync.replicas": minIsr });
   const returning = nodes.toSpliced(absent, 1);
@@ -48,7 +52,13 @@ test.each([
 });
 
 test("the first to return may give up waiting for a quorum, and still leads later", () => {
-  const { harness: { caller, world }, keptLocks, nodes: [first, second], start, stateOf } = allKilled({ "initial.broker.registration.timeout.ms": "2000" });
+  const {
+    harness: { caller, world },
+    keptLocks,
+    nodes: [first, second],
+    start,
+    stateOf,
+  } = allKilled({ "initial.broker.registration.timeout.ms": "2000" });
   void first.start();
   world.wait(caller.pause(LONG_MS));
   expect(new Set(keptLocks)).toEqual(new Set([true]));
@@ -58,7 +68,12 @@ test("the first to return may give up waiting for a quorum, and still leads late
 });
 
 test("the only replica of a partition leads again without an unclean election", () => {
-  const { harness: { cluster }, nodes, start, stateOf } = allKilled();
+  const {
+    harness: { cluster },
+    nodes,
+    start,
+    stateOf,
+  } = allKilled();
   const recoveryStates = new Set<number>();
   cluster.onCommit = () => void recoveryStates.add(stateOf("lone").leaderRecoveryState);
   start(...nodes);
@@ -67,15 +82,21 @@ test("the only replica of a partition leads again without an unclean election", 
 
 const LOSSES: readonly [what: string, lose: (node: WholeNode) => void, properties?: Record<string, string>][] = [
   ["ran with flush.mode=os", () => {}, { "flush.mode": "os" }],
-  ["were rebooted, or restored from a snapshot", (node) => {
-    node.powerOff(new Chance(1));
-    node.powerOn();
-  }],
-  ["have a flipped bit in the last batch", ({ disk }) => {
-    const bytes = disk.readAll(SEGMENT)!;
-    bytes[bytes.findLastIndex((byte) => byte !== 0)]! ^= 1;
-    disk.install(SEGMENT, bytes);
-  }],
+  [
+    "were rebooted, or restored from a snapshot",
+    (node) => {
+      node.powerOff(new Chance(1));
+      node.powerOn();
+    },
+  ],
+  [
+    "have a flipped bit in the last batch",
+    ({ disk }) => {
+      const bytes = disk.readAll(SEGMENT)!;
+      bytes[bytes.findLastIndex((byte) => byte !== 0)]! ^= 1;
+      disk.install(SEGMENT, bytes);
+    },
+  ],
   ["have an emptied segment", ({ disk }) => disk.install(SEGMENT, new Uint8Array())],
   ["have lost the partition's folder", ({ disk }) => disk.removeTree(DIR)],
 ];
@@ -89,6 +110,10 @@ test.each(LOSSES.map(([what, lose, properties = {}]) => [what, lose, properties]
     start(first, second);
     expect(stateOf().leader).toBe(-1);
     start(third);
-    expect(nodes.map(({ store }) => store!.partitions.find(TOPIC, 0)!.log.logEndOffset as number)).toEqual([RECORDS, RECORDS, RECORDS]);
+    expect(nodes.map(({ store }) => store!.partitions.find(TOPIC, 0)!.log.logEndOffset as number)).toEqual([
+      RECORDS,
+      RECORDS,
+      RECORDS,
+    ]);
   },
 );

@@ -7,13 +7,20 @@ import { join } from "node:path";
 import { KNOWN_BUGS } from "./known_bugs.ts";
 import { runSequence } from "./sequences.ts";
 
-test.each(Object.keys(KNOWN_BUGS))("%s", async (name) => {
-  runSequence(name);
-  const wrong = Bun.spawn([process.execPath, join(import.meta.dir, "sequence.ts"), name, name], {
-    // It ends before the optimizing compilers would pay.
-    env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
-    stdout: "ignore", stderr: "pipe",
-  });
-  expect(await new Response(wrong.stderr).text()).toMatch(/error: (expect\(received\)|not within|partition \d (has two owners|was not transformed exactly once))/);
-  expect(await wrong.exited).toBe(1);
-}, 600_000);
+test.each(Object.keys(KNOWN_BUGS))(
+  "%s",
+  async (name) => {
+    runSequence(name);
+    const wrong = Bun.spawn([process.execPath, join(import.meta.dir, "sequence.ts"), name, name], {
+      // It ends before the optimizing compilers would pay.
+      env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
+      stdout: "ignore",
+      stderr: "pipe",
+    });
+    expect(await new Response(wrong.stderr).text()).toMatch(
+      /error: (expect\(received\)|not within|partition \d (has two owners|was not transformed exactly once))/,
+    );
+    expect(await wrong.exited).toBe(1);
+  },
+  600_000,
+);

@@ -43,7 +43,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
     file: "engine/storage/partition/leadership.ts",
-    right: "const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);",
+    right: "const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
     wrong: "const counts = this.#state.isr.includes(id);",
   },
   "kip-903": {
@@ -61,11 +61,12 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     what: "a leader forgets who it proposed for the in-sync set when the controller's answer is lost",
     file: "engine/cluster/replication/isr_keeper.ts",
     right: "await this.#lifetime.sleep(RETRY_MS);",
-    wrong: "for (const { partition } of asked) partition.leadership?.refused(); " +
+    wrong:
+      "for (const { partition } of asked) partition.leadership?.refused(); " +
       "await this.#lifetime.sleep(RETRY_MS); return;",
     also: {
       file: "engine/storage/partition/leadership.ts",
-      right: "const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);",
+      right: "const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
       wrong: "const counts = this.#counts(id);",
     },
   },
@@ -84,8 +85,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "kip-279": {
     what: "a follower that lacks the epoch which the leader names cuts where that epoch ends there",
     file: "engine/cluster/replication/log_cut.ts",
-    right: 'case "end of the one before": return Math.min(own!.endOffset, log.logEndOffset) as Offset;',
-    wrong: 'case "end of the one before": return Math.min(leader.endOffset, log.logEndOffset) as Offset;',
+    right: 'case "end of the one before":\n      return Math.min(own!.endOffset, log.logEndOffset) as Offset;',
+    wrong: 'case "end of the one before":\n      return Math.min(leader.endOffset, log.logEndOffset) as Offset;',
   },
   "kip-320": {
     what: "nobody compares leader epochs: a leader answers who asks under another one, and a follower takes it",
@@ -113,9 +114,11 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "undone-cut": {
     what: "the journal brings back after a power cut what was cut off",
     file: "engine/storage/directory/log_directory.ts",
-    right: "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
+    right:
+      "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
     wrong: "",
-    also: { // there is a journal from the first sync on
+    also: {
+      // there is a journal from the first sync on
       file: "engine/storage/journal/journal.ts",
       right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
       wrong: "return true;",
@@ -143,7 +146,11 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/raft/ballot_box.ts",
     right: "await this.#file.settled();",
     wrong: "",
-    also: { file: "engine/cluster/raft/raft_voter.ts", right: "assert(!this.#ballots.isStoring,", wrong: "assert(true," },
+    also: {
+      file: "engine/cluster/raft/raft_voter.ts",
+      right: "assert(!this.#ballots.isStoring,",
+      wrong: "assert(true,",
+    },
   },
   "old-epoch-commit": {
     what: "the leader of the quorum counts records of earlier epochs before a majority has one of its own",
@@ -240,7 +247,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     what: "a member of a classic group is sent its assignment of the previous generation",
     file: "engine/server/coordinators/group/classic/sync.ts",
     right: "const assignment = assignments.get(memberId) ?? NO_ASSIGNMENT;",
-    wrong: "const old = draft.member(memberId).assignment, assignment = old.length > 0 ? old : assignments.get(memberId) ?? old;",
+    wrong:
+      "const old = draft.member(memberId).assignment, assignment = old.length > 0 ? old : assignments.get(memberId) ?? old;",
   },
   "unrevoked-partition": {
     what: "a KIP-848 group assigns a partition that its owner has not revoked yet",

@@ -6,7 +6,10 @@ import { WholeHarness } from "./whole_harness.ts";
 
 test("the process that lives takes its place back", () => {
   const harness = new WholeHarness({ isApart: true });
-  const { cluster, world: { network } } = harness;
+  const {
+    cluster,
+    world: { network },
+  } = harness;
   const node = cluster.nodes[2]!;
   const registered = () => cluster.image.brokers.get(node.id)!;
   harness.createTopic("t", [3, 1, 2]);

@@ -4,7 +4,13 @@
  */
 import { readInt32, readUint32, writeInt32 } from "../../engine/core/base/int64.ts";
 import type { SimulatedNetwork } from "../support/simulated/network_simulated.ts";
-import { ATTRIBUTES_AT, BATCH_LENGTH_AT, CRC_AT, LEADER_EPOCH_AT, RECORDS_AT } from "../../engine/core/model/record_batch.ts";
+import {
+  ATTRIBUTES_AT,
+  BATCH_LENGTH_AT,
+  CRC_AT,
+  LEADER_EPOCH_AT,
+  RECORDS_AT,
+} from "../../engine/core/model/record_batch.ts";
 import { native } from "../support/log_harness.ts";
 import { PORT } from "./world.ts";
 

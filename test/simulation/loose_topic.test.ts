@@ -14,7 +14,11 @@ function story(seed: number): LooseTopic {
   const harness = new ClusterHarness(seed, IDS.length);
   const { cluster, world } = harness;
   const chance = new Chance(seed);
-  const caller = new Caller(world, "loose", cluster.nodes.map(({ name }) => name));
+  const caller = new Caller(
+    world,
+    "loose",
+    cluster.nodes.map(({ name }) => name),
+  );
   const topic = new LooseTopic(caller, cluster);
   let isDone = false;
   const producing = (async () => {

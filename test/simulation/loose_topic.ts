@@ -52,7 +52,8 @@ export class LooseTopic {
       const response = await this.#caller.ask(host, PRODUCE, body, PRODUCE_BY_NAME);
       const { baseOffset, errorCode } = response.responses[0]!.partitionResponses[0]!;
       if (errorCode === ErrorCode.NONE) this.#acknowledged.push({ offset: baseOffset, value, epoch });
-      else if (!COME_AGAIN.has(errorCode)) throw new Violation(`topic ${NAME} answers ${errorName(errorCode as ErrorCode)}`);
+      else if (!COME_AGAIN.has(errorCode))
+        throw new Violation(`topic ${NAME} answers ${errorName(errorCode as ErrorCode)}`);
       else this.#caller.forgetLeader(NAME, 0);
     } catch (error) {
       if (!(error instanceof NoResponse)) throw error;
@@ -72,7 +73,9 @@ export class LooseTopic {
       else this.lost++;
       if (isThere || epoch < this.#lossyEpoch) continue;
       const instead = found.get(offset) ?? "nothing";
-      throw new Violation(`${value} was acknowledged at ${offset} in epoch ${epoch}; there is ${instead}, and no election since has lost records`);
+      throw new Violation(
+        `${value} was acknowledged at ${offset} in epoch ${epoch}; there is ${instead}, and no election since has lost records`,
+      );
     }
   }
 
@@ -87,10 +90,14 @@ export class LooseTopic {
       const partition = image.topic(NAME)?.partitions[0];
       if (partition?.leaderRecoveryState === RecoveryState.RECOVERING) this.#lossyEpoch = partition.leaderEpoch;
     };
-    const configs = [{ name: "unclean.leader.election.enable", value: "true" }, { name: "min.insync.replicas", value: "1" }];
+    const configs = [
+      { name: "unclean.leader.election.enable", value: "true" },
+      { name: "min.insync.replicas", value: "1" },
+    ];
     const assignments = [{ partitionIndex: 0, brokerIds: [3, 1, 2] }];
     const topic = { name: NAME, numPartitions: -1, replicationFactor: -1, configs, assignments };
-    for (;;) { // somebody has to be alive
+    for (;;) {
+      // somebody has to be alive
       const { results } = await this.#cluster.controller.change((context) => planCreateTopics(context, [topic]));
       if (results[0]!.errorCode === ErrorCode.NONE) return;
       await this.#caller.pause();

@@ -13,7 +13,8 @@ test.each([
   harness.createTopic("t", [[1, 2, 3]]);
   world.wait(harness.node(3).stop());
   using refusals = spyOn(cluster.controller, "alterPartitions").mockImplementation((_leader, _epoch, proposals) =>
-    Promise.resolve(proposals.map(() => ({ errorCode: ErrorCode.INELIGIBLE_REPLICA, partition: null }))));
+    Promise.resolve(proposals.map(() => ({ errorCode: ErrorCode.INELIGIBLE_REPLICA, partition: null }))),
+  );
   world.wait(harness.node(3).start());
   harness.produce("t", "first");
   harness.until(() => refusals.mock.calls.length > 0 && harness.logAt(3, "t").logEndOffset === 1);

@@ -29,11 +29,14 @@ test("started when all others have caught up, it loses nothing", () => {
   harness.until(allHaveIt);
 });
 
-test.each([true, false])("a new directory has no vote: the cluster waits for who has it all (dynamic: %p)", (isDynamic) => {
-  const { allHaveIt, emptied, harness, keeper } = afterLoss(isDynamic);
-  void emptied.start();
-  harness.world.wait(harness.caller.pause(LONG_MS));
-  expect(harness.cluster.active?.id).toBeUndefined();
-  void keeper.start();
-  harness.until(allHaveIt);
-});
+test.each([true, false])(
+  "a new directory has no vote: the cluster waits for who has it all (dynamic: %p)",
+  (isDynamic) => {
+    const { allHaveIt, emptied, harness, keeper } = afterLoss(isDynamic);
+    void emptied.start();
+    harness.world.wait(harness.caller.pause(LONG_MS));
+    expect(harness.cluster.active?.id).toBeUndefined();
+    void keeper.start();
+    harness.until(allHaveIt);
+  },
+);

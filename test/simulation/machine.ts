@@ -168,7 +168,7 @@ export abstract class Machine {
       disk.leaveThreads();
       disk.whileWorking = () => this.#working();
     }
-    const clock = this.#clock = new SimulatedClock(this.world.time, NOW);
+    const clock = (this.#clock = new SimulatedClock(this.world.time, NOW));
     const random = this.world.random(`${this.name} ${this.#starts++}`);
     const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;
     return {
@@ -191,10 +191,14 @@ export abstract class Machine {
     const isExhausted = () => this.world.time.nowMs < this.#exhaustedUntilMs;
     return {
       ...net,
-      connect: (...to) => (isExhausted() ? Promise.reject(new NetError("EMFILE", "too many open files")) : net.connect(...to)),
+      connect: (...to) =>
+        isExhausted() ? Promise.reject(new NetError("EMFILE", "too many open files")) : net.connect(...to),
       listen: (options) => {
         if (this.#clock !== clock) return { host, port: options.port, stop() {} };
-        return net.listen({ ...options, accept: (socket) => (isExhausted() ? null : this.#watched(host, options.accept(socket))) });
+        return net.listen({
+          ...options,
+          accept: (socket) => (isExhausted() ? null : this.#watched(host, options.accept(socket))),
+        });
       },
     };
   }
@@ -216,12 +220,12 @@ export abstract class Machine {
     const stalledMs = this.#hungUntilMs - this.world.time.nowMs;
     const roll = this.#device.below(30);
     if (stalledMs <= 0 && roll < 10) return null;
-    const usualMs = roll === 29 ? this.#options.syncMsMax ?? 0 : 0.05;
+    const usualMs = roll === 29 ? (this.#options.syncMsMax ?? 0) : 0.05;
     return new Promise((resolve) => this.#clock?.after(Math.max(usualMs, stalledMs), resolve));
   }
 
   #syncing(): Promise<void> | null {
-    const usualMs = (this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100)) / 100;
+    const usualMs = ((this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100))) / 100;
     const ms = Math.max(usualMs, this.#stalledUntilMs - this.world.time.nowMs);
     return ms === 0 ? null : new Promise((resolve) => this.#clock?.after(ms, resolve));
   }

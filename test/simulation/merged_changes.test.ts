@@ -42,9 +42,15 @@ test("a leader commits nothing on the strength of an AlterPartition response tha
   // The leader's metadata fetches are slow, and its other requests to the controller are not.
   const call = Client.prototype.call;
   const release = Promise.withResolvers<void>();
-  using _ = spyOn(Client.prototype, "call").mockImplementation(async function (this: Client, ...args: Parameters<typeof call>) {
+  using _ = spyOn(Client.prototype, "call").mockImplementation(async function (
+    this: Client,
+    ...args: Parameters<typeof call>
+  ) {
     const response = await call.apply(this, args);
-    const { replicaState, topics } = args[1] as { replicaState?: { replicaId: number }; topics?: { topicId: string }[] };
+    const { replicaState, topics } = args[1] as {
+      replicaState?: { replicaId: number };
+      topics?: { topicId: string }[];
+    };
     if (replicaState?.replicaId === 1 && topics?.[0]?.topicId === METADATA_TOPIC_ID) await release.promise;
     return response;
   } as never);

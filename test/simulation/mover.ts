@@ -29,7 +29,12 @@ export class Mover {
     await this.#caller.pause(chance.below(PAUSE_MS_MAX));
     const name = chance.one(TOPICS);
     const partitionIndex = chance.below(name === TOPIC ? 3 : 2);
-    await reassign(this.#caller, name, partitionIndex, chance.is(0.2) ? null : someBrokers(chance, this.#nodes, this.#replicasMin));
+    await reassign(
+      this.#caller,
+      name,
+      partitionIndex,
+      chance.is(0.2) ? null : someBrokers(chance, this.#nodes, this.#replicasMin),
+    );
     if (!chance.is(0.3)) return;
     const config = chance.one(Object.keys(CONFIGS));
     await configure(this.#caller, TOPIC, config, chance.one(CONFIGS[config]!));

@@ -5,7 +5,10 @@ import { segmentPath } from "../../engine/storage/segment/segment_names.ts";
 import type { Offset } from "../../engine/core/model/offsets.ts";
 import { stampBatch } from "../../engine/core/model/record_batch.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
-import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { Chance } from "../support/chance.ts";
 import { DATA_DIR, codecs, makeBatch, readBytes } from "../support/log_harness.ts";
 import { oldLog } from "../support/old_log.ts";

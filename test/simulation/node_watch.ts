@@ -12,12 +12,31 @@ const CATALOG_TIMEOUT_MS = 5_000 + 1_100;
 const BROKER_TIMEOUT_MS = 16_000;
 /** Not fetches, which a broker drops with their connection, nor forwarded requests, which close it when they time out. */
 const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
-  Produce: OWN_TIMEOUT_MS, DeleteRecords: OWN_TIMEOUT_MS,
-  ...Object.fromEntries([
-    "InitProducerId", "AddPartitionsToTxn", "EndTxn", "WriteTxnMarkers", "OffsetCommit", "OffsetFetch", "ListOffsets",
-    "FindCoordinator", "Metadata", "ShareGroupHeartbeat", "ReadShareGroupState", "WriteShareGroupState",
-    "JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup", "ConsumerGroupHeartbeat", "AddOffsetsToTxn", "TxnOffsetCommit",
-  ].map((name) => [name, BROKER_TIMEOUT_MS])),
+  Produce: OWN_TIMEOUT_MS,
+  DeleteRecords: OWN_TIMEOUT_MS,
+  ...Object.fromEntries(
+    [
+      "InitProducerId",
+      "AddPartitionsToTxn",
+      "EndTxn",
+      "WriteTxnMarkers",
+      "OffsetCommit",
+      "OffsetFetch",
+      "ListOffsets",
+      "FindCoordinator",
+      "Metadata",
+      "ShareGroupHeartbeat",
+      "ReadShareGroupState",
+      "WriteShareGroupState",
+      "JoinGroup",
+      "SyncGroup",
+      "Heartbeat",
+      "LeaveGroup",
+      "ConsumerGroupHeartbeat",
+      "AddOffsetsToTxn",
+      "TxnOffsetCommit",
+    ].map((name) => [name, BROKER_TIMEOUT_MS]),
+  ),
 };
 
 /**
@@ -77,14 +96,20 @@ export class NodeWatch {
   whatIsWrong(nowMs: number): string | null {
     for (const connection of this.#connections) this.#note(connection);
     for (const call of this.#calls) {
-      const { api: { name }, reply, services: { clock }, takenUpAt } = call;
+      const {
+        api: { name },
+        reply,
+        services: { clock },
+        takenUpAt,
+      } = call;
       if (reply !== null) {
         this.#calls.delete(call);
         continue;
       }
       const waitedMs = Math.min(clock.monotonicMs() - takenUpAt, nowMs - this.#frozenUntilMs);
       const isOfCatalog = name === "Produce" && call.clientId?.startsWith("broker-") === true;
-      if (waitedMs > (isOfCatalog ? CATALOG_TIMEOUT_MS : RESPONSE_MS_MAX[name]!)) return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
+      if (waitedMs > (isOfCatalog ? CATALOG_TIMEOUT_MS : RESPONSE_MS_MAX[name]!))
+        return `${name} of ${call.clientId} has no response after ${Math.round(waitedMs)} ms`;
     }
     return this.#wrong;
   }

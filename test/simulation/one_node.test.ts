@@ -19,26 +19,44 @@ function story(seed: number): string[] {
   const client = world.connect("n1");
   tell("connected");
   const topic = { name: "t", numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] };
-  const created = world.wait(client.call(
-    { request: createTopicsRequest, response: createTopicsResponse }, { topics: [topic], timeoutMs: 1000 }, 4));
+  const created = world.wait(
+    client.call(
+      { request: createTopicsRequest, response: createTopicsResponse },
+      { topics: [topic], timeoutMs: 1000 },
+      4,
+    ),
+  );
   tell(`created ${created.topics[0]!.errorCode}`);
   const chance = world.random("client");
   for (let round = 0; round < 20; round++) {
     const codec = [Codec.none, Codec.gzip, Codec.zstd, Codec.lz4, Codec.snappy][chance.below(5)]!;
-    const records = [makeBatch(Array.from({ length: 1 + chance.below(50) }, (_, at) => `${round} ${at}`), { codec })];
+    const records = [
+      makeBatch(
+        Array.from({ length: 1 + chance.below(50) }, (_, at) => `${round} ${at}`),
+        { codec },
+      ),
+    ];
     const partitionData = [{ index: chance.below(2), records }];
-    const produced = world.wait(client.call(
-      { request: produceRequest, response: produceResponse },
-      { acks: -1, timeoutMs: 5000, topicData: [{ ...NAME, partitionData }] }, 9));
+    const produced = world.wait(
+      client.call(
+        { request: produceRequest, response: produceResponse },
+        { acks: -1, timeoutMs: 5000, topicData: [{ ...NAME, partitionData }] },
+        9,
+      ),
+    );
     const { baseOffset, errorCode } = produced.responses[0]!.partitionResponses[0]!;
     tell(`produced ${errorCode} ${baseOffset}`);
   }
   const partitions = [0, 1].map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 << 20 }));
-  const fetched = world.wait(client.call(
-    { request: fetchRequest, response: fetchResponse },
-    { maxWaitMs: 100, minBytes: 1, maxBytes: 1 << 20, topics: [{ ...NAME, partitions }] }, 11));
+  const fetched = world.wait(
+    client.call(
+      { request: fetchRequest, response: fetchResponse },
+      { maxWaitMs: 100, minBytes: 1, maxBytes: 1 << 20, topics: [{ ...NAME, partitions }] },
+      11,
+    ),
+  );
   for (const { partitionIndex, records } of fetched.responses[0]!.partitions) {
-    tell(`${partitionIndex}: ${Bun.hash(Buffer.concat(records === null ? [] : [records].flat() as Uint8Array[]))}`);
+    tell(`${partitionIndex}: ${Bun.hash(Buffer.concat(records === null ? [] : ([records].flat() as Uint8Array[])))}`);
   }
   node.kill();
   node.start();

@@ -23,7 +23,10 @@ function movedAfterDeletion(offset: number): ClusterHarness {
   const harness = new ClusterHarness(1, 2);
   harness.createTopic("t", [[1]]);
   harness.produce("t", ["a", "b", "c"]);
-  harness.call(1, DELETE_RECORDS, { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset }] }], timeoutMs: 1_500 });
+  harness.call(1, DELETE_RECORDS, {
+    topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset }] }],
+    timeoutMs: 1_500,
+  });
   harness.reassign("t", [2]);
   harness.untilIsr("t", [2], 10_000);
   return harness;
@@ -158,7 +161,10 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     // No response is large enough to move its partition to another connection.
     const sizes = { "replica.fetch.max.bytes": "4000000", "replica.fetch.response.max.bytes": "1048576" };
     const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0", ...sizes });
-    harness.createTopic("t", [[1, 2], [1, 2]]);
+    harness.createTopic("t", [
+      [1, 2],
+      [1, 2],
+    ]);
     harness.produce("t", "first");
     harness.world.network.cut("n2", "n1");
     for (let index = 0; index < 8; index++) harness.produce("t", "x".repeat(300_000), 0, 1);

@@ -18,7 +18,9 @@ test("a partition that is offline while min.insync.replicas changes gets its lea
 
 test("a first segment that compaction has emptied keeps the log start offset over a crash", () => {
   const harness = new ClusterHarness(1, 1, {
-    "log.cleaner.backoff.ms": "1000", "log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": "1000",
+    "log.cleaner.backoff.ms": "1000",
+    "log.initial.task.delay.ms": "0",
+    "log.retention.check.interval.ms": "1000",
     "log.cleaner.dedupe.buffer.size": "2097152",
   });
   harness.createTopic("t", [[1]], { "cleanup.policy": "compact", "internal.segment.bytes": "100" });
@@ -73,8 +75,16 @@ test("a replica whose disk is full when it starts over gets in sync later, and k
 
 /** A compacted topic with one batch a segment, whose records all stay. */
 function compactedOnTwo(): ClusterHarness {
-  const harness = new ClusterHarness(1, 2, { "flush.mode": "os", "log.cleaner.backoff.ms": "1000", "log.cleaner.dedupe.buffer.size": "2097152" });
-  harness.createTopic("t", [[1, 2]], { "cleanup.policy": "compact", "internal.segment.bytes": "100", "min.compaction.lag.ms": "3600000" });
+  const harness = new ClusterHarness(1, 2, {
+    "flush.mode": "os",
+    "log.cleaner.backoff.ms": "1000",
+    "log.cleaner.dedupe.buffer.size": "2097152",
+  });
+  harness.createTopic("t", [[1, 2]], {
+    "cleanup.policy": "compact",
+    "internal.segment.bytes": "100",
+    "min.compaction.lag.ms": "3600000",
+  });
   for (const key of ["a", "b", "c"]) harness.produce("t", { key: Buffer.from(key), value: Buffer.from(key) });
   return harness;
 }
@@ -93,7 +103,10 @@ test("a hole that a power cut leaves in a compacted replica is fetched again", (
 });
 
 test("the gaps of its own compaction are no holes to a replica, whenever the power fails", () => {
-  const harness = new ClusterHarness(1, 1, { "log.cleaner.backoff.ms": "1000", "log.cleaner.dedupe.buffer.size": "2097152" });
+  const harness = new ClusterHarness(1, 1, {
+    "log.cleaner.backoff.ms": "1000",
+    "log.cleaner.dedupe.buffer.size": "2097152",
+  });
   harness.createTopic("t", [[1]], { "cleanup.policy": "compact", "internal.segment.bytes": "100" });
   for (const value of ["a", "b", "c"]) harness.produce("t", { key: Buffer.from("k"), value: Buffer.from(value) });
   harness.until(() => harness.logAt(1, "t").segments[0]!.sizeBytes === 0);
@@ -105,7 +118,11 @@ test("the gaps of its own compaction are no holes to a replica, whenever the pow
   expect(harness.logAt(1, "t").logEndOffset).toBe(3 as never);
 });
 
-test.each([["3", [2]], ["2", [2]], ["1", []]])("with one of two replicas in sync, min.insync.replicas=%s leaves %j eligible", (value, eligible) => {
+test.each([
+  ["3", [2]],
+  ["2", [2]],
+  ["1", []],
+])("with one of two replicas in sync, min.insync.replicas=%s leaves %j eligible", (value, eligible) => {
   const harness = new ClusterHarness(1, 2);
   harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
   harness.world.wait(harness.node(2).stop());

@@ -9,34 +9,48 @@ import { PORT } from "./world.ts";
 
 const [PRODUCERS, BATCHES] = [40, 10];
 
-test.each(["commit", "os"])("in flush.mode=%s a backlog of many times the allowed lag is acknowledged, and the ISR stays", (mode) => {
-  const properties = {
-    "flush.mode": mode, "queued.max.request.bytes": "65536", "replica.fetch.max.bytes": "1", "replica.lag.time.max.ms": "6000",
-  };
-  const harness = new WholeHarness({ properties, syncMsMax: 20 });
-  const { caller, cluster, world } = harness;
-  harness.createTopic("t", [1, 2, 3]);
-  world.wait(caller.pause(2_000));
-  world.network.settings = { ...world.network.settings, latencyMsMin: 20, latencyMsMax: 30 };
-  const [leader, offsets, beganMs] = [cluster.nodes[0]!, [] as number[], world.time.nowMs];
-  const topicData = [{ name: "t", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(40_000) }]) }] }];
-  const produce = async (clientId: string) => {
-    const clock = new SimulatedClock(world.time, NOW);
-    const client = await Client.connect({ host: leader.name, port: PORT, clientId, clock, dialer: world.network.host(clientId) });
-    for (let count = 0; count < BATCHES; count++) {
-      const request = { acks: -1, timeoutMs: 30_000, topicData };
-      const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
-      offsets.push(responses[0]!.partitionResponses[0]!.baseOffset);
-    }
-  };
-  const done = Promise.all(Array.from({ length: PRODUCERS }, (_, at) => produce(`producer ${at}`)));
-  harness.until(() => leader.broker!.memory.requestMemory.waitingCount > 0);
-  world.wait(done);
-  expect(world.time.nowMs - beganMs).toBeGreaterThan(18_000);
-  expect(new Set(offsets)).toEqual(new Set(Array(PRODUCERS * BATCHES).keys()));
-  expect(cluster.image.topic("t")!.partitions[0]).toMatchObject({ isr: [1, 2, 3], partitionEpoch: 0 });
-  harness.until(() => !leader.broker!.memory.requestMemory.isPressed);
-});
+test.each(["commit", "os"])(
+  "in flush.mode=%s a backlog of many times the allowed lag is acknowledged, and the ISR stays",
+  (mode) => {
+    const properties = {
+      "flush.mode": mode,
+      "queued.max.request.bytes": "65536",
+      "replica.fetch.max.bytes": "1",
+      "replica.lag.time.max.ms": "6000",
+    };
+    const harness = new WholeHarness({ properties, syncMsMax: 20 });
+    const { caller, cluster, world } = harness;
+    harness.createTopic("t", [1, 2, 3]);
+    world.wait(caller.pause(2_000));
+    world.network.settings = { ...world.network.settings, latencyMsMin: 20, latencyMsMax: 30 };
+    const [leader, offsets, beganMs] = [cluster.nodes[0]!, [] as number[], world.time.nowMs];
+    const topicData = [
+      { name: "t", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(40_000) }]) }] },
+    ];
+    const produce = async (clientId: string) => {
+      const clock = new SimulatedClock(world.time, NOW);
+      const client = await Client.connect({
+        host: leader.name,
+        port: PORT,
+        clientId,
+        clock,
+        dialer: world.network.host(clientId),
+      });
+      for (let count = 0; count < BATCHES; count++) {
+        const request = { acks: -1, timeoutMs: 30_000, topicData };
+        const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
+        offsets.push(responses[0]!.partitionResponses[0]!.baseOffset);
+      }
+    };
+    const done = Promise.all(Array.from({ length: PRODUCERS }, (_, at) => produce(`producer ${at}`)));
+    harness.until(() => leader.broker!.memory.requestMemory.waitingCount > 0);
+    world.wait(done);
+    expect(world.time.nowMs - beganMs).toBeGreaterThan(18_000);
+    expect(new Set(offsets)).toEqual(new Set(Array(PRODUCERS * BATCHES).keys()));
+    expect(cluster.image.topic("t")!.partitions[0]).toMatchObject({ isr: [1, 2, 3], partitionEpoch: 0 });
+    harness.until(() => !leader.broker!.memory.requestMemory.isPressed);
+  },
+);
 
 test("followers fetch a partition with large responses over a connection of its own, while that lasts", () => {
   const harness = new WholeHarness({ properties: { "replica.fetch.max.bytes": "20000" } });
@@ -45,11 +59,18 @@ test("followers fetch a partition with large responses over a connection of its 
   const leader = cluster.nodes[0]!;
   const fetchersAfter = (pauseMs: number, bytes: number): number => {
     world.wait(caller.pause(pauseMs));
-    const topicData = [{ name: "heavy", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(bytes) }]) }] }];
+    const topicData = [
+      { name: "heavy", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(bytes) }]) }] },
+    ];
     const client = world.connect(leader.name);
-    world.wait(client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 1_000, topicData }, 9));
+    world.wait(
+      client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 1_000, topicData }, 9),
+    );
     world.wait(caller.pause(1_050));
-    return [...leader.broker!.connections()].filter(({ calls }) => calls.some(({ api }) => api.name === "Fetch")).length;
+    return [...leader.broker!.connections()].filter(({ calls }) => calls.some(({ api }) => api.name === "Fetch"))
+      .length;
   };
-  expect([fetchersAfter(2_000, 10), fetchersAfter(0, 15_000), fetchersAfter(0, 10), fetchersAfter(10_000, 10)]).toEqual([2, 4, 4, 2]);
+  expect([fetchersAfter(2_000, 10), fetchersAfter(0, 15_000), fetchersAfter(0, 10), fetchersAfter(10_000, 10)]).toEqual(
+    [2, 4, 4, 2],
+  );
 });

@@ -23,7 +23,10 @@ test("a partition that is new to a follower is copied at once, whoever hears of 
 
 test("a replica that is far behind catches up over another connection, and comes back", () => {
   const harness = new ClusterHarness(42, 2);
-  harness.createTopic("t", [[1, 2], [1, 2]]);
+  harness.createTopic("t", [
+    [1, 2],
+    [1, 2],
+  ]);
   harness.node(2).kill();
   harness.until(() => harness.partition("t").isr.length === 1);
   for (let at = 0; at < 10; at++) expect(harness.produce("t", "x".repeat(200_000)).errorCode).toBe(0);
@@ -31,17 +34,28 @@ test("a replica that is far behind catches up over another connection, and comes
   harness.world.wait(harness.node(2).start());
   harness.until(() => harness.partition("t").isr.length === 2);
   expect(harness.produce("t", "last").errorCode).toBe(0);
-  const connectionOf = (index: number, offset: number) => calls.mock.calls.findLastIndex(([{ request }, body]) =>
-    request.apiKey === fetchRequest.apiKey && (body as InputOf<typeof fetchRequest>).topics
-      .some(({ partitions }) => partitions.some(({ fetchOffset, partition }) => partition === index && fetchOffset === offset)));
-  const [near, behind, back] = [connectionOf(1, 0), connectionOf(0, 5), connectionOf(0, 11)].map((at) => calls.mock.contexts[at]);
+  const connectionOf = (index: number, offset: number) =>
+    calls.mock.calls.findLastIndex(
+      ([{ request }, body]) =>
+        request.apiKey === fetchRequest.apiKey &&
+        (body as InputOf<typeof fetchRequest>).topics.some(({ partitions }) =>
+          partitions.some(({ fetchOffset, partition }) => partition === index && fetchOffset === offset),
+        ),
+    );
+  const [near, behind, back] = [connectionOf(1, 0), connectionOf(0, 5), connectionOf(0, 11)].map(
+    (at) => calls.mock.contexts[at],
+  );
   expect([behind instanceof Client, behind === near, back === near]).toEqual([true, false, true]);
   expect(harness.valuesAt(2, "t")).toEqual(harness.valuesAt(1, "t"));
 });
 
 test("a broker that comes back is in sync at once, in all partitions, also where nothing is written", () => {
   const harness = new ClusterHarness(44, 2);
-  harness.createTopic("t", [[1, 2], [1, 2], [1, 2]]);
+  harness.createTopic("t", [
+    [1, 2],
+    [1, 2],
+    [1, 2],
+  ]);
   const areInSync = (count: number) => [0, 1, 2].every((index) => harness.partition("t", index).isr.length === count);
   for (let round = 0; round < 10; round++) {
     harness.node(2).kill();

@@ -9,11 +9,24 @@ test("a vote that could not be stored is not told, though its epoch was known be
   const { directoryId, disk, id, quorum } = voter!;
   const replicaEpoch = quorum!.epoch + 1;
   const ask = (lastOffsetEpoch: number) => {
-    const partitions = [{
-      partitionIndex: 0, replicaEpoch, replicaId: candidate!.id, replicaDirectoryId: candidate!.directoryId,
-      voterDirectoryId: directoryId, lastOffsetEpoch, lastOffset: 1_000, preVote: false,
-    }];
-    const request = { clusterId: null, history: null, voterId: id, topics: [{ topicName: "__cluster_metadata", partitions }] };
+    const partitions = [
+      {
+        partitionIndex: 0,
+        replicaEpoch,
+        replicaId: candidate!.id,
+        replicaDirectoryId: candidate!.directoryId,
+        voterDirectoryId: directoryId,
+        lastOffsetEpoch,
+        lastOffset: 1_000,
+        preVote: false,
+      },
+    ];
+    const request = {
+      clusterId: null,
+      history: null,
+      voterId: id,
+      topics: [{ topicName: "__cluster_metadata", partitions }],
+    };
     return harness.world.wait(Promise.resolve(quorum!.requests.vote(request, 2))).topics[0]?.partitions[0]?.voteGranted;
   };
   expect(ask(0)).toBe(false);

@@ -37,19 +37,33 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
   },
   // Each of five sees a majority, and no two the same. Of three, one is the bridge between the others.
   "a ring": (weapons, { active, cluster: { controllers }, ms, standby }) => {
-    const pairs = controllers.length === 3 ? [[active, standby]]
-      : controllers.map((node, at) => [node, controllers[(at + 2) % controllers.length]!]);
+    const pairs =
+      controllers.length === 3
+        ? [[active, standby]]
+        : controllers.map((node, at) => [node, controllers[(at + 2) % controllers.length]!]);
     for (const pair of pairs) sever(weapons, pair, pair, ms);
   },
   // They must have on their devices what the leader has counted.
-  "all lose power, and the active controller is back last": ({ after, powerOff }, { active, cluster: { controllers } }) => {
+  "all lose power, and the active controller is back last": (
+    { after, powerOff },
+    { active, cluster: { controllers } },
+  ) => {
     for (const node of controllers) if (node !== active) node.stallDisk(700);
     after(650, () => {
       for (const node of controllers) powerOff(node, node === active ? HARM_MS_MAX : 0);
     });
   },
   // It looks like a death, and may cost a change of leaders, but nothing that acks=all has acknowledged.
-  "a firewall refuses for a node that lives": ({ chance }, { cluster: { machines, world: { network } }, ms }) => {
+  "a firewall refuses for a node that lives": (
+    { chance },
+    {
+      cluster: {
+        machines,
+        world: { network },
+      },
+      ms,
+    },
+  ) => {
     for (const host of chance.one(machines).hosts) {
       network.refuse(host, ms);
       for (const other of machines.flatMap(({ hosts }) => hosts)) network.resetConnections(host, other);

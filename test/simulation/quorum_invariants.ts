@@ -41,7 +41,8 @@ export class QuorumInvariants {
     const isAlive = () => node.quorum === quorum;
     quorum.onImage((image) => isAlive() && this.saw(node.name, image));
     quorum.onLeader((leaderId, epoch) => {
-      if (isAlive() && leaderId >= 0) this.#agree(this.#leaders, epoch, leaderId, "OneLeaderAnEpoch: the leader of epoch");
+      if (isAlive() && leaderId >= 0)
+        this.#agree(this.#leaders, epoch, leaderId, "OneLeaderAnEpoch: the leader of epoch");
     });
     quorum.onLeadership({ begin: (epoch, log) => isAlive() && this.#began(node, epoch, log.latest), end() {} });
     const requests: { -readonly [Name in keyof QuorumRequests]: QuorumRequests[Name] } = quorum.requests;
@@ -70,7 +71,9 @@ export class QuorumInvariants {
     const known = this.#images.get(offset);
     if (known === undefined) this.#images.set(offset, image);
     else if (!Bun.deepEquals(contentOf(known), contentOf(image))) {
-      this.#fail(`OnePast: at ${offset} ${name} has ${Bun.inspect(contentOf(image))}, and another had ${Bun.inspect(contentOf(known))}`);
+      this.#fail(
+        `OnePast: at ${offset} ${name} has ${Bun.inspect(contentOf(image))}, and another had ${Bun.inspect(contentOf(known))}`,
+      );
     }
     this.#committed(offset, epoch);
     if (offset <= (this.#latest?.position.offset ?? -1)) return;
@@ -92,7 +95,7 @@ export class QuorumInvariants {
     this.#agree(this.#votes, `${name} (${directoryId}) in epoch ${epoch}`, candidate, "OneVoteAnEpoch: the vote of");
     const bytes = disk.crash({}).readAll(`${DATA_DIR}/${METADATA_LOG_DIRECTORY}/${QUORUM_STATE_FILE}`);
     const { leaderEpoch = -1, votedId } = (bytes === null ? null : parseQuorumState(bytes)) ?? {};
-    if (leaderEpoch > epoch || leaderEpoch === epoch && votedId === candidate) return;
+    if (leaderEpoch > epoch || (leaderEpoch === epoch && votedId === candidate)) return;
     this.#fail(`VoteIsStored: ${name} tells of its vote for ${candidate} in epoch ${epoch}, which its device lacks`);
   }
 
@@ -101,8 +104,9 @@ export class QuorumInvariants {
       for (const [index, now] of partitions.entries()) {
         const { isr, leader, leaderEpoch, partitionEpoch, replicas } = now;
         const was = this.#latest?.topicById(id)?.partitions[index] ?? now;
-        const mayLead = leader < 0 || isr.includes(leader) && image.brokers.get(leader)?.fenced === false;
-        const goesOn = partitionEpoch >= was.partitionEpoch && leaderEpoch >= was.leaderEpoch + Number(leader !== was.leader);
+        const mayLead = leader < 0 || (isr.includes(leader) && image.brokers.get(leader)?.fenced === false);
+        const goesOn =
+          partitionEpoch >= was.partitionEpoch && leaderEpoch >= was.leaderEpoch + Number(leader !== was.leader);
         if (mayLead && goesOn && isr.every((each) => replicas.includes(each))) continue;
         this.#fail(`SoundPartitions: ${name}-${index} was ${JSON.stringify(was)}, and is ${JSON.stringify(now)}`);
       }

@@ -1,7 +1,13 @@
 /** Partitions that move to other brokers: asked for by clients, as administrators do. */
 import { expect, test } from "bun:test";
-import { alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse } from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
-import { listPartitionReassignmentsRequest, listPartitionReassignmentsResponse } from "../../engine/core/wire/api/46_list_partition_reassignments.ts";
+import {
+  alterPartitionReassignmentsRequest,
+  alterPartitionReassignmentsResponse,
+} from "../../engine/core/wire/api/45_alter_partition_reassignments.ts";
+import {
+  listPartitionReassignmentsRequest,
+  listPartitionReassignmentsResponse,
+} from "../../engine/core/wire/api/46_list_partition_reassignments.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
@@ -35,7 +41,9 @@ test("one that cannot get there is listed, and goes back when it is cancelled", 
   harness.produce("t", "one");
   harness.node(4).kill();
   expect(reassign(harness, [4, 2])).toBe(0);
-  const topics = [{ name: "t", partitions: [{ partitionIndex: 0, replicas: [4, 2, 1], addingReplicas: [4], removingReplicas: [1] }] }];
+  const topics = [
+    { name: "t", partitions: [{ partitionIndex: 0, replicas: [4, 2, 1], addingReplicas: [4], removingReplicas: [1] }] },
+  ];
   harness.until(() => harness.node(3).store!.image.topic("t")!.partitions[0]!.addingReplicas.length > 0);
   expect(harness.call(3, LIST, { topics: null })).toMatchObject({ errorCode: 0, topics });
   expect(reassign(harness, null, 3)).toBe(0);

@@ -11,7 +11,10 @@ test("what acks=all acknowledged is on every replica, and stays when the leader 
   const cluster = new SteadyCluster(world, { brokers: 3 });
   cluster.startAll();
   const wanted = {
-    name: "t", numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }],
+    name: "t",
+    numPartitions: -1,
+    replicationFactor: -1,
+    configs: [{ name: "min.insync.replicas", value: "2" }],
     assignments: [{ partitionIndex: 0, brokerIds: [1, 2, 3] }],
   };
   const { results } = world.wait(cluster.controller.change((context) => planCreateTopics(context, [wanted])));
@@ -21,7 +24,9 @@ test("what acks=all acknowledged is on every replica, and stays when the leader 
     const client = world.connect(to);
     const partitionData = [{ index: 0, records: [makeBatch([value])] }];
     const topicData = [{ name: "t", partitionData }];
-    const response = world.wait(client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 5000, topicData }, 9));
+    const response = world.wait(
+      client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 5000, topicData }, 9),
+    );
     client.close();
     return response.responses[0]!.partitionResponses[0]!;
   };

@@ -27,9 +27,18 @@ const PROGRESS_MS = 5_000;
 
 const { values } = parseArgs({
   options: {
-    seeds: { type: "string" }, minutes: { type: "string" }, first: { type: "string" }, nodes: { type: "string" },
-    operations: { type: "string" }, story: { type: "string" }, bug: { type: "string" }, json: { type: "boolean" }, help: { type: "boolean" },
-    controllers: { type: "string" }, verbose: { type: "boolean" }, "keep-going": { type: "boolean" },
+    seeds: { type: "string" },
+    minutes: { type: "string" },
+    first: { type: "string" },
+    nodes: { type: "string" },
+    operations: { type: "string" },
+    story: { type: "string" },
+    bug: { type: "string" },
+    json: { type: "boolean" },
+    help: { type: "boolean" },
+    controllers: { type: "string" },
+    verbose: { type: "boolean" },
+    "keep-going": { type: "boolean" },
   },
 });
 
@@ -75,7 +84,17 @@ async function runSeeds(): Promise<Failure | null> {
   const first = count("first", 1);
   const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
   const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
-  const total = { seeds: 0, failures: 0, operations: 0, events: 0, messages: 0, faults: 0, elections: 0, transforms: 0, simulatedSeconds: 0 };
+  const total = {
+    seeds: 0,
+    failures: 0,
+    operations: 0,
+    events: 0,
+    messages: 0,
+    faults: 0,
+    elections: 0,
+    transforms: 0,
+    simulatedSeconds: 0,
+  };
   Error.stackTraceLimit = 0; // refusals are errors, and there are many; the replay has the stack
   let toldMs = performance.now();
   let failure: Failure | null = null;
@@ -83,7 +102,8 @@ async function runSeeds(): Promise<Failure | null> {
     total.seeds++;
     try {
       const report = await runStory(storyOf(seed));
-      for (const name of ["operations", "events", "messages", "faults", "elections", "transforms"] as const) total[name] += report[name];
+      for (const name of ["operations", "events", "messages", "faults", "elections", "transforms"] as const)
+        total[name] += report[name];
       total.simulatedSeconds += Math.round(report.simulatedMs / 1000);
     } catch (error) {
       const reason = String(error);
@@ -94,15 +114,20 @@ async function runSeeds(): Promise<Failure | null> {
     }
     if (performance.now() - toldMs < PROGRESS_MS) continue;
     toldMs = performance.now();
-    process.stderr.write(`${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults, ${usedSeconds()} s of processor time\n`);
+    process.stderr.write(
+      `${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults, ${usedSeconds()} s of processor time\n`,
+    );
   }
   const cpuSeconds = usedSeconds();
   const operationsASecond = Math.round(total.operations / cpuSeconds);
   const replay = failure === null ? null : replayOf(storyOf(failure.seed));
-  say(values.json === true ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay })
-    : `${total.seeds} seeds, ${total.failures} wrong, ${total.operations} operations, ${total.faults} faults, ${total.elections} elections, ` +
-      `${total.simulatedSeconds} simulated seconds with ${total.events} events and ${total.messages} messages in ` +
-      `${cpuSeconds} s of processor time: ${operationsASecond} operations a second`);
+  say(
+    values.json === true
+      ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay })
+      : `${total.seeds} seeds, ${total.failures} wrong, ${total.operations} operations, ${total.faults} faults, ${total.elections} elections, ` +
+          `${total.simulatedSeconds} simulated seconds with ${total.events} events and ${total.messages} messages in ` +
+          `${cpuSeconds} s of processor time: ${operationsASecond} operations a second`,
+  );
   return failure;
 }
 
@@ -113,14 +138,25 @@ function usedSeconds(): number {
 
 /** A process for each: a bug is planted while the source is loaded. */
 function findsAllBugs(): boolean {
-  const found = Object.keys(KNOWN_BUGS).filter((bug) => KNOWN_BUGS[bug]!.isOfSequenceOnly !== true).map((bug) => {
-    const command = [process.execPath, import.meta.path, "--seeds", "1000", ...process.argv.slice(2), "--bug", bug, "--json"];
-    const output = Bun.spawnSync(command, { stderr: "inherit" }).stdout.toString();
-    const { failure } = JSON.parse(output) as { failure: Failure | null };
-    const outcome = failure === null ? "NOT FOUND" : `seed ${failure.seed}: ${failure.reason.split("\n")[0]}`;
-    say(values.json === true ? JSON.stringify({ bug, failure }) : `${bug.padEnd(24)}${outcome}`);
-    return failure !== null;
-  });
+  const found = Object.keys(KNOWN_BUGS)
+    .filter((bug) => KNOWN_BUGS[bug]!.isOfSequenceOnly !== true)
+    .map((bug) => {
+      const command = [
+        process.execPath,
+        import.meta.path,
+        "--seeds",
+        "1000",
+        ...process.argv.slice(2),
+        "--bug",
+        bug,
+        "--json",
+      ];
+      const output = Bun.spawnSync(command, { stderr: "inherit" }).stdout.toString();
+      const { failure } = JSON.parse(output) as { failure: Failure | null };
+      const outcome = failure === null ? "NOT FOUND" : `seed ${failure.seed}: ${failure.reason.split("\n")[0]}`;
+      say(values.json === true ? JSON.stringify({ bug, failure }) : `${bug.padEnd(24)}${outcome}`);
+      return failure !== null;
+    });
   return found.every(Boolean);
 }
 
@@ -131,9 +167,10 @@ async function main(): Promise<number> {
     return 0;
   }
   if (bug === "all") return findsAllBugs() ? 0 : 1;
-  if (bug !== undefined && !Object.hasOwn(KNOWN_BUGS, bug)) refuse(`--bug ${bug}: there are ${Object.keys(KNOWN_BUGS).join(", ")}`);
+  if (bug !== undefined && !Object.hasOwn(KNOWN_BUGS, bug))
+    refuse(`--bug ${bug}: there are ${Object.keys(KNOWN_BUGS).join(", ")}`);
   if (bug !== undefined) plant(bug);
-  if (values.story === undefined) return (await runSeeds() === null) === (bug === undefined) ? 0 : 1;
+  if (values.story === undefined) return ((await runSeeds()) === null) === (bug === undefined) ? 0 : 1;
   const { runStory } = await import("./story.ts");
   Error.stackTraceLimit = 30;
   await runStory({ ...storyOf(count("story", 1)), isVerbose, tell: say });

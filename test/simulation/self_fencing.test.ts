@@ -9,7 +9,10 @@ function underKafka(): ClusterHarness {
   const harness = new ClusterHarness(71, 3);
   const { controller } = harness.cluster;
   const heartbeat = controller.heartbeat.bind(controller);
-  controller.heartbeat = async (beat) => ({ ...await heartbeat({ ...beat, impairedReplicas: [] }), handsOver: false });
+  controller.heartbeat = async (beat) => ({
+    ...(await heartbeat({ ...beat, impairedReplicas: [] })),
+    handsOver: false,
+  });
   harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": "2" });
   harness.produce("t", "one");
   return harness;
@@ -23,7 +26,10 @@ test("a leader whose fsyncs hang has itself fenced within 10 s, also beside a to
   const harness = underKafka();
   harness.createTopic("single", [[1]]);
   harness.node(1).stallDisk(30_000);
-  harness.node(1).store!.partitions.find("t", 0)!.append([makeBatch(["hangs"])], "client");
+  harness
+    .node(1)
+    .store!.partitions.find("t", 0)!
+    .append([makeBatch(["hangs"])], "client");
   harness.until(() => harness.partition("t").leader !== 1, 10_000);
   expect(fenced(harness)).toEqual([1]);
   expect(harness.produce("t", "two").errorCode).toBe(0);

@@ -3,7 +3,12 @@ import { expect, test } from "bun:test";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import type { Offset } from "../../engine/core/model/offsets.ts";
-import { BATCH_LENGTH_AT, LAST_OFFSET_DELTA_AT, MAX_TIMESTAMP_AT, RECORDS_AT } from "../../engine/core/model/record_batch.ts";
+import {
+  BATCH_LENGTH_AT,
+  LAST_OFFSET_DELTA_AT,
+  MAX_TIMESTAMP_AT,
+  RECORDS_AT,
+} from "../../engine/core/model/record_batch.ts";
 import { DATA_DIR, NOW } from "../support/log_harness.ts";
 import { findingsIn, giveUpReplica } from "./damage.ts";
 import { DiskHarness } from "./disk_harness.ts";
@@ -50,28 +55,37 @@ test("a damaged leader refuses the range and gives up leadership until it can re
   harness.until(() => harness.state("t").leader !== 1, 15_000);
   expect(harness.logged("its log is damaged")).toBe(true);
   const read = (offset: number): number =>
-    harness.node(1).store!.partitions.find("t", 0)!.planReplicaRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
+    harness
+      .node(1)
+      .store!.partitions.find("t", 0)!
+      .planReplicaRead(offset as Offset, 1 << 20, "uncommitted", true).errorCode;
   expect([1, 2, 3].map(read)).toEqual([ErrorCode.NONE, ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]);
   network.mendAll();
   untilWhole(harness, [1]);
 });
 
-test.each([RECORDS_AT + 7, BATCH_LENGTH_AT])("damage at byte %d that stops a new replica is repaired before the next pass", (byte) => {
-  const harness = filled(86_400_000);
-  const third = harness.node(3);
-  harness.until(() => harness.logged("n1 debug scrub pass completed"), 120_000);
-  flip(harness, 1, 2, byte);
-  harness.world.wait(third.stop());
-  giveUpReplica(third.disk, DIR);
-  harness.world.wait(third.start());
-  untilWhole(harness, [1]);
-});
+test.each([RECORDS_AT + 7, BATCH_LENGTH_AT])(
+  "damage at byte %d that stops a new replica is repaired before the next pass",
+  (byte) => {
+    const harness = filled(86_400_000);
+    const third = harness.node(3);
+    harness.until(() => harness.logged("n1 debug scrub pass completed"), 120_000);
+    flip(harness, 1, 2, byte);
+    harness.world.wait(third.stop());
+    giveUpReplica(third.disk, DIR);
+    harness.world.wait(third.start());
+    untilWhole(harness, [1]);
+  },
+);
 
 test("a consumer is not left waiting at a batch whose last offset has rotted", () => {
   const harness = filled(86_400_000);
   harness.until(() => harness.logged("n1 debug scrub pass completed"), 120_000);
   flip(harness, 1, 2, LAST_OFFSET_DELTA_AT + 1);
-  const plan = harness.node(1).store!.partitions.find("t", 0)!.planRead(2 as Offset, 1 << 20, "uncommitted", true);
+  const plan = harness
+    .node(1)
+    .store!.partitions.find("t", 0)!
+    .planRead(2 as Offset, 1 << 20, "uncommitted", true);
   expect(plan.errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
   untilWhole(harness, [1]);
 });
@@ -85,16 +99,22 @@ function diverge(harness: DiskHarness): void {
   harness.until(() => harness.logAt(2, "t").stableOffset > VALUES.length);
 }
 
-test.each([RECORDS_AT + 7, BATCH_LENGTH_AT + 3, MAX_TIMESTAMP_AT + 3])("a truncation drops nothing behind unknown damage at byte %d", (byte) => {
-  const harness = filled(86_400_000, [1, 3, 2]);
-  harness.until(() => harness.logged("n2 debug scrub pass completed") && harness.logged("n3 debug scrub pass completed"), 120_000);
-  diverge(harness);
-  flip(harness, 2, 1, byte);
-  flip(harness, 3, 3); // the only other good copy is at broker 1, which goes away
-  harness.node(1).kill();
-  harness.until(() => harness.logged("n2 info truncated records that the leader does not have"));
-  expect(harness.valuesAt(2, "t")).toEqual(VALUES);
-});
+test.each([RECORDS_AT + 7, BATCH_LENGTH_AT + 3, MAX_TIMESTAMP_AT + 3])(
+  "a truncation drops nothing behind unknown damage at byte %d",
+  (byte) => {
+    const harness = filled(86_400_000, [1, 3, 2]);
+    harness.until(
+      () => harness.logged("n2 debug scrub pass completed") && harness.logged("n3 debug scrub pass completed"),
+      120_000,
+    );
+    diverge(harness);
+    flip(harness, 2, 1, byte);
+    flip(harness, 3, 3); // the only other good copy is at broker 1, which goes away
+    harness.node(1).kill();
+    harness.until(() => harness.logged("n2 info truncated records that the leader does not have"));
+    expect(harness.valuesAt(2, "t")).toEqual(VALUES);
+  },
+);
 
 test("a truncation does not wait for the repair of records that the leader has deleted", () => {
   const harness = filled(86_400_000, [1, 3, 2]);
@@ -112,7 +132,7 @@ test("a truncation does not wait for ever for a repair", () => {
   for (const id of [2, 3]) flip(harness, id, 1);
   harness.node(1).kill();
   harness.until(() => harness.logged("the truncation waits for the repair"));
-  expect(harness.logAt(2, "t").logEndOffset).toBe(VALUES.length + 1 as Offset);
+  expect(harness.logAt(2, "t").logEndOffset).toBe((VALUES.length + 1) as Offset);
   harness.until(() => harness.logAt(2, "t").logEndOffset <= VALUES.length, 90_000);
 });
 

@@ -24,8 +24,10 @@ function send(harness: ClusterHarness, value: string, acks: number, topic = "t")
   const client = harness.world.connect(harness.node(harness.partition(topic).leader).name);
   const partitionData = [{ index: 0, records: [makeBatch([value])] }];
   const body = { acks, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] };
-  return client.call(PRODUCE, body, PRODUCE_BY_NAME)
-    .then(({ responses }) => responses[0]!.partitionResponses[0]!.errorCode, () => -1);
+  return client.call(PRODUCE, body, PRODUCE_BY_NAME).then(
+    ({ responses }) => responses[0]!.partitionResponses[0]!.errorCode,
+    () => -1,
+  );
 }
 
 function endAt(harness: ClusterHarness, id: number): number {
@@ -48,7 +50,12 @@ function joinUnheard(harness: ClusterHarness): void {
   harness.until(() => harness.partition("t").isr.length === 2);
   harness.cluster.onCommit = (image) => {
     if (image.topic("t")!.partitions[0]!.isr.length < 3) return;
-    for (const [from, to] of [[CONTROLLER, "n1"], ["n1", "n3"], ["n3", "n1"]] as const) network.cut(from, to);
+    for (const [from, to] of [
+      [CONTROLLER, "n1"],
+      ["n1", "n3"],
+      ["n3", "n1"],
+    ] as const)
+      network.cut(from, to);
   };
   harness.world.wait(harness.node(3).start());
   harness.until(() => harness.partition("t").isr.length === 3);
@@ -118,7 +125,10 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     const { network } = harness.world;
     const transactionalId = "x";
     /** Until nothing is in its way. */
-    const ask = <Response extends { errorCode: number }>(to: () => number, question: (id: number) => Response): Response => {
+    const ask = <Response extends { errorCode: number }>(
+      to: () => number,
+      question: (id: number) => Response,
+    ): Response => {
       for (;;) {
         const response = question(to());
         if (response.errorCode === 0) return response;
@@ -132,21 +142,40 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     const init = { request: initProducerIdRequest, response: initProducerIdResponse };
     const end = { request: endTxnRequest, response: endTxnResponse };
     const FIRST = 1;
-    harness.call(FIRST, { request: findCoordinatorRequest, response: findCoordinatorResponse }, { keyType: 1, coordinatorKeys: ["x"] });
-    let identity: { readonly producerId: number; readonly producerEpoch: number } = ask(coordinator, (id) => harness.call(id, init, { transactionalId, transactionTimeoutMs: 60_000 }));
+    harness.call(
+      FIRST,
+      { request: findCoordinatorRequest, response: findCoordinatorResponse },
+      { keyType: 1, coordinatorKeys: ["x"] },
+    );
+    let identity: { readonly producerId: number; readonly producerEpoch: number } = ask(coordinator, (id) =>
+      harness.call(id, init, { transactionalId, transactionTimeoutMs: 60_000 }),
+    );
     const first = coordinator();
     const leader = first === 3 ? 2 : 3;
     harness.createTopic("marked", [[leader, ...[1, 2, 3].filter((id) => id !== leader)]]);
-    const write = (value: string) => ask(() => leader, (id) => {
-      const { producerEpoch, producerId } = identity;
-      const records = [makeBatch([value], { producerEpoch, producerId, baseSequence: 0, attributes: TRANSACTIONAL_BIT })];
-      const topicData = [{ name: "marked", partitionData: [{ index: 0, records }] }];
-      const response = harness.call(id, PRODUCE, { transactionalId, acks: 1, timeoutMs: 5_000, topicData }, PRODUCE_BY_NAME);
-      return response.responses[0]!.partitionResponses[0]!;
-    });
+    const write = (value: string) =>
+      ask(
+        () => leader,
+        (id) => {
+          const { producerEpoch, producerId } = identity;
+          const records = [
+            makeBatch([value], { producerEpoch, producerId, baseSequence: 0, attributes: TRANSACTIONAL_BIT }),
+          ];
+          const topicData = [{ name: "marked", partitionData: [{ index: 0, records }] }];
+          const response = harness.call(
+            id,
+            PRODUCE,
+            { transactionalId, acks: 1, timeoutMs: 5_000, topicData },
+            PRODUCE_BY_NAME,
+          );
+          return response.responses[0]!.partitionResponses[0]!;
+        },
+      );
     const finish = (committed: boolean) => {
       const { producerEpoch, producerId } = identity;
-      identity = ask(coordinator, (id) => harness.call(id, end, { transactionalId, producerId, producerEpoch, committed }));
+      identity = ask(coordinator, (id) =>
+        harness.call(id, end, { transactionalId, producerId, producerEpoch, committed }),
+      );
     };
     write("before");
     finish(true); // the coordinator has a connection to the leader from then on

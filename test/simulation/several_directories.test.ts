@@ -2,7 +2,10 @@
 import { expect, test } from "bun:test";
 import { directoryOf } from "../../engine/cluster/store/replica_moves.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
-import { alterReplicaLogDirsRequest, alterReplicaLogDirsResponse } from "../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
+import {
+  alterReplicaLogDirsRequest,
+  alterReplicaLogDirsResponse,
+} from "../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
 import { SECOND_DIR } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 

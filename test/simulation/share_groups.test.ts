@@ -8,7 +8,9 @@ import { ClusterHarness } from "./cluster_harness.ts";
 
 const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse } as const;
 const PROPERTIES = {
-  "offsets.topic.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3", "group.share.heartbeat.interval.ms": "5000",
+  "offsets.topic.num.partitions": "3",
+  "share.coordinator.state.topic.num.partitions": "3",
+  "group.share.heartbeat.interval.ms": "5000",
 };
 
 /** With heartbeats until it has something to read. */
@@ -37,7 +39,8 @@ test("what one leader was told is done is not delivered by the next", () => {
   const topicId = harness.cluster.image.topic("t")!.id;
   const fetchAll = (at: number, groupId: string) => {
     const member = new ShareMemberClient(harness.world.connect(`n${at}`), groupId, "m");
-    const got = () => harness.world.wait(member.fetch(topicId, member.sessionEpoch === 0 ? { 0: [] } : {}, { maxWaitMs: 500 }));
+    const got = () =>
+      harness.world.wait(member.fetch(topicId, member.sessionEpoch === 0 ? { 0: [] } : {}, { maxWaitMs: 500 }));
     return { member, got };
   };
   const members = groups.map((groupId) => fetchAll(1, groupId));
@@ -61,7 +64,8 @@ test("members wait while what is stored of their group moves to another broker",
   join(harness, "g");
   const { id: topicId } = harness.cluster.image.topic("t")!;
   const member = new ShareMemberClient(harness.world.connect("n1"), "g", "m");
-  const got = () => harness.world.wait(member.fetch(topicId, member.sessionEpoch === 0 ? { 0: [] } : {}, { maxWaitMs: 500 }));
+  const got = () =>
+    harness.world.wait(member.fetch(topicId, member.sessionEpoch === 0 ? { 0: [] } : {}, { maxWaitMs: 500 }));
   expect(got().map(({ errorCode }) => errorCode)).toEqual([0]);
   for (const value of ["one", "two", "three"]) expect(harness.produce("t", value).errorCode).toBe(0);
   expect(got()[0]!.values).toEqual(["one", "two", "three"]);
@@ -80,8 +84,13 @@ test.each([0x01, 0x80])("a batch whose last offset has rotted by mask %d ends wh
   join(harness, "g");
   const { id: topicId } = harness.cluster.image.topic("t")!;
   const member = new ShareMemberClient(harness.world.connect("n1"), "g", "m");
-  const fetch = () => harness.world.wait(member.ask({ topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }], maxWaitMs: 100 }))
-    .responses[0]!.partitions[0]!;
+  const fetch = () =>
+    harness.world.wait(
+      member.ask({
+        topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }],
+        maxWaitMs: 100,
+      }),
+    ).responses[0]!.partitions[0]!;
   fetch(); // begins at the end of the log
   harness.produce("t", "one");
   const log = harness.logAt(1, "t");
@@ -102,6 +111,8 @@ test("a new group does not start at the stale high watermark of a new leader", (
   harness.node(1).kill();
   harness.until(() => harness.partition("t").leader === 2 && harness.isLed("t"));
   const member = new ShareMemberClient(harness.world.connect("n2"), "g", "m");
-  const [fetched] = harness.world.wait(member.fetch(harness.cluster.image.topic("t")!.id, { 0: [] }, { maxWaitMs: 500 }));
+  const [fetched] = harness.world.wait(
+    member.fetch(harness.cluster.image.topic("t")!.id, { 0: [] }, { maxWaitMs: 500 }),
+  );
   expect(fetched!.errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE);
 });

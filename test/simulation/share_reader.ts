@@ -2,7 +2,10 @@
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
-import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../engine/core/wire/api/76_share_group_heartbeat.ts";
+import {
+  shareGroupHeartbeatRequest,
+  shareGroupHeartbeatResponse,
+} from "../../engine/core/wire/api/76_share_group_heartbeat.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../engine/core/wire/api/78_share_fetch.ts";
 import { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../engine/core/wire/api/79_share_acknowledge.ts";
 import type { Chance } from "../support/chance.ts";
@@ -55,12 +58,17 @@ export class ShareReader {
     const host = await this.#caller.coordinatorOf("group", GROUP);
     const subscribedTopicNames = this.#memberEpoch === 0 ? [TOPIC] : null;
     try {
-      const response = await this.#caller.ask(host, HEARTBEAT, { ...this.#member, memberEpoch: this.#memberEpoch, subscribedTopicNames });
+      const response = await this.#caller.ask(host, HEARTBEAT, {
+        ...this.#member,
+        memberEpoch: this.#memberEpoch,
+        subscribedTopicNames,
+      });
       if (response.errorCode === ErrorCode.NONE) {
         this.#memberEpoch = response.memberEpoch;
         return;
       }
-      if (response.errorCode === ErrorCode.UNKNOWN_MEMBER_ID || response.errorCode === ErrorCode.FENCED_MEMBER_EPOCH) this.#memberEpoch = 0;
+      if (response.errorCode === ErrorCode.UNKNOWN_MEMBER_ID || response.errorCode === ErrorCode.FENCED_MEMBER_EPOCH)
+        this.#memberEpoch = 0;
     } catch (error) {
       if (!(error instanceof NoResponse)) throw error;
     }
@@ -69,10 +77,23 @@ export class ShareReader {
 
   /** One session: what is acquired in it is accepted or given back. */
   async #read(host: string, topicId: Uuid, partitionIndex: number, type: number): Promise<void> {
-    const about = (acknowledgementBatches: readonly (Range & { acknowledgeTypes: number[] })[]) =>
-      [{ topicId, partitions: [{ partitionIndex, acknowledgementBatches }] }];
-    const limits = { maxWaitMs: 300, minBytes: 1, maxBytes: 4096, maxRecords: 10, batchSize: 10, forgottenTopicsData: [] };
-    const fetched = await this.#caller.ask(host, FETCH, { ...this.#member, ...limits, shareSessionEpoch: 0, topics: about([]) });
+    const about = (acknowledgementBatches: readonly (Range & { acknowledgeTypes: number[] })[]) => [
+      { topicId, partitions: [{ partitionIndex, acknowledgementBatches }] },
+    ];
+    const limits = {
+      maxWaitMs: 300,
+      minBytes: 1,
+      maxBytes: 4096,
+      maxRecords: 10,
+      batchSize: 10,
+      forgottenTopicsData: [],
+    };
+    const fetched = await this.#caller.ask(host, FETCH, {
+      ...this.#member,
+      ...limits,
+      shareSessionEpoch: 0,
+      topics: about([]),
+    });
     const found = fetched.responses[0]?.partitions[0];
     if (fetched.errorCode !== ErrorCode.NONE || found === undefined || found.errorCode !== ErrorCode.NONE) {
       return this.#caller.forgetLeader(TOPIC, partitionIndex);
@@ -81,11 +102,17 @@ export class ShareReader {
     const done = this.#done.get(partitionIndex) ?? new Set<number>();
     this.#done.set(partitionIndex, done);
     for (const offset of acquired.flatMap(offsetsOf)) {
-      if (done.has(offset)) throw new Violation(`${partitionIndex}:${offset} was done, and is delivered to the share group again`);
+      if (done.has(offset))
+        throw new Violation(`${partitionIndex}:${offset} was done, and is delivered to the share group again`);
     }
     const said = acquired.map((range) => ({ ...range, acknowledgeTypes: [type] }));
-    const response = await this.#caller.ask(host, ACKNOWLEDGE, { ...this.#member, shareSessionEpoch: LAST, topics: about(said) });
-    const isDone = response.errorCode === ErrorCode.NONE && response.responses[0]?.partitions[0]?.errorCode === ErrorCode.NONE;
+    const response = await this.#caller.ask(host, ACKNOWLEDGE, {
+      ...this.#member,
+      shareSessionEpoch: LAST,
+      topics: about(said),
+    });
+    const isDone =
+      response.errorCode === ErrorCode.NONE && response.responses[0]?.partitions[0]?.errorCode === ErrorCode.NONE;
     if (!isDone || type !== ACCEPT) return;
     for (const offset of acquired.flatMap(offsetsOf)) done.add(offset);
     this.accepted = [...this.#done.values()].reduce((sum, { size }) => sum + size, 0);

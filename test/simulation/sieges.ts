@@ -105,7 +105,7 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
     after(silentMs + 50 + chance.below(200), () => remove(leader, 6_000));
   },
   // It does not know that another one has taken over, and finishes what it had begun.
-  "forgotten": (weapons, { last, leader, next }) => {
+  forgotten: (weapons, { last, leader, next }) => {
     const { chance, part } = weapons;
     part(leader.name, CONTROLLER, 6_000);
     part(leader.name, chance.one([next, last]).name, 2_000 + chance.below(1_500));

@@ -9,7 +9,8 @@ const SOON_MS = 600;
 test("nobody waits for the answer of a broker that was fenced for its silence", () => {
   const harness = new ClusterHarness(43, 2);
   const { store } = harness.node(1);
-  const ask = () => store!.peers!.call(2, { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse }, { markers: [] });
+  const ask = () =>
+    store!.peers!.call(2, { request: writeTxnMarkersRequest, response: writeTxnMarkersResponse }, { markers: [] });
   harness.world.wait(ask());
   for (const other of ["controller", harness.node(1).name]) harness.world.network.cut(harness.node(2).name, other);
   let reason = "";

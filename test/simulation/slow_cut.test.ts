@@ -16,7 +16,13 @@ test.each([
   const cluster = new SteadyCluster(world, { brokers: 3, syncMsMax: 400 });
   cluster.startAll();
   const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }];
-  const topic = { name: "t", numPartitions: -1, replicationFactor: -1, configs: [{ name: "min.insync.replicas", value: "2" }], assignments };
+  const topic = {
+    name: "t",
+    numPartitions: -1,
+    replicationFactor: -1,
+    configs: [{ name: "min.insync.replicas", value: "2" }],
+    assignments,
+  };
   world.wait(cluster.controller.change((context) => planCreateTopics(context, [topic])));
   const state = () => cluster.image.topic("t")!.partitions[0]!;
   const until = (isSo: () => boolean) => {

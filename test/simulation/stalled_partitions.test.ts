@@ -26,7 +26,14 @@ function stableAt(harness: ClusterHarness, id: number, topic: string): number {
 /** Broker 1 coordinates both state partitions; the first one needs broker 3, too. */
 function withTwoShards(): ClusterHarness {
   const harness = new ClusterHarness(1, 3, { "transaction.abort.timed.out.transaction.cleanup.interval.ms": "500" });
-  harness.createTopic(STATE_TOPIC, [[1, 3], [1, 2]], { "min.insync.replicas": "2" });
+  harness.createTopic(
+    STATE_TOPIC,
+    [
+      [1, 3],
+      [1, 2],
+    ],
+    { "min.insync.replicas": "2" },
+  );
   harness.createTopic("t", [[2]]);
   return harness;
 }
@@ -45,11 +52,23 @@ test("an EndTxn that cannot be stored gets a response, and is carried out when t
 
 test("a produce request times out for the partition that cannot commit, and only for that one", () => {
   const harness = new ClusterHarness(1, 3);
-  harness.createTopic("t", [[1, 2], [1, 3]], { "min.insync.replicas": "2" });
+  harness.createTopic(
+    "t",
+    [
+      [1, 2],
+      [1, 3],
+    ],
+    { "min.insync.replicas": "2" },
+  );
   harness.produce("t", "before");
   harness.node(3).kill();
   const partitionData = [0, 1].map((index) => ({ index, records: [makeBatch(["v"])] }));
-  const { responses } = harness.call(1, PRODUCE, { acks: -1, timeoutMs: 1_000, topicData: [{ name: "t", partitionData }] }, 12);
+  const { responses } = harness.call(
+    1,
+    PRODUCE,
+    { acks: -1, timeoutMs: 1_000, topicData: [{ name: "t", partitionData }] },
+    12,
+  );
   expect(responses[0]!.partitionResponses.map(({ errorCode }) => errorCode)).toEqual([0, ErrorCode.REQUEST_TIMED_OUT]);
 });
 
@@ -58,7 +77,12 @@ test("a produce request keeps its timeout while the transaction coordinator is s
   const { transactionalId, ...producer } = new TransactionSteps(harness, idIn(1), 1).who;
   harness.world.network.cut("n2", "n1");
   const records = [makeBatch(["v"], { ...producer, baseSequence: 0, attributes: TRANSACTIONAL_BIT })];
-  const body = { transactionalId, acks: -1, timeoutMs: 1_000, topicData: [{ name: "t", partitionData: [{ index: 0, records }] }] };
+  const body = {
+    transactionalId,
+    acks: -1,
+    timeoutMs: 1_000,
+    topicData: [{ name: "t", partitionData: [{ index: 0, records }] }],
+  };
   const { responses } = harness.world.wait(harness.world.connect("n2").call(PRODUCE, body, 12), 1_500);
   expect(responses[0]!.partitionResponses[0]!.errorCode).toBe(ErrorCode.REQUEST_TIMED_OUT);
 });
@@ -70,7 +94,10 @@ test("a coordinator loads its healthy partitions beside one that cannot commit",
   harness.createTopic("other", [[2]]);
   stuck.write("other", "v");
   harness.node(3).kill();
-  harness.world.connect("n1").call(END_TXN, { ...stuck.who, committed: true }, OLD_VERSIONS.endTxn).catch(() => {});
+  harness.world
+    .connect("n1")
+    .call(END_TXN, { ...stuck.who, committed: true }, OLD_VERSIONS.endTxn)
+    .catch(() => {});
   harness.world.time.advance(50);
   harness.restart(1);
   // Nobody asks for the second shard: only its load lets the open transaction time out.
@@ -114,8 +141,14 @@ test("a follower gets a fetch session although consumers hold them all", () => {
 
 test("a fetch error that persists is logged, once a minute", () => {
   const lines: object[] = [];
-  const warn = (message: string, fields?: object) => void (message === "replica fetches keep failing" && lines.push(fields!));
-  const harness = new ClusterHarness(1, 2, {}, { logger: () => ({ ...SILENT_LOGGER, warn, info() {}, debug() {}, error() {} }) });
+  const warn = (message: string, fields?: object) =>
+    void (message === "replica fetches keep failing" && lines.push(fields!));
+  const harness = new ClusterHarness(
+    1,
+    2,
+    {},
+    { logger: () => ({ ...SILENT_LOGGER, warn, info() {}, debug() {}, error() {} }) },
+  );
   const [{ image }, { take }] = [harness.node(1).store!, FollowedMetadata.prototype];
   // The leader does not learn of the topic, while its heartbeats go on.
   using _ = spyOn(FollowedMetadata.prototype, "take").mockImplementation(function (this: FollowedMetadata, ...commit) {

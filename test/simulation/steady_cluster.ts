@@ -17,12 +17,18 @@ const PROPERTIES = {
 
 export class SteadyCluster extends WholeCluster {
   constructor(world: World, options: ClusterOptions & Listeners) {
-    const failed = (error: Error) => void world.time.after(0, () => {
-      throw error;
-    });
+    const failed = (error: Error) =>
+      void world.time.after(0, () => {
+        throw error;
+      });
     super(world, {
-      failed, gaveUp: (_, error) => failed(error), ...options,
-      controllers: 1, isApart: true, sparesController: true, properties: { ...PROPERTIES, ...options.properties },
+      failed,
+      gaveUp: (_, error) => failed(error),
+      ...options,
+      controllers: 1,
+      isApart: true,
+      sparesController: true,
+      properties: { ...PROPERTIES, ...options.properties },
     });
   }
 

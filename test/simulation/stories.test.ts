@@ -4,22 +4,33 @@ import { shapeOf } from "./shapes.ts";
 import { runStory } from "./story.ts";
 
 // One of each shape. What a story has found becomes a test of its own: stories change with the product.
-test.each([1, 2, 3, 4, 5, 6])("all is well in the end of story %d", async (seed) => {
-  const story = { seed, ...shapeOf(seed), operations: 200 };
-  const report = await runStory(story);
-  expect(report.operations).toBeGreaterThanOrEqual(200);
-}, 120_000);
+test.each([1, 2, 3, 4, 5, 6])(
+  "all is well in the end of story %d",
+  async (seed) => {
+    const story = { seed, ...shapeOf(seed), operations: 200 };
+    const report = await runStory(story);
+    expect(report.operations).toBeGreaterThanOrEqual(200);
+  },
+  120_000,
+);
 
 test("the consume-transform-produce loop commits transactions", async () => {
   let transforms = 0;
-  for (let seed = 1; seed <= 6 && transforms === 0; seed++) ({ transforms } = await runStory({ seed, ...shapeOf(seed), operations: 200 }));
+  for (let seed = 1; seed <= 6 && transforms === 0; seed++)
+    ({ transforms } = await runStory({ seed, ...shapeOf(seed), operations: 200 }));
   expect(transforms).toBeGreaterThan(0);
 }, 120_000);
 
 test("one seed is one story, step for step", async () => {
   const tell = async () => {
     const lines: string[] = [];
-    const report = await runStory({ seed: 41, nodes: 3, controllers: "combined", operations: 200, tell: (line) => lines.push(line) });
+    const report = await runStory({
+      seed: 41,
+      nodes: 3,
+      controllers: "combined",
+      operations: 200,
+      tell: (line) => lines.push(line),
+    });
     return { lines, report };
   };
   const once = await tell();

@@ -77,18 +77,24 @@ const LOOK_MS = 50;
 const OPERATION_MS_MAX = 600;
 const PROPERTIES = {
   ...GROUP_PROPERTIES,
-  "auto.create.topics.enable": "false", "share.coordinator.state.topic.num.partitions": "2",
+  "auto.create.topics.enable": "false",
+  "share.coordinator.state.topic.num.partitions": "2",
   "min.insync.replicas": "2",
-  "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
+  "offsets.topic.num.partitions": "2",
+  "transaction.state.log.num.partitions": "2",
   "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
-  "log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": "1000", "log.cleaner.backoff.ms": "1000",
+  "log.initial.task.delay.ms": "0",
+  "log.retention.check.interval.ms": "1000",
+  "log.cleaner.backoff.ms": "1000",
   "log.cleaner.dedupe.buffer.size": "2097152",
 };
 
 /** Who was away for some seconds needs a snapshot, and gets it in pieces. */
 const SHORT_METADATA_LOG = {
-  "metadata.log.max.record.bytes.between.snapshots": "2000", "metadata.max.retention.bytes": "1",
-  "metadata.log.segment.ms": "500", "controller.quorum.fetch.snapshot.max.bytes": "2000",
+  "metadata.log.max.record.bytes.between.snapshots": "2000",
+  "metadata.max.retention.bytes": "1",
+  "metadata.log.segment.ms": "500",
+  "controller.quorum.fetch.snapshot.max.bytes": "2000",
 };
 /** Some batches each: cuts and losses of power meet rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
@@ -103,7 +109,8 @@ const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
   // No property says this, and a story's load would seldom make a journal, or hold a segment's tail in memory.
   const journal = { ...JOURNAL_DEFAULTS };
-  if (options.seed % 3 === 0) Object.assign(JOURNAL_DEFAULTS, { sharingLogsMin: 1, sharedSyncsMin: 0, heldFromBytes: 0 });
+  if (options.seed % 3 === 0)
+    Object.assign(JOURNAL_DEFAULTS, { sharingLogsMin: 1, sharedSyncsMin: 0, heldFromBytes: 0 });
   using _restored = { [Symbol.dispose]: () => void Object.assign(JOURNAL_DEFAULTS, journal) };
   const story = new Story(options);
   const unheard: unknown[] = [];
@@ -156,7 +163,7 @@ class Story {
       this.#world.network.settings = { ...CALM_NETWORK, latencyMsMin: 5, latencyMsMax: 150 };
     }
     this.#goal = options.operations;
-    const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`));
+    const chance = (this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`)));
     // Where nothing waits for the disk, a record is safe because several machines have it.
     const losesMemory = chance.is(0.3);
     this.#endsInDamage = options.controllers !== "steady" && chance.is(0.25);
@@ -188,22 +195,29 @@ class Story {
     this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
     this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
     // A controller ends when its disk is full: that is a death, too.
-    this.#filled = this.#whole === null || !losesMemory && chance.is(0.3) ? this.#cluster.machines : [];
+    this.#filled = this.#whole === null || (!losesMemory && chance.is(0.3)) ? this.#cluster.machines : [];
     this.#faults = new Faults({
-      cluster: this.#cluster, chance, losesMemory,
+      cluster: this.#cluster,
+      chance,
+      losesMemory,
       progress: () => this.#history.operations,
       tell: (line) => this.#tell(line),
       failed: (error) => this.#fail(error),
     });
-    this.#tier = !isTiered ? null : new StoryTier({
-      cluster: this.#cluster, caller: this.#caller("tiered keeper"), brokers: nodes, replicasMin: this.#replicasMin,
-      restart: (id) => this.#faults.restart(this.#cluster.nodes[id - 1]!),
-      tell: (line) => this.#tell(line),
-      failed: (error) => this.#fail(error),
-      step: () => this.#step(),
-      endsInDamage: this.#endsInDamage,
-      isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
-    });
+    this.#tier = !isTiered
+      ? null
+      : new StoryTier({
+          cluster: this.#cluster,
+          caller: this.#caller("tiered keeper"),
+          brokers: nodes,
+          replicasMin: this.#replicasMin,
+          restart: (id) => this.#faults.restart(this.#cluster.nodes[id - 1]!),
+          tell: (line) => this.#tell(line),
+          failed: (error) => this.#fail(error),
+          step: () => this.#step(),
+          endsInDamage: this.#endsInDamage,
+          isAtRest: () => this.#cluster.whatIsMissing() === "" && this.#whatIsMissing() === "",
+        });
   }
 
   /** The story ends with this, after the event at hand. */
@@ -253,13 +267,17 @@ class Story {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
       const isFalseAlarm = message === DAMAGE_MESSAGE && this.#endsInRot && !this.#hasRotted;
-      if (isFalseAlarm || this.#isUnexplained(name, line) || MISTAKE.test(line)) this.#wrong ??= new Violation(`${name} logs: ${line}`);
+      if (isFalseAlarm || this.#isUnexplained(name, line) || MISTAKE.test(line))
+        this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };
     return { info, warn, error: warn, debug() {} };
   }
 
   #isUnexplained(name: string, line: string): boolean {
-    return codesIn(line).length > 0 && this.#cluster.machines.find((each) => each.name === name)?.injected.explains(line) !== true;
+    return (
+      codesIn(line).length > 0 &&
+      this.#cluster.machines.find((each) => each.name === name)?.injected.explains(line) !== true
+    );
   }
 
   run(): StoryReport {
@@ -287,13 +305,19 @@ class Story {
     this.#checkDirectories();
     this.#tier?.end();
     return {
-      operations: this.#history.operations, events: time.events, messages: network.messages, faults: this.#faults.count,
-      elections: this.#whole?.invariants.elections ?? 0, transforms: this.#output.commits, simulatedMs: time.nowMs,
+      operations: this.#history.operations,
+      events: time.events,
+      messages: network.messages,
+      faults: this.#faults.count,
+      elections: this.#whole?.invariants.elections ?? 0,
+      transforms: this.#output.commits,
+      simulatedMs: time.nowMs,
     };
   }
 
   #checkDirectories(): void {
-    const errors = this.#cluster.machines.flatMap((machine) => machine.checkErrors())
+    const errors = this.#cluster.machines
+      .flatMap((machine) => machine.checkErrors())
       .filter((error) => !this.#flipped.some((each) => each.explains(error)));
     if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
@@ -305,28 +329,35 @@ class Story {
   /** The next `#comeToRest` does. */
   #waitFor(name: string, work: Promise<void>): void {
     this.#busy.add(name);
-    work.then(() => this.#busy.delete(name), (error: unknown) => this.#fail(error));
+    work.then(
+      () => this.#busy.delete(name),
+      (error: unknown) => this.#fail(error),
+    );
   }
 
   /** Hung fsyncs and held packets outlast the calm. */
   #settle(): void {
     const { time } = this.#world;
-    for (const endMs = Math.max(this.#faults.lateUntilMs, this.#faults.hungUntilMs) + SETTLE_MS; time.nowMs < endMs;) this.#step();
+    for (const endMs = Math.max(this.#faults.lateUntilMs, this.#faults.hungUntilMs) + SETTLE_MS; time.nowMs < endMs;)
+      this.#step();
     this.#comeToRest();
   }
 
   #rot(actors: readonly StoryClient[]): void {
     this.#settle();
     this.#hasRotted = true;
-    const flipped = this.#flipped = rot(this.#cluster, this.#chance);
+    const flipped = (this.#flipped = rot(this.#cluster, this.#chance));
     for (const each of flipped) {
       this.#invariants.rotted(each);
       this.#tell(each.told);
     }
     const caller = this.#caller("waiter");
-    this.#waitFor("a flipped bit", (async () => {
-      while (!flipped.every((each) => each.isOver())) await caller.pause();
-    })());
+    this.#waitFor(
+      "a flipped bit",
+      (async () => {
+        while (!flipped.every((each) => each.isOver())) await caller.pause();
+      })(),
+    );
     if (flipped.every(({ isChecksummed }) => isChecksummed)) {
       this.#goal = this.#history.operations + LATER_OPERATIONS;
       this.#play(actors);
@@ -336,11 +367,16 @@ class Story {
 
   #hitOneMachine(): void {
     this.#settle();
-    this.#waitFor("a bystander", hitOneMachine({
-      cluster: this.#cluster, chance: this.#chance, history: this.#history,
-      tell: (line) => this.#tell(line),
-      failed: (error) => this.#fail(error),
-    }));
+    this.#waitFor(
+      "a bystander",
+      hitOneMachine({
+        cluster: this.#cluster,
+        chance: this.#chance,
+        history: this.#history,
+        tell: (line) => this.#tell(line),
+        failed: (error) => this.#fail(error),
+      }),
+    );
     this.#comeToRest();
   }
 
@@ -378,7 +414,8 @@ class Story {
   async #createTopic(): Promise<void> {
     const { nodes } = this.#options;
     const assignments = Array.from({ length: PARTITIONS }, (_, index) =>
-      Array.from({ length: REPLICAS }, (__, at) => 1 + (index + at) % nodes));
+      Array.from({ length: REPLICAS }, (__, at) => 1 + ((index + at) % nodes)),
+    );
     const isShort = this.#world.random("segments").below(3) === 0;
     const caller = this.#caller("founder");
     await createTopic(caller, TOPIC, assignments, { "min.insync.replicas": "2", ...(isShort && SHORT_SEGMENTS) });
@@ -390,7 +427,11 @@ class Story {
   // Clients
 
   #caller(name: string): Caller {
-    return new Caller(this.#world, name, this.#cluster.nodes.map((node) => node.name));
+    return new Caller(
+      this.#world,
+      name,
+      this.#cluster.nodes.map((node) => node.name),
+    );
   }
 
   #actors(): StoryClient[] {
@@ -404,9 +445,17 @@ class Story {
       return client(`p${id}`, (chance) => producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`));
     });
     const transactions = [1, 2].map((id) => {
-      const producer = new TransactionalProducer(caller(`x${id}`), history, `x${id}`, id === 2 || this.#metadataVersion !== undefined);
+      const producer = new TransactionalProducer(
+        caller(`x${id}`),
+        history,
+        `x${id}`,
+        id === 2 || this.#metadataVersion !== undefined,
+      );
       return client(`x${id}`, (chance) => {
-        const sends = Array.from({ length: 1 + chance.below(4) }, () => ({ partition: chance.below(PARTITIONS), value: `x${id}-${count++}` }));
+        const sends = Array.from({ length: 1 + chance.below(4) }, () => ({
+          partition: chance.below(PARTITIONS),
+          value: `x${id}-${count++}`,
+        }));
         return producer.run(sends, chance.is(0.7), chance.below(SEND_PAUSE_MS_MAX));
       });
     });
@@ -416,14 +465,19 @@ class Story {
     const reader = new Reader(caller("reader"), history);
     const committer = new Committer(caller("committer"), "g");
     return [
-      ...producers, ...transactions.map((each) => ({ ...each, goesOn })),
+      ...producers,
+      ...transactions.map((each) => ({ ...each, goesOn })),
       client("hasty", (chance) => hasty.produce(chance.below(PARTITIONS), chance)),
       client("reader", (chance) => reader.read(chance.below(PARTITIONS))),
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
       ...(this.#tier === null ? [] : [this.#tier.client]),
       ...moreClients({
-        nodes, caller, isOver: () => this.#isDone, filled: this.#filled, replicasMin: this.#replicasMin,
+        nodes,
+        caller,
+        isOver: () => this.#isDone,
+        filled: this.#filled,
+        replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
       }),
@@ -437,14 +491,22 @@ class Story {
     const transforming = this.#chance.one(protocols);
     return protocols.map((protocol) => {
       const group = new StoryGroup({
-        protocol, partitions: Array.from({ length: PARTITIONS }, (_, index) => index), bumpsEpochs: hasFeatures,
-        history: this.#history, output: protocol === transforming ? this.#output : null,
-        caller: (name) => this.#caller(name), isOver: () => this.#isDone,
+        protocol,
+        partitions: Array.from({ length: PARTITIONS }, (_, index) => index),
+        bumpsEpochs: hasFeatures,
+        history: this.#history,
+        output: protocol === transforming ? this.#output : null,
+        caller: (name) => this.#caller(name),
+        isOver: () => this.#isDone,
       });
       const check = async (): Promise<void> => {
         this.#finalOffsets = await group.offsets();
       };
-      return { name: `${protocol} group`, act: (chance) => group.run(chance), ...(protocol === transforming && { check }) };
+      return {
+        name: `${protocol} group`,
+        act: (chance) => group.run(chance),
+        ...(protocol === transforming && { check }),
+      };
     });
   }
 
@@ -456,7 +518,8 @@ class Story {
       await act(chance);
       this.#history.operations++;
       this.#invariants.check(this.#cluster);
-      for (const node of this.#cluster.nodes) if (node.store !== null) this.#whole?.invariants.saw(node.name, node.store.image);
+      for (const node of this.#cluster.nodes)
+        if (node.store !== null) this.#whole?.invariants.saw(node.name, node.store.image);
     }
     this.#busy.delete(name);
   }
@@ -467,7 +530,9 @@ class Story {
 
   #tellPartitions(): void {
     for (const { name, partitions } of this.#cluster.image.topics()) {
-      partitions.forEach(({ directories: _, ...state }, index) => this.#tell(`${name}-${index}: ${JSON.stringify(state)}`));
+      partitions.forEach(({ directories: _, ...state }, index) =>
+        this.#tell(`${name}-${index}: ${JSON.stringify(state)}`),
+      );
     }
   }
 
@@ -490,7 +555,9 @@ class Story {
         if (partition?.isLed !== true) return `${where} has no leader`;
         if (partition.highWatermark < partition.log.logEndOffset) return `${where} is not committed to its end`;
         if (partition.lastStableOffset < partition.highWatermark) return `${where} holds an open transaction`;
-        const ends = replicas.map((id) => nodes[id - 1]!.store?.partitions.openedAt(topic.name, index)?.log.logEndOffset);
+        const ends = replicas.map(
+          (id) => nodes[id - 1]!.store?.partitions.openedAt(topic.name, index)?.log.logEndOffset,
+        );
         if (ends.some((end) => end !== ends[0])) return `the logs of ${where} end at ${ends.join()}`;
       }
     }

@@ -18,32 +18,38 @@ function setTiered({ cluster, world }: ClusterHarness, value: string): void {
 
 function earliestError(harness: ClusterHarness): number {
   const topics = [{ name: "t", partitions: [{ partitionIndex: 0, timestamp: -2 }] }];
-  return harness.call(1, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics }).topics[0]!.partitions[0]!.errorCode;
+  return harness.call(1, LIST_OFFSETS, { replicaId: -1, isolationLevel: 0, topics }).topics[0]!.partitions[0]!
+    .errorCode;
 }
 
-test.each(["while it runs", "before its start"])("a broker holds no replica of a topic that became tiered %s", (when) => {
-  const harness = new ClusterHarness(61, 2);
-  harness.createTopic("t", [[1, 2]]);
-  harness.createTopic("plain", [[1, 2]]);
-  harness.produce("t", "one");
-  setTiered(harness, "true");
-  if (when === "before its start") for (const id of [1, 2]) harness.restart(id);
-  harness.until(() => harness.partition("t").leader === -1); // both brokers report the replica as lost
+test.each(["while it runs", "before its start"])(
+  "a broker holds no replica of a topic that became tiered %s",
+  (when) => {
+    const harness = new ClusterHarness(61, 2);
+    harness.createTopic("t", [[1, 2]]);
+    harness.createTopic("plain", [[1, 2]]);
+    harness.produce("t", "one");
+    setTiered(harness, "true");
+    if (when === "before its start") for (const id of [1, 2]) harness.restart(id);
+    harness.until(() => harness.partition("t").leader === -1); // both brokers report the replica as lost
 
-  expect([ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NOT_LEADER_OR_FOLLOWER] as number[]).toContain(earliestError(harness));
-  for (const id of [1, 2]) {
-    const { partitions, problems } = harness.node(id).store!;
-    expect(partitions.find("t", 0)).toBeUndefined();
-    expect(problems.list(10).problems).toMatchObject([{ kind: "topic_not_supported", level: "error", topic: "t" }]);
-    expect(harness.foldersAt(id, "t")).toEqual(["t-0"]);
-  }
-  expect(harness.produce("plain", "served").errorCode).toBe(0);
+    expect([ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NOT_LEADER_OR_FOLLOWER] as number[]).toContain(
+      earliestError(harness),
+    );
+    for (const id of [1, 2]) {
+      const { partitions, problems } = harness.node(id).store!;
+      expect(partitions.find("t", 0)).toBeUndefined();
+      expect(problems.list(10).problems).toMatchObject([{ kind: "topic_not_supported", level: "error", topic: "t" }]);
+      expect(harness.foldersAt(id, "t")).toEqual(["t-0"]);
+    }
+    expect(harness.produce("plain", "served").errorCode).toBe(0);
 
-  setTiered(harness, "false");
-  expect(harness.produce("t", "two").errorCode).toBe(0);
-  harness.untilIsr("t", [1, 2]);
-  for (const id of [1, 2]) {
-    expect(harness.valuesAt(id, "t")).toEqual(["one", "two"]);
-    expect(harness.node(id).store!.problems.list(10).problems).toEqual([]);
-  }
-});
+    setTiered(harness, "false");
+    expect(harness.produce("t", "two").errorCode).toBe(0);
+    harness.untilIsr("t", [1, 2]);
+    for (const id of [1, 2]) {
+      expect(harness.valuesAt(id, "t")).toEqual(["one", "two"]);
+      expect(harness.node(id).store!.problems.list(10).problems).toEqual([]);
+    }
+  },
+);

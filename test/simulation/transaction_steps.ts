@@ -2,7 +2,10 @@
 import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
-import { addPartitionsToTxnRequest, addPartitionsToTxnResponse } from "../../engine/core/wire/api/24_add_partitions_to_txn.ts";
+import {
+  addPartitionsToTxnRequest,
+  addPartitionsToTxnResponse,
+} from "../../engine/core/wire/api/24_add_partitions_to_txn.ts";
 import { endTxnRequest, endTxnResponse } from "../../engine/core/wire/api/26_end_txn.ts";
 import { makeBatch } from "../support/log_harness.ts";
 import type { ClusterHarness } from "./cluster_harness.ts";
@@ -27,7 +30,9 @@ export class TransactionSteps {
   constructor(harness: ClusterHarness, transactionalId: string, statePartition = 0, transactionTimeoutMs = 60_000) {
     this.#harness = harness;
     this.#statePartition = statePartition;
-    const { producerEpoch, producerId } = this.#retry(() => harness.call(this.#coordinator, INIT, { transactionalId, transactionTimeoutMs }));
+    const { producerEpoch, producerId } = this.#retry(() =>
+      harness.call(this.#coordinator, INIT, { transactionalId, transactionTimeoutMs }),
+    );
     this.who = { transactionalId, producerId, producerEpoch };
   }
 
@@ -40,7 +45,9 @@ export class TransactionSteps {
     const harness = this.#harness;
     const { producerEpoch, producerId, transactionalId } = this.who;
     const added = {
-      v3AndBelowTransactionalId: transactionalId, v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch,
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowProducerEpoch: producerEpoch,
       v3AndBelowTopics: [{ name: topic, partitions: [0] }],
     };
     this.#retry(() => {
@@ -49,8 +56,17 @@ export class TransactionSteps {
     });
     const baseSequence = this.#sequences.get(topic) ?? 0;
     const records = [makeBatch([value], { producerEpoch, producerId, baseSequence, attributes: TRANSACTIONAL_BIT })];
-    const body = { transactionalId, acks: 1, timeoutMs: 5_000, topicData: [{ name: topic, partitionData: [{ index: 0, records }] }] };
-    this.#retry(() => harness.call(harness.partition(topic).leader, PRODUCE, body, OLD_VERSIONS.produce).responses[0]!.partitionResponses[0]!);
+    const body = {
+      transactionalId,
+      acks: 1,
+      timeoutMs: 5_000,
+      topicData: [{ name: topic, partitionData: [{ index: 0, records }] }],
+    };
+    this.#retry(
+      () =>
+        harness.call(harness.partition(topic).leader, PRODUCE, body, OLD_VERSIONS.produce).responses[0]!
+          .partitionResponses[0]!,
+    );
     this.#sequences.set(topic, baseSequence + 1);
   }
 

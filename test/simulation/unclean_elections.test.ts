@@ -64,23 +64,31 @@ const electUnclean = (harness: ClusterHarness, at: number) =>
 const strayTextAt = (harness: ClusterHarness, id: number) => {
   const { disk } = harness.node(id);
   const folders = harness.foldersAt(id, "t").filter((name) => name.endsWith("-stray"));
-  return Buffer.concat(folders.flatMap((name) => disk.list(`/data/${name}`).map((file) => disk.readAll(`/data/${name}/${file}`)!))).toString();
+  return Buffer.concat(
+    folders.flatMap((name) => disk.list(`/data/${name}`).map((file) => disk.readAll(`/data/${name}/${file}`)!)),
+  ).toString();
 };
 
-test.each([0, 1])("a follower whose log starts at %i sets aside the committed records that its leader has lost", (offset) => {
-  const harness = new ClusterHarness(33, 2);
-  harness.createTopic("t", [[1, 2]], { "segment.ms": "1" });
-  for (const value of ["first", "second", "third"]) harness.produce("t", value);
-  harness.call(1, DELETE_RECORDS, { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset }] }], timeoutMs: 5_000 });
-  for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
-  harness.node(1).disk.removeTree("/data/t-0");
-  harness.node(1).watch.forgetEnds();
-  harness.world.wait(harness.node(1).start());
-  expect(electUnclean(harness, 1)).toBe(ErrorCode.NONE);
-  harness.world.wait(harness.node(2).start());
-  harness.until(() => harness.partition("t").isr.length === 2);
-  expect(strayTextAt(harness, 2)).toMatch(/second.*third/s);
-});
+test.each([0, 1])(
+  "a follower whose log starts at %i sets aside the committed records that its leader has lost",
+  (offset) => {
+    const harness = new ClusterHarness(33, 2);
+    harness.createTopic("t", [[1, 2]], { "segment.ms": "1" });
+    for (const value of ["first", "second", "third"]) harness.produce("t", value);
+    harness.call(1, DELETE_RECORDS, {
+      topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset }] }],
+      timeoutMs: 5_000,
+    });
+    for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
+    harness.node(1).disk.removeTree("/data/t-0");
+    harness.node(1).watch.forgetEnds();
+    harness.world.wait(harness.node(1).start());
+    expect(electUnclean(harness, 1)).toBe(ErrorCode.NONE);
+    harness.world.wait(harness.node(2).start());
+    harness.until(() => harness.partition("t").isr.length === 2);
+    expect(strayTextAt(harness, 2)).toMatch(/second.*third/s);
+  },
+);
 
 test("a broker without its own metadata log deletes no replica on the word of another", () => {
   const harness = new ClusterHarness(34, 2);

@@ -18,7 +18,9 @@ export class WatchedClock implements Clock {
   every = (ms: number, action: () => void) => this.#watch("every", ms, action);
 
   pending(kind: TimerKind): string[] {
-    return [...this.#timers].filter((timer) => timer.kind === kind).map(({ ms, origin }) => `${ms} ms: ${String(origin)}`);
+    return [...this.#timers]
+      .filter((timer) => timer.kind === kind)
+      .map(({ ms, origin }) => `${ms} ms: ${String(origin)}`);
   }
 
   #watch(kind: TimerKind, ms: number, action: () => void): Cancel {

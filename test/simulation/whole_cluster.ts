@@ -70,12 +70,16 @@ export class WholeCluster {
     const voting = seats.filter(({ controllerHost }) => controllerHost !== null);
     this.sparesController = options.sparesController === true;
     const isSpared = (seat: Seat) => this.sparesController && seat.brokerHost === null;
-    this.#all = seats.map((seat) => new WholeNode(world, {
-      ...options, seat,
-      ...(isSpared(seat) && { syncMsMax: 0 }),
-      config: configFrom(propertiesOf(seat, voting, options)),
-      opened: (node, quorum) => this.#watch(node, quorum),
-    }));
+    this.#all = seats.map(
+      (seat) =>
+        new WholeNode(world, {
+          ...options,
+          seat,
+          ...(isSpared(seat) && { syncMsMax: 0 }),
+          config: configFrom(propertiesOf(seat, voting, options)),
+          opened: (node, quorum) => this.#watch(node, quorum),
+        }),
+    );
     this.machines = this.#all.filter(({ seat }) => !isSpared(seat));
     this.nodes = this.#all.slice(0, options.brokers);
     this.controllers = this.#all.filter(({ seat }) => voting.includes(seat));
@@ -100,12 +104,22 @@ export class WholeCluster {
 
   /** The node's next start has these properties too. */
   reconfigure(node: WholeNode, more: Readonly<Record<string, string>>): void {
-    node.config = configFrom({ ...propertiesOf(node.seat, this.controllers.map(({ seat }) => seat), this.#options), ...more });
+    node.config = configFrom({
+      ...propertiesOf(
+        node.seat,
+        this.controllers.map(({ seat }) => seat),
+        this.#options,
+      ),
+      ...more,
+    });
   }
 
   /** Copies of all disks as they are now, on another network and with the same bucket. A snapshot keeps the inodes. */
   clone(kind: "files" | "snapshot"): WholeCluster {
-    const clone = new WholeCluster(new World(this.world.seed + CLONE_SEEDS, this.world.bucket), { ...this.#options, logger: () => SILENT_LOGGER });
+    const clone = new WholeCluster(new World(this.world.seed + CLONE_SEEDS, this.world.bucket), {
+      ...this.#options,
+      logger: () => SILENT_LOGGER,
+    });
     for (const [at, node] of clone.#all.entries()) node.copyDiskOf(this.#all[at]!, kind);
     return clone;
   }
@@ -152,8 +166,16 @@ function firstDirectoryOf(id: number) {
 function seatsOf({ brokers, controllers, isApart = false, sparesController = false }: WholeClusterOptions): Seat[] {
   const ids = (length: number, first: number) => Array.from({ length }, (_, at) => first + at);
   return [
-    ...ids(brokers, 1).map((id) => ({ id, brokerHost: `n${id}`, controllerHost: isApart || id > controllers ? null : `c${id}` })),
-    ...ids(isApart ? controllers : 0, FIRST_LONE_ID).map((id) => ({ id, brokerHost: null, controllerHost: sparesController ? CONTROLLER : `c${id}` })),
+    ...ids(brokers, 1).map((id) => ({
+      id,
+      brokerHost: `n${id}`,
+      controllerHost: isApart || id > controllers ? null : `c${id}`,
+    })),
+    ...ids(isApart ? controllers : 0, FIRST_LONE_ID).map((id) => ({
+      id,
+      brokerHost: null,
+      controllerHost: sparesController ? CONTROLLER : `c${id}`,
+    })),
   ];
 }
 
@@ -171,7 +193,10 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
     "controller.listener.enable": "true", // else a combined node that is alone runs without a quorum
     "controller.listener.names": LISTENER,
     ...(options.hasChangeableVoters === true
-      ? { "controller.quorum.bootstrap.servers": voting.map(addressOf).join(), "controller.quorum.auto.join.enable": "true" }
+      ? {
+          "controller.quorum.bootstrap.servers": voting.map(addressOf).join(),
+          "controller.quorum.auto.join.enable": "true",
+        }
       : { "controller.quorum.voters": voting.map((each) => `${each.id}@${addressOf(each)}`).join() }),
     ...options.properties,
   };

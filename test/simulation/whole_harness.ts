@@ -18,15 +18,30 @@ export class WholeHarness {
   constructor(options: Partial<WholeClusterOptions> = {}) {
     const failed = ({ message }: Error) => this.#wrong.push(message);
     this.cluster = new WholeCluster(this.world, {
-      brokers: 3, controllers: 3, syncMsMax: 3, failed, gaveUp: (_, error) => failed(error), ...options,
+      brokers: 3,
+      controllers: 3,
+      syncMsMax: 3,
+      failed,
+      gaveUp: (_, error) => failed(error),
+      ...options,
     });
-    this.caller = new Caller(this.world, "client", this.cluster.nodes.map(({ name }) => name));
+    this.caller = new Caller(
+      this.world,
+      "client",
+      this.cluster.nodes.map(({ name }) => name),
+    );
     this.cluster.startAll();
   }
 
   /** With one partition. */
   createTopic(name: string, brokerIds: readonly number[]): void {
-    const topic = { name, numPartitions: -1, replicationFactor: -1, configs: [], assignments: [{ partitionIndex: 0, brokerIds }] };
+    const topic = {
+      name,
+      numPartitions: -1,
+      replicationFactor: -1,
+      configs: [],
+      assignments: [{ partitionIndex: 0, brokerIds }],
+    };
     this.world.wait(this.caller.anybody(CREATE, { topics: [topic], timeoutMs: 3_000 }));
     this.until(() => this.cluster.image.topic(name) !== undefined);
   }

@@ -58,7 +58,12 @@ export class WholeNode extends Machine {
 
   constructor(world: World, options: WholeNodeOptions) {
     const { brokerHost, controllerHost, id } = options.seat;
-    super(world, id, [brokerHost, controllerHost].filter((host) => host !== null), options);
+    super(
+      world,
+      id,
+      [brokerHost, controllerHost].filter((host) => host !== null),
+      options,
+    );
     this.seat = options.seat;
     this.#options = options;
   }
@@ -73,7 +78,7 @@ export class WholeNode extends Machine {
 
   /** On a new disk. `controls`: the first voters, where they can change. */
   format(directoryId: Uuid, controls: readonly ControlRecord[] = []): void {
-    const disk = this.disk = this.newDisk();
+    const disk = (this.disk = this.newDisk());
     this.directoryId = directoryId;
     disk.makeDirectory(DATA_DIR);
     const parts = { disk, clock: new SimulatedClock(this.world.time, NOW), random: this.world.random("format") };
@@ -87,7 +92,7 @@ export class WholeNode extends Machine {
   }
 
   copyDiskOf({ directoryId, disk: original }: WholeNode, kind: "files" | "snapshot"): void {
-    const [from, to] = [original.kill(), this.disk = this.newDisk()];
+    const [from, to] = [original.kill(), (this.disk = this.newDisk())];
     const copy = (dir: string): void => {
       to.makeDirectory(dir);
       for (const { isDirectory, name } of from.listEntries(dir)) {
@@ -105,12 +110,16 @@ export class WholeNode extends Machine {
     if (this.isUp) return Promise.resolve(); // the supervisor was quicker
     const life = this.begin();
     const ready = Promise.withResolvers<void>();
-    const untilSignal = () => new Promise<void>((resolve) => {
-      if (life.isAlive()) this.#signal = resolve;
-      ready.resolve();
-    });
+    const untilSignal = () =>
+      new Promise<void>((resolve) => {
+        if (life.isAlive()) this.#signal = resolve;
+        ready.resolve();
+      });
     const served = this.#serve(life, untilSignal);
-    served.then(() => life.isAlive() && this.kill(), (error: Error) => life.isAlive() && this.#giveUp(error));
+    served.then(
+      () => life.isAlive() && this.kill(),
+      (error: Error) => life.isAlive() && this.#giveUp(error),
+    );
     return ready.promise;
   }
 
@@ -140,24 +149,27 @@ export class WholeNode extends Machine {
     const diskOf = (dir: string) => (dir === SECOND_DIR ? secondDisk! : disk);
     const objects = this.bucket.clientOf(this.name, parts.clock);
     const clock = new WatchedClock(parts.clock);
-    const node = await startNode({ ...parts, clock, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects }, {
-      config: this.config ?? this.#options.config,
-      dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
-      logger: parts.logger,
-      events: {
-        controllerOpened: (controller) => {
-          if (!isAlive()) return;
-          this.controller = controller;
-          this.#options.opened(this, controller.quorum);
+    const node = await startNode(
+      { ...parts, clock, hostName: this.name, diskOf, netOf, dialerOf: netOf, objects },
+      {
+        config: this.config ?? this.#options.config,
+        dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
+        logger: parts.logger,
+        events: {
+          controllerOpened: (controller) => {
+            if (!isAlive()) return;
+            this.controller = controller;
+            this.#options.opened(this, controller.quorum);
+          },
+          storeOpened: (store) => {
+            if (!isAlive()) throw new Error("this process is dead");
+            this.store = store;
+            this.watch.opened(store);
+          },
+          storeClosing: (store) => isAlive() && this.watch.closing(store),
         },
-        storeOpened: (store) => {
-          if (!isAlive()) throw new Error("this process is dead");
-          this.store = store;
-          this.watch.opened(store);
-        },
-        storeClosing: (store) => isAlive() && this.watch.closing(store),
       },
-    });
+    );
     if (!isAlive()) return node.member?.stop();
     this.member = node.member;
     this.broker = node.broker;

@@ -109,7 +109,9 @@ export class SimulatedNode {
 
   /** `more`: properties of this start alone. */
   start(more: Readonly<Record<string, string>> = {}): void {
-    const properties = new Map(Object.entries({ listeners: `PLAINTEXT://${this.name}:${PORT}`, ...this.#properties, ...more }));
+    const properties = new Map(
+      Object.entries({ listeners: `PLAINTEXT://${this.name}:${PORT}`, ...this.#properties, ...more }),
+    );
     const { config, problems } = parseBrokerConfig(properties);
     if (config === null) throw new Error(problems.join("\n"));
     const clock = new SimulatedClock(this.#world.time, NOW);
@@ -118,7 +120,14 @@ export class SimulatedNode {
     this.#clock = clock;
     const [{ disk }, net] = [this, this.#world.network.host(this.name)];
     const objects = this.#world.bucket.clientOf(this.name, clock);
-    const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net, objects };
+    const platform = {
+      ...parts,
+      hostName: this.name,
+      diskOf: () => disk,
+      netOf: () => net,
+      dialerOf: () => net,
+      objects,
+    };
     this.#node = this.#world.wait(startNode(platform, { config, dirs: [DATA_DIR], logger: this.#logger }));
     this.broker = this.#node.broker;
     this.store = this.broker!.store;

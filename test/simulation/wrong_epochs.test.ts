@@ -35,7 +35,9 @@ function expectIsrMoves(harness: WholeHarness, leader: WholeNode, follower: Whol
 }
 
 test.each([
-  ["broker", "log"], ["broker", "snapshot"], ["voter", "log"],
+  ["broker", "log"],
+  ["broker", "snapshot"],
+  ["voter", "log"],
 ])("a leader that is a %s heals its epoch from the controller's %s, for good", (kind, from) => {
   using started = spyOn(QuorumObserver.prototype, "start");
   const properties = from === "log" ? {} : { "metadata.log.max.record.bytes.between.snapshots": "1" };
@@ -45,7 +47,8 @@ test.each([
   harness.createTopic("t", [leader.id, follower.id]);
   expectIsrMoves(harness, leader, follower);
   world.wait(follower.stop());
-  const observerOf = () => (started.mock.contexts as QuorumObserver[]).find(({ image }) => image === leader.store!.image)!;
+  const observerOf = () =>
+    (started.mock.contexts as QuorumObserver[]).find(({ image }) => image === leader.store!.image)!;
   corrupt(harness, leader, leader.quorum ?? observerOf());
   world.wait(follower.start());
   harness.until(() => cluster.image.topic("t")!.partitions[0]!.leader === leader.id);

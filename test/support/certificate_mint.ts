@@ -54,20 +54,36 @@ export class CertificateMint {
     const [algorithm, size] = key.split(":") as [string, string?];
     // RSA keys are slow to make, and so are shared.
     const keyPath = join(this.#folder, `${algorithm === "RSA" ? size : name}.key`);
-    const option = size === undefined ? [] : ["-pkeyopt", `${algorithm === "EC" ? "ec_paramgen_curve" : "rsa_keygen_bits"}:${size}`];
-    let pem = execFileSync("openssl", [
-      "req", "-x509", "-config", "/dev/null", "-subj", subject, ...flags,
-      ...existsSync(keyPath) ? ["-key", keyPath] : ["-newkey", algorithm.toLowerCase(), ...option, "-nodes", "-keyout", keyPath],
-      ...by === null ? [] : ["-CA", this.path(by), "-CAkey", this.path(by)],
-      ...["subjectKeyIdentifier=hash", ...extensions].flatMap((extension) => ["-addext", extension]),
-    ], { encoding: "latin1", stdio: "pipe" });
+    const option =
+      size === undefined ? [] : ["-pkeyopt", `${algorithm === "EC" ? "ec_paramgen_curve" : "rsa_keygen_bits"}:${size}`];
+    let pem = execFileSync(
+      "openssl",
+      [
+        "req",
+        "-x509",
+        "-config",
+        "/dev/null",
+        "-subj",
+        subject,
+        ...flags,
+        ...(existsSync(keyPath)
+          ? ["-key", keyPath]
+          : ["-newkey", algorithm.toLowerCase(), ...option, "-nodes", "-keyout", keyPath]),
+        ...(by === null ? [] : ["-CA", this.path(by), "-CAkey", this.path(by)]),
+        ...["subjectKeyIdentifier=hash", ...extensions].flatMap((extension) => ["-addext", extension]),
+      ],
+      { encoding: "latin1", stdio: "pipe" },
+    );
     if (edit !== undefined) {
       const [original, signatureAlgorithm] = split(new X509Certificate(pem).raw);
       const fields = split(original!);
       edit(fields);
       const signed = element(0x30, ...fields);
       const signature = sign("sha256", signed, readFileSync(by === null ? keyPath : this.path(by)));
-      pem = pemBlock("CERTIFICATE", element(0x30, signed, signatureAlgorithm!, element(3, Buffer.of(0), signature)).toString("base64"));
+      pem = pemBlock(
+        "CERTIFICATE",
+        element(0x30, signed, signatureAlgorithm!, element(3, Buffer.of(0), signature)).toString("base64"),
+      );
     }
     writeFileSync(this.path(name), readFileSync(keyPath, "latin1") + pem);
   }

@@ -8,7 +8,8 @@ const codecs = new NativeCodecs();
 /** The errors that `millrace check` reports of one node's data directories. */
 export function checkErrors(dirs: readonly string[], disk: Disk = systemDisk({ readOnly: true })): string[] {
   const metadataDir = findMetadataDir(disk, dirs);
-  return dirs.flatMap((dir) => directoryProblems(disk, dir, metadataDir, { codecs }))
+  return dirs
+    .flatMap((dir) => directoryProblems(disk, dir, metadataDir, { codecs }))
     .filter(({ severity }) => severity === "error")
     .map(({ message, path }) => `${path}: ${message}`);
 }

@@ -35,13 +35,18 @@ export function identityProvider(dir: string): IdentityProvider {
     keysUrl,
     propertiesFor: (...listeners) => ({
       "sasl.oauthbearer.jwks.endpoint.url": keysUrl.href,
-      ...Object.fromEntries(listeners.map((name) =>
-        [`listener.name.${name}.oauthbearer.sasl.server.callback.handler.class`, HANDLER])),
+      ...Object.fromEntries(
+        listeners.map((name) => [`listener.name.${name}.oauthbearer.sasl.server.callback.handler.class`, HANDLER]),
+      ),
     }),
     tokenOf(sub, alg = "RS256") {
       const iat = Math.floor(Date.now() / 1000);
-      const signed = [{ alg, kid: alg }, { sub, iat, exp: iat + 86_400 }]
-        .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+      const signed = [
+        { alg, kid: alg },
+        { sub, iat, exp: iat + 86_400 },
+      ]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+        .join(".");
       const signature = sign("sha256", Buffer.from(signed), { key: pairs[alg].privateKey, dsaEncoding: "ieee-p1363" });
       return `${signed}.${signature.toString("base64url")}`;
     },

@@ -57,7 +57,7 @@ export function oldWrapper(
 ): Uint8Array {
   const first = records[0]!.offset;
   const inner = records.map((record) =>
-    oldMessage(magic, { ...record, offset: magic === 0 ? record.offset : record.offset - first })
+    oldMessage(magic, { ...record, offset: magic === 0 ? record.offset : record.offset - first }),
   );
   const packed = codecs.compressNow(codec, Buffer.concat(inner)).slice();
   // What Java producers of format 0 did: the checksum covers the frame's magic, too.

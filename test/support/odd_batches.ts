@@ -114,18 +114,25 @@ const deltas = (...offsetDeltas: number[]): readonly OddRecord[] =>
   offsetDeltas.map((offsetDelta) => ({ offsetDelta }));
 
 /** `plain` in two streams, cut at `at`. */
-const twoStreams = (at: number) => (_: Uint8Array, plain: Uint8Array, codec: Codec): Uint8Array => {
-  if (codec === Codec.none) return plain;
-  return Buffer.concat([plain.subarray(0, at), plain.subarray(at)].map((part) => codecs.compressNow(codec, part)));
-};
-const cutOff = (bytes: number) => (packed: Uint8Array): Uint8Array => packed.subarray(0, packed.length - bytes);
-const followedBy = (...bytes: number[]) => (packed: Uint8Array): Uint8Array =>
-  Buffer.concat([packed, Uint8Array.from(bytes)]);
+const twoStreams =
+  (at: number) =>
+  (_: Uint8Array, plain: Uint8Array, codec: Codec): Uint8Array => {
+    if (codec === Codec.none) return plain;
+    return Buffer.concat([plain.subarray(0, at), plain.subarray(at)].map((part) => codecs.compressNow(codec, part)));
+  };
+const cutOff =
+  (bytes: number) =>
+  (packed: Uint8Array): Uint8Array =>
+    packed.subarray(0, packed.length - bytes);
+const followedBy =
+  (...bytes: number[]) =>
+  (packed: Uint8Array): Uint8Array =>
+    Buffer.concat([packed, Uint8Array.from(bytes)]);
 
 const LENGTH_OF_FIRST = 11;
 
 export const ODD_BATCHES: Readonly<Record<string, OddBatch>> = {
-  "right": {},
+  right: {},
   "one record": { records: [{}] },
 
   "max timestamp absent": { maxTimestamp: -1 },
@@ -144,10 +151,7 @@ export const ODD_BATCHES: Readonly<Record<string, OddBatch>> = {
   "a record before 1970": { records: second({ timestampDelta: -BASE_TIME - 1000 }) },
   "the broker's timestamp type": { attributes: batch.TIMESTAMP_TYPE_BIT },
   "the broker's timestamp type, no max": { attributes: batch.TIMESTAMP_TYPE_BIT, maxTimestamp: -1 },
-  "the broker's timestamp type, max far ahead": {
-    attributes: batch.TIMESTAMP_TYPE_BIT,
-    maxTimestamp: BASE_TIME * 2,
-  },
+  "the broker's timestamp type, max far ahead": { attributes: batch.TIMESTAMP_TYPE_BIT, maxTimestamp: BASE_TIME * 2 },
 
   "count too high": { count: 5, lastOffsetDelta: 4 },
   "count too high by one": { count: 4, lastOffsetDelta: 3 },
@@ -168,7 +172,14 @@ export const ODD_BATCHES: Readonly<Record<string, OddBatch>> = {
 
   "null key": { records: second({ key: null }) },
   "null value": { records: second({ value: null }) },
-  "header": { records: second({ headers: [{ key: "h", value: "x" }, { key: "", value: null }] }) },
+  header: {
+    records: second({
+      headers: [
+        { key: "h", value: "x" },
+        { key: "", value: null },
+      ],
+    }),
+  },
   "header key null": { records: second({ headers: [{ key: null, value: "x" }] }) },
   "header value length -2": { records: second({ headers: [{ key: "h", value: null, valueLength: -2 }] }) },
   "headers count negative": { records: second({ headersCount: -1 }) },
@@ -199,7 +210,9 @@ export const ODD_BATCHES: Readonly<Record<string, OddBatch>> = {
   "stream empty": { packed: () => new Uint8Array(0) },
   "stream of nothing": { packed: (_, plain, codec) => codecs.compressNow(codec, plain.subarray(0, 0)) },
   "stream of noise": { packed: (packed) => packed.map((_, index) => (index * 73 + 11) & 255) },
-  "stream damaged": { packed: (packed) => packed.map((byte, index) => (index === packed.length >> 1 ? byte ^ 0x55 : byte)) },
+  "stream damaged": {
+    packed: (packed) => packed.map((byte, index) => (index === packed.length >> 1 ? byte ^ 0x55 : byte)),
+  },
   "zero behind the stream": { packed: followedBy(0) },
   "bytes behind the stream": { packed: followedBy(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12) },
   "zeros behind the stream": { packed: followedBy(...new Array<number>(40).fill(0)) },

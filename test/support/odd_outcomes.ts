@@ -18,12 +18,12 @@ const late = (...blames: number[]): OddOutcome => ({ refused: "INVALID_TIMESTAMP
 
 export function outcomeIn(what: string, codec: CodecName): OddOutcome {
   const outcome = ODD_OUTCOMES[what]!;
-  return "all" in outcome ? outcome[codec] ?? outcome.all : outcome;
+  return "all" in outcome ? (outcome[codec] ?? outcome.all) : outcome;
 }
 
 /** By the names of ODD_BATCHES. */
 export const ODD_OUTCOMES: Readonly<Record<string, OddOutcome | ByCodec>> = {
-  "right": taken(BASE_TIME + 2000),
+  right: taken(BASE_TIME + 2000),
   "one record": taken(BASE_TIME),
   "max timestamp absent": taken(BASE_TIME + 2000),
   "max timestamp too small": taken(BASE_TIME + 2000),
@@ -59,7 +59,7 @@ export const ODD_OUTCOMES: Readonly<Record<string, OddOutcome | ByCodec>> = {
   "offset deltas negative": invalid(0),
   "null key": taken(BASE_TIME + 2000),
   "null value": taken(BASE_TIME + 2000),
-  "header": taken(BASE_TIME + 2000),
+  header: taken(BASE_TIME + 2000),
   "header key null": invalid(1),
   "header value length -2": invalid(1),
   "headers count negative": invalid(1),

@@ -53,11 +53,14 @@ export function oldLog(): OldLog {
     [Codec.none, Codec.zstd].map((codec) => {
       const made = make(4, true);
       records.push(...made);
-      const bytes = makeBatch(made.map(({ key, timestamp, value }) => ({
-        key: key == null ? null : Buffer.from(key),
-        value: value === null ? null : Buffer.from(value),
-        timestamp: timestamp!,
-      })), { codec });
+      const bytes = makeBatch(
+        made.map(({ key, timestamp, value }) => ({
+          key: key == null ? null : Buffer.from(key),
+          value: value === null ? null : Buffer.from(value),
+          timestamp: timestamp!,
+        })),
+        { codec },
+      );
       stampBatch(bytes, 0, made[0]!.offset as never, 4 as never);
       return bytes;
     });

@@ -5,7 +5,10 @@ export type Series = ReadonlyMap<string, number>;
 export function seriesOf(page: string): Series {
   const series = new Map<string, number>();
   for (const [, name, labels, value] of page.matchAll(/^(\w+)(\{.*\})? (\S+)$/gm)) {
-    const sorted = labels?.match(/\w+="(?:[^"\\]|\\.)*"/g)?.sort().join(",");
+    const sorted = labels
+      ?.match(/\w+="(?:[^"\\]|\\.)*"/g)
+      ?.sort()
+      .join(",");
     const key = sorted === undefined ? name! : `${name}{${sorted}}`;
     if (series.has(key)) throw new Error(`twice on one page: ${key}`);
     series.set(key, Number(value));

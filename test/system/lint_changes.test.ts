@@ -30,7 +30,11 @@ test("new files are new as a whole, known to git or not; of older ones the chang
   write({ "old.ts": "one\n2\nthree\nfour\n", "added.ts": "new\n", "with space.ts": "new\n" });
   git("add", "added.ts");
   expect(newLines(root, git, base)).toEqual(
-    new Map<string, NewLines>([["added.ts", "all"], ["old.ts", new Set([2, 4])], ["with space.ts", "all"]]),
+    new Map<string, NewLines>([
+      ["added.ts", "all"],
+      ["old.ts", new Set([2, 4])],
+      ["with space.ts", "all"],
+    ]),
   );
 });
 
@@ -48,7 +52,9 @@ test("lines that look like headers of a diff are lines", () => {
 });
 
 test("the list of files that were split off takes two paths a line", () => {
-  expect(parseSplitOff("# why\n\nnew.ts old.ts\nnew.ts older.ts\n")).toEqual(new Map([["new.ts", ["old.ts", "older.ts"]]]));
+  expect(parseSplitOff("# why\n\nnew.ts old.ts\nnew.ts older.ts\n")).toEqual(
+    new Map([["new.ts", ["old.ts", "older.ts"]]]),
+  );
   expect(() => parseSplitOff("new.ts\n")).toThrow('"new.ts" is not two paths');
 });
 

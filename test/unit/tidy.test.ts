@@ -77,6 +77,8 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
 ];
 
 const PAGE_COLUMNS_MAX = 120;
+/** Prettier keeps an import of one name on one line. */
+const UNBREAKABLE_IMPORT = /^import (type )?\{ \w+ \} from/;
 /** Tables of data keep one row a line. */
 const WIDE_LINES_ALLOWED =
   /^(engine\/core\/wire\/(apis\.ts$|(api|records)\/)|engine\/core\/config\/(topic|broker|group)_config|native\/.*\.[ch]$)/;
@@ -224,7 +226,7 @@ describe("the house", () => {
       if (!/^[a-z0-9_./]+$/.test(source.path)) wrong.push(`${source.path}: not snake_case`);
       if (WIDE_LINES_ALLOWED.test(source.path)) continue;
       source.text.split("\n").forEach((line, index) => {
-        if (line.length > PAGE_COLUMNS_MAX) {
+        if (line.length > PAGE_COLUMNS_MAX && !UNBREAKABLE_IMPORT.test(line)) {
           wrong.push(`${source.path}:${index + 1}: ${line.length} columns`);
         }
       });

@@ -70,10 +70,11 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
     const damaged = flags.switch("verify") ? await damagedChunks(tools) : null;
     return Array.fromAsync(await tools.repository.ids(), async (backup) => {
       const manifest = await tools.repository.soundManifest(backup);
-      const problems = manifest === null
-        ? [`the manifest of backup ${backup} is damaged`]
-        : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);
-      const ofStore = damaged && manifest && await remote.verify(backup, manifest);
+      const problems =
+        manifest === null
+          ? [`the manifest of backup ${backup} is damaged`]
+          : chunksOf(manifest).flatMap(({ hash }) => damaged?.get(hash) ?? []);
+      const ofStore = damaged && manifest && (await remote.verify(backup, manifest));
       const { missing = [], warnings = [] } = ofStore ?? {};
       const verdict = damaged === null ? "not verified" : missing.length > 0 ? "incomplete" : "sound";
       const state = problems.length > 0 ? "damaged" : verdict;
@@ -86,7 +87,8 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
     for (const row of rows) terminal.out(`${JSON.stringify(row)}\n`);
   } else {
     const cells = rows.map(({ backup, bytes, partitions, state, time }) =>
-      [backup, time, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText));
+      [backup, time, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText),
+    );
     terminal.out(tableText(["backup", "time", "partitions", "size", "state"], cells));
     for (const problem of problems) terminal.out(`error: ${problem}\n`);
     for (const warning of rows.flatMap((row) => row.warnings ?? [])) terminal.out(`warning: ${warning}\n`);

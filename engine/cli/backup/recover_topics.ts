@@ -30,12 +30,7 @@ export const recoverTopicsCommand: Command = {
     ...CONNECTION_FLAGS,
     remote: { kind: "text", value: "URL", help: "the store: s3://BUCKET/PREFIX, or a folder" },
     config: { kind: "text", value: "FILE", help: "take the store from this server.properties instead" },
-    topic: {
-      kind: "list",
-      short: "t",
-      value: "NAME",
-      help: "only this topic, by name or ID; can be repeated",
-    },
+    topic: { kind: "list", short: "t", value: "NAME", help: "only this topic, by name or ID; can be repeated" },
     "replication-factor": { kind: "number", value: "N", help: "instead of each topic's former one" },
     "take-over": { kind: "switch", help: "let the cluster upload and delete; the former one is gone" },
     "dry-run": { kind: "switch", help: "only list the topics in the store" },
@@ -80,14 +75,9 @@ function namedStore(flags: Flags): StoreLocation {
   return remote;
 }
 
-function chosenTopics(
-  all: readonly StoredTopic[],
-  flags: Flags,
-  location: StoreLocation,
-): readonly StoredTopic[] {
+function chosenTopics(all: readonly StoredTopic[], flags: Flags, location: StoreLocation): readonly StoredTopic[] {
   const names = flags.list("topic");
-  const isNamed = ({ note, topicId }: StoredTopic, name: string): boolean =>
-    name === note.name || name === topicId;
+  const isNamed = ({ note, topicId }: StoredTopic, name: string): boolean => name === note.name || name === topicId;
   const unknown = names.find((name) => !all.some((topic) => isNamed(topic, name)));
   if (all.length === 0 || unknown !== undefined) {
     throw new UsageError(
@@ -139,11 +129,9 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
 async function create({ cluster, flags, notes }: Target, topic: StoredTopic): Promise<string | null> {
   const request = recoveryRequest(topic, flags.number("replication-factor", 1));
   const send = async (validateOnly: boolean): Promise<string | null> => {
-    const { errorCode, errorMessage, topicId } = (
-      await cluster.any(CREATE_TOPICS, { topics: [request], validateOnly })
-    ).topics[0]!;
-    if (errorCode !== ErrorCode.NONE)
-      return `${errorMessage ?? findErrorMessage(errorCode)}${ADVICE[errorCode] ?? ""}`;
+    const { errorCode, errorMessage, topicId } = (await cluster.any(CREATE_TOPICS, { topics: [request], validateOnly }))
+      .topics[0]!;
+    if (errorCode !== ErrorCode.NONE) return `${errorMessage ?? findErrorMessage(errorCode)}${ADVICE[errorCode] ?? ""}`;
     return topicId === topic.topicId
       ? null
       : "the active controller cannot keep a topic's ID: it must run this release of Millrace";
@@ -156,8 +144,7 @@ async function create({ cluster, flags, notes }: Target, topic: StoredTopic): Pr
 }
 
 const ADVICE: Readonly<Record<number, string>> = {
-  [ErrorCode.TOPIC_ALREADY_EXISTS]:
-    " It has another ID; a client may have created it. Delete it, and try again.",
+  [ErrorCode.TOPIC_ALREADY_EXISTS]: " It has another ID; a client may have created it. Delete it, and try again.",
   [ErrorCode.INVALID_REPLICATION_FACTOR]: " Start all brokers, or give --replication-factor.",
 };
 

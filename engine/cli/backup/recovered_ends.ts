@@ -37,8 +37,8 @@ export async function findShortPartition(
       // Clients may have written since, in a later epoch.
       const partitions = [{ partition, leaderEpoch: lastEpochOf(segment) }];
       const leader = await cluster.broker(place.leaders[partition]!);
-      const { endOffset } = (await leader.call(END_OF_EPOCH, { topics: [{ topic: name, partitions }] }))
-        .topics[0]!.partitions[0]!;
+      const { endOffset } = (await leader.call(END_OF_EPOCH, { topics: [{ topic: name, partitions }] })).topics[0]!
+        .partitions[0]!;
       const end = endOffset < 0 ? latest : endOffset;
       if (end < segment.nextOffset)
         return (

@@ -21,11 +21,7 @@ export const restoreCommand: Command = {
   takesS3: true,
   flags: {
     ...DIRECTORIES_FLAG,
-    backup: {
-      kind: "number",
-      value: "N",
-      help: "backup to use (default: the newest, or the first after TIME)",
-    },
+    backup: { kind: "number", value: "N", help: "backup to use (default: the newest, or the first after TIME)" },
     "to-time": { kind: "text", value: "TIME", help: "omit everything written after this time" },
     "to-offset": {
       kind: "list",
@@ -70,7 +66,13 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     terminal.out(`${JSON.stringify(outcome)}\n`);
   } else {
     const header = ["topic", "partition", "start", "end", "left out"];
-    if (isDry) terminal.out(tableText(header, partitions.map((row) => Object.values(row).map(String))));
+    if (isDry)
+      terminal.out(
+        tableText(
+          header,
+          partitions.map((row) => Object.values(row).map(String)),
+        ),
+      );
     for (const loss of losses) terminal.out(`warning: ${loss}\n`);
     const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
@@ -81,7 +83,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
   throw new UsageError("nothing was restored: take an earlier --backup, or accept the warnings with --force");
 }
 
-const READ_ONLY_NOTE = "Unless it rejoins its running cluster, the node only reads from the tiered store. " +
+const READ_ONLY_NOTE =
+  "Unless it rejoins its running cluster, the node only reads from the tiered store. " +
   "If the original is gone for good, start it once with --take-over.";
 
 function withAdvice(error: unknown): never {
@@ -93,20 +96,24 @@ function withAdvice(error: unknown): never {
 function pointOf(flags: Flags, terminal: Terminal): RestorePoint {
   const time = flags.text("to-time");
   const timeMs = time === undefined ? null : timestampOf(typedTime(`--to-time ${time}`, time), terminal);
-  const offsets = new Map(flags.list("to-offset").map((text) => {
-    const [, topic, partition, offset] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
-    if (topic === undefined) throw new UsageError(`--to-offset ${text}: write TOPIC:PARTITION:OFFSET`);
-    if (isInternalTopic(topic)) throw new UsageError(`--to-offset ${text}: an internal topic; use --to-time`);
-    return [nameOf({ topic, partition: Number(partition) }), Number(offset)];
-  }));
+  const offsets = new Map(
+    flags.list("to-offset").map((text) => {
+      const [, topic, partition, offset] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
+      if (topic === undefined) throw new UsageError(`--to-offset ${text}: write TOPIC:PARTITION:OFFSET`);
+      if (isInternalTopic(topic)) throw new UsageError(`--to-offset ${text}: an internal topic; use --to-time`);
+      return [nameOf({ topic, partition: Number(partition) }), Number(offset)];
+    }),
+  );
   const backup = flags.number("backup", 1) ?? null;
   return { backup, timeMs, offsets, isStandalone: flags.switch("standalone") };
 }
 
 function summaryOf({ id, logs, losses, timeMs }: RestorePlan) {
-  const partitions = logs.map((log) => {
-    const { endOffset, partition, startOffset, topic } = log;
-    return { topic, partition, startOffset, endOffset, leftOut: endOfLog(log) - endOffset };
-  }).sort((one, other) => one.topic.localeCompare(other.topic) || one.partition - other.partition);
+  const partitions = logs
+    .map((log) => {
+      const { endOffset, partition, startOffset, topic } = log;
+      return { topic, partition, startOffset, endOffset, leftOut: endOfLog(log) - endOffset };
+    })
+    .sort((one, other) => one.topic.localeCompare(other.topic) || one.partition - other.partition);
   return { backup: id, time: isoTime(timeMs), partitions, losses };
 }

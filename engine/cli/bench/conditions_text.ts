@@ -13,7 +13,9 @@ export function conditionsText(conditions: MachineConditions): string {
     pageCacheBytes === null ? null : `page cache ${bytesText(pageCacheBytes)}`,
     memoryFreeBytes === null ? null : `unused memory ${bytesText(memoryFreeBytes)}`,
     load === null ? null : `load ${shortNumber(load)} before`,
-  ].filter((part) => part !== null).join(", ");
+  ]
+    .filter((part) => part !== null)
+    .join(", ");
 }
 
 /** Returns caveats that affect whether the results apply to other machines. */

@@ -6,19 +6,11 @@ import { readPropertiesFile } from "../shell/properties_file.ts";
 export const DIRECTORIES = "DIR...";
 
 export const DIRECTORIES_FLAG: Readonly<Record<string, Flag>> = {
-  config: {
-    kind: "text",
-    value: "FILE",
-    help: "use log.dirs and metadata.log.dir from this server.properties",
-  },
+  config: { kind: "text", value: "FILE", help: "use log.dirs and metadata.log.dir from this server.properties" },
 };
 
 /** Returns a command's data directories as the user wrote them. Throws UsageError if there are none. */
-export function namedDirectories(
-  command: string,
-  flags: Flags,
-  positionals: readonly string[],
-): readonly string[] {
+export function namedDirectories(command: string, flags: Flags, positionals: readonly string[]): readonly string[] {
   const path = flags.text("config");
   if (path === undefined) {
     if (positionals.length > 0 && positionals.every((given) => given !== "")) return positionals;
@@ -34,6 +26,9 @@ export function namedDirectories(
 }
 
 function directoriesIn(list: string | undefined): readonly string[] | null {
-  const directories = (list ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "");
+  const directories = (list ?? "")
+    .split(",")
+    .map((one) => one.trim())
+    .filter((one) => one !== "");
   return directories.length === 0 ? null : directories;
 }

@@ -7,9 +7,7 @@ import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
-import {
-  LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata,
-} from "../../cluster/store/lost_metadata.ts";
+import { LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata } from "../../cluster/store/lost_metadata.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import type { CheckOptions } from "../../tools/inspect/check.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";

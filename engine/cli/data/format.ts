@@ -25,11 +25,7 @@ export const formatCommand: Command = {
   flags: {
     "cluster-id": { kind: "text", short: "t", value: "ID", help: "ID of the cluster" },
     config: { kind: "text", short: "c", value: "FILE", help: "the node's server.properties" },
-    "ignore-formatted": {
-      kind: "switch",
-      short: "g",
-      help: "skip directories that are already formatted",
-    },
+    "ignore-formatted": { kind: "switch", short: "g", help: "skip directories that are already formatted" },
     standalone: {
       kind: "switch",
       short: "s",
@@ -41,11 +37,7 @@ export const formatCommand: Command = {
       value: "LIST",
       help: "initial voters of a dynamic quorum, the same on each: ID@HOST:PORT:DIRECTORY-ID,...",
     },
-    "no-initial-controllers": {
-      kind: "switch",
-      short: "N",
-      help: "this node joins an existing dynamic quorum",
-    },
+    "no-initial-controllers": { kind: "switch", short: "N", help: "this node joins an existing dynamic quorum" },
     "add-scram": {
       kind: "list",
       short: "S",
@@ -96,9 +88,10 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
       continue;
     }
     // The first directory holds the metadata log and its bootstrap records.
-    const made = at === 0 || ofCluster === null
-      ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
-      : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
+    const made =
+      at === 0 || ofCluster === null
+        ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
+        : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
     ofCluster = made.clusterId;
     terminal.out(`formatted ${dir} for node ${made.nodeId} of cluster ${made.clusterId}\n`);
   }

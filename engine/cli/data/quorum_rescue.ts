@@ -98,9 +98,13 @@ function rescueZnodes(options: StoreOptions): number {
 function configOf(flags: Flags): BrokerConfig {
   const path = flags.text("config");
   const dir = resolve(flags.text("dir") ?? DEFAULT_DIRECTORY);
-  const properties = path === undefined
-    ? new Map([["log.dirs", dir], ["node.id", String(nodeIdIn(dir))]])
-    : readPropertiesFile("config", path).properties;
+  const properties =
+    path === undefined
+      ? new Map([
+          ["log.dirs", dir],
+          ["node.id", String(nodeIdIn(dir))],
+        ])
+      : readPropertiesFile("config", path).properties;
   const { config, problems } = parseServerProperties(properties);
   if (config === null) throw new UsageError(`--config ${path}: ${problems.join("; ")}`);
   return config;

@@ -26,15 +26,17 @@ await Bun.build({
     [ENTRY]: `${existsSync(library) ? embedding : ""} import "../main.ts";`,
     [THREAD]: `import ${JSON.stringify(TRANSFER_ENTRY)};`,
   },
-  plugins: [{
-    name: "thread",
-    setup(building) {
-      building.onLoad({ filter: /\/transfer_thread\.ts$/ }, async ({ path }) => ({
-        contents: withTransferEntryAt(await Bun.file(path).text(), '"/$bunfs/root/thread.js"'),
-        loader: "ts",
-      }));
+  plugins: [
+    {
+      name: "thread",
+      setup(building) {
+        building.onLoad({ filter: /\/transfer_thread\.ts$/ }, async ({ path }) => ({
+          contents: withTransferEntryAt(await Bun.file(path).text(), '"/$bunfs/root/thread.js"'),
+          loader: "ts",
+        }));
+      },
     },
-  }],
+  ],
   naming: { entry: "[name].[ext]", asset: "[name].[ext]" },
   // The executable must ignore bunfig.toml and .env files in its working directory.
   compile: { outfile, autoloadBunfig: false, autoloadDotenv: false },

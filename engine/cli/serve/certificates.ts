@@ -60,9 +60,13 @@ export async function makeIdentity(options: CertificateOptions): Promise<Identit
     extension(BASIC_CONSTRAINTS, true, new pki.BasicConstraints({ cA: authority === null }).toSchema()),
     extension(KEY_USAGE, true, bitsOf(authority === null ? AUTHORITY_USAGE : SERVER_USAGE)),
     extension(SUBJECT_KEY_ID, false, new asn1js.OctetString({ valueHex: keyId })),
-    extension(AUTHORITY_KEY_ID, false, new pki.AuthorityKeyIdentifier({
-      keyIdentifier: new asn1js.OctetString({ valueHex: await keyIdOf(issuerSpki) }),
-    }).toSchema()),
+    extension(
+      AUTHORITY_KEY_ID,
+      false,
+      new pki.AuthorityKeyIdentifier({
+        keyIdentifier: new asn1js.OctetString({ valueHex: await keyIdOf(issuerSpki) }),
+      }).toSchema(),
+    ),
   ];
   if (hosts.length > 0) {
     const names = new pki.GeneralNames({ names: hosts.map(alternativeName) });
@@ -79,7 +83,7 @@ export async function makeIdentity(options: CertificateOptions): Promise<Identit
 export function hostsOf(certificate: string): string[] {
   const names = new X509Certificate(certificate).subjectAltName ?? "";
   const hosts = names.split(", ").map((name) => name.replace(/^(DNS|IP Address):/, ""));
-  return hosts.filter((host) => host !== "").map((host) => isIP(host) === 6 ? shortestForm(host) : host);
+  return hosts.filter((host) => host !== "").map((host) => (isIP(host) === 6 ? shortestForm(host) : host));
 }
 
 export function endOf(certificate: string): Date {
@@ -118,7 +122,10 @@ function shortestForm(host: string): string {
 }
 
 function groupsOf(text = ""): number[] {
-  return text.split(":").filter((group) => group !== "").map((group) => Number.parseInt(group, 16));
+  return text
+    .split(":")
+    .filter((group) => group !== "")
+    .map((group) => Number.parseInt(group, 16));
 }
 
 /** A serial number must be positive and unique. */
@@ -150,6 +157,8 @@ function bytesOf(text: string): Uint8Array<ArrayBuffer> {
 }
 
 function pem(kind: string, bytes: Uint8Array): string {
-  const lines = Buffer.from(bytes).toString("base64").match(/.{1,64}/g)!;
+  const lines = Buffer.from(bytes)
+    .toString("base64")
+    .match(/.{1,64}/g)!;
   return [`-----BEGIN ${kind}-----`, ...lines, `-----END ${kind}-----`, ""].join("\n");
 }

@@ -35,7 +35,7 @@ export async function placeOf(start: NodeStart): Promise<Properties | null> {
     if (flags.has("replace")) throw new UsageError("--replace needs --join HOST:PORT: a node that runs");
     if (isMember(config)) return null;
     await refuseSecondCluster(start);
-    return await storedMembershipProperties(start) ?? (isOneOfSeveral(config) ? OPENED : null);
+    return (await storedMembershipProperties(start)) ?? (isOneOfSeveral(config) ? OPENED : null);
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a node that is alone: leave it out");
   const address = parseAddress(target);
@@ -59,13 +59,16 @@ async function storedMembershipProperties(start: NodeStart): Promise<Properties 
   // No other node joined, or all have left. A lost metadata log proves neither.
   if (isFirst && wanted === undefined && !hasOthers && !isBlank) return null;
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
-  const address = before === null
-    ? ownAddress(start, {})
-    : await returningAddress(start, before.address, [...controllers, ...servers]);
+  const address =
+    before === null
+      ? ownAddress(start, {})
+      : await returningAddress(start, before.address, [...controllers, ...servers]);
   const membership = { address, controllerPort, servers };
-  const properties = memberStateProperties(config, nodeId, isFirst
-    ? membership
-    : { ...membership, servers: [...controllers, ...servers] });
+  const properties = memberStateProperties(
+    config,
+    nodeId,
+    isFirst ? membership : { ...membership, servers: [...controllers, ...servers] },
+  );
   const member = configWith(config, properties);
   checkPorts(net, member);
   checkControllerLogin(member);
@@ -76,7 +79,10 @@ async function storedMembershipProperties(start: NodeStart): Promise<Properties 
 
 /** Keeps an unformatted directory from bootstrapping a new cluster when the properties name another controller. */
 async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
-  const { servers: [server], voters } = quorumPlace(config);
+  const {
+    servers: [server],
+    voters,
+  } = quorumPlace(config);
   const [[own], [dir]] = [config.listeners.controllers, directoriesOf(config)];
   if (server === undefined || own === undefined || voters.size > 0) return;
   if (existsSync(`${dir}/${META_PROPERTIES_FILE}`)) return;
@@ -98,9 +104,10 @@ function isOneOfSeveral(config: BrokerConfig): boolean {
   try {
     if (own === undefined || metaOf(dir) === null) return false;
     const { hasOthers, isBlank } = knownCluster(dir, config.nodeId);
-    const namesAnother = quorumPlace(config).servers
-      .some(({ host, port }) => port !== own.port || host !== own.host && !isThisHost(host, own.host));
-    return hasOthers || isBlank && namesAnother;
+    const namesAnother = quorumPlace(config).servers.some(
+      ({ host, port }) => port !== own.port || (host !== own.host && !isThisHost(host, own.host)),
+    );
+    return hasOthers || (isBlank && namesAnother);
   } catch (error) {
     if (error instanceof DataDirectoryError) return false; // opening the store repairs or reports it
     throw error;

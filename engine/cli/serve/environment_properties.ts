@@ -30,8 +30,10 @@ export function environmentProperties(
   const properties = new Map(ofFile);
   for (const [variable, value] of Object.entries(variables)) {
     if (value === undefined || !variable.startsWith("KAFKA_") || OTHERS.test(variable)) continue;
-    const name = variable.slice("KAFKA_".length).toLowerCase()
-      .replaceAll(/_+/g, (run) => run.length === 1 ? "." : run.length === 2 ? "_" : "-");
+    const name = variable
+      .slice("KAFKA_".length)
+      .toLowerCase()
+      .replaceAll(/_+/g, (run) => (run.length === 1 ? "." : run.length === 2 ? "_" : "-"));
     const [, start, kind] = OF_SECRETS.exec(name) ?? [];
     if (kind === undefined) properties.set(name, value);
     else if (kind === "filename") properties.set(`${start}.location`, resolve(SECRETS, value));

@@ -27,8 +27,7 @@ export function imageLogDirs(
   configured: string | undefined,
   warn: (text: string) => void,
 ): string {
-  const hasData = (dirs: string): boolean =>
-    listOf(dirs).some((dir) => host.exists(`${dir}/${META_PROPERTIES_FILE}`));
+  const hasData = (dirs: string): boolean => listOf(dirs).some((dir) => host.exists(`${dir}/${META_PROPERTIES_FILE}`));
   if (configured !== undefined && listOf(configured).some((dir) => resolve(dir) === fallback)) {
     return configured;
   }

@@ -15,9 +15,7 @@ import { memberNumber } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../cluster/store/store_settings.ts";
-import {
-  brokerRegistrationRequest, brokerRegistrationResponse,
-} from "../../core/wire/api/62_broker_registration.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
 import { hasFixedVoters } from "../../cluster/client/described_quorum.ts";
 import { isSameData } from "../../core/base/same_data.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
@@ -30,7 +28,11 @@ import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, replaceVoter } from "./replace_node.ts";
 import {
-  OPENED, bootstrapProperty, freeControllerPort, listeningHost, memberStateProperties,
+  OPENED,
+  bootstrapProperty,
+  freeControllerPort,
+  listeningHost,
+  memberStateProperties,
 } from "../../node/seat.ts";
 import type { Properties, MemberState } from "../../node/seat.ts";
 import { readMemberState, writeMemberState } from "../../node/seat_file.ts";
@@ -44,21 +46,23 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const dirs = directoriesOf(config);
   const meta = metaOf(dirs[0]);
   const remembered = meta === null ? null : readMemberState(systemDisk({ readOnly: true }), dirs[0]);
-  const address = remembered === null
-    ? ownAddress(start, { host: await hostTowards(start, at) })
-    : await returningAddress(start, remembered.address, [at]);
+  const address =
+    remembered === null
+      ? ownAddress(start, { host: await hostTowards(start, at) })
+      : await returningAddress(start, remembered.address, [at]);
   if (isLoopback(address.host) && !isLoopback(at.host) && !isLoopback(await hostTowards(start, at))) {
     throw new UsageError(`--host ${address.host}: give the address by which other nodes reach this machine`);
   }
   const wanted = controllerPortFlag(start.flags);
-  const controllerPort = wanted === undefined ? remembered?.controllerPort ?? null : wanted;
+  const controllerPort = wanted === undefined ? (remembered?.controllerPort ?? null) : wanted;
   const draft = { address, controllerPort, servers: [at] };
   const member = configWith(config, memberStateProperties(config, config.nodeId, draft));
   checkPorts(start.net, member);
   const target = new JoinTarget(at, securityTowardsBrokers(member));
-  const { nodeId, seat } = meta === null
-    ? await target.patiently(joinTimeoutMs(config), logger, () => joinAsNewNode(start, target, draft))
-    : { nodeId: meta.nodeId!, seat: await rejoin(start, target, draft, remembered) };
+  const { nodeId, seat } =
+    meta === null
+      ? await target.patiently(joinTimeoutMs(config), logger, () => joinAsNewNode(start, target, draft))
+      : { nodeId: meta.nodeId!, seat: await rejoin(start, target, draft, remembered) };
   if (!isSameData(seat, remembered)) writeMemberState(systemDisk({ readOnly: false }), dirs[0], seat);
   ensureFormatted(dirs, { clusterId: null, nodeId });
   return memberStateProperties(config, nodeId, seat);
@@ -113,10 +117,12 @@ async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: Member
   const host = listeningHost(config, draft.address);
   // Stopped nodes on this machine will need their ports when they restart.
   const spared = [...found.brokers, ...found.controllers]
-    .filter((each) => replaced === undefined && each.host === draft.address.host).map(({ port }) => port);
-  const controllerPort = !flags.has("controller-port") && takesControllers(found)
-    ? freeControllerPort(net, { host, port: draft.address.port }, spared)
-    : draft.controllerPort;
+    .filter((each) => replaced === undefined && each.host === draft.address.host)
+    .map(({ port }) => port);
+  const controllerPort =
+    !flags.has("controller-port") && takesControllers(found)
+      ? freeControllerPort(net, { host, port: draft.address.port }, spared)
+      : draft.controllerPort;
   const seat = { ...draft, controllerPort, servers: found.controllers };
   const directoryId = newDirectoryId(new SystemRandom());
   const member = configWith(config, memberStateProperties(config, nodeId, seat));
@@ -129,8 +135,7 @@ async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: Member
 /** False if the cluster has a static quorum of several voters, or dedicated controllers. */
 function takesControllers(found: FoundCluster): boolean {
   const { brokers, leaderId, voters } = found;
-  return (voters.length === 1 || !hasFixedVoters(found)) &&
-    brokers.some((each) => each.brokerId === leaderId);
+  return (voters.length === 1 || !hasFixedVoters(found)) && brokers.some((each) => each.brokerId === leaderId);
 }
 
 function idsOf({ brokers, voters }: FoundCluster): number[] {
@@ -162,15 +167,19 @@ async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId:
   const leader = parseListener(found.voters.find(({ id }) => id === found.leaderId)?.endpoints[0] ?? "");
   if (leader === null) throw new ConnectionLost("there is no active controller");
   const { errorCode } = await new JoinTarget(leader, securityTowardsControllers(member)).ask((client) =>
-    client.call({ request: brokerRegistrationRequest, response: brokerRegistrationResponse }, {
-      brokerId: member.nodeId,
-      clusterId: found.clusterId,
-      incarnationId: new SystemRandom().uuid(),
-      listeners: registeredEndpoints(member),
-      features: KNOWN_FEATURES,
-      rack: member.text("broker.rack"),
-      logDirs: [directoryId],
-    }));
+    client.call(
+      { request: brokerRegistrationRequest, response: brokerRegistrationResponse },
+      {
+        brokerId: member.nodeId,
+        clusterId: found.clusterId,
+        incarnationId: new SystemRandom().uuid(),
+        listeners: registeredEndpoints(member),
+        features: KNOWN_FEATURES,
+        rack: member.text("broker.rack"),
+        logDirs: [directoryId],
+      },
+    ),
+  );
   if (errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION || errorCode === ErrorCode.NOT_CONTROLLER) {
     throw new ConnectionLost(`the id ${member.nodeId} is not available now`);
   }

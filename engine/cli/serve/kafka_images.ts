@@ -27,8 +27,7 @@ export function mountedJaasFile(host: HostEnvironment): string | undefined {
 }
 
 /** Matches security, membership and data location settings. Other KAFKA_CFG_ variables only get a warning. */
-const ESSENTIAL =
-  /LISTENER|SSL|SASL|SECURITY|AUTHORIZER|ACL|SUPER|PRINCIPAL|CLASS|ZOOKEEPER|QUORUM|ROLES|_ID$|LOG_DIR/;
+const ESSENTIAL = /LISTENER|SSL|SASL|SECURITY|AUTHORIZER|ACL|SUPER|PRINCIPAL|CLASS|ZOOKEEPER|QUORUM|ROLES|_ID$|LOG_DIR/;
 
 const JAAS = "KAFKA_LISTENER_NAME_<LISTENER>_PLAIN_SASL_JAAS_CONFIG";
 

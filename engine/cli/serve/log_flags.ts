@@ -4,11 +4,7 @@ import type { LogLevel } from "../../io/logger.ts";
 import type { Command, Flags } from "../shell/command.ts";
 
 export const LOG_FLAGS: Command["flags"] = {
-  "log-level": {
-    kind: "text",
-    value: "LEVEL",
-    help: "debug, info, warn or error (default info)",
-  },
+  "log-level": { kind: "text", value: "LEVEL", help: "debug, info, warn or error (default info)" },
   "json-log": { kind: "switch", help: "write log lines as JSON" },
 };
 

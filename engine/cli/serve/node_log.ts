@@ -20,7 +20,7 @@ export function withoutFloods(lines: Logger, clock: Clock): Logger {
   const logger = GatheringLogger.over(lines, clock, {
     linesMax: LINES_OF_A_KIND_MAX,
     // Each group has a few lines, and there may be thousands of groups.
-    kindOf: (start) => start.startsWith("group ") ? "groups" : start,
+    kindOf: (start) => (start.startsWith("group ") ? "groups" : start),
   });
   clock.every(SWEEP_MS, () => logger.sweep());
   process.on("exit", () => logger.end());

@@ -26,10 +26,10 @@ export function ownAddress({ config, flags }: NodeStart, otherwise: Partial<Host
   const listener = nodeListener(config);
   const isPortConfigured = config.isSet("listeners");
   // --port alone sets the listeners, too, with the default host.
-  const isHostConfigured = flags.has("host") || config.isSet("advertised.listeners") ||
-    isPortConfigured && !flags.has("port");
-  const host = isHostConfigured ? namedHost(config) ?? otherwise.host : otherwise.host ?? listener.host;
-  const port = isPortConfigured ? listener.port || otherwise.port : otherwise.port ?? listener.port;
+  const isHostConfigured =
+    flags.has("host") || config.isSet("advertised.listeners") || (isPortConfigured && !flags.has("port"));
+  const host = isHostConfigured ? (namedHost(config) ?? otherwise.host) : (otherwise.host ?? listener.host);
+  const port = isPortConfigured ? listener.port || otherwise.port : (otherwise.port ?? listener.port);
   if (port === undefined) throw new UsageError("--port 0: in a cluster others must know the port");
   if (host === undefined) {
     throw new UsageError(`--host ${listener.host}: give the address by which other nodes reach this machine`);

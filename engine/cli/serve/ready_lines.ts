@@ -16,16 +16,19 @@ export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string)
 export function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
   const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
   const mode = config.text("flush.mode");
-  const promise = mode === "os"
-    ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
-    : "acknowledged records survive a crash and a power cut";
+  const promise =
+    mode === "os"
+      ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
+      : "acknowledged records survive a crash and a power cut";
   const launched = isInPath("npx") ? "npx millrace" : "bun run millrace";
   const program = isOneFile() ? process.argv0 : launched;
   const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
   const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
   const address = addresses[Math.max(open, 0)];
-  return `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
-    `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`;
+  return (
+    `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
+    `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`
+  );
 }
 
 function reachable(host: string): string {

@@ -29,8 +29,9 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
   }
   // As a partition's last leader it would be re-elected, and the followers would truncate to its empty log.
   const runs = (id: number) => found.brokers.some(({ brokerId, isFenced }) => brokerId === id && !isFenced);
-  const waiting = (await target.ask((client) => allPartitions({ any: client.call.bind(client) })))
-    .find(({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs));
+  const waiting = (await target.ask((client) => allPartitions({ any: client.call.bind(client) }))).find(
+    ({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs),
+  );
   if (waiting !== undefined) {
     const advice = "start its other replicas, or run `millrace elect-leaders --election-type unclean` first";
     throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
@@ -70,15 +71,17 @@ async function stepToVote(target: JoinTarget, { directoryId, listeners, nodeId }
   const self = found.observers.find((each) => each.directoryId === directoryId);
   if (self === undefined || self.lastCaughtUpTimestamp < 0) return false;
   const named = { clusterId: found.clusterId, voterId: nodeId };
-  const response = await target.ask((client) => voter === undefined
-    ? client.call(
-      { request: addRaftVoterRequest, response: addRaftVoterResponse },
-      { ...named, voterDirectoryId: directoryId, listeners, timeoutMs: CHANGE_MS_MAX },
-    )
-    : client.call(
-      { request: removeRaftVoterRequest, response: removeRaftVoterResponse },
-      { ...named, voterDirectoryId: voter.directoryId },
-    ));
+  const response = await target.ask((client) =>
+    voter === undefined
+      ? client.call(
+          { request: addRaftVoterRequest, response: addRaftVoterResponse },
+          { ...named, voterDirectoryId: directoryId, listeners, timeoutMs: CHANGE_MS_MAX },
+        )
+      : client.call(
+          { request: removeRaftVoterRequest, response: removeRaftVoterResponse },
+          { ...named, voterDirectoryId: voter.directoryId },
+        ),
+  );
   refuseError(response.errorCode, `controller ${nodeId}`, response.errorMessage);
   return false;
 }

@@ -74,43 +74,55 @@ async function secure(flags: Flags, positionals: readonly string[], terminal: Te
   files.make(given);
   const nowMs = new SystemClock().wallMs();
   const authority = await makeIdentity({
-    commonName: "Millrace authority", hosts: [], days: AUTHORITY_DAYS, nowMs, authority: null,
+    commonName: "Millrace authority",
+    hosts: [],
+    days: AUTHORITY_DAYS,
+    nowMs,
+    authority: null,
   });
   // If a client sends no SNI host name, as Java does for a name without a dot, the broker advertises the address that
   // the client connected to.
   const addresses = [...LOCAL_HOSTS, ...networkAddresses()];
-  const names = [...new Set([...hosts.length > 0 ? hosts : [hostname()], ...addresses])];
+  const names = [...new Set([...(hosts.length > 0 ? hosts : [hostname()]), ...addresses])];
   const server = await makeIdentity({ commonName: names[0]!, hosts: names, days, nowMs, authority });
   const password = newSecret();
   const login = `${PLAIN_LOGIN} required username="${user}" password="${password}"`;
   files.write("ca-key.pem", authority.key, PRIVATE);
   files.write("ca.pem", authority.certificate);
   files.write("server.pem", server.key + server.certificate, PRIVATE);
-  files.write("server.properties", formatProperties([
-    ["listeners", `SASL_SSL://0.0.0.0:${port}`],
-    ["log.dirs", resolve(flags.text("dir") ?? "data")],
-    ["ssl.keystore.type", "PEM"],
-    ["ssl.keystore.location", files.path("server.pem")],
-    ["sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN"],
-    ["listener.name.sasl_ssl.plain.sasl.jaas.config", `${login} user_${user}="${password}";`],
-    // The broker uses these settings to connect to nodes that join later.
-    ["sasl.mechanism.inter.broker.protocol", "PLAIN"],
-    ["ssl.truststore.type", "PEM"],
-    ["ssl.truststore.location", files.path("ca.pem")],
-    ["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
-    ["super.users", `User:${user}`],
-    ["delegation.token.secret.key", newSecret()],
-  ]), PRIVATE);
-  files.write("client.properties", formatProperties([
-    ["bootstrap.servers", `127.0.0.1:${port}`],
-    ["security.protocol", "SASL_SSL"],
-    ["sasl.mechanism", "PLAIN"],
-    ["sasl.jaas.config", `${login};`],
-    ["ssl.truststore.type", "PEM"],
-    ["ssl.truststore.location", files.path("ca.pem")],
-  ]), PRIVATE);
+  files.write(
+    "server.properties",
+    formatProperties([
+      ["listeners", `SASL_SSL://0.0.0.0:${port}`],
+      ["log.dirs", resolve(flags.text("dir") ?? "data")],
+      ["ssl.keystore.type", "PEM"],
+      ["ssl.keystore.location", files.path("server.pem")],
+      ["sasl.enabled.mechanisms", "SCRAM-SHA-512,PLAIN"],
+      ["listener.name.sasl_ssl.plain.sasl.jaas.config", `${login} user_${user}="${password}";`],
+      // The broker uses these settings to connect to nodes that join later.
+      ["sasl.mechanism.inter.broker.protocol", "PLAIN"],
+      ["ssl.truststore.type", "PEM"],
+      ["ssl.truststore.location", files.path("ca.pem")],
+      ["authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"],
+      ["super.users", `User:${user}`],
+      ["delegation.token.secret.key", newSecret()],
+    ]),
+    PRIVATE,
+  );
+  files.write(
+    "client.properties",
+    formatProperties([
+      ["bootstrap.servers", `127.0.0.1:${port}`],
+      ["security.protocol", "SASL_SSL"],
+      ["sasl.mechanism", "PLAIN"],
+      ["sasl.jaas.config", `${login};`],
+      ["ssl.truststore.type", "PEM"],
+      ["ssl.truststore.location", files.path("ca.pem")],
+    ]),
+    PRIVATE,
+  );
   const isFound = resolve(given) === resolve(SECURE_FOLDER);
-  const naming = (flag: string, file: string) => isFound ? "" : ` --${flag} ${join(given, file)}`;
+  const naming = (flag: string, file: string) => (isFound ? "" : ` --${flag} ${join(given, file)}`);
   terminal.out(`${given} is ready: for ${names.join(", ")}, until ${dayOf(server.certificate)}
 start:  npx millrace serve${naming("config", "server.properties")}
 then:   npx millrace topics --list${naming("command-config", "client.properties")}

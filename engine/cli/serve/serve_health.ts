@@ -110,7 +110,12 @@ function healthOf({ broker, clusterId, controller, nodeId }: Node): Health {
     const { details, ok } = broker.health();
     return { ok, details: { version, ...details } };
   }
-  const { directory: { disk: { fault } }, quorum: { epoch, leaderId } } = controller!;
+  const {
+    directory: {
+      disk: { fault },
+    },
+    quorum: { epoch, leaderId },
+  } = controller!;
   const details = { version, clusterId, nodeId, leaderId, epoch, diskFault: fault?.message ?? null };
   return { ok: fault === null && leaderId >= 0, details };
 }

@@ -65,9 +65,7 @@ export function planPage(flags: Flags, probe: Net): PagePlan | null {
     probe.listen({ host, port, buffers: SYSTEM_BUFFERS, accept: () => null }).stop();
   } catch (error) {
     if (!(error instanceof NetError)) throw error;
-    throw new UsageError(`--page-port ${text}: ${error.message} (${error.code}): choose another`, {
-      cause: error,
-    });
+    throw new UsageError(`--page-port ${text}: ${error.message} (${error.code}): choose another`, { cause: error });
   }
   return { host, ports: [port], names, token };
 }
@@ -98,8 +96,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
       listener ??= serveHttp(net, { host, port, answer, ...LIMITS, ...(tls !== null && { tls }) });
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
-      if (port === plan.ports.at(-1))
-        broker.logger.warn(`the web UI did not start: ${error.message} (${error.code})`);
+      if (port === plan.ports.at(-1)) broker.logger.warn(`the web UI did not start: ${error.message} (${error.code})`);
     }
   }
   if (listener === null) return null;
@@ -126,8 +123,7 @@ function entranceNow({ gates, store }: Broker, host: string): Entrance {
 
 /** Ignores the keystore, because the web UI never uses the listener's key as a client. */
 function isSameEntrance(one: Entrance, other: Entrance): boolean {
-  const keyless = ({ tls, ...rest }: Entrance) =>
-    [rest, tls && { ...tls, keystore: null, keyPassword: null }];
+  const keyless = ({ tls, ...rest }: Entrance) => [rest, tls && { ...tls, keystore: null, keyPassword: null }];
   return isSameData(keyless(one), keyless(other));
 }
 

@@ -11,10 +11,7 @@ export const CONDITIONAL = "\ue001";
 const COMMAND = /\$\((?:[^()]|\([^()]*\))*\)|`[^`]*`/.source;
 const EXPANSION = String.raw`${COMMAND}|\$\{[^}]*\}|\$\w+`;
 const QUOTED = String.raw`'[^']*'|"(?:\\.|${COMMAND}|[^"\\])*"`;
-const TOKEN = new RegExp(
-  String.raw`#[^\n]*|\\\n|&&|\|\||[;\n()]|(?:${QUOTED}|${EXPANSION}|\\.|[^\s;&|()])+`,
-  "gs",
-);
+const TOKEN = new RegExp(String.raw`#[^\n]*|\\\n|&&|\|\||[;\n()]|(?:${QUOTED}|${EXPANSION}|\\.|[^\s;&|()])+`, "gs");
 const WORD_PART = new RegExp(String.raw`${QUOTED}|${EXPANSION}|\\.`, "gs");
 const QUOTED_PART = new RegExp(String.raw`${EXPANSION}|\\[$"\\\n\x60]`, "gs");
 const INCLUDE_DEPTH_MAX = 8;

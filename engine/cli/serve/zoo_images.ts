@@ -41,8 +41,7 @@ const REQUIREMENTS: readonly Requirement[] = [
     edit: "set dataLogDir to it",
   },
   {
-    variable:
-      /^(ENABLE_AUTH|SERVER_(USERS|PASSWORDS)|SASL_ENABLED|AUTH_PROVIDER_(SASL|\d+)|REQUIRE_CLIENT_AUTH.*)$/,
+    variable: /^(ENABLE_AUTH|SERVER_(USERS|PASSWORDS)|SASL_ENABLED|AUTH_PROVIDER_(SASL|\d+)|REQUIRE_CLIENT_AUTH.*)$/,
     isMet: (zoo, value) => zoo.passwords.size > 0 || value.endsWith("X509AuthenticationProvider"),
     edit: "list the users in a JAAS file, and set java.security.auth.login.config",
   },

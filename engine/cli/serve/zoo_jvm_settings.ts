@@ -1,12 +1,7 @@
 /** ZooKeeper's settings among the JVM options that its start scripts would have collected. */
 import { dirname, join, resolve } from "node:path";
 import { parseJaasFile } from "../../core/config/jaas.ts";
-import {
-  JAAS_FILE_PROPERTY,
-  jaasFilePath,
-  jvmOptions,
-  systemProperty,
-} from "../../core/config/jvm_options.ts";
+import { JAAS_FILE_PROPERTY, jaasFilePath, jvmOptions, systemProperty } from "../../core/config/jvm_options.ts";
 import type { Variables } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { HostEnvironment } from "./host_environment.ts";
@@ -21,8 +16,7 @@ export interface JvmSetting {
 /** The variables that Debian's service and zkServer.sh read. */
 export const ZOO_JVM_VARIABLES: readonly string[] = ["JAVA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"];
 
-const SETTING =
-  /^(zookeeper\.|jute\.maxbuffer$|znode\.container\.|readonlymode\.|java\.security\.auth\.login)/;
+const SETTING = /^(zookeeper\.|jute\.maxbuffer$|znode\.container\.|readonlymode\.|java\.security\.auth\.login)/;
 const LOGGING = /^zookeeper\.(log|root|console|tracelog|jmx)\./;
 const HIDES_OPTIONS = new RegExp(`^((-D[^=]*)?${COMPUTED}|@|-XX:VMOptionsFile=)`);
 
@@ -38,9 +32,7 @@ export function zooJvmSettings(
     const { text, variable } = option;
     const origin = scripts.has(variable) ? `${variable} in ${scripts.get(variable)}` : variable;
     if (HIDES_OPTIONS.test(text)) {
-      throw new UsageError(
-        `${origin} takes options from a command or a file: write them out, or remove them`,
-      );
+      throw new UsageError(`${origin} takes options from a command or a file: write them out, or remove them`);
     }
     const [name = "", value = ""] = systemProperty(option) ?? [];
     if (!SETTING.test(name) || LOGGING.test(name)) continue;

@@ -52,14 +52,10 @@ export function loadZooConfig(
 }
 
 /** Inside `serve`, the file of --zookeeper-config is the only source. Throws UsageError. */
-export function checkHostedSources(
-  path: string | undefined,
-  host: HostEnvironment = systemEnvironment(),
-): void {
+export function checkHostedSources(path: string | undefined, host: HostEnvironment = systemEnvironment()): void {
   const given = withoutPrefix(propertiesIn(path));
   for (const [name, { origin }] of zooJvmSettings(path, ZOO_JVM_VARIABLES, host)) {
-    if (!given.has(name))
-      throw new UsageError(`${origin} sets ${name}: move it to the file of --zookeeper-config`);
+    if (!given.has(name)) throw new UsageError(`${origin} sets ${name}: move it to the file of --zookeeper-config`);
   }
 }
 

@@ -40,11 +40,7 @@ The first start imports the data of an Apache ZooKeeper from dataDir/version-2.`
   run: serveZooKeeper,
 };
 
-async function serveZooKeeper(
-  flags: Flags,
-  positionals: readonly string[],
-  terminal: Terminal,
-): Promise<number> {
+async function serveZooKeeper(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   if (positionals.length > 1) throw new UsageError("give one configuration file");
   const platform = systemPlatform();
   const { clock } = platform;

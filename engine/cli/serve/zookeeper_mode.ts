@@ -14,8 +14,7 @@ export function checkZooKeeperMode(
   host: HostEnvironment,
   warn: (text: string) => void,
 ): void {
-  const first = (...names: string[]): string | undefined =>
-    names.flatMap((name) => listOf(properties.get(name)))[0];
+  const first = (...names: string[]): string | undefined => names.flatMap((name) => listOf(properties.get(name)))[0];
   const migration = "zookeeper.metadata.migration.enable";
   if (first(migration)?.toLowerCase() === "true") {
     throw new UsageError(`${migration}: finish the migration to KRaft with Apache Kafka, then remove it`);

@@ -30,15 +30,12 @@ export function planZnodes(flags: Flags, platform: Platform, logger: Logger): Zo
   const file = path === undefined ? [] : readPropertiesFile("zookeeper-config", path).properties;
   for (const [name, value] of file) settings.set(name, value);
   const address = addressOf(flags, "zookeeper-port", settings.get("clientPortAddress")!);
-  if (address !== null)
-    settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
+  if (address !== null) settings.set("clientPortAddress", address.host).set("clientPort", String(address.port));
   const zoo = readHostedConfig(settings, textOrNull);
   logSettings(zoo, logger);
   const taken = zoo.ports.find((port) => !isFree(platform.netOf("broker"), port));
   if (taken === undefined) return zoo;
-  throw new UsageError(
-    `${formatHostAndPort(taken.host, taken.port)} is in use: choose another --zookeeper-port`,
-  );
+  throw new UsageError(`${formatHostAndPort(taken.host, taken.port)} is in use: choose another --zookeeper-port`);
 }
 
 export function reportOn(znodes: ZnodeRole, zoo: ZooService): ZnodeReport {
@@ -46,9 +43,7 @@ export function reportOn(znodes: ZnodeRole, zoo: ZooService): ZnodeReport {
     formatHostAndPort(host, port),
   );
   const status: StatusPart = {
-    details: () => ({
-      zookeeper: { mode: znodes.service?.server.mode ?? null, fault: znodes.fault?.message ?? null },
-    }),
+    details: () => ({ zookeeper: { mode: znodes.service?.server.mode ?? null, fault: znodes.fault?.message ?? null } }),
     addMetrics: (page) => addZooMetrics(page, znodes.service?.server.status() ?? null),
   };
   return { status, line: `zookeeper: ${addresses.join(" and ")}\n` };

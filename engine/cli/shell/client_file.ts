@@ -39,7 +39,8 @@ export function readClientFile(
 
 /** Strips byte-order marks, including those inside concatenated files, and escapes librdkafka's literal values. */
 function inJavaSyntax(bytes: Buffer): Buffer {
-  const text = bytes.toString("latin1")
+  const text = bytes
+    .toString("latin1")
     .replace(/^\u00ef\u00bb\u00bf/gm, "")
     .replace(/^[ \t]*([a-z.]+)[ \t]*=(.*)$/gm, (line, name: string, value: string) => {
       if (!LITERAL_PROPERTIES.includes(name)) return line;
@@ -80,6 +81,7 @@ function readPem(name: string, path: string): string {
 function filesIn(dir: string): string[] {
   const names = readdirSync(dir).filter((name) => /^[\da-f]{8}\.\d+$/.test(name));
   if (names.length === 0) throw new Error("name a file, or run `openssl rehash` on this directory");
-  return names.map((name) => join(dir, name))
+  return names
+    .map((name) => join(dir, name))
     .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
 }

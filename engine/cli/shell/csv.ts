@@ -27,8 +27,7 @@ export function csvRowAt(text: string, start: number, separator: string): CsvRow
 
 /** One line, in which no cell is a formula or holds a control character. */
 export function csvLine(cells: readonly string[]): string {
-  const quoted = (cell: string): string =>
-    /[,;"\s]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
+  const quoted = (cell: string): string => (/[,;"\s]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
   return `${cells.map((cell) => quoted(guarded(cell))).join(",")}\n`;
 }
 
@@ -41,13 +40,17 @@ export function guarded(text: string): string {
   return isPlain ? text : `'${printable(text.replaceAll("\\", "\\\\"))}`;
 }
 
-const ESCAPED: Readonly<Record<string, string>> = { "n": "\n", "r": "\r", "\\": "\\" };
+const ESCAPED: Readonly<Record<string, string>> = { n: "\n", r: "\r", "\\": "\\" };
 
 /** The inverse of `guarded`. Returns null for a cell that `guarded` cannot produce. */
 export function unguarded(cell: string): string | null {
-  const text = !cell.startsWith("'") ? cell : cell.slice(1).replace(
-    /\\([nr\\]|u[\da-f]{4})/g,
-    (_all, code: string) => ESCAPED[code] ?? String.fromCharCode(Number.parseInt(code.slice(1), 16)),
-  );
+  const text = !cell.startsWith("'")
+    ? cell
+    : cell
+        .slice(1)
+        .replace(
+          /\\([nr\\]|u[\da-f]{4})/g,
+          (_all, code: string) => ESCAPED[code] ?? String.fromCharCode(Number.parseInt(code.slice(1), 16)),
+        );
   return guarded(text) === cell ? text : null;
 }

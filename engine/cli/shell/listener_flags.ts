@@ -1,7 +1,5 @@
 import type { Logger } from "../../io/logger.ts";
-import {
-  chosenListener, partAdvertised, securedListenersLeftOut,
-} from "../../core/config/chosen_listener.ts";
+import { chosenListener, partAdvertised, securedListenersLeftOut } from "../../core/config/chosen_listener.ts";
 
 export const DEFAULT_HOST = "127.0.0.1";
 export const DEFAULT_PORT = 9092;

@@ -19,17 +19,14 @@ export function isScram(mechanism: string): boolean {
  * Builds a credential from `password=SECRET,iterations=8192`; the `format` command also passes `name=NAME`. Base64
  * `saltedpassword` and `salt` may replace the password. Errors name `flag` but never quote the text.
  */
-export function scramCredential(
-  flag: string,
-  mechanism: string,
-  text: string,
-  user?: string,
-): ScramUpsertion {
+export function scramCredential(flag: string, mechanism: string, text: string, user?: string): ScramUpsertion {
   const wrong = (advice: string) => new UsageError(`--${flag} ${mechanism}=[...]: ${advice}`);
-  const options = new Map(text.split(",").map((pair): [string, string] => {
-    const at = pair.indexOf("=");
-    return [pair.slice(0, Math.max(at, 0)).trim(), pair.slice(at + 1)];
-  }));
+  const options = new Map(
+    text.split(",").map((pair): [string, string] => {
+      const at = pair.indexOf("=");
+      return [pair.slice(0, Math.max(at, 0)).trim(), pair.slice(at + 1)];
+    }),
+  );
   const known = [...(user === undefined ? ["name"] : []), "password", "iterations", "salt", "saltedpassword"];
   if (![...options.keys()].every((name) => known.includes(name))) {
     throw wrong(`write ${known.map((name) => `${name}=...`).join(", ")}, and no comma in a value`);

@@ -15,8 +15,7 @@ export function readTextFile(flag: string, path: string): string {
     throw new UsageError(`--${flag} ${path}: ${systemReason(error)}`, { cause: error });
   }
   const encoding = textEncodingOf(bytes)?.name ?? "UTF-8";
-  const refuse = (what: string) =>
-    new UsageError(`--${flag} ${path}: ${what}: save it as text in UTF-8`);
+  const refuse = (what: string) => new UsageError(`--${flag} ${path}: ${what}: save it as text in UTF-8`);
   if (encoding === "UTF-32") throw refuse("it is UTF-32 text");
   if (encoding === "UTF-8" && bytes.includes(0)) throw refuse("it is no text");
   const decoder = new TextDecoder(encoding.toLowerCase() as "utf-8", { fatal: true });

@@ -50,10 +50,9 @@ export async function timestampIn(
   for (const { partitions, topic } of topics) {
     for (const partition of partitions) {
       // A partition that fails is reported by the lookup that follows.
-      const at = (ms: number): Promise<number | null> =>
-        listOffset(cluster, topic, partition, ms).catch(() => null);
+      const at = (ms: number): Promise<number | null> => listOffset(cluster, topic, partition, ms).catch(() => null);
       const found = await at(Number(time.text));
-      if (found !== null && found !== await at(TEN_DIGITS_END)) return millisecondsOf(time, terminal);
+      if (found !== null && found !== (await at(TEN_DIGITS_END))) return millisecondsOf(time, terminal);
     }
   }
   return timestampOf(time, terminal);

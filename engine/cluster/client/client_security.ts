@@ -1,8 +1,6 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { parseJaas } from "../../core/config/jaas.ts";
-import {
-  MECHANISMS, SECURITY_PROTOCOLS, usesSasl, isEncrypted,
-} from "../../core/config/listener_security.ts";
+import { MECHANISMS, SECURITY_PROTOCOLS, usesSasl, isEncrypted } from "../../core/config/listener_security.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
 import type { SettingText } from "../../core/config/tls_settings.ts";
 import { openTlsIdentity, tlsDialer } from "../../io/runtime/tls.ts";

@@ -6,13 +6,12 @@ import type { ConnectionLost } from "./connection_lost.ts";
 const ANOTHER = "name another with --bootstrap-server";
 const CLIENT_FILE = "the file of --command-config";
 
-export const LOGIN_ADVICE =
-  `its listener may require SASL: set security.protocol and the sasl properties in ${CLIENT_FILE}`;
+export const LOGIN_ADVICE = `its listener may require SASL: set security.protocol and the sasl properties in ${CLIENT_FILE}`;
 
 /** One line for the failures at all bootstrap servers. A server that responded says more than a dead one. */
 export function connectFailureText(failures: readonly ConnectionLost[], security: ClientSecurity): string {
-  const failure = failures.find((one) => one instanceof HandshakeFailed || one instanceof ConnectionClosed) ??
-    failures.at(-1)!;
+  const failure =
+    failures.find((one) => one instanceof HandshakeFailed || one instanceof ConnectionClosed) ?? failures.at(-1)!;
   const advice = adviceFor(failure, security);
   return advice === null ? failure.message : `${failure.message}: ${advice}`;
 }
@@ -25,8 +24,9 @@ function adviceFor(failure: ConnectionLost, { dialer, login }: ClientSecurity): 
   }
   if (failure instanceof ConnectionClosed) {
     if (dialer !== undefined) {
-      return "its listener may require a client certificate that it trusts: " +
-        `see ssl.keystore.location in ${CLIENT_FILE}`;
+      return (
+        "its listener may require a client certificate that it trusts: " + `see ssl.keystore.location in ${CLIENT_FILE}`
+      );
     }
     return login === undefined
       ? "its listener may require TLS or SASL: name a client.properties for them with --command-config"

@@ -67,10 +67,13 @@ export function hasFixedVoters({ voters }: DescribedQuorum): boolean {
   return voters.some(({ directoryId }) => directoryId === ZERO_UUID);
 }
 
-const TRANSIENT_ERRORS: readonly ErrorCode[] =
-  [ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT];
+const TRANSIENT_ERRORS: readonly ErrorCode[] = [
+  ErrorCode.NOT_CONTROLLER,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REQUEST_TIMED_OUT,
+];
 
 /** Whether the error is transient: a node is down, or a controller failover or a voter change is in progress. */
 export function isTransient(error: unknown): error is Error {
-  return error instanceof ConnectionLost || error instanceof KafkaError && TRANSIENT_ERRORS.includes(error.errorCode);
+  return error instanceof ConnectionLost || (error instanceof KafkaError && TRANSIENT_ERRORS.includes(error.errorCode));
 }

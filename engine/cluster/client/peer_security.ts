@@ -56,7 +56,8 @@ function securityTowards(config: ConfigTexts, listener: string, mechanismSetting
   ]);
   try {
     return readClientSecurity((name) =>
-      own.has(name) ? own.get(name)! : config.effectiveText(prefix + name) ?? config.effectiveText(name));
+      own.has(name) ? own.get(name)! : (config.effectiveText(prefix + name) ?? config.effectiveText(name)),
+    );
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     const text = error.message.replace(/^sasl\.mechanism=/, `${mechanismSetting}=`);

@@ -46,8 +46,12 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
   const bare = `n=${escapedName(user)},r=${nonce}${isToken ? ",tokenauth=true" : ""}`;
   const serverFirst = Buffer.from(await send(Buffer.from(`n,,${bare}`)));
   const first = readServerFirst(serverFirst);
-  const isGood = first !== null && first.nonce.startsWith(nonce) && first.nonce.length > nonce.length &&
-    first.iterations >= SCRAM_ITERATIONS_MIN && first.iterations <= ITERATIONS_MAX;
+  const isGood =
+    first !== null &&
+    first.nonce.startsWith(nonce) &&
+    first.nonce.length > nonce.length &&
+    first.iterations >= SCRAM_ITERATIONS_MIN &&
+    first.iterations <= ITERATIONS_MAX;
   if (!isGood) throw loginFailed("the broker's SASL response is not a valid SCRAM message");
   const salted = saltedPassword(hash, password, first.salt, first.iterations);
   const clientKey = clientKeyOf(hash, salted);

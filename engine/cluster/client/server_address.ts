@@ -30,7 +30,9 @@ export function parseServers(text: string): ServerAddress[] {
 
 /** The first protocol other than PLAINTEXT that a scheme in the list names. */
 export function protocolOfServers(text: string): SecurityProtocol | undefined {
-  return schemesOf(text).map(protocolNamed).find((one) => one !== undefined && one !== "PLAINTEXT");
+  return schemesOf(text)
+    .map(protocolNamed)
+    .find((one) => one !== undefined && one !== "PLAINTEXT");
 }
 
 /**

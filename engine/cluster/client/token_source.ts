@@ -33,12 +33,13 @@ export function tokenSource(textOf: SettingText, options: ReadonlyMap<string, st
   const problems: string[] = [];
   const tls = readTlsSettings((name) => options.get(name) ?? null, problems);
   if (problems.length > 0) throw new UsageError(`sasl.jaas.config: ${problems.join("; ")}`);
-  return () => withUsageError(url.origin, async () => {
-    const body = await askProvider(url, { tls, form: { authorization, fields } });
-    const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
-    if (typeof token !== "string") throw new Error("the response has no access_token");
-    return token;
-  });
+  return () =>
+    withUsageError(url.origin, async () => {
+      const body = await askProvider(url, { tls, form: { authorization, fields } });
+      const { access_token: token } = JSON.parse(body) as { access_token?: unknown };
+      if (typeof token !== "string") throw new Error("the response has no access_token");
+      return token;
+    });
 }
 
 async function withUsageError(place: string, get: TokenSource): Promise<string> {

@@ -56,7 +56,11 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
   const after = nextPartition(partition, edit, view.rulesOf(topic, partition));
   const { partitionIndex } = proposal;
   const record = partitionChange(topic.id, partitionIndex, partition, after, view.image.metadataVersion);
-  assert(after.isr.every((id) => after.replicas.includes(id)), "an ISR member is no replica", after.isr);
+  assert(
+    after.isr.every((id) => after.replicas.includes(id)),
+    "an ISR member is no replica",
+    after.isr,
+  );
   if (after.leader !== leaderId) {
     return { record, answer: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
   }
@@ -91,16 +95,18 @@ function validateProposal(
   const { leaderEpoch, leaderRecoveryState, newIsr, partitionEpoch } = proposal;
   const ids = new Set(newIsr.map(({ brokerId }) => brokerId));
   const isRecovering = leaderRecoveryState === RecoveryState.RECOVERING;
-  if (leaderEpoch > partition.leaderEpoch || partitionEpoch > partition.partitionEpoch) { // A
+  if (leaderEpoch > partition.leaderEpoch || partitionEpoch > partition.partitionEpoch) {
+    // A
     return ErrorCode.NOT_CONTROLLER;
   }
   if (leaderEpoch < partition.leaderEpoch) return ErrorCode.FENCED_LEADER_EPOCH; // B
   if (leaderId !== partition.leader) return ErrorCode.INVALID_REQUEST; // B
   if (partitionEpoch < partition.partitionEpoch) return ErrorCode.INVALID_UPDATE_VERSION; // C
-  const isPossible = ids.size === newIsr.length && ids.has(leaderId) &&
-    [...ids].every((id) => partition.replicas.includes(id));
+  const isPossible =
+    ids.size === newIsr.length && ids.has(leaderId) && [...ids].every((id) => partition.replicas.includes(id));
   if (!isPossible) return ErrorCode.INVALID_REQUEST; // D
-  if (isRecovering && (ids.size > 1 || partition.leaderRecoveryState === RecoveryState.RECOVERED)) { // E
+  if (isRecovering && (ids.size > 1 || partition.leaderRecoveryState === RecoveryState.RECOVERED)) {
+    // E
     return ErrorCode.INVALID_REQUEST;
   }
   const isEligible = ({ brokerEpoch, brokerId }: ReplicaOfIsr) =>

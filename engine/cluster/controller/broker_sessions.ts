@@ -27,7 +27,7 @@ export type HeartbeatStep =
   | "fence"
   | "unfence"
   | "begin shutdown" // leaderships move, and a later heartbeat checks again
-  | "go" // the broker may shut down
+  | "go"; // the broker may shut down
 
 interface HeartbeatFacts extends Readonly<Record<string, boolean>> {
   readonly isFenced: boolean;

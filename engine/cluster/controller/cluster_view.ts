@@ -26,12 +26,7 @@ export class ClusterView {
   readonly #brokers: ReadonlyMap<number, BrokerImage>;
   #commonConfig: LogConfig | null = null;
 
-  constructor(
-    image: MetadataImage,
-    config: BrokerConfig,
-    logsOf: LogsOf = () => NO_LOGS,
-    brokers = image.brokers,
-  ) {
+  constructor(image: MetadataImage, config: BrokerConfig, logsOf: LogsOf = () => NO_LOGS, brokers = image.brokers) {
     this.logsOf = logsOf;
     this.image = image;
     this.#config = config;
@@ -65,11 +60,7 @@ export class ClusterView {
   }
 
   /** `election` null: as the topic's unclean.leader.election.enable says. */
-  rulesOf(
-    topic: TopicImage,
-    partition: PartitionImage,
-    election: ElectionKind | null = null,
-  ): PartitionRules {
+  rulesOf(topic: TopicImage, partition: PartitionImage, election: ElectionKind | null = null): PartitionRules {
     const config = this.#configOf(topic);
     return {
       canLead: (id) => this.isInService(id) && this.#isOnline(id, partition),
@@ -86,8 +77,9 @@ export class ClusterView {
     const directory: Uuid | undefined = partition.directories[partition.replicas.indexOf(id)];
     const online = this.#brokers.get(id)!.logDirs;
     if (directory === LOST_DIRECTORY) return false;
-    return directory === undefined || online.length === 0 || isUnsettledDirectory(directory) ||
-      online.includes(directory);
+    return (
+      directory === undefined || online.length === 0 || isUnsettledDirectory(directory) || online.includes(directory)
+    );
   }
 
   #configOf(topic: TopicImage): LogConfig {

@@ -131,11 +131,13 @@ export class Controller {
     }
     const checkMs = settings.sessionMs / CHECKS_PER_SESSION;
     this.#checkDueMs = (clock.monotonicMs() + checkMs) as MonotonicMs;
-    this.#timers.push(clock.every(checkMs, () => {
-      this.#compensateForStall(checkMs);
-      this.#fenceExpired();
-      this.#watchNextExpiry();
-    }));
+    this.#timers.push(
+      clock.every(checkMs, () => {
+        this.#compensateForStall(checkMs);
+        this.#fenceExpired();
+        this.#watchNextExpiry();
+      }),
+    );
     this.#timers.push(() => this.#cancelExpiry());
     this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
     const { idleMs = 0 } = settings;
@@ -235,10 +237,15 @@ export class Controller {
         this.#handOver(view, brokerId);
         if (leaderlessLogs !== null && leaderlessLogs.length > 0) this.#findLeaders("online");
         break;
-      case "unfence": await this.#append(unfenceBroker(view, brokerId)); break;
-      case "begin shutdown": await this.#append(beginShutdown(view, brokerId)); break;
+      case "unfence":
+        await this.#append(unfenceBroker(view, brokerId));
+        break;
+      case "begin shutdown":
+        await this.#append(beginShutdown(view, brokerId));
+        break;
       case "fence":
-      case "go": if (!isFenced) await this.#append(fenceBroker(view, brokerId));
+      case "go":
+        if (!isFenced) await this.#append(fenceBroker(view, brokerId));
     }
     return {
       isCaughtUp: metadataOffset >= registeredAt,
@@ -322,7 +329,11 @@ export class Controller {
   }
 
   #view(registering?: number): ClusterView {
-    const { clock, configOf, metadata: { latest } } = this.#options;
+    const {
+      clock,
+      configOf,
+      metadata: { latest },
+    } = this.#options;
     return new ClusterView(latest, configOf(latest), this.#logs.at(latest, clock.monotonicMs(), registering));
   }
 
@@ -383,14 +394,20 @@ export class Controller {
   #balanceLeaders(): void {
     const view = this.#view();
     const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
-      leader !== NO_LEADER && leader !== replicas[0] &&
+      leader !== NO_LEADER &&
+      leader !== replicas[0] &&
       this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
     this.#logFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }
 
   /** Elects leaders for leaderless partitions. Without `election`, topics that allow it may get an unclean one. */
   #findLeaders(election: ElectionKind | null = null): void {
-    const records = changes(this.#view(), ({ leader }) => leader === NO_LEADER, () => ({}), election);
+    const records = changes(
+      this.#view(),
+      ({ leader }) => leader === NO_LEADER,
+      () => ({}),
+      election,
+    );
     this.#logFailure(this.#append(records));
   }
 

@@ -79,14 +79,19 @@ export function elect(
     someoneMayLose: kind === "unclean" && firstAlive !== undefined,
   });
   switch (choice) {
-    case "preferred": return { leader: replicas[0]!, losesRecords: false };
-    case "stays": return { leader, losesRecords: false };
-    case "first whole": return { leader: firstWhole!, losesRecords: false };
+    case "preferred":
+      return { leader: replicas[0]!, losesRecords: false };
+    case "stays":
+      return { leader, losesRecords: false };
+    case "first whole":
+      return { leader: firstWhole!, losesRecords: false };
     case "last leader":
       if (logs.isIncomplete && kind !== "unclean") return { leader: NO_LEADER, losesRecords: false };
       // A newer epoch is no proof here: the last leader may have committed records of an older one.
       return { leader: mostComplete(lastLeader!, extendsLog), losesRecords: true };
-    case "first alive": return { leader: mostComplete(firstAlive!, isNewerLog), losesRecords: true };
-    case "nobody": return { leader: NO_LEADER, losesRecords: false };
+    case "first alive":
+      return { leader: mostComplete(firstAlive!, isNewerLog), losesRecords: true };
+    case "nobody":
+      return { leader: NO_LEADER, losesRecords: false };
   }
 }

@@ -61,8 +61,7 @@ export class LogReports {
       let latestMs = isAnyAwaited ? nowMs : -Infinity;
       for (const id of partition.replicas) {
         const known = this.#brokers.get(id);
-        if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs))
-          continue;
+        if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs)) continue;
         const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
         if (received !== undefined) reports.set(id, received.report);
         const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};

@@ -40,8 +40,7 @@ export function isLastInSync(view: ClusterView, brokerId: number): boolean {
 export function relieveBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   return changes(
     view,
-    (partition, topic) =>
-      partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
+    (partition, topic) => partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
     ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId), beginsEpoch: true }),
   );
 }
@@ -56,7 +55,7 @@ export function unfenceBroker(view: ClusterView, brokerId: number): MetadataReco
   const broker = view.broker(brokerId)!;
   const after = view.with({ ...broker, fenced: false });
   const hasWaited = (partition: PartitionImage): boolean =>
-    partition.leader === NO_LEADER || isReassigning(partition) && partition.isr.includes(brokerId);
+    partition.leader === NO_LEADER || (isReassigning(partition) && partition.isr.includes(brokerId));
   return [
     brokerChangeRecord(broker, { fenced: -1, inControlledShutdown: 0 }, view.image.metadataVersion),
     ...changes(after, hasWaited, () => ({})),
@@ -87,16 +86,21 @@ export function replaceIncarnation(
 ): MetadataRecord[] {
   const after = view.without(brokerId);
   if (wasClean) {
-    return changes(after, ({ isr }) => isr.includes(brokerId), ({ isr }) => {
-      const others = isr.filter((id) => id !== brokerId);
-      const isRelieved = others.length === 0 || others.some((id) => after.isInService(id) && hasReported(id));
-      return isRelieved ? { isr: others } : {};
-    });
+    return changes(
+      after,
+      ({ isr }) => isr.includes(brokerId),
+      ({ isr }) => {
+        const others = isr.filter((id) => id !== brokerId);
+        const isRelieved = others.length === 0 || others.some((id) => after.isInService(id) && hasReported(id));
+        return isRelieved ? { isr: others } : {};
+      },
+    );
   }
-  return changes(after, (partition) => isInSets(partition, brokerId), (partition) => ({
-    isr: partition.isr.filter((id) => id !== brokerId),
-    lostReplicas: [brokerId],
-  }));
+  return changes(
+    after,
+    (partition) => isInSets(partition, brokerId),
+    (partition) => ({ isr: partition.isr.filter((id) => id !== brokerId), lostReplicas: [brokerId] }),
+  );
 }
 
 /** Removes a broker permanently. */
@@ -116,9 +120,11 @@ export function leadsSomething(image: MetadataImage, brokerId: number): boolean 
 }
 
 function leaveSets(view: ClusterView, brokerId: number): MetadataRecord[] {
-  return changes(view, ({ isr }) => isr.includes(brokerId), ({ isr }) => ({
-    isr: isr.filter((id) => id !== brokerId),
-  }));
+  return changes(
+    view,
+    ({ isr }) => isr.includes(brokerId),
+    ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId) }),
+  );
 }
 
 function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: number): boolean {

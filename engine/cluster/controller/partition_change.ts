@@ -76,8 +76,11 @@ export function nextPartition(
   // After a lowered min.insync.replicas an elected replica may commit at once, and the others fall behind.
   const staysEligible = !hasLost && (leader === NO_LEADER || isr.length < rules.minIsr);
   const recovery = edit.leaderRecoveryState ?? before.leaderRecoveryState;
-  const epochRises = isNew || edit.beginsEpoch === true || !containsAll(moved.replicas, before.replicas) ||
-    rules.epochRisesOnShrink && !containsAll(isr, before.isr);
+  const epochRises =
+    isNew ||
+    edit.beginsEpoch === true ||
+    !containsAll(moved.replicas, before.replicas) ||
+    (rules.epochRisesOnShrink && !containsAll(isr, before.isr));
   const after: PartitionImage = {
     replicas: moved.replicas,
     directories: directoriesAfter(before, moved.replicas, edit.directories, rules),
@@ -98,7 +101,12 @@ export function nextPartition(
 /** Only what this controller decides is checked: `before` may come from another controller's log. */
 function assertSafeChange(before: PartitionImage, after: PartitionImage, rules: PartitionRules): void {
   const { eligibleLeaderReplicas: elr, isr, leader, replicas } = after;
-  assert(elr.every((id) => replicas.includes(id) && !isr.includes(id)), "an invalid ELR", elr, isr);
+  assert(
+    elr.every((id) => replicas.includes(id) && !isr.includes(id)),
+    "an invalid ELR",
+    elr,
+    isr,
+  );
   assert(isr.length > 0 || rules.hasElr || before.isr.length === 0, "the last ISR member is forgotten");
   if (leader === before.leader) return;
   assert(after.leaderEpoch > before.leaderEpoch, "a new leader in an old epoch", after.leaderEpoch);
@@ -135,9 +143,7 @@ export function partitionChange(
       replicas: changed(before.replicas, after.replicas),
       removingReplicas: changed(before.removingReplicas, after.removingReplicas),
       addingReplicas: changed(before.addingReplicas, after.addingReplicas),
-      leaderRecoveryState: after.leaderRecoveryState === before.leaderRecoveryState
-        ? -1
-        : after.leaderRecoveryState,
+      leaderRecoveryState: after.leaderRecoveryState === before.leaderRecoveryState ? -1 : after.leaderRecoveryState,
       directories: changed(before.directories, after.directories, 1),
       eligibleLeaderReplicas: changed(before.eligibleLeaderReplicas, after.eligibleLeaderReplicas, 2),
       lastKnownElr: changed(before.lastKnownElr, after.lastKnownElr, 2),
@@ -153,8 +159,9 @@ function eligibleAfter(
   minIsr: number,
 ): number[] {
   if (isr.length >= minIsr) return [];
-  return [...new Set([...before.eligibleLeaderReplicas, ...before.isr])]
-    .filter((id) => !isr.includes(id) && !lost.includes(id));
+  return [...new Set([...before.eligibleLeaderReplicas, ...before.isr])].filter(
+    (id) => !isr.includes(id) && !lost.includes(id),
+  );
 }
 
 /** Without ELR, the last members stay in the ISR even when they are offline. */

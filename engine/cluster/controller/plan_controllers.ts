@@ -7,15 +7,17 @@ export function registerController(image: MetadataImage, controller: ControllerI
   if (!allowsControllerRegistration(image.metadataVersion)) return [];
   const { endpoints, features, id, incarnationId, zkMigrationReady } = controller;
   if (image.controllers.get(id)?.incarnationId === incarnationId) return [];
-  return [{
-    kind: "registerController",
-    version: 0,
-    value: {
-      controllerId: id,
-      incarnationId,
-      zkMigrationReady,
-      endPoints: endpoints.map((endpoint) => ({ ...endpoint })),
-      features: features.map((range) => ({ ...range })),
+  return [
+    {
+      kind: "registerController",
+      version: 0,
+      value: {
+        controllerId: id,
+        incarnationId,
+        zkMigrationReady,
+        endPoints: endpoints.map((endpoint) => ({ ...endpoint })),
+        features: features.map((range) => ({ ...range })),
+      },
     },
-  }];
+  ];
 }

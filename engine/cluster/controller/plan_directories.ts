@@ -50,7 +50,7 @@ export function planDirectories(
     const lastKnownElr = partition.lastKnownElr.filter((id) => id !== brokerId || !isEmptied);
     drafts.change(view, topic, partitionIndex, { directories, lastKnownElr });
     // A broker that registered before metadata.version 3.7-IV2 has named no directories.
-    if (directoryId === LOST_DIRECTORY || online.length > 0 && !online.includes(directoryId)) {
+    if (directoryId === LOST_DIRECTORY || (online.length > 0 && !online.includes(directoryId))) {
       const isr = drafts.find(topic, partitionIndex)!.isr.filter((id) => id !== brokerId);
       drafts.change(view, topic, partitionIndex, { isr });
     } else if (partition.leader === NO_LEADER || isReassigning(partition)) {
@@ -106,7 +106,6 @@ export function loseDirectories(
         cordonedLogDirs: null,
       },
     },
-    ...changes(view.with({ ...broker, logDirs }), isLost, ({ isr }) =>
-      ({ isr: isr.filter((id) => id !== broker.id) })),
+    ...changes(view.with({ ...broker, logDirs }), isLost, ({ isr }) => ({ isr: isr.filter((id) => id !== broker.id) })),
   ];
 }

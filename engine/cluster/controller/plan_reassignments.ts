@@ -36,9 +36,10 @@ export function planReassignments(
       const topic = requireTopic(context, name);
       const partition = drafts.find(topic, partitionIndex);
       if (partition === undefined) throw unknown(`Unable to find partition ${name}:${partitionIndex}.`);
-      const edit = replicas === null
-        ? cancelled(view, topic, partitionIndex, partition)
-        : started(context, partition, replicas, allowsOtherFactor);
+      const edit =
+        replicas === null
+          ? cancelled(view, topic, partitionIndex, partition)
+          : started(context, partition, replicas, allowsOtherFactor);
       drafts.change(view, topic, partitionIndex, edit);
     });
     return "refusal" in planned ? planned.refusal : DONE;
@@ -71,18 +72,14 @@ function started(
   return startReassignment(partition, wanted);
 }
 
-function cancelled(
-  view: ClusterView,
-  topic: TopicImage,
-  index: number,
-  partition: PartitionImage,
-): PartitionEdit {
+function cancelled(view: ClusterView, topic: TopicImage, index: number, partition: PartitionImage): PartitionEdit {
   if (!isReassigning(partition)) {
     throw new Refusal(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, null);
   }
   const { losesRecords, ...before } = revertReassignment(partition);
   if (losesRecords && view.rulesOf(topic, partition).election !== "unclean") {
-    const text = `Unable to revert partition assignment for ${topic.name}:${index} because ` +
+    const text =
+      `Unable to revert partition assignment for ${topic.name}:${index} because ` +
       "it would require an unclean leader election.";
     throw new Refusal(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text);
   }
@@ -113,14 +110,8 @@ export function planElections(
   return { records: drafts.records(), results };
 }
 
-const NOT_NEEDED = refused(
-  ErrorCode.ELECTION_NOT_NEEDED,
-  "Leader election not needed for topic partition.",
-);
-const NO_PREFERRED = refused(
-  ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
-  "The preferred leader was not available.",
-);
+const NOT_NEEDED = refused(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.");
+const NO_PREFERRED = refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, "The preferred leader was not available.");
 const NOBODY_ELIGIBLE = refused(
   ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
   "Eligible topic partition leaders are not available.",

@@ -71,9 +71,8 @@ export function registerBroker(
     return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
   }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
-  const records = isNewIncarnation && known !== undefined
-    ? replaceIncarnation(view, brokerId, wasClean, context.hasReported)
-    : [];
+  const records =
+    isNewIncarnation && known !== undefined ? replaceIncarnation(view, brokerId, wasClean, context.hasReported) : [];
   const brokerEpoch = isNewIncarnation ? context.nextOffset + records.length : known!.epoch;
   const version = registerBrokerVersion(image.metadataVersion);
   records.push({

@@ -144,11 +144,13 @@ export class ClusterMember {
     this.#metadata = metadata;
     const selfFencing = new SelfFencing(nodeId);
     // In all other cases the controller knows which partitions were on the failed disk, and moves only those.
-    const isUnusable = (failed: readonly Uuid[]): boolean => failed.includes(directoryId) ||
-      failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion) ||
+    const isUnusable = (failed: readonly Uuid[]): boolean =>
+      failed.includes(directoryId) ||
+      (failed.length > 0 && !recordsDirectories(metadata.image.metadataVersion)) ||
       directories.ids.every((id) => failed.includes(id));
-    this.#mustSelfFence = () => isUnusable(directories.failedIds()) ||
-      !this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment);
+    this.#mustSelfFence = () =>
+      isUnusable(directories.failedIds()) ||
+      (!this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment));
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
     void this.#beat();
     const { controller, connect } = this.#options;
@@ -159,7 +161,11 @@ export class ClusterMember {
       this.#reportImpairments(node, directory);
       this.#leaderlessLogs = () => leaderlessLogs(node, directory);
       const replication = new Replication({
-        node, clock, logger, settings, connect,
+        node,
+        clock,
+        logger,
+        settings,
+        connect,
         cutter: directory,
         lostLeaders: this.#peers.lostLeaders,
         brokerEpoch: () => this.#epoch,
@@ -230,8 +236,7 @@ export class ClusterMember {
     const { brokerId, endpoints, logDirs } = this.#registration!;
     const other = this.#metadata!.image.brokers.get(brokerId);
     if (other === undefined || other.epoch <= this.#epoch || !other.fenced) return false;
-    const isOwn = ({ host, port }: EndpointImage) =>
-      endpoints.some((own) => own.host === host && own.port === port);
+    const isOwn = ({ host, port }: EndpointImage) => endpoints.some((own) => own.host === host && own.port === port);
     // Below metadata.version 3.7-IV2 a registration names no directories.
     const hasSameDisk = other.logDirs.length === 0 || other.logDirs.includes(logDirs[0]!);
     return hasSameDisk && other.endpoints.every(isOwn);
@@ -296,9 +301,10 @@ export class ClusterMember {
 }
 
 function isRetriable(error: unknown): boolean {
-  return error instanceof KafkaError && (
-    error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION ||
-    error.errorCode === ErrorCode.REQUEST_TIMED_OUT ||
-    error.errorCode === ErrorCode.NOT_CONTROLLER
+  return (
+    error instanceof KafkaError &&
+    (error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION ||
+      error.errorCode === ErrorCode.REQUEST_TIMED_OUT ||
+      error.errorCode === ErrorCode.NOT_CONTROLLER)
   );
 }

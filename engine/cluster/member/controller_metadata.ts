@@ -46,10 +46,7 @@ export class ControllerMetadata implements MetadataAccess {
     return this.#role.configOf(this.image);
   }
 
-  async change<Result extends Outcome>(
-    plan: Planner<Result>,
-    { validateOnly } = CHANGE,
-  ): Promise<readonly Result[]> {
+  async change<Result extends Outcome>(plan: Planner<Result>, { validateOnly } = CHANGE): Promise<readonly Result[]> {
     let results: readonly Result[] = [];
     const planned = (context: PlanContext) => {
       const made = plan(context);

@@ -73,7 +73,7 @@ export class DeathWatch {
     const reached = this.#reached.get(brokerId);
     if (reached?.epoch !== broker.epoch) return false;
     const sinceMs = clock.monotonicMs();
-    if (!await this.#isGone(reached.endpoints)) return false;
+    if (!(await this.#isGone(reached.endpoints))) return false;
     try {
       const isDead = await controller.declareDead(brokerId, broker.epoch, sinceMs);
       if (isDead && !broker.fenced) logger.warn("a broker is fenced: its process is dead", { brokerId });
@@ -120,7 +120,7 @@ export class DeathWatch {
         stream.close();
         return "there" as const;
       },
-      (error: unknown) => (isRefused(error) ? "refused" as const : "unknown" as const),
+      (error: unknown) => (isRefused(error) ? ("refused" as const) : ("unknown" as const)),
     );
     return within(clock, PROBE_TIMEOUT_MS, outcome, () => "unknown" as const);
   }

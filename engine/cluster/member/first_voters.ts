@@ -28,11 +28,7 @@ export interface FirstVoters {
 }
 
 /** Returns null if the voters are static or the quorum already exists. `newId` generates a directory id. */
-export function firstVoters(
-  choice: VoterChoice,
-  config: BrokerConfig,
-  newId: () => Uuid,
-): FirstVoters | null {
+export function firstVoters(choice: VoterChoice, config: BrokerConfig, newId: () => Uuid): FirstVoters | null {
   const { initialControllers: list, standalone: isAlone } = choice;
   const given = [isAlone, list !== null, choice.noInitialControllers].filter(Boolean);
   if (given.length > 1) {

@@ -51,7 +51,10 @@ export class InternalCopies {
   }
 
   async #copy(): Promise<void> {
-    const { logger, role: { active } } = this.#options;
+    const {
+      logger,
+      role: { active },
+    } = this.#options;
     const image = this.#options.image();
     if (image === this.#seen) return;
     const [brokers, topics] = [[...image.brokers.values()].filter(isActive), internalTopics(image)];
@@ -61,8 +64,11 @@ export class InternalCopies {
     if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#settled = state;
     if (state === this.#settled) this.#seen = image;
     if (active === null || state === this.#settled) return;
-    const reassignments = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) =>
-      ({ topic, partitionIndex, replicas }));
+    const reassignments = missingCopies(image).map(({ partition: partitionIndex, replicas, topic }) => ({
+      topic,
+      partitionIndex,
+      replicas,
+    }));
     try {
       await active.change((context) => ({ records: inSyncRecords(context.image), results: [] }));
       if (reassignments.length === 0) return;
@@ -98,9 +104,9 @@ export function missingCopies(image: MetadataImage): ReturnType<typeof planFacto
   const brokers = [...image.brokers.values()].filter(isActive);
   const factor = Math.min(REPLICAS, brokers.length);
   const partitions = [...image.topics()].flatMap(({ name: topic, partitions: all }) =>
-    all.map((each, partition) => ({ ...each, topic, partition })));
+    all.map((each, partition) => ({ ...each, topic, partition })),
+  );
   const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
-    isOfCluster(topic) && replicas.length < factor &&
-    !isReassigning(image.topic(topic)!.partitions[partition]!);
+    isOfCluster(topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
   return planFactor(partitions, lacksCopies, brokers, factor);
 }

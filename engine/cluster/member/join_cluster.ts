@@ -3,7 +3,10 @@ import type { Client } from "../client/client.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import {
-  connectPeer, followSecurity, securityTowardsBrokers, securityTowardsControllers,
+  connectPeer,
+  followSecurity,
+  securityTowardsBrokers,
+  securityTowardsControllers,
 } from "../client/peer_security.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
@@ -83,7 +86,8 @@ export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): stri
   const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
   if (meta?.ok === true && meta.value.clusterId !== null) return meta.value.clusterId;
-  const advice = `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
+  const advice =
+    `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
     `; after a lost disk add --join HOST:PORT --replace ${config.nodeId} to this command`;
   const why = bytes === null ? "is not formatted" : `has a damaged ${META_PROPERTIES_FILE}`;
   throw new DataDirectoryError("FOREIGN", `${dir} ${why} for node ${config.nodeId} of a cluster: ${advice}`);
@@ -130,10 +134,10 @@ class ClusterConnection {
     const endpoints = registeredEndpoints(config, hostName);
     this.#warnOfLoopback(endpoints);
     const own = ownSource?.(joining, this.#clusterId, this.#leader);
-    const source = this.#source = own ?? this.#observe(joining);
+    const source = (this.#source = own ?? this.#observe(joining));
     this.#repair = new EpochRepair({ clock, logger, source, rebuild: (offset) => this.#rebuild(offset) });
-    const controller = this.#controller = this.#reach(joining.directories, source);
-    const member = this.member = new ClusterMember({
+    const controller = (this.#controller = this.#reach(joining.directories, source));
+    const member = (this.member = new ClusterMember({
       nodeId: config.nodeId,
       clusterId: this.#clusterId,
       endpoints,
@@ -146,7 +150,7 @@ class ClusterConnection {
       settings: memberSettings(config),
       followMetadata: () => this.#follow(source, controller, joining.directories),
       connect: (brokerId) => this.#connectBroker(source.image, brokerId),
-    });
+    }));
     source.start();
     const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
     const replicaMoved = (topicId: Uuid) => this.#assignments?.follow(source.image, [topicId]);
@@ -241,7 +245,10 @@ class ClusterConnection {
     { placeOf }: BrokerDirectories,
   ): Promise<FollowedMetadata> {
     await source.until(({ position }) => position.offset >= controller.brokerEpoch);
-    const { clock, config: { isTiering, nodeId } } = this.#options;
+    const {
+      clock,
+      config: { isTiering, nodeId },
+    } = this.#options;
     const assign = (id: Uuid, replicas: readonly ReplicaPlace[]) => controller.assignDirectory(id, replicas);
     const directories = new DirectoryAssignments({ nodeId, placeOf, clock, assign, isTiering });
     this.#assignments = directories;
@@ -251,7 +258,12 @@ class ClusterConnection {
       controller.stop();
       return source.close();
     };
-    const files = { get sizeBytes() { return source.sizeBytes; }, close };
+    const files = {
+      get sizeBytes() {
+        return source.sizeBytes;
+      },
+      close,
+    };
     const metadata = new FollowedMetadata(source.image, files);
     source.onCommit((image, delta) => {
       metadata.take(image, delta);

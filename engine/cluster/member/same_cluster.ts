@@ -58,10 +58,12 @@ export class SameCluster {
     while (!this.#lifetime.isStopped) {
       try {
         const client = await connect(address);
-        const response = await client.call(
-          { request: describeClusterRequest, response: describeClusterResponse },
-          { includeClusterAuthorizedOperations: false, endpointType: CONTROLLERS },
-        ).finally(() => client.close());
+        const response = await client
+          .call(
+            { request: describeClusterRequest, response: describeClusterResponse },
+            { includeClusterAuthorizedOperations: false, endpointType: CONTROLLERS },
+          )
+          .finally(() => client.close());
         if (response.errorCode === ErrorCode.NONE && response.clusterId !== clusterId) {
           this.#reportForeign(address, response.clusterId);
         }

@@ -40,8 +40,9 @@ function canDoWithout(image: MetadataImage, nodeId: number, isStalled: boolean):
   let hasShared = false;
   for (const topic of image.topics()) {
     const minIsr = minIsrOf(image, topic);
-    const own = topic.partitions.filter(({ replicas }) =>
-      replicas.includes(nodeId) && (replicas.length > 1 || !isStalled));
+    const own = topic.partitions.filter(
+      ({ replicas }) => replicas.includes(nodeId) && (replicas.length > 1 || !isStalled),
+    );
     if (!own.every((partition) => hasEnoughOthers(partition, nodeId, minIsr))) return false;
     hasShared ||= own.length > 0;
   }
@@ -54,7 +55,8 @@ function hasEnoughOthers({ isr, leader, replicas }: PartitionImage, nodeId: numb
 }
 
 export function minIsrOf(image: MetadataImage, topic: TopicImage): number {
-  const text = ownTopicConfigs(image, topic).get(MIN_ISR_CONFIG) ??
+  const text =
+    ownTopicConfigs(image, topic).get(MIN_ISR_CONFIG) ??
     image.configs(ConfigResourceType.BROKER, "").get(MIN_ISR_CONFIG);
   return Number(text ?? 1);
 }

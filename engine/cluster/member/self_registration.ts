@@ -70,10 +70,12 @@ export class SelfRegistration {
       if (role.active !== null) return await role.active.registerController(self);
       const client = await connectLeader();
       const { endpoints: listeners, id: controllerId, ...rest } = self;
-      await client.call(
-        { request: controllerRegistrationRequest, response: controllerRegistrationResponse },
-        { ...rest, controllerId, listeners },
-      ).finally(() => client.close());
+      await client
+        .call(
+          { request: controllerRegistrationRequest, response: controllerRegistrationResponse },
+          { ...rest, controllerId, listeners },
+        )
+        .finally(() => client.close());
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof ConnectionLost)) throw error;
     } finally {

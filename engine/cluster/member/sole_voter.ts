@@ -36,14 +36,18 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     const identity = { directory: first, config, disk, clock, random, clusterId };
     const { directoryId, nodeId } = openIdentity(identity);
     const faults: Error[] = [];
-    const log = new FollowedLog({
-      environment, logger,
-      dir: first.dir,
-      cleanStop: first.wasCleanlyClosed,
-      settings: metadataLogSettings(config),
-      replica: { id: nodeId, directoryId, configuredVoterIds: [], acceptsLoss: true },
-      onFault: (error) => faults.push(error),
-    }, () => {});
+    const log = new FollowedLog(
+      {
+        environment,
+        logger,
+        dir: first.dir,
+        cleanStop: first.wasCleanlyClosed,
+        settings: metadataLogSettings(config),
+        replica: { id: nodeId, directoryId, configuredVoterIds: [], acceptsLoss: true },
+        onFault: (error) => faults.push(error),
+      },
+      () => {},
+    );
     const [listenerName = "CONTROLLER"] = config.listeners.controllers.map(({ name }) => name);
     const before = votersOf(log.controls, fixedVoters(quorumPlace(config).voters, listenerName));
     const self = voterOf(before, nodeId);

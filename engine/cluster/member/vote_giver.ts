@@ -50,8 +50,12 @@ export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): Vo
     mayVote({ directoryId, id }) {
       const { brokers, controllers } = quorum.image;
       const broker = brokers.get(id);
-      return controllers.has(id) && isActive(broker) && broker.logDirs.includes(directoryId) &&
-        voted.get(directoryId) !== broker.epoch;
+      return (
+        controllers.has(id) &&
+        isActive(broker) &&
+        broker.logDirs.includes(directoryId) &&
+        voted.get(directoryId) !== broker.epoch
+      );
     },
     hasLeft: () => false, // `cluster remove` removes the voter first
     endpointsOf: (id) => quorum.image.controllers.get(id)?.endpoints ?? [],
@@ -96,15 +100,19 @@ export class VoteGiver {
 
   async #updateVoters(): Promise<void> {
     const { clock, nodeId, quorum, rules } = this.#options;
-    const { topics } = await quorum.requests.describeQuorum({
-      topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0 }] }],
-    }, DESCRIBE_VERSION);
+    const { topics } = await quorum.requests.describeQuorum(
+      { topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [{ partitionIndex: 0 }] }] },
+      DESCRIBE_VERSION,
+    );
     const { currentVoters, observers } = topics[0]!.partitions[0]!;
-    const fetchedMs = (id: number) =>
-      currentVoters.find(({ replicaId }) => replicaId === id)?.lastFetchTimestamp ?? -1;
+    const fetchedMs = (id: number) => currentVoters.find(({ replicaId }) => replicaId === id)?.lastFetchTimestamp ?? -1;
     // Remove silent voters first and this node last, so that a majority is running after each step.
-    const [gone] = quorum.voters.filter(({ id }) => rules.hasLeft(id)).toSorted((one, other) =>
-      Number(one.id === nodeId) - Number(other.id === nodeId) || fetchedMs(one.id) - fetchedMs(other.id));
+    const [gone] = quorum.voters
+      .filter(({ id }) => rules.hasLeft(id))
+      .toSorted(
+        (one, other) =>
+          Number(one.id === nodeId) - Number(other.id === nodeId) || fetchedMs(one.id) - fetchedMs(other.id),
+      );
     if (gone !== undefined && quorum.voters.length > 1) return this.#apply({ kind: "remove", key: gone });
     const sinceMs = clock.wallMs() - CAUGHT_UP_MS_MAX;
     const ready = observers
@@ -120,13 +128,19 @@ export class VoteGiver {
 
   async #apply({ key: { directoryId, id }, kind }: VoteChange): Promise<void> {
     assert(this.#isBusy, "a voter change is not serialized", kind, id);
-    const { clusterId, logger, quorum: { requests }, rules } = this.#options;
+    const {
+      clusterId,
+      logger,
+      quorum: { requests },
+      rules,
+    } = this.#options;
     const voter = { clusterId, voterId: id, voterDirectoryId: directoryId };
     const listeners = [...rules.endpointsOf(id)];
     const added = { ...voter, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: true };
-    const { errorCode, errorMessage } = kind === "add"
-      ? await requests.addRaftVoter(added, ADD_VERSION)
-      : await requests.removeRaftVoter(voter, REMOVE_VERSION);
+    const { errorCode, errorMessage } =
+      kind === "add"
+        ? await requests.addRaftVoter(added, ADD_VERSION)
+        : await requests.removeRaftVoter(voter, REMOVE_VERSION);
     const code = errorCode as ErrorCode;
     if (code !== ErrorCode.NONE) throw new KafkaError(code, errorMessage ?? errorName(code));
     if (kind === "add") logger.info("a controller is now a voter", { nodeId: id });

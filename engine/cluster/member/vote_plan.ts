@@ -16,7 +16,11 @@ export interface VoteChange {
 export function planVotes(voters: readonly ReplicaKey[], ready: readonly ReplicaKey[]): VoteChange[] {
   for (const key of ready) {
     const lost = voters.find((voter) => voter.id === key.id && !isSameReplica(voter, key));
-    if (lost !== undefined) return [{ kind: "remove", key: lost }, { kind: "add", key }];
+    if (lost !== undefined)
+      return [
+        { kind: "remove", key: lost },
+        { kind: "add", key },
+      ];
   }
   const others = ready.filter(({ id }) => voters.every((voter) => voter.id !== id));
   const missing = Math.max(0, VOTERS - voters.length);

@@ -75,7 +75,7 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
     const comesOrGoes = image.topic(resource.name)?.id !== base.topic(resource.name)?.id;
     if (resource.type === ConfigResourceType.TOPIC && comesOrGoes) continue;
     const of = { [nameIn(ConfigResourceType, resource.type).toLowerCase()]: resource.name || "(all)" };
-    for (const name of new Set([...before?.values.keys() ?? [], ...now?.values.keys() ?? []])) {
+    for (const name of new Set([...(before?.values.keys() ?? []), ...(now?.values.keys() ?? [])])) {
       const [from, to] = [before?.values.get(name), now?.values.get(name)];
       const isSecret = resource.type === ConfigResourceType.BROKER && isSensitive(findBrokerConfig(name));
       // A key may have been pasted into any setting.
@@ -97,7 +97,11 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
       if (way.count++ < NAMED_MAX) way.names.push(`${changed.topic}-${changed.index}`);
     }
   }
-  for (const { count, line: [level, message, fields], names } of ways.values()) {
+  for (const {
+    count,
+    line: [level, message, fields],
+    names,
+  } of ways.values()) {
     yield [level, message, { ...fields, count, partitions: `${names}${count > NAMED_MAX ? ",..." : ""}` }];
   }
 }

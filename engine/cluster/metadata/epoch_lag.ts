@@ -21,7 +21,8 @@ export function epochLags(own: MetadataImage, reference: MetadataImage): EpochLa
       const right = reference.topicById(topicId)?.partitions[partitionIndex];
       const lag = (right?.partitionEpoch ?? 0) - partitionEpoch;
       return lag > 0 ? [{ topicId, partitionIndex, lag }] : [];
-    }));
+    }),
+  );
 }
 
 /** Records that raise these epochs in `image`, which may be later than the one they were found in. */

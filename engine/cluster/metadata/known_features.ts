@@ -7,8 +7,11 @@ export const QUORUM_FEATURE = { name: "kraft.version", minSupportedVersion: 0, m
 /** The features that a cluster node advertises. */
 export const KNOWN_FEATURES: readonly FeatureRange[] = [
   QUORUM_FEATURE,
-  ...Array.from(SERVED_FEATURES, ([name, { max, min }]) =>
-    ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
+  ...Array.from(SERVED_FEATURES, ([name, { max, min }]) => ({
+    name,
+    minSupportedVersion: min,
+    maxSupportedVersion: max,
+  })),
 ];
 
 /** A message about the first other node that does not support this feature level, or null. */

@@ -9,12 +9,7 @@ import { RaftBatchError } from "../raft/raft_batch.ts";
 import { readRaftBatches } from "./log/metadata_batch.ts";
 
 /** Which of `topicIds` the metadata log's files record as deleted, up to `lastOffset`. Throws DiskFault. */
-export function removedTopics(
-  disk: Disk,
-  dir: string,
-  topicIds: readonly Uuid[],
-  lastOffset: number,
-): Set<Uuid> {
+export function removedTopics(disk: Disk, dir: string, topicIds: readonly Uuid[], lastOffset: number): Set<Uuid> {
   const removed = new Set<Uuid>();
   const patterns = topicIds.map((id) => Buffer.from(id, "base64url"));
   const folder = `${dir}/${METADATA_LOG_DIRECTORY}`;
@@ -24,8 +19,7 @@ export function removedTopics(
     try {
       for (const { end, start } of batchesIn(bytes, 0, bytes.length)) {
         const batch = bytes.subarray(start, end);
-        if (lastOffsetOf(batch, 0) > lastOffset || !patterns.some((pattern) => batch.includes(pattern)))
-          continue;
+        if (lastOffsetOf(batch, 0) > lastOffset || !patterns.some((pattern) => batch.includes(pattern))) continue;
         for (const { records } of readRaftBatches(batch, scans().crc32c)) {
           for (const record of records) if (record.kind === "removeTopic") removed.add(record.value.topicId);
         }

@@ -33,7 +33,8 @@ export function securityChangesRefusal(
     const touches = (store: RegExp) =>
       changed.some((name) => name.startsWith(prefix) && store.test(name.slice(prefix.length)));
     // Each store is tested separately, so that a broken one does not block replacing the other.
-    const problem = (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
+    const problem =
+      (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
       (touches(/^ssl\.truststore/) ? tryTls({ ...tls.settings, keystore: null }) : null);
     if (problem !== null) return `Listener ${listener} cannot use this: ${problem}`;
   }

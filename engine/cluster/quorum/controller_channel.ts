@@ -68,10 +68,7 @@ export class ControllerChannel {
     return this.#lastVersions;
   }
 
-  async call<Q extends Fields, S extends Fields>(
-    call: Call<Q, S>,
-    value: InputOfFields<Q>,
-  ): Promise<ValueOfFields<S>> {
+  async call<Q extends Fields, S extends Fields>(call: Call<Q, S>, value: InputOfFields<Q>): Promise<ValueOfFields<S>> {
     const { answerMsMax, clock, leader } = this.#options;
     const late = Promise.withResolvers<never>();
     late.promise.catch(ignore);
@@ -137,7 +134,7 @@ export class ControllerChannel {
       connecting.then((connected) => connected.close(), ignore);
     };
     const line: Connection = { address, client, dialedMs: this.#options.clock.monotonicMs(), connected: null, end };
-    connecting.then((connected) => resolve(line.connected = connected), reject);
+    connecting.then((connected) => resolve((line.connected = connected)), reject);
     return line;
   }
 

@@ -53,14 +53,17 @@ export class FollowedLog extends RaftLog {
    * to a quorum. Returns false if there is no log yet or the disk has failed.
    */
   noteLeader(leaderId: number, leaderEpoch: number, voterIds: readonly number[]): boolean {
-    return this.storeFile(QUORUM_STATE_FILE, formatQuorumState({
-      leaderId,
-      leaderEpoch: leaderEpoch as LeaderEpoch,
-      votedId: -1,
-      votedDirectoryId: ZERO_UUID,
-      currentVoters: voterIds.includes(leaderId) ? voterIds : [...voterIds, leaderId],
-      version: hasChangeableVoters(this.committedControls) ? 1 : 0,
-    }));
+    return this.storeFile(
+      QUORUM_STATE_FILE,
+      formatQuorumState({
+        leaderId,
+        leaderEpoch: leaderEpoch as LeaderEpoch,
+        votedId: -1,
+        votedDirectoryId: ZERO_UUID,
+        currentVoters: voterIds.includes(leaderId) ? voterIds : [...voterIds, leaderId],
+        version: hasChangeableVoters(this.committedControls) ? 1 : 0,
+      }),
+    );
   }
 }
 

@@ -82,7 +82,7 @@ export class QuorumObserver implements MetadataSource {
   constructor(options: ObserverOptions) {
     const { connect, servers, voters } = options;
     this.#options = options;
-    const log = this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta));
+    const log = (this.#log = new FollowedLog(options, (image, delta) => this.#committed(image, delta)));
     this.#peers = new Peers(connect, (id) => this.#reachedAt ?? voters.get(id) ?? null);
     const failed = (error: Error): void => this.#fail(error);
     this.#guard = new HistoryGuard({ ...options, log, failed, voterCount: () => servers.length });

@@ -38,7 +38,8 @@ export async function rebuildImage(rebuilding: Rebuilding, offset: number): Prom
     if (answer.snapshotId.endOffset >= 0) {
       const snapshotId = answer.snapshotId as SnapshotId;
       const bytes = await takeSnapshot({
-        clusterId, snapshotId,
+        clusterId,
+        snapshotId,
         connected: () => Promise.resolve(client),
         replica: NO_REPLICA,
         leaderEpoch: () => leaderEpoch,
@@ -47,7 +48,7 @@ export async function rebuildImage(rebuilding: Rebuilding, offset: number): Prom
       replay = new MetadataReplay(decodeSnapshot(bytes, snapshotId, crc32c));
       lastEpoch = snapshotId.epoch;
     }
-    const bytes = answer.records as Uint8Array | null ?? new Uint8Array();
+    const bytes = (answer.records as Uint8Array | null) ?? new Uint8Array();
     const end = [...batchesIn(bytes, 0, bytes.length)].at(-1)?.end ?? 0;
     for (const batch of readRaftBatches(bytes, crc32c, { from, end })) {
       if (batch.lastOffset > offset) break;

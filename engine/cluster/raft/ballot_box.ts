@@ -56,14 +56,16 @@ export class BallotBox {
   }
 
   keep({ epoch, leaderId, voted }: Ballot, { version, voterIds }: BallotFormat): void {
-    this.#file.replace(formatQuorumState({
-      leaderId,
-      leaderEpoch: epoch as LeaderEpoch,
-      votedId: voted?.id ?? NOBODY,
-      votedDirectoryId: voted?.directoryId ?? ZERO_UUID,
-      currentVoters: voterIds,
-      version,
-    }));
+    this.#file.replace(
+      formatQuorumState({
+        leaderId,
+        leaderEpoch: epoch as LeaderEpoch,
+        votedId: voted?.id ?? NOBODY,
+        votedDirectoryId: voted?.directoryId ?? ZERO_UUID,
+        currentVoters: voterIds,
+        version,
+      }),
+    );
   }
 
   get isStoring(): boolean {

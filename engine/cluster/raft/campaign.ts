@@ -82,12 +82,7 @@ export class Campaign {
       preVote: isPreVote,
     };
     const topics = [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }];
-    const response = await client.call(VOTE, {
-      clusterId,
-      voterId: voter.id,
-      topics,
-      history: guard.encoded(),
-    });
+    const response = await client.call(VOTE, { clusterId, voterId: voter.id, topics, history: guard.encoded() });
     guard.responded(client, response.errorCode);
     peers.learn(response.nodeEndpoints);
     const part = response.topics[0]?.partitions[0];

@@ -85,12 +85,18 @@ export function restored(ballot: Ballot, { self }: Electorate): Election {
 /** The next state; the same object when nothing changes. */
 export function step(before: Election, event: ElectionEvent, electorate: Electorate): Election {
   switch (event.kind) {
-    case "heard": return heard(before, event.epoch, event.leaderId, electorate);
-    case "vote": return counted(before, event, electorate);
-    case "served": return withServed(before, true);
-    case "deserted": return withServed(before, false);
-    case "timeout": return moved(before, AFTER_TIMEOUT[before.role][electorate.mayStand ? 0 : 1], electorate);
-    case "resign": return before.role === "leader" ? { ...before, ...NO_VOTES, role: "resigned" } : before;
+    case "heard":
+      return heard(before, event.epoch, event.leaderId, electorate);
+    case "vote":
+      return counted(before, event, electorate);
+    case "served":
+      return withServed(before, true);
+    case "deserted":
+      return withServed(before, false);
+    case "timeout":
+      return moved(before, AFTER_TIMEOUT[before.role][electorate.mayStand ? 0 : 1], electorate);
+    case "resign":
+      return before.role === "leader" ? { ...before, ...NO_VOTES, role: "resigned" } : before;
   }
 }
 
@@ -144,10 +150,7 @@ export const HEARINGS: readonly Row<Hearing, HearingFacts>[] = [
   { name: "forgotten lead", when: { isOlder: false, isNewer: true, namesLeader: true, namesSelf: true } },
   { name: "stay", when: { isOlder: false, isNewer: false, knowsLeader: true } },
   { name: "stay", when: { isOlder: false, isNewer: false, knowsLeader: false, namesLeader: false } },
-  {
-    name: "follow",
-    when: { isOlder: false, isNewer: false, knowsLeader: false, namesLeader: true, namesSelf: false },
-  },
+  { name: "follow", when: { isOlder: false, isNewer: false, knowsLeader: false, namesLeader: true, namesSelf: false } },
   {
     name: "forgotten lead",
     when: { isOlder: false, isNewer: false, knowsLeader: false, namesLeader: true, namesSelf: true },
@@ -165,11 +168,15 @@ function heard(before: Election, epoch: number, leaderId: number, { self }: Elec
   const voted = epoch === before.epoch ? before.voted : null;
   switch (hearing) {
     case "ignore":
-    case "stay": return before;
-    case "unknown leader": return { ...NO_VOTES, role: "unattached", epoch, leaderId: NOBODY, voted };
-    case "follow": return { ...NO_VOTES, role: "follower", epoch, leaderId, voted };
+    case "stay":
+      return before;
+    case "unknown leader":
+      return { ...NO_VOTES, role: "unattached", epoch, leaderId: NOBODY, voted };
+    case "follow":
+      return { ...NO_VOTES, role: "follower", epoch, leaderId, voted };
     // The node lost its disk, and with it the vote for itself.
-    case "forgotten lead": return { ...NO_VOTES, role: "resigned", epoch, leaderId, voted: self };
+    case "forgotten lead":
+      return { ...NO_VOTES, role: "resigned", epoch, leaderId, voted: self };
   }
 }
 
@@ -209,7 +216,7 @@ export function decideVote(
     hasVoted: voted !== null,
     hasVotedForIt: voted !== null && isSameReplica(voted, candidate),
     knowsLeader: leaderId !== NOBODY,
-    isContent: role === "leader" || role === "follower" && before.isServed,
+    isContent: role === "leader" || (role === "follower" && before.isServed),
   });
   const next = verdict === "vote" ? { ...before, voted: candidate } : before;
   return { isGranted: verdict !== "refuse", next };
@@ -236,13 +243,17 @@ const AFTER_TIMEOUT: Readonly<Record<Role, readonly [Move, Move]>> = {
 
 function moved(before: Election, move: Move, electorate: Electorate): Election {
   switch (move) {
-    case "stay": return before;
+    case "stay":
+      return before;
     // A new leader may not notify this node, so the node has to search.
-    case "look around": return { ...before, ...NO_VOTES, role: "unattached", leaderId: NOBODY };
+    case "look around":
+      return { ...before, ...NO_VOTES, role: "unattached", leaderId: NOBODY };
     case "ask whether":
       return advanced({ ...before, ...ownVote(electorate), role: "prospective" }, electorate);
-    case "give way": return withdrawn(before);
-    case "resign": return { ...before, ...NO_VOTES, role: "resigned" };
+    case "give way":
+      return withdrawn(before);
+    case "resign":
+      return { ...before, ...NO_VOTES, role: "resigned" };
     case "next epoch":
       return { ...NO_VOTES, role: "unattached", epoch: before.epoch + 1, leaderId: NOBODY, voted: null };
   }

@@ -216,9 +216,9 @@ export class Following {
   }
 
   #store(earlier: Promise<void> | null): void {
-    const storing = this.#storing = Promise.all([earlier, this.#options.log.flush()]).then(() => {
+    const storing = (this.#storing = Promise.all([earlier, this.#options.log.flush()]).then(() => {
       if (this.#storing === storing) this.#storing = null;
-    });
+    }));
     storing.catch(() => {}); // the next fetch rethrows the fault
   }
 

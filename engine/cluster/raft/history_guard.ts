@@ -88,9 +88,7 @@ export class HistoryGuard {
     const rejected = this.#rejectedAtMs;
     for (const [each, atMs] of rejected) if (nowMs - atMs > REJECTION_MS) rejected.delete(each);
     if (!rejected.has(address)) {
-      logger.warn("a voter has a different history, and is ignored: see docs/cluster.md", {
-        address,
-      });
+      logger.warn("a voter has a different history, and is ignored: see docs/cluster.md", { address });
     }
     rejected.set(address, nowMs);
     if (2 * rejected.size <= voterCount()) return;

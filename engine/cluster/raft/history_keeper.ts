@@ -80,8 +80,7 @@ export class HistoryKeeper {
     this.#committedOffset = offset;
     this.#mark.advance(offset);
     const epoch = this.#outline.spans.findLast(({ startOffset }) => startOffset < offset)?.epoch;
-    if (epoch === undefined || (epoch === this.#written?.epoch && controls === this.#written.controls))
-      return;
+    if (epoch === undefined || (epoch === this.#written?.epoch && controls === this.#written.controls)) return;
     this.#written = { epoch, controls };
     const { committed, voterIds } = this.current;
     this.#store({ voterIds: dynamicVoterIds(controls) ?? latestVoterIds(committed) ?? voterIds });

@@ -91,21 +91,28 @@ export class Introducing {
     switch (step) {
       case "add":
         // The commit may need this node to replicate the change, so the request does not wait for it.
-        return (await peers.call(leaderId, "elections", ADD, {
-          ...own, listeners, timeoutMs: CHANGE_MS_MAX, ackWhenCommitted: false,
-        })).errorCode;
+        return (
+          await peers.call(leaderId, "elections", ADD, {
+            ...own,
+            listeners,
+            timeoutMs: CHANGE_MS_MAX,
+            ackWhenCommitted: false,
+          })
+        ).errorCode;
       case "remove the old one": {
         const { directoryId } = voterOf(voters(), self.id)!.key;
         const old = { ...own, voterDirectoryId: directoryId };
         return (await peers.call(leaderId, "elections", REMOVE, old)).errorCode;
       }
       case "update":
-        return (await peers.call(leaderId, "elections", UPDATE, {
-          ...own, listeners, currentLeaderEpoch: epoch,
-          kRaftVersionFeature: {
-            minSupportedVersion: KRAFT_VERSIONS.min, maxSupportedVersion: KRAFT_VERSIONS.max,
-          },
-        })).errorCode;
+        return (
+          await peers.call(leaderId, "elections", UPDATE, {
+            ...own,
+            listeners,
+            currentLeaderEpoch: epoch,
+            kRaftVersionFeature: { minSupportedVersion: KRAFT_VERSIONS.min, maxSupportedVersion: KRAFT_VERSIONS.max },
+          })
+        ).errorCode;
     }
   }
 }

@@ -148,7 +148,7 @@ export class Leading {
   /** Resolves when the change is committed. Rejects with KafkaError when this node loses leadership. */
   async changeVoters(next: VoterSet): Promise<void> {
     assert(this.mayChangeVoters, "two voter changes overlap", this.#votersOffset, this.#highWatermark);
-    const offset = this.#votersOffset = this.#writeControls(voterControls(next));
+    const offset = (this.#votersOffset = this.#writeControls(voterControls(next)));
     while (this.#highWatermark <= offset && !this.#lifetime.isStopped) await this.#lifetime.sleep(CHANGE_POLL_MS);
     if (this.#highWatermark > offset) return;
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another node leads the quorum now");
@@ -202,11 +202,14 @@ export class Leading {
     const { log } = this.#options;
     const flushed = log.flush();
     this.#lifetime.wake();
-    flushed.then(() => {
-      if (this.#lifetime.isStopped) return;
-      this.progress.stored(log.syncedOffset);
-      this.#advance();
-    }, () => {}); // the log has reported the fault
+    flushed.then(
+      () => {
+        if (this.#lifetime.isStopped) return;
+        this.progress.stored(log.syncedOffset);
+        this.#advance();
+      },
+      () => {},
+    ); // the log has reported the fault
   }
 
   #advance(): void {

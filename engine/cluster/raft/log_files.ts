@@ -1,7 +1,9 @@
 import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import { Log } from "../../storage/log/log.ts";
 import {
-  PARTITION_METADATA_FILE, formatPartitionMetadata, parsePartitionMetadata,
+  PARTITION_METADATA_FILE,
+  formatPartitionMetadata,
+  parsePartitionMetadata,
 } from "../../storage/log/partition_metadata.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { METADATA_BATCH_BYTES_MAX } from "../../core/model/limits.ts";
@@ -34,7 +36,13 @@ export interface MetadataFiles {
 
 /** As in Kafka, nothing is deleted by age or size, but only below a snapshot. */
 export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset): Log {
-  const { cleanStop, dir, environment, flushMode, settings: { segmentBytes, segmentMs } } = files;
+  const {
+    cleanStop,
+    dir,
+    environment,
+    flushMode,
+    settings: { segmentBytes, segmentMs },
+  } = files;
   repairTopicId(environment.disk, dir);
   return Log.open({
     environment,

@@ -42,10 +42,7 @@ export class Peers {
   readonly #failures = new Map<string, string>();
   #isClosed = false;
 
-  constructor(
-    connect: (address: ServerAddress) => Promise<Client>,
-    addressOf: (id: number) => ServerAddress | null,
-  ) {
+  constructor(connect: (address: ServerAddress) => Promise<Client>, addressOf: (id: number) => ServerAddress | null) {
     this.#connect = connect;
     this.#knownAddress = addressOf;
   }
@@ -67,7 +64,10 @@ export class Peers {
   /** A new connection, which the caller owns. */
   dial(address: ServerAddress): Promise<Client> {
     const [name, client] = [formatHostAndPort(address.host, address.port), this.#connect(address)];
-    client.then(() => this.#failures.delete(name), ({ message }: Error) => this.#failures.set(name, message));
+    client.then(
+      () => this.#failures.delete(name),
+      ({ message }: Error) => this.#failures.set(name, message),
+    );
     return client;
   }
 
@@ -96,6 +96,10 @@ export class Peers {
 
   close(): void {
     this.#isClosed = true;
-    for (const client of this.#clients.values()) client.then((one) => one.close(), () => {});
+    for (const client of this.#clients.values())
+      client.then(
+        (one) => one.close(),
+        () => {},
+      );
   }
 }

@@ -1,22 +1,12 @@
 import type { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
-import type {
-  beginQuorumEpochRequest, beginQuorumEpochResponse,
-} from "../../core/wire/api/53_begin_quorum_epoch.ts";
-import type {
-  endQuorumEpochRequest, endQuorumEpochResponse,
-} from "../../core/wire/api/54_end_quorum_epoch.ts";
-import type {
-  describeQuorumRequest, describeQuorumResponse,
-} from "../../core/wire/api/55_describe_quorum.ts";
+import type { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import type { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
+import type { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
 import type { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import type { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
-import type {
-  removeRaftVoterRequest, removeRaftVoterResponse,
-} from "../../core/wire/api/81_remove_raft_voter.ts";
-import type {
-  updateRaftVoterRequest, updateRaftVoterResponse,
-} from "../../core/wire/api/82_update_raft_voter.ts";
+import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import type { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
 import type { InputOf, ValueOf } from "../../core/wire/schema.ts";
 
 /** A response body without the throttle time, which the listener sets. */

@@ -4,10 +4,7 @@ import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
-import {
-  beginQuorumEpochRequest,
-  beginQuorumEpochResponse,
-} from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";

@@ -324,7 +324,10 @@ export class RaftLog {
   }
 
   async #setSeedAside(chosen: History): Promise<void> {
-    const { environment: { disk }, logger } = this.#options;
+    const {
+      environment: { disk },
+      logger,
+    } = this.#options;
     this.history.setStanding("copying");
     await this.history.settled();
     const [ownOffset, chosenOffset] = [this.history.committedOffset, chosen.committed[0]!.endOffset];
@@ -351,7 +354,11 @@ export class RaftLog {
 
   /** A crash in `beginWith` leaves both the leader's snapshot and the records that it replaces. */
   #dropOtherHistory(snapshotEpoch: LeaderEpoch): void {
-    const { epochs: { latestEpoch }, logEndOffset, logStartOffset } = this.#log;
+    const {
+      epochs: { latestEpoch },
+      logEndOffset,
+      logStartOffset,
+    } = this.#log;
     if (logEndOffset === logStartOffset || latestEpoch < 0 || latestEpoch >= snapshotEpoch) return;
     this.#log.discard();
     // A log that ends below its start is emptied.

@@ -149,26 +149,37 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   /** Reads the directory. Throws DataDirectoryError, DiskFault. */
   constructor(options: VoterOptions, openLog: (options: RaftLogOptions) => Log) {
-    const { connect, directoryId, environment: { disk }, nodeId, voters } = options;
+    const {
+      connect,
+      directoryId,
+      environment: { disk },
+      nodeId,
+      voters,
+    } = options;
     this.#options = options;
     this.#crc32c = scans().crc32c;
     this.#failure.promise.catch(() => {}); // the failure is logged even if no caller awaits it
     this.#self = { id: nodeId, directoryId };
     const failed = (error: Error): void => this.#fail(error);
     const replica = { ...this.#self, configuredVoterIds: [...voters.keys()] };
-    const log = this.#log = openLog({ ...options, replica, onFault: failed });
+    const log = (this.#log = openLog({ ...options, replica, onFault: failed }));
     this.#ballots = new BallotBox(disk, log.folder);
-    const peers = this.#peers = new Peers(connect, (id) => this.#addressOf(id));
+    const peers = (this.#peers = new Peers(connect, (id) => this.#addressOf(id)));
     const voterCount = (): number => this.#voters.voters.length;
-    const guard = this.#guard = new HistoryGuard({ ...options, log, failed, voterCount });
+    const guard = (this.#guard = new HistoryGuard({ ...options, log, failed, voterCount }));
     this.#leaderless = new LeaderlessWatch({
-      ...options, guard, peers,
+      ...options,
+      guard,
+      peers,
       rescueCommand: log.rescueCommand,
       voterIds: () => this.voters.map(({ id }) => id),
     });
     this.#fixed = this.#voterSet = fixedVoters(voters, options.listenerName);
     this.#changes = new VoterChanges({
-      ...options, self: this.#self, voters: () => this.#voters, leading: () => this.#leading,
+      ...options,
+      self: this.#self,
+      voters: () => this.#voters,
+      leading: () => this.#leading,
     });
     this.#election = restored(this.#ballots.read(this.#log.lastEpoch), this.#electorate);
     this.requests = new VoterRequests({ ...options, voter: this.#localVoter });
@@ -192,10 +203,12 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   get controllers(): ReadonlyMap<number, ServerAddress> {
-    return new Map(this.#voters.voters.flatMap(({ key: { id } }) => {
-      const address = this.#addressOf(id);
-      return address === null ? [] : [[id, { host: address.host, port: address.port }]];
-    }));
+    return new Map(
+      this.#voters.voters.flatMap(({ key: { id } }) => {
+        const address = this.#addressOf(id);
+        return address === null ? [] : [[id, { host: address.host, port: address.port }]];
+      }),
+    );
   }
 
   get voters(): readonly ReplicaKey[] {
@@ -268,7 +281,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#cancelStallWatch = this.#options.environment.stall.onStall(() => {
       if (this.#election.role === "leader" && !this.#isAlone) this.#take({ kind: "resign" });
     });
-    const { clock, quorum: { fetchMs } } = this.#options;
+    const {
+      clock,
+      quorum: { fetchMs },
+    } = this.#options;
     const { standing } = this.#log.history;
     if (this.#election.epoch === 0) this.#hasten();
     this.#leaderless.lost();
@@ -336,8 +352,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       peers: this.#peers,
       settled: () => this.#settled(),
       take: (event) => this.#take(event),
-      vote: (candidate, isPreVote, log) =>
-        this.#vote({ candidate, isPreVote, isUpToDate: isUpToDate(log, this.#log) }),
+      vote: (candidate, isPreVote, log) => this.#vote({ candidate, isPreVote, isUpToDate: isUpToDate(log, this.#log) }),
       succeed: (successors) => this.#succeed(successors),
     };
   }
@@ -345,7 +360,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   /** V1: the current election state may be sent to peers once this resolves to true. */
   async #settled(): Promise<boolean> {
     const stored = this.#ballots.settled().catch((error: Error) => this.#fail(error)); // V3
-    if (this.#ballots.isStoring && !await this.#options.environment.stall.unlessStalled(stored)) return false;
+    if (this.#ballots.isStoring && !(await this.#options.environment.stall.unlessStalled(stored))) return false;
     await stored;
     await this.#begun;
     return true;
@@ -359,7 +374,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       this.#leaderless.lost(`${silent} has stopped or cannot be reached`);
     }
     this.#become(step(before, event, this.#electorate));
-    const goesOn = event.kind === "served" || event.kind === "timeout" && this.#election === before;
+    const goesOn = event.kind === "served" || (event.kind === "timeout" && this.#election === before);
     if (goesOn) this.#waitFor(this.#timeoutMs());
   }
 
@@ -369,9 +384,12 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (!this.#election.isServed) return; // the leader may not have started yet
     this.#take({ kind: "deserted" });
     this.#hasten();
-    const { nodeId, quorum: { electionMs, retryMs } } = this.#options;
+    const {
+      nodeId,
+      quorum: { electionMs, retryMs },
+    } = this.#options;
     const before = this.#electorate.voters.filter(({ id }) => id < nodeId && id !== this.leaderId).length;
-    this.#waitFor(retryMs + before * electionMs / HASTE);
+    this.#waitFor(retryMs + (before * electionMs) / HASTE);
   }
 
   #hasten(): void {
@@ -405,7 +423,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#election = next;
     const isSameEpoch = next.epoch === before.epoch && next.leaderId === before.leaderId;
     if (!isSameEpoch || next.voted !== before.voted) this.#keepBallot(next);
-    if (next.isServed || !isSameEpoch && next.leaderId !== NOBODY) this.#hastyUntilMs = -Infinity;
+    if (next.isServed || (!isSameEpoch && next.leaderId !== NOBODY)) this.#hastyUntilMs = -Infinity;
     if (!isSameEpoch) this.#notifyLeaderChange(next);
     if (!isSameEpoch || next.role !== before.role) this.#enter(before);
     // Give the candidate that got the vote time to win.
@@ -455,7 +473,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   /** The timeout is randomized to avoid split votes. */
   #electionMs(): number {
-    const { quorum: { electionMs }, random } = this.#options;
+    const {
+      quorum: { electionMs },
+      random,
+    } = this.#options;
     return (electionMs + random.below(Math.max(1, electionMs))) / (this.#isHasty ? HASTE : 1);
   }
 
@@ -486,24 +507,33 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   #campaign({ epoch, role }: Election): void {
     this.#waitFor(this.#timeoutMs()); // restart the timeout: the ballot's fsync may have been slow
-    const { clock, clusterId, quorum: { retryMs } } = this.#options;
+    const {
+      clock,
+      clusterId,
+      quorum: { retryMs },
+    } = this.#options;
     const { endOffset, lastEpoch } = this.#log;
-    const campaign = this.#part = new Campaign({
-      clock, clusterId, epoch, endOffset, lastEpoch, retryMs,
+    const campaign = (this.#part = new Campaign({
+      clock,
+      clusterId,
+      epoch,
+      endOffset,
+      lastEpoch,
+      retryMs,
       self: this.#self,
       isPreVote: role === "prospective",
       others: this.#electorate.voters.filter(({ id }) => id !== this.#options.nodeId),
       peers: this.#peers,
       guard: this.#guard,
       take: (event) => this.#take(event),
-    });
+    }));
     campaign.run().catch((error: Error) => this.#fail(error));
   }
 
   get #otherServers(): ServerAddress[] {
     const { moreServers, servers = [] } = this.#options;
     const nameOf = ({ host, port }: ServerAddress): string => formatHostAndPort(host, port);
-    const all = [...this.controllers.values(), ...servers, ...moreServers?.() ?? []];
+    const all = [...this.controllers.values(), ...servers, ...(moreServers?.() ?? [])];
     const byName = new Map(all.map((address) => [nameOf(address), address]));
     for (const own of this.#listeners) byName.delete(nameOf(own));
     return [...byName.values()];
@@ -512,21 +542,28 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #search(): void {
     const servers = this.#otherServers;
     const unasked = new Set(servers);
-    const searching = this.#part = new Searching({
-      ...this.#options, ...this.#options.quorum, servers,
+    const searching = (this.#part = new Searching({
+      ...this.#options,
+      ...this.#options.quorum,
+      servers,
       epoch: () => this.epoch,
       peers: this.#peers,
       guard: this.#guard,
       heard: (epoch, leaderId) => this.#take({ kind: "heard", epoch, leaderId }),
       asked: (server) => unasked.delete(server) && unasked.size === 0 && this.#peersAsked(),
-    });
+    }));
     searching.run().catch((error: Error) => this.#fail(error));
   }
 
   #follow({ epoch, leaderId }: Election, epochStored: Promise<void>): void {
     const { clock, clusterId, logger, quorum } = this.#options;
     const following = new Following({
-      clock, logger, clusterId, leaderId, epochStored, ...quorum,
+      clock,
+      logger,
+      clusterId,
+      leaderId,
+      epochStored,
+      ...quorum,
       stall: this.#options.environment.stall,
       crc32c: this.#crc32c,
       self: this.#self,
@@ -540,7 +577,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
         this.#leaderless.found();
         this.#take({ kind: "served" });
       },
-      caughtUp: (isCaughtUp) => this.#hasCaughtUp = isCaughtUp,
+      caughtUp: (isCaughtUp) => (this.#hasCaughtUp = isCaughtUp),
       interrupted: (_, isDead) => isDead && this.#onLeaderDead(),
       heard: (heardEpoch, id) => this.#take({ kind: "heard", epoch: heardEpoch, leaderId: id }),
       failed: (error) => this.#fail(error),
@@ -563,11 +600,18 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #introduce(epoch: number, leaderId: number): Introducing | null {
-    const { joinsAlone = false, quorum: { fetchMs } } = this.#options;
+    const {
+      joinsAlone = false,
+      quorum: { fetchMs },
+    } = this.#options;
     const [listener] = this.#listeners;
     if (listener === undefined) return null;
     return new Introducing({
-      ...this.#options, epoch, leaderId, joinsAlone, listener,
+      ...this.#options,
+      epoch,
+      leaderId,
+      joinsAlone,
+      listener,
       self: this.#self,
       peers: this.#peers,
       voters: () => this.#voters,
@@ -584,7 +628,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #lead({ epoch, granting }: Election): void {
     assert(!this.#ballots.isStoring, "a leader begins before its vote is durable", epoch); // V1
     assert(epoch > this.#log.lastEpoch, "a leader reuses an epoch of its log", epoch, this.#log.lastEpoch);
-    const { clock, quorum: { fetchMs } } = this.#options;
+    const {
+      clock,
+      quorum: { fetchMs },
+    } = this.#options;
     const announcement = this.#ledEpoch(epoch);
     this.#leaderless.found();
     this.#leading = new Leading({

@@ -105,7 +105,10 @@ export class ReplicaProgress {
 
   /** Null: nothing of this epoch is committed yet. */
   commitPoint(): Offset | null {
-    return commitPoint(this.voters.map(({ endOffset }) => endOffset), this.#epochStart);
+    return commitPoint(
+      this.voters.map(({ endOffset }) => endOffset),
+      this.#epochStart,
+    );
   }
 
   /** Returns null if the replica has never fetched. */

@@ -97,9 +97,7 @@ interface LoadedSnapshot {
 
 function loadSnapshot({ disk, folder, logger, state }: ReplicaOpening): LoadedSnapshot {
   try {
-    const { notes, snapshot, snapshots } = findSnapshot(disk, folder, (bytes, id) =>
-      state.prepare(bytes, id),
-    );
+    const { notes, snapshot, snapshots } = findSnapshot(disk, folder, (bytes, id) => state.prepare(bytes, id));
     for (const note of notes) logger.warn("metadata snapshot skipped", { note });
     snapshot?.(true);
     return { unusable: snapshots.slice(snapshots.length - notes.length).map(({ name }) => name), loss: null };
@@ -132,9 +130,7 @@ function checkVoterEdit(
   history: StoredHistory,
 ): void {
   if (acceptsLoss || after.length === 0 || log.hasDynamicVoters) return;
-  const before = [history.voterIds, latestVoterIds(log.spans) ?? []].find(
-    (ids) => !isSafeVoterEdit(ids, after),
-  );
+  const before = [history.voterIds, latestVoterIds(log.spans) ?? []].find((ids) => !isSafeVoterEdit(ids, after));
   if (before === undefined) return;
   throw new DataDirectoryError(
     "FOREIGN",

@@ -49,9 +49,7 @@ export function truncateAtBreak(disk: Disk, folder: string, broken: LogBreak, lo
   const path = `${folder}/${segment}`;
   const keptIn = newAsideFolder(disk, folder);
   if (position > 0) disk.replaceFile(`${keptIn}/${segment}.from-${position}`, tailOf(disk, path, position));
-  const later = listLogFiles(disk, folder).logs.filter((name) =>
-    position > 0 ? name > segment : name >= segment,
-  );
+  const later = listLogFiles(disk, folder).logs.filter((name) => (position > 0 ? name > segment : name >= segment));
   setAside(disk, folder, later.reverse(), keptIn);
   logger.warn("a Raft log was truncated at an invalid batch", { path, position, reason, keptIn });
   if (position === 0) return;

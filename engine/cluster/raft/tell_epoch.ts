@@ -1,8 +1,5 @@
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import {
-  beginQuorumEpochRequest,
-  beginQuorumEpochResponse,
-} from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
 import { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
 import type { ElectionEvent, ReplicaKey } from "./election.ts";
 import type { HistoryGuard } from "./history_guard.ts";
@@ -65,12 +62,7 @@ export async function endEpoch(
   await Promise.all(
     successors.map(async ({ id }) => {
       try {
-        await peers.call(id, "elections", END, {
-          clusterId,
-          topics,
-          leaderEndpoints,
-          history: guard.encoded(),
-        });
+        await peers.call(id, "elections", END, { clusterId, topics, leaderEndpoints, history: guard.encoded() });
       } catch (error) {
         if (!isPeerError(error)) throw error; // the voter's fetch timeout is the fallback
       }

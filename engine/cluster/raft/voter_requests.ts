@@ -6,23 +6,13 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import type { voteRequest, voteResponse } from "../../core/wire/api/52_vote.ts";
-import type {
-  beginQuorumEpochRequest, beginQuorumEpochResponse,
-} from "../../core/wire/api/53_begin_quorum_epoch.ts";
-import type {
-  endQuorumEpochRequest, endQuorumEpochResponse,
-} from "../../core/wire/api/54_end_quorum_epoch.ts";
-import type {
-  describeQuorumRequest, describeQuorumResponse,
-} from "../../core/wire/api/55_describe_quorum.ts";
+import type { beginQuorumEpochRequest, beginQuorumEpochResponse } from "../../core/wire/api/53_begin_quorum_epoch.ts";
+import type { endQuorumEpochRequest, endQuorumEpochResponse } from "../../core/wire/api/54_end_quorum_epoch.ts";
+import type { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
 import type { fetchSnapshotRequest, fetchSnapshotResponse } from "../../core/wire/api/59_fetch_snapshot.ts";
 import type { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
-import type {
-  removeRaftVoterRequest, removeRaftVoterResponse,
-} from "../../core/wire/api/81_remove_raft_voter.ts";
-import type {
-  updateRaftVoterRequest, updateRaftVoterResponse,
-} from "../../core/wire/api/82_update_raft_voter.ts";
+import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
+import type { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { NOBODY, isSameReplica } from "./election.ts";
 import type { Election, ElectionEvent, ReplicaKey } from "./election.ts";
@@ -97,7 +87,11 @@ export class VoterRequests implements QuorumRequests {
     { clusterId, history, topics, voterId }: ValueOf<typeof voteRequest>,
     version: number,
   ): Promise<QuorumResponse<typeof voteResponse>> {
-    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const requested = onlyPartition(
+      topics,
+      ({ topicName }) => topicName,
+      ({ partitionIndex }) => partitionIndex,
+    );
     const theirs = decodeHistory(history);
     const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(theirs);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
@@ -120,7 +114,11 @@ export class VoterRequests implements QuorumRequests {
     { clusterId, history, leaderEndpoints, topics, voterId }: ValueOf<typeof beginQuorumEpochRequest>,
     version: number,
   ): Promise<QuorumResponse<typeof beginQuorumEpochResponse>> {
-    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const requested = onlyPartition(
+      topics,
+      ({ topicName }) => topicName,
+      ({ partitionIndex }) => partitionIndex,
+    );
     const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { listenerName } = this.#options;
@@ -136,7 +134,11 @@ export class VoterRequests implements QuorumRequests {
     { clusterId, history, topics }: ValueOf<typeof endQuorumEpochRequest>,
     version: number,
   ): Promise<QuorumResponse<typeof endQuorumEpochResponse>> {
-    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const requested = onlyPartition(
+      topics,
+      ({ topicName }) => topicName,
+      ({ partitionIndex }) => partitionIndex,
+    );
     const refused = this.#refuse(clusterId, requested) || this.#voter.guard.checkLeader(decodeHistory(history));
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
     const { leaderEpoch, leaderId, preferredCandidates, preferredSuccessors } = requested!;
@@ -149,10 +151,7 @@ export class VoterRequests implements QuorumRequests {
   }
 
   /** Serves the log to voters and observers. */
-  async fetch(
-    request: ValueOf<typeof fetchRequest>,
-    version: number,
-  ): Promise<QuorumResponse<typeof fetchResponse>> {
+  async fetch(request: ValueOf<typeof fetchRequest>, version: number): Promise<QuorumResponse<typeof fetchResponse>> {
     const requested = onlyPartition(
       request.topics,
       ({ topic, topicId }) => (topicId === METADATA_TOPIC_ID ? METADATA_TOPIC_NAME : topic),
@@ -161,7 +160,7 @@ export class VoterRequests implements QuorumRequests {
     const refused = this.#refuse(request.clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, responses: [] };
     const unavailable = { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, responses: [] };
-    if (!await this.#voter.settled()) return unavailable;
+    if (!(await this.#voter.settled())) return unavailable;
     const { guard } = this.#voter;
     const theirs = decodeHistory(request.history);
     const relation = guard.compare(theirs);
@@ -169,43 +168,51 @@ export class VoterRequests implements QuorumRequests {
     if (relation === "foreign") return { errorCode: FOREIGN_HISTORY, responses: [] };
     if (relation === "other seed" && !needsSeed) return unavailable;
     const { currentLeaderEpoch, fetchOffset, highWatermark, lastFetchedEpoch, replicaDirectoryId } = requested!;
-    const isImpossible = request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 ||
-      lastFetchedEpoch > currentLeaderEpoch;
+    const isImpossible =
+      request.maxWaitMs < 0 || fetchOffset < 0 || lastFetchedEpoch < 0 || lastFetchedEpoch > currentLeaderEpoch;
     let errorCode = isImpossible ? ErrorCode.INVALID_REQUEST : this.#refuseEpoch(currentLeaderEpoch);
     let reply: FollowerResponse | null = null;
     if (errorCode === ErrorCode.NONE) {
       const { replicaId, replicaState } = request;
-      reply = await this.#voter.leading()!.fetch({
-        replica: { id: Math.max(replicaId, replicaState.replicaId), directoryId: replicaDirectoryId },
-        endOffset: (needsSeed ? 0 : fetchOffset) as Offset,
-        lastEpoch: lastFetchedEpoch as LeaderEpoch,
-        highWatermark,
-        maxBytes: request.maxBytes,
-        maxWaitMs: request.maxWaitMs,
-      });
+      reply = await this.#voter
+        .leading()!
+        .fetch({
+          replica: { id: Math.max(replicaId, replicaState.replicaId), directoryId: replicaDirectoryId },
+          endOffset: (needsSeed ? 0 : fetchOffset) as Offset,
+          lastEpoch: lastFetchedEpoch as LeaderEpoch,
+          highWatermark,
+          maxBytes: request.maxBytes,
+          maxWaitMs: request.maxWaitMs,
+        });
       if (reply === null) errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER;
     }
     const response = {
       errorCode: ErrorCode.NONE,
-      responses: [{
-        topic: METADATA_TOPIC_NAME,
-        topicId: METADATA_TOPIC_ID,
-        partitions: [this.#partitionResponse(errorCode, reply)],
-      }],
+      responses: [
+        {
+          topic: METADATA_TOPIC_NAME,
+          topicId: METADATA_TOPIC_ID,
+          partitions: [this.#partitionResponse(errorCode, reply)],
+        },
+      ],
       history: theirs !== null || reply?.place.kind === "snapshot" ? guard.encoded() : null,
       ...(version >= FETCH_ENDPOINTS_SINCE && { nodeEndpoints: this.#leaderEndpoints() }),
     };
-    return await this.#voter.settled() ? response : unavailable;
+    return (await this.#voter.settled()) ? response : unavailable;
   }
 
   async fetchSnapshot(
     { clusterId, maxBytes, replicaId, topics }: ValueOf<typeof fetchSnapshotRequest>,
     version: number,
   ): Promise<QuorumResponse<typeof fetchSnapshotResponse>> {
-    const requested = onlyPartition(topics, ({ name }) => name, ({ partition }) => partition);
+    const requested = onlyPartition(
+      topics,
+      ({ name }) => name,
+      ({ partition }) => partition,
+    );
     const refused = this.#refuse(clusterId, requested);
     if (refused !== ErrorCode.NONE) return { errorCode: refused, topics: [] };
-    if (!await this.#voter.settled()) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
+    if (!(await this.#voter.settled())) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     const { currentLeaderEpoch, position, replicaDirectoryId } = requested!;
     const snapshotId = requested!.snapshotId as SnapshotId;
     let errorCode = this.#refuseEpoch(currentLeaderEpoch);
@@ -247,11 +254,12 @@ export class VoterRequests implements QuorumRequests {
     });
   }
 
-  async removeRaftVoter(
-    { clusterId, voterDirectoryId, voterId }: ValueOf<typeof removeRaftVoterRequest>,
-  ): Promise<QuorumResponse<typeof removeRaftVoterResponse>> {
-    return this.#changed(clusterId, () =>
-      this.#voter.changes.remove({ id: voterId, directoryId: voterDirectoryId }));
+  async removeRaftVoter({
+    clusterId,
+    voterDirectoryId,
+    voterId,
+  }: ValueOf<typeof removeRaftVoterRequest>): Promise<QuorumResponse<typeof removeRaftVoterResponse>> {
+    return this.#changed(clusterId, () => this.#voter.changes.remove({ id: voterId, directoryId: voterDirectoryId }));
   }
 
   async updateRaftVoter(
@@ -286,7 +294,11 @@ export class VoterRequests implements QuorumRequests {
     { topics }: ValueOf<typeof describeQuorumRequest>,
     version: number,
   ): QuorumResponse<typeof describeQuorumResponse> {
-    const requested = onlyPartition(topics, ({ topicName }) => topicName, ({ partitionIndex }) => partitionIndex);
+    const requested = onlyPartition(
+      topics,
+      ({ topicName }) => topicName,
+      ({ partitionIndex }) => partitionIndex,
+    );
     const hasNodes = version >= DIRECTORIES_SINCE;
     if (requested === null) {
       const errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
@@ -309,17 +321,18 @@ export class VoterRequests implements QuorumRequests {
       lastFetchTimestamp: lastFetchMs,
       lastCaughtUpTimestamp: lastCaughtUpMs,
     });
-    const partition = leading === null
-      ? { ...NOTHING, partitionIndex: 0, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
-      : {
-          partitionIndex: 0,
-          errorCode: ErrorCode.NONE,
-          leaderId,
-          leaderEpoch: epoch,
-          highWatermark: leading.highWatermark,
-          currentVoters: leading.progress.voters.map(replica),
-          observers: leading.progress.observers.map(replica),
-        };
+    const partition =
+      leading === null
+        ? { ...NOTHING, partitionIndex: 0, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
+        : {
+            partitionIndex: 0,
+            errorCode: ErrorCode.NONE,
+            leaderId,
+            leaderEpoch: epoch,
+            highWatermark: leading.highWatermark,
+            currentVoters: leading.progress.voters.map(replica),
+            observers: leading.progress.observers.map(replica),
+          };
     return {
       errorCode: ErrorCode.NONE,
       topics: [{ topicName: METADATA_TOPIC_NAME, partitions: [partition] }],
@@ -363,7 +376,7 @@ export class VoterRequests implements QuorumRequests {
   async #quorumResponse<Part extends { readonly errorCode: ErrorCode }>(part: Part, version: number) {
     const nodeEndpoints = this.#leaderEndpoints();
     // A ballot that could not be stored was not cast.
-    const isStored = await this.#voter.settled() && this.#voter.isRunning();
+    const isStored = (await this.#voter.settled()) && this.#voter.isRunning();
     if (!isStored) return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, topics: [] };
     return {
       errorCode: ErrorCode.NONE,

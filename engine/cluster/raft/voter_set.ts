@@ -109,10 +109,7 @@ export function withoutVoter(set: VoterSet, id: number): VoterSet {
 }
 
 /** Returns null if a voter's directory id is unknown because it has not fetched from this leader yet. */
-export function changeableVoters(
-  { voters }: VoterSet,
-  directoryOf: (id: number) => Uuid | null,
-): VoterSet | null {
+export function changeableVoters({ voters }: VoterSet, directoryOf: (id: number) => Uuid | null): VoterSet | null {
   const known = voters.flatMap((voter) => {
     const { id } = voter.key;
     const directoryId = directoryOf(id);

@@ -22,7 +22,7 @@ export interface CopyingLog {
 
 /** The whole batches of a fetch response. A message of format 0 or 1 counts as a batch. */
 export function* copiedSpans(bytes: Uint8Array): Generator<BatchSpan, void, undefined> {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     for (const span of batchesIn(bytes, at, bytes.length)) {
       yield span;
       at = span.end;
@@ -45,7 +45,12 @@ export function epochOfCopied(bytes: Uint8Array, start: number): LeaderEpoch {
  * response has no next batch, this one is fetched again as the first of another response.
  */
 export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: CopyingLog): boolean {
-  const { epochs: { latestEpoch }, leaderEpoch, logEndOffset, logStartOffset } = log;
+  const {
+    epochs: { latestEpoch },
+    leaderEpoch,
+    logEndOffset,
+    logStartOffset,
+  } = log;
   const epoch = epochOfCopied(bytes, start);
   const baseOffset = baseOffsetOf(bytes, start);
   const isUsual = epoch === latestEpoch || epoch === NO_EPOCH;
@@ -58,7 +63,7 @@ export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: Cop
   if (isLast) return start === 0 && (isUsual || epoch > latestEpoch || epoch === leaderEpoch);
   if (baseOffsetOf(bytes, end) <= lastOffset) return false;
   const next = epochOfCopied(bytes, end);
-  return isUsual || next === NO_EPOCH || next < latestEpoch || latestEpoch < epoch && epoch <= next;
+  return isUsual || next === NO_EPOCH || next < latestEpoch || (latestEpoch < epoch && epoch <= next);
 }
 
 /** The log message of a follower that is stuck at a damaged batch. */

@@ -39,4 +39,3 @@ export interface FollowedPartition extends FollowerLog {
   /** Drops the log and continues after a segment in remote storage. */
   beginFromRemote(leader: TieredLeader): Promise<void>;
 }
-

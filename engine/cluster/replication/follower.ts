@@ -176,7 +176,8 @@ export class Follower implements FollowedPartition {
     const losesCommitted = from < this.highWatermark && !log.config.uncleanLeaderElectionEnable;
     if (offset < from) {
       return this.#replace(async (cutter) =>
-        cutter.restartLog(losesCommitted ? await cutter.truncateLog(log, from, true) : log, leaderStart));
+        cutter.restartLog(losesCommitted ? await cutter.truncateLog(log, from, true) : log, leaderStart),
+      );
     }
     // What the leader has deleted needs no repair, and would get none.
     const { highWatermark } = this;

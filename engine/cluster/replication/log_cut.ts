@@ -38,11 +38,13 @@ export function truncationOffset(log: FollowerLog, leader: EpochEnd): Offset {
     hasThatEpoch: own === null || own.epoch === leader.epoch,
   });
   switch (cut) {
-    case "high watermark": return log.highWatermark;
+    case "high watermark":
+      return log.highWatermark;
     case "end of the epoch": {
       return Math.min(leader.endOffset, own?.endOffset ?? log.logEndOffset, log.logEndOffset) as Offset;
     }
-    case "end of the one before": return Math.min(own!.endOffset, log.logEndOffset) as Offset;
+    case "end of the one before":
+      return Math.min(own!.endOffset, log.logEndOffset) as Offset;
   }
 }
 

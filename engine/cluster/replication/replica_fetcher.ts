@@ -13,7 +13,8 @@ import type { LeaderEpoch, MonotonicMs, Offset } from "../../core/model/offsets.
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 import {
-  offsetForLeaderEpochRequest, offsetForLeaderEpochResponse,
+  offsetForLeaderEpochRequest,
+  offsetForLeaderEpochResponse,
 } from "../../core/wire/api/23_offset_for_leader_epoch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
@@ -136,7 +137,14 @@ export class ReplicaFetcher {
     const { leaderEpoch } = partition;
     const key = keyOf(partition.topicId, partition.index);
     const followed: Followed = {
-      partition, leaderEpoch, key, position: null, notBeforeMs, backoffMs: 0, warnAtMs: null, isBusy: false,
+      partition,
+      leaderEpoch,
+      key,
+      position: null,
+      notBeforeMs,
+      backoffMs: 0,
+      warnAtMs: null,
+      isBusy: false,
     };
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
@@ -331,7 +339,9 @@ export class ReplicaFetcher {
   #position(followed: Followed): FetchPosition {
     const { key, leaderEpoch, partition, position } = followed;
     assert(!followed.isBusy, "a fetch during a truncation or an fsync", key); // F1
-    const isThere = position !== null && position.fetchOffset === partition.logEndOffset &&
+    const isThere =
+      position !== null &&
+      position.fetchOffset === partition.logEndOffset &&
       position.lastFetchedEpoch === lastEpochOf(partition) &&
       position.logStartOffset === partition.logStartOffset;
     if (isThere) return position;
@@ -400,9 +410,12 @@ export class ReplicaFetcher {
     const unreal = partition.epochs.entries.find(({ epoch }) => epoch > leaderEpoch);
     if (unreal !== undefined) return this.#truncate(partition, unreal.startOffset, leaderStart);
     switch (rangeStep(partition.logEndOffset, leaderStart, leaderEnd)) {
-      case "cut": return this.#truncate(partition, leaderEnd, leaderStart);
-      case "begin anew": return partition.beginAnew(leaderStart);
-      case "ask again": return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
+      case "cut":
+        return this.#truncate(partition, leaderEnd, leaderStart);
+      case "begin anew":
+        return partition.beginAnew(leaderStart);
+      case "ask again":
+        return this.#refused(followed, errorName(ErrorCode.OFFSET_OUT_OF_RANGE));
     }
   }
 
@@ -445,11 +458,10 @@ export class ReplicaFetcher {
     const client = this.#client;
     if (client === null) throw new ConnectionLost("the leader is gone");
     const partitions = [{ partitionIndex: index, currentLeaderEpoch: leaderEpoch, timestamp }];
-    const answer = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
-      replicaId: this.#options.nodeId,
-      isolationLevel: 0,
-      topics: [{ name: topic, partitions }],
-    });
+    const answer = await client.call(
+      { request: listOffsetsRequest, response: listOffsetsResponse },
+      { replicaId: this.#options.nodeId, isolationLevel: 0, topics: [{ name: topic, partitions }] },
+    );
     const { errorCode, offset } = answer.topics[0]!.partitions[0]!;
     if (errorCode !== ErrorCode.NONE) {
       throw new KafkaError(errorCode as ErrorCode, `the leader returns no offsets for ${topic}-${index}`);
@@ -472,9 +484,7 @@ export class ReplicaFetcher {
   }
 
   #failed(followed: Followed, error: unknown): void {
-    const isExpected = error instanceof KafkaError
-      || error instanceof ConnectionLost
-      || error instanceof DiskFault;
+    const isExpected = error instanceof KafkaError || error instanceof ConnectionLost || error instanceof DiskFault;
     if (!isExpected) throw error;
     const { index: partition, topic } = followed.partition;
     const { leaderId, logger } = this.#options;

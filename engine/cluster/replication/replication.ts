@@ -43,7 +43,13 @@ export class Replication {
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
-    const { alterPartitions: alter, clock, logger, node, settings: { lagMsMax } } = options;
+    const {
+      alterPartitions: alter,
+      clock,
+      logger,
+      node,
+      settings: { lagMsMax },
+    } = options;
     this.#isrs = new IsrKeeper({ alter, clock, logger, lagMsMax });
     this.#rate = new CopyRate("follower", node, clock);
   }
@@ -67,7 +73,11 @@ export class Replication {
     if (before?.leaderId === leaderId && before.leaderEpoch === partition.leaderEpoch) return;
     this.#unfollow(partition);
     this.#isrs.forget(partition);
-    const { clock, cutter, settings: { backoffMs } } = this.#options;
+    const {
+      clock,
+      cutter,
+      settings: { backoffMs },
+    } = this.#options;
     const after = (ms: number) => sleep(clock, ms);
     const pause = () => after(backoffMs);
     const rate = this.#rate;
@@ -104,9 +114,24 @@ export class Replication {
   #fetcherOf(leaderId: number): FetchLanes {
     const known = this.#fetchers.get(leaderId);
     if (known !== undefined) return known;
-    const { brokerEpoch, clock, connect, logger, lostLeaders, node: { nodeId }, settings } = this.#options;
+    const {
+      brokerEpoch,
+      clock,
+      connect,
+      logger,
+      lostLeaders,
+      node: { nodeId },
+      settings,
+    } = this.#options;
     const fetcher = new FetchLanes({
-      brokerEpoch, clock, logger, lostLeaders, nodeId, settings, leaderId, connect: () => connect(leaderId),
+      brokerEpoch,
+      clock,
+      logger,
+      lostLeaders,
+      nodeId,
+      settings,
+      leaderId,
+      connect: () => connect(leaderId),
     });
     this.#fetchers.set(leaderId, fetcher);
     return fetcher;

@@ -46,7 +46,7 @@ function unknownFolders(disk: Disk, directory: LogDirectory, image: MetadataImag
 function lastEpoch(disk: Disk, path: string): LeaderEpoch {
   const bytes = disk.readAll(`${path}/${EPOCH_CHECKPOINT_FILE}`);
   const epochs = bytes === null ? null : parseEpochCheckpoint(bytes);
-  return epochs?.ok === true ? epochs.value.at(-1)?.epoch ?? NO_EPOCH : NO_EPOCH;
+  return epochs?.ok === true ? (epochs.value.at(-1)?.epoch ?? NO_EPOCH) : NO_EPOCH;
 }
 
 /** What KnownTopics can use to inspect a topic's data. */
@@ -59,11 +59,7 @@ export interface AdoptionSource {
 }
 
 /** What is known of a topic beyond its folders; null: nothing. */
-export type KnownTopics = (
-  source: AdoptionSource,
-  topic: string,
-  folders: readonly FoundFolder[],
-) => KnownTopic | null;
+export type KnownTopics = (source: AdoptionSource, topic: string, folders: readonly FoundFolder[]) => KnownTopic | null;
 
 /** Appends the startup records, together with records of its own. */
 export type AppendStart = (start: readonly MetadataRecord[], parts: StartParts) => Promise<void>;
@@ -90,12 +86,10 @@ export async function appendAdopting(
   const source = { ...parts, dir: directory.dir };
   const folders = markTiered(disk, directory, unknownFolders(disk, directory, image), config.isTiering);
   for (const { partition, topic } of folders) directory.distrust(topic, partition);
-  const adoption = planAdoption({
-    image,
-    nodeId,
-    newId: () => random.uuid(),
-    known: (topic, folders) => known(source, topic, folders),
-  }, folders);
+  const adoption = planAdoption(
+    { image, nodeId, newId: () => random.uuid(), known: (topic, folders) => known(source, topic, folders) },
+    folders,
+  );
   const [first, ...more] = adoption.operations;
   const adopted = first === undefined ? [] : [producerIdsRecord(image, nodeId, clock.wallMs()), ...first];
   // These share a batch, because a start without the topics would set their folders aside.

@@ -60,7 +60,8 @@ export class ConfigWarnings {
   }
 
   tellTopic(config: BrokerConfig, name: string, own: ReadonlyMap<string, string>): void {
-    const reason = topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition)) ??
+    const reason =
+      topicConfigsInvalidReason(own, [], (definition) => config.topicDefault(definition)) ??
       harmReason(config, name, own);
     if (reason === null) return;
     const warning = { what: `a config of the topic ${name} is not applied as written`, reason };

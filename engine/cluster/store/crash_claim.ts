@@ -26,8 +26,10 @@ export function hasDamagedReplica(node: ClaimingNode, directory: LogDirectories)
     const log = node.partitions.find(topic, index)?.log;
     if (log === undefined) return true;
     const { deletedSegments, truncatedBytes } = log.recovery;
-    return deletedSegments + truncatedBytes > 0 ||
-      log.logEndOffset < (directory.checkpointedHighWatermark(topic, index) ?? 0);
+    return (
+      deletedSegments + truncatedBytes > 0 ||
+      log.logEndOffset < (directory.checkpointedHighWatermark(topic, index) ?? 0)
+    );
   });
 }
 

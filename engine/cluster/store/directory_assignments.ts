@@ -100,10 +100,12 @@ export class DirectoryAssignments {
     const { assign } = this.#options;
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const { directoryId } = this.#due.values().next().value!;
-      const told = [...this.#due].filter(([, due]) => due.directoryId === directoryId)
-        .slice(0, REPLICAS_A_REQUEST_MAX);
+      const told = [...this.#due].filter(([, due]) => due.directoryId === directoryId).slice(0, REPLICAS_A_REQUEST_MAX);
       try {
-        await assign(directoryId, told.map(([, { place }]) => place));
+        await assign(
+          directoryId,
+          told.map(([, { place }]) => place),
+        );
         for (const [key, due] of told) if (this.#due.get(key) === due) this.#due.delete(key);
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;

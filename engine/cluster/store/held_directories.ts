@@ -33,7 +33,7 @@ export interface Held {
  * Opens all directories or none, but skips one with a disk fault unless it is the first. Throws as LogDirectory.open.
  */
 export function holdAll(holding: Holding): Held {
-  const nodeDirs = [holding, ...holding.others ?? []].map(({ dir }) => dir);
+  const nodeDirs = [holding, ...(holding.others ?? [])].map(({ dir }) => dir);
   const { directory: first, environment } = holdDirectory(holding, nodeDirs);
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
   const others: MemberDirectory[] = [];
@@ -110,7 +110,13 @@ function holdDirectory(
   const syncer = new Journal({ disk, dir, clock, random, settings: { heldBytesMax } });
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
-    disk, clock, random, codecs, syncer, producerExpirationMs, hasPeers,
+    disk,
+    clock,
+    random,
+    codecs,
+    syncer,
+    producerExpirationMs,
+    hasPeers,
     unpackedBytesMax: unpackedBytes,
   });
   const settings = directorySettings(config);

@@ -35,8 +35,14 @@ export function topicsWithoutMetadata(disk: Disk, dir: string): string[] {
 
 /** `path` is the directory of a metadata log. */
 export function hasMetadataFiles(disk: Disk, path: string): boolean {
-  return disk.isDirectory(path) && disk.list(path).some((name) =>
-    (name.endsWith(LOG_SUFFIX) || name.endsWith(SNAPSHOT_SUFFIX)) && disk.fileSize(`${path}/${name}`) > 0);
+  return (
+    disk.isDirectory(path) &&
+    disk
+      .list(path)
+      .some(
+        (name) => (name.endsWith(LOG_SUFFIX) || name.endsWith(SNAPSHOT_SUFFIX)) && disk.fileSize(`${path}/${name}`) > 0,
+      )
+  );
 }
 
 /** Throws DataDirectoryError unless `topics` is empty, because a new metadata log would lack them. */
@@ -54,8 +60,9 @@ export function refuseDamage(
   image: MetadataImage,
 ): void {
   const { dir } = directory;
-  const unknown = [...directory.partitions()].filter(({ partition, topic }) =>
-    image.topic(topic)?.partitions[partition] === undefined);
+  const unknown = [...directory.partitions()].filter(
+    ({ partition, topic }) => image.topic(topic)?.partitions[partition] === undefined,
+  );
   if (unknown.length === 0) return;
   if (image.metadataVersion === 0) throw lost(dir, sortedNames(unknown), "its metadata log is empty");
   const known = topicsBeforeDamage(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);

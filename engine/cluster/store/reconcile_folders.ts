@@ -18,8 +18,6 @@ export function reconcileFolders(
     return at < 0 ? null : { topicId: topic!.id, directoryId: topic!.partitions[index]!.directories[at] };
   });
   for (const folder of directory.lostFolders) {
-    logger.warn("a partition directory that the checkpoints name is gone: the replica starts empty", {
-      folder,
-    });
+    logger.warn("a partition directory that the checkpoints name is gone: the replica starts empty", { folder });
   }
 }

@@ -19,9 +19,7 @@ import type { QuorumLeader } from "../quorum/quorum_leader.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
 import { envelopeRequest, envelopeResponse } from "../../core/wire/api/58_envelope.ts";
-import {
-  brokerRegistrationRequest, brokerRegistrationResponse,
-} from "../../core/wire/api/62_broker_registration.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
 import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
 import {
   allocateProducerIdsRequest,
@@ -170,7 +168,7 @@ export class RemoteController {
       logger.info("waiting for the session of the last broker with this node.id to end");
     } else if (isFirst) logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
     // After the timeout, use an error code that the member does not retry.
-    throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : errorCode as ErrorCode, text);
+    throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : (errorCode as ErrorCode), text);
   }
 
   /** Logs failures, because the member only retries. */
@@ -212,19 +210,29 @@ export class RemoteController {
     brokerEpoch: number,
     proposals: readonly IsrProposal[],
   ): Promise<readonly IsrResponse[]> {
-    const topics = Array.from(Map.groupBy(proposals, ({ topicId }) => topicId), ([topicId, parts]) => ({
-      topicId,
-      partitions: parts.map(({ newIsr, ...partition }) => ({ ...partition, newIsrWithEpochs: newIsr })),
-    }));
+    const topics = Array.from(
+      Map.groupBy(proposals, ({ topicId }) => topicId),
+      ([topicId, parts]) => ({
+        topicId,
+        partitions: parts.map(({ newIsr, ...partition }) => ({ ...partition, newIsrWithEpochs: newIsr })),
+      }),
+    );
     const response = await this.#partitions.call(
       { request: alterPartitionRequest, response: alterPartitionResponse },
       { brokerId, brokerEpoch, topics },
     );
     refuse(response.errorCode, "the ISR change did not reach the controller");
-    const responses = new Map(response.topics.flatMap(({ partitions, topicId }) =>
-      partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const)));
-    this.#options.onStale(proposals.filter(({ partitionIndex, topicId }) =>
-      responses.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION));
+    const responses = new Map(
+      response.topics.flatMap(({ partitions, topicId }) =>
+        partitions.map((partition) => [`${topicId} ${partition.partitionIndex}`, partition] as const),
+      ),
+    );
+    this.#options.onStale(
+      proposals.filter(
+        ({ partitionIndex, topicId }) =>
+          responses.get(`${topicId} ${partitionIndex}`)?.errorCode === ErrorCode.INVALID_UPDATE_VERSION,
+      ),
+    );
     return proposals.map(({ partitionIndex, topicId }) => {
       const partition = responses.get(`${topicId} ${partitionIndex}`);
       const errorCode = (partition?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR) as ErrorCode;
@@ -237,8 +245,10 @@ export class RemoteController {
 
   /** Assigns the replicas to directory `id`. Replicas that no longer exist are ignored. */
   async assignDirectory(id: Uuid, replicas: readonly ReplicaPlace[]): Promise<void> {
-    const topics = Array.from(Map.groupBy(replicas, ({ topicId }) => topicId), ([topicId, partitions]) =>
-      ({ topicId, partitions }));
+    const topics = Array.from(
+      Map.groupBy(replicas, ({ topicId }) => topicId),
+      ([topicId, partitions]) => ({ topicId, partitions }),
+    );
     const response = await this.#partitions.call(ASSIGN_DIRECTORIES, {
       brokerId: this.#options.nodeId,
       brokerEpoch: this.#brokerEpoch,
@@ -263,20 +273,27 @@ export class RemoteController {
     { validateOnly }: Validation,
     requester?: Requester,
   ): Promise<readonly CreatedTopic[]> {
-    const topics = requests.map((topic) => topic.assignments.length > 0 ? topic : {
-      ...topic,
-      numPartitions: topic.numPartitions === -1 ? config.number("num.partitions") : topic.numPartitions,
-      replicationFactor: topic.replicationFactor === -1
-        ? config.number("default.replication.factor")
-        : topic.replicationFactor,
-    });
+    const topics = requests.map((topic) =>
+      topic.assignments.length > 0
+        ? topic
+        : {
+            ...topic,
+            numPartitions: topic.numPartitions === -1 ? config.number("num.partitions") : topic.numPartitions,
+            replicationFactor:
+              topic.replicationFactor === -1 ? config.number("default.replication.factor") : topic.replicationFactor,
+          },
+    );
     const { answerMsMax: timeoutMs } = this.#options.settings;
     const wanted = { topics, timeoutMs, validateOnly };
-    const response = requester === undefined
-      ? await this.#requests.call({ request: createTopicsRequest, response: createTopicsResponse }, wanted)
-      : await this.#createAs(requester, wanted);
-    const created = response.topics.map((topic): CreatedTopic =>
-      ({ ...topic, errorCode: topic.errorCode as ErrorCode, configs: [] }));
+    const response =
+      requester === undefined
+        ? await this.#requests.call({ request: createTopicsRequest, response: createTopicsResponse }, wanted)
+        : await this.#createAs(requester, wanted);
+    const created = response.topics.map((topic): CreatedTopic => ({
+      ...topic,
+      errorCode: topic.errorCode as ErrorCode,
+      configs: [],
+    }));
     if (!validateOnly) await this.#followed(created);
     return created;
   }
@@ -297,8 +314,9 @@ export class RemoteController {
 
   /** Waits for the topics to reach the local image, where the client expects to find them. */
   async #followed(created: readonly CreatedTopic[]): Promise<void> {
-    const names = created.filter(({ errorCode }) =>
-      errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS).map(({ name }) => name);
+    const names = created
+      .filter(({ errorCode }) => errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS)
+      .map(({ name }) => name);
     await this.#soon((image) => names.every((name) => image.topic(name) !== undefined));
   }
 
@@ -320,11 +338,10 @@ export class RemoteController {
 
   /** Resolves to the response's header and body. */
   async forward({ bytes, clientAddress, principal }: ForwardedRequest): Promise<Uint8Array> {
-    const response = await this.#requests.call({ request: envelopeRequest, response: envelopeResponse }, {
-      requestData: bytes,
-      requestPrincipal: principal,
-      clientHostAddress: clientAddress,
-    });
+    const response = await this.#requests.call(
+      { request: envelopeRequest, response: envelopeResponse },
+      { requestData: bytes, requestPrincipal: principal, clientHostAddress: clientAddress },
+    );
     refuse(response.errorCode, "the controller refused the request");
     return response.responseData ?? new Uint8Array();
   }
@@ -346,10 +363,7 @@ function refuse(errorCode: number, text: string): void {
 }
 
 /** Describes the first cluster feature whose level the broker does not support. */
-export function unsupportedFeature(
-  features: ReadonlyMap<string, number>,
-  known: readonly FeatureRange[],
-): string {
+export function unsupportedFeature(features: ReadonlyMap<string, number>, known: readonly FeatureRange[]): string {
   for (const [name, level] of features) {
     const range = known.find((each) => each.name === name);
     const [min, max] = [range?.minSupportedVersion ?? 0, range?.maxSupportedVersion ?? 0];
@@ -358,11 +372,7 @@ export function unsupportedFeature(
   return "features that this release does not know";
 }
 
-function explainRegistration(
-  errorCode: number,
-  { brokerId, clusterId }: BrokerRegistration,
-  reason: string,
-): string {
+function explainRegistration(errorCode: number, { brokerId, clusterId }: BrokerRegistration, reason: string): string {
   switch (errorCode) {
     case ErrorCode.DUPLICATE_BROKER_REGISTRATION:
       return `node.id ${brokerId} is in use: stop the broker that has it, or choose another`;

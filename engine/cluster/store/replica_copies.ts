@@ -12,8 +12,7 @@ const FETCH = { request: fetchRequest, response: fetchResponse };
 const FETCH_VERSION = 13;
 /** Large responses must not hold up transaction markers. */
 const LANE = "repair";
-const DAMAGE_CODES: ReadonlySet<unknown> =
-  new Set([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]);
+const DAMAGE_CODES: ReadonlySet<unknown> = new Set([ErrorCode.CORRUPT_MESSAGE, ErrorCode.KAFKA_STORAGE_ERROR]);
 
 /**
  * The other replicas of a log, for its repair: the leader first, then the ISR. They are read as a consumer
@@ -35,14 +34,20 @@ async function fetchCopy(
   maxBytes: number,
 ): Promise<Copy> {
   try {
-    const { responses } = await peers.call(brokerId, FETCH, {
-      replicaId: DEBUGGING_REPLICA_ID,
-      maxWaitMs: 0,
-      minBytes: 0,
-      maxBytes,
-      topics: [{ topic, topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }],
-      forgottenTopicsData: [],
-    }, LANE, FETCH_VERSION);
+    const { responses } = await peers.call(
+      brokerId,
+      FETCH,
+      {
+        replicaId: DEBUGGING_REPLICA_ID,
+        maxWaitMs: 0,
+        minBytes: 0,
+        maxBytes,
+        topics: [{ topic, topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: maxBytes }] }],
+        forgottenTopicsData: [],
+      },
+      LANE,
+      FETCH_VERSION,
+    );
     const { errorCode, records } = responses[0]?.partitions[0] ?? {};
     if (DAMAGE_CODES.has(errorCode)) return "damaged";
     const bytes = records as Uint8Array | null | undefined;

@@ -117,7 +117,11 @@ export class ReplicaMoves {
     if (from === null || to === null || from === to || partition.isRetired) return;
     const fields = { topic, partition: index, from: from.directory.dir, to: dir };
     wanted.move = new PartitionMove({
-      log, from, to, clock, random,
+      log,
+      from,
+      to,
+      clock,
+      random,
       highWatermark: () => partition.highWatermark,
       replace: (next) => partition.replaceLog(next),
     });

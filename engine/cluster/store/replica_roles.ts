@@ -68,7 +68,12 @@ export class ReplicaRoles {
       return;
     }
     partition.lead(leaderEpoch, {
-      nodeId, clock, lagMsMax, isr, partitionEpoch, replicas,
+      nodeId,
+      clock,
+      lagMsMax,
+      isr,
+      partitionEpoch,
+      replicas,
       minIsr: Math.min(partition.log.config.minInsyncReplicas, replicas.length),
       isEligible: (id, epoch) => this.#isEligible(id, epoch),
       highWatermark: this.#recalledHighWatermark(partition),

@@ -116,11 +116,14 @@ export function identifyDirectories(
   options: { readonly clock: Clock; readonly random: Random },
 ): RegisteredDirectories {
   const { clock, random } = options;
-  const ids = [identity.directoryId, ...others.map(({ directory, disk }) => {
-    const parts = { clock, random, disk, dir: directory.dir, ...identity };
-    directory.meta ??= formatFurther(parts);
-    return directoryIdOf(directory.meta, parts);
-  })];
+  const ids = [
+    identity.directoryId,
+    ...others.map(({ directory, disk }) => {
+      const parts = { clock, random, disk, dir: directory.dir, ...identity };
+      directory.meta ??= formatFurther(parts);
+      return directoryIdOf(directory.meta, parts);
+    }),
+  ];
   const double = ids.findIndex((id, at) => ids.indexOf(id) !== at);
   if (double > 0) {
     const { dir } = others[double - 1]!.directory;

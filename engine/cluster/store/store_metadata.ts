@@ -132,10 +132,7 @@ export class OwnMetadata implements StoreMetadata {
 }
 
 /** Turns a plan's successful results into failures after a failed write. Rethrows anything but a KafkaError. */
-export function refuseGranted<Result extends Outcome>(
-  results: readonly Result[],
-  error: unknown,
-): readonly Result[] {
+export function refuseGranted<Result extends Outcome>(results: readonly Result[], error: unknown): readonly Result[] {
   if (!(error instanceof KafkaError)) throw error;
   const failure = refused(error.errorCode, error.message);
   return results.map((result) => (result.errorCode === ErrorCode.NONE ? { ...result, ...failure } : result));

@@ -9,12 +9,7 @@ import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } fro
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
 import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
-import {
-  identifyDirectories,
-  missingDirectories,
-  refuseMisplaced,
-  refuseNew,
-} from "./several_directories.ts";
+import { identifyDirectories, missingDirectories, refuseMisplaced, refuseNew } from "./several_directories.ts";
 import type { BrokerDirectories } from "./several_directories.ts";
 import { Store } from "./store.ts";
 import { OwnMetadata } from "./store_metadata.ts";

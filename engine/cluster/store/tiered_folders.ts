@@ -24,9 +24,7 @@ export function markTiered(
       .list(path)
       .filter((name) => name.endsWith(LOG_SUFFIX))
       .sort();
-  const catalog = [...directory.partitions()]
-    .filter(({ topic }) => topic === REMOTE_METADATA_TOPIC)
-    .map(pathOf);
+  const catalog = [...directory.partitions()].filter(({ topic }) => topic === REMOTE_METADATA_TOPIC).map(pathOf);
   const counts = new Map(folders.flatMap(({ topicId }) => (topicId === null ? [] : [[topicId, 0]])));
   for (const file of catalog.flatMap((path) => segmentsOf(path).map((name) => `${path}/${name}`))) {
     const bytes = Buffer.from(disk.readAll(file)!);

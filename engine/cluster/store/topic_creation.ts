@@ -42,13 +42,18 @@ export class OnDemandTopics {
     const underWay = this.#creating.get(name);
     if (underWay !== undefined) return underWay;
     const request = { name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [] };
-    const created = create([request]).then(([result]) => {
-      const isThere = result!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
-      return isThere ? DONE : { errorCode: result!.errorCode, errorMessage: result!.errorMessage };
-    }, (error: unknown) => {
-      if (!(error instanceof KafkaError)) throw error;
-      return refused(ErrorCode.LEADER_NOT_AVAILABLE, error.message); // no controller: clients retry this
-    }).finally(() => this.#creating.delete(name));
+    const created = create([request])
+      .then(
+        ([result]) => {
+          const isThere = result!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS;
+          return isThere ? DONE : { errorCode: result!.errorCode, errorMessage: result!.errorMessage };
+        },
+        (error: unknown) => {
+          if (!(error instanceof KafkaError)) throw error;
+          return refused(ErrorCode.LEADER_NOT_AVAILABLE, error.message); // no controller: clients retry this
+        },
+      )
+      .finally(() => this.#creating.delete(name));
     this.#creating.set(name, created);
     return created;
   }

@@ -117,10 +117,7 @@ export class CacheFolder {
   }
 
   #stalled(): KafkaError {
-    return new KafkaError(
-      ErrorCode.KAFKA_STORAGE_ERROR,
-      `the disk of the cache in ${this.path} does not respond`,
-    );
+    return new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the disk of the cache in ${this.path} does not respond`);
   }
 }
 

@@ -56,10 +56,7 @@ export class Catalog {
 
   async refresh(partition: PartitionId): Promise<SegmentList> {
     const topic = await this.#topic();
-    return listIn(
-      await this.#refresh(topic, metadataPartitionOf(partition, topic.partitions.length)),
-      partition,
-    );
+    return listIn(await this.#refresh(topic, metadataPartitionOf(partition, topic.partitions.length)), partition);
   }
 
   /**
@@ -88,17 +85,11 @@ export class Catalog {
   /** Appends `event` first. Claims are in partition 0, where added partitions do not move them. */
   async claims(event?: SegmentEvent): Promise<Claims> {
     const topic = await this.#topic();
-    if (event !== undefined)
-      await this.#append(topic, 0, { topic: topic.name, topicId: topic.id, index: 0 }, [event]);
+    if (event !== undefined) await this.#append(topic, 0, { topic: topic.name, topicId: topic.id, index: 0 }, [event]);
     return (await this.#refresh(topic, 0)).claims;
   }
 
-  #append(
-    topic: TopicImage,
-    index: number,
-    partition: PartitionId,
-    events: readonly SegmentEvent[],
-  ): Promise<void> {
+  #append(topic: TopicImage, index: number, partition: PartitionId, events: readonly SegmentEvent[]): Promise<void> {
     const { clock, host } = this.#context;
     const nowMs = clock.wallMs();
     const records = events.map((event) => ({ value: encodeEvent({ partition, event }, host.nodeId, nowMs) }));
@@ -158,11 +149,7 @@ export class Catalog {
         }
       } catch (error) {
         // Any client with the permission can produce there, which must not stop tiered storage for good.
-        if (!(
-          error instanceof WireError ||
-          error instanceof RecordsError ||
-          error instanceof CompressionError
-        ))
+        if (!(error instanceof WireError || error instanceof RecordsError || error instanceof CompressionError))
           throw error;
         const fields = { offset: reading.nextOffset, reason: error.message };
         this.#context.logger.warn(`skipped an invalid batch of ${REMOTE_METADATA_TOPIC}`, fields);

@@ -154,8 +154,7 @@ export class ChunkCache {
     };
     try {
       const chunk = new CachedChunk(file, sizeBytes, await folder.unlessStalled(() => (writing = write())));
-      if (folder === this.#folder)
-        return this.#add({ chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
+      if (folder === this.#folder) return this.#add({ chunk, keys, usedAtMs: this.#context.clock.monotonicMs() });
     } catch (error) {
       const isLost = this.#noteFailure(folder, error);
       if (!isLost) throw error;
@@ -206,13 +205,8 @@ export class ChunkCache {
 
   #noSpace(): KafkaError {
     const isDiskFull = this.limitBytes < this.#context.settings.cacheBytes;
-    const advice = isDiskFull
-      ? `free space in ${this.#folder.path}`
-      : "raise rsm.config.fetch.chunk.cache.size";
-    return new KafkaError(
-      ErrorCode.KAFKA_STORAGE_ERROR,
-      `the cache has no room for so many readers: ${advice}`,
-    );
+    const advice = isDiskFull ? `free space in ${this.#folder.path}` : "raise rsm.config.fetch.chunk.cache.size";
+    return new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the cache has no room for so many readers: ${advice}`);
   }
 
   /** True: the folder is lost, and the next attempt gets a new one. */
@@ -236,12 +230,7 @@ export class ChunkCache {
   }
 
   /** A hung write keeps its reservation, because it may still create the file. */
-  async #discard(
-    folder: CacheFolder,
-    file: DiskFile,
-    bytes: number,
-    writing?: Promise<unknown>,
-  ): Promise<void> {
+  async #discard(folder: CacheFolder, file: DiskFile, bytes: number, writing?: Promise<unknown>): Promise<void> {
     await writing?.catch(onlyKafkaErrors);
     this.usedBytes -= bytes;
     assert(this.usedBytes >= this.#storedBytes, "a reservation is released twice", this.usedBytes, this.#storedBytes);

@@ -35,9 +35,7 @@ export function parseFrameTable(key: string, manifest: Uint8Array, segmentBytes:
   if (compression !== true || segmentBytes === 0) return null;
   const { originalChunkSize, originalFileSize, transformedChunks } = chunkIndex ?? {};
   if (originalFileSize !== segmentBytes || typeof transformedChunks !== "string") throw damaged(key);
-  const frameBytes = Number.isInteger(originalChunkSize)
-    ? Math.min(originalChunkSize as number, segmentBytes)
-    : 0;
+  const frameBytes = Number.isInteger(originalChunkSize) ? Math.min(originalChunkSize as number, segmentBytes) : 0;
   if (frameBytes <= 0) throw damaged(key);
   const count = Math.ceil(segmentBytes / frameBytes);
   if (frameBytes > FRAME_BYTES_MAX || count > FRAMES_MAX) {
@@ -68,15 +66,8 @@ function decodeSizes(bytes: Buffer, count: number): number[] | null {
 /** The frames that hold this range of the original. */
 export function framesFor({ frameBytes, positions, segmentBytes }: FrameTable, range: ByteRange): Frame[] {
   const frames: Frame[] = [];
-  for (
-    let at = Math.floor(range.position / frameBytes);
-    at * frameBytes < range.position + range.length;
-    at++
-  ) {
-    const original = {
-      position: at * frameBytes,
-      length: Math.min(frameBytes, segmentBytes - at * frameBytes),
-    };
+  for (let at = Math.floor(range.position / frameBytes); at * frameBytes < range.position + range.length; at++) {
+    const original = { position: at * frameBytes, length: Math.min(frameBytes, segmentBytes - at * frameBytes) };
     frames.push({ position: positions[at]!, length: positions[at + 1]! - positions[at]!, original });
   }
   return frames;

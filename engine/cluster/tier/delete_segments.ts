@@ -35,8 +35,7 @@ export async function deleteSegments(
       if (failures.length > 0 && gone.length === 0) return;
       try {
         for (const key of [manifest, indexes, log]) await transfers.remove(key);
-        if (unfinished.has(segment))
-          for (const key of [manifest, indexes, log]) await transfers.removeUnfinished(key);
+        if (unfinished.has(segment)) for (const key of [manifest, indexes, log]) await transfers.removeUnfinished(key);
         if (known.deleting.has(segment.id)) gone.push(segment);
       } catch (error) {
         failures.push(onlyKafkaErrors(error));

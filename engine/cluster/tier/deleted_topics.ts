@@ -58,8 +58,7 @@ export class DeletedTopics {
       };
     }
     for (const [topic, sinceMs] of this.#untiered) {
-      const reason =
-        "it is not tiered, but has remote segments: remote.log.delete.on.disable=true deletes them";
+      const reason = "it is not tiered, but has remote segments: remote.log.delete.on.disable=true deletes them";
       if (this.#context.isStale(sinceMs)) yield { kind: "remote_data_unused", topic, reason };
     }
   }
@@ -77,16 +76,12 @@ export class DeletedTopics {
     for (const id of fresh)
       this.#absent.set(id, { name: undefined, state: removed.has(id) ? "deleted" : "unexplained", sinceMs });
     const tended = new Set(topicsWithCopies(image).map(({ id }) => id));
-    const untiered = [...lists.keys()]
-      .filter((id) => !tended.has(id))
-      .flatMap((id) => image.topicById(id)?.name ?? []);
+    const untiered = [...lists.keys()].filter((id) => !tended.has(id)).flatMap((id) => image.topicById(id)?.name ?? []);
     this.#untiered = new Map(untiered.map((name) => [name, this.#untiered.get(name) ?? sinceMs]));
     for (const [id, absent] of this.#absent) {
-      const isOver =
-        host.image.topicById(id) !== undefined || (!stored.has(id) && absent.state !== "deleted");
+      const isOver = host.image.topicById(id) !== undefined || (!stored.has(id) && absent.state !== "deleted");
       if (isOver) this.#absent.delete(id);
-      else if (absent.state !== "foreign")
-        await this.#sweepTopic(id, absent, lists.get(id) ?? []).catch(fail);
+      else if (absent.state !== "foreign") await this.#sweepTopic(id, absent, lists.get(id) ?? []).catch(fail);
     }
     if (failures.length > 0) throw failures[0];
   }
@@ -98,8 +93,7 @@ export class DeletedTopics {
     const found: SegmentList[] = [];
     for (const [index, { leader }] of topic?.partitions.entries() ?? []) {
       if (host.peers !== null && leader !== host.nodeId) continue;
-      const lists =
-        (await this.#catalog.refreshAll(topic!, index).catch(fail)) ?? new Map<string, SegmentList>();
+      const lists = (await this.#catalog.refreshAll(topic!, index).catch(fail)) ?? new Map<string, SegmentList>();
       for (const [key, list] of lists) {
         // Adding catalog partitions changes the mapping and orphans earlier records.
         if (metadataPartitionOf(list.partition, topic!.partitions.length) !== index) continue;
@@ -120,8 +114,7 @@ export class DeletedTopics {
     else if (note?.isDeleted === true) absent.state = "deleted";
     if (absent.state !== "deleted") return;
     await this.#ownership.confirm();
-    if (note !== null && note.isDeleted !== true)
-      await notes.topic(topicId).write({ ...note, isDeleted: true });
+    if (note !== null && note.isDeleted !== true) await notes.topic(topicId).write({ ...note, isDeleted: true });
     for (const { all, copying, partition } of lists) {
       const segments = all.filter((segment) => !copying.has(segment.id) || catalog.isStale(segment));
       if (segments.length === 0) continue;
@@ -132,9 +125,7 @@ export class DeletedTopics {
     if (lists.length > 0 || !context.isStale(absent.sinceMs)) return;
     // Remove the objects that the catalog did not list. The note goes last, so an interrupted sweep is repeated.
     await removeCopies(notes, await listCopies(notes, { topic, topicId }));
-    await inGroups(await notes.objects.list(notes.partitionsFolder(topicId)), ({ key }) =>
-      notes.objects.remove(key),
-    );
+    await inGroups(await notes.objects.list(notes.partitionsFolder(topicId)), ({ key }) => notes.objects.remove(key));
     await notes.topic(topicId).remove();
     this.#absent.delete(topicId);
   }

@@ -126,8 +126,7 @@ export class Downloads {
     const least = Math.min(frames?.frameBytes ?? 0, this.cache.limitBytes);
     const bytes = Math.max(least, Math.min(this.#context.settings.chunkBytes, this.#shareBytes / 2));
     let end = first + 1;
-    while (end < slices.count && slices.place(first, end).length < bytes && !this.#isCovered(outline, end))
-      end++;
+    while (end < slices.count && slices.place(first, end).length < bytes && !this.#isCovered(outline, end)) end++;
     return end;
   }
 
@@ -160,8 +159,7 @@ export class Downloads {
       context.requireRunning();
       context.counts.readErrors++;
       const fields = { topic: partition.topic, partition: partition.index, reason };
-      if (!this.failures.has(key))
-        context.logger.error("cannot read from remote storage: readers wait", fields);
+      if (!this.failures.has(key)) context.logger.error("cannot read from remote storage: readers wait", fields);
       this.failures.set(key, { partition, reason, atMs: context.clock.monotonicMs() });
       await context.sleep(FAILED_MS);
       throw error;
@@ -204,9 +202,7 @@ export class Downloads {
     const frames = outline.frames === null ? undefined : framesFor(outline.frames, place);
     return this.cache.fill(keys, place.length, async (path, disk) => {
       const order = { key: outline.keys.log, place, frames, epochs: outline.segment.epochs, path };
-      const index = await this.#throttled(this.#chunkPermits, place.length, () =>
-        transfers.getChunk(order, { disk }),
-      );
+      const index = await this.#throttled(this.#chunkPermits, place.length, () => transfers.getChunk(order, { disk }));
       counts.downloadedBytes += index.downloadedBytes;
       return index;
     });

@@ -63,9 +63,7 @@ export class EmptyLeaders {
     const key = keyOf(log.topicId, log.partition);
     const known = this.#held.get(key);
     if (known?.log === log && known.leaderEpoch === leaderEpoch) return true;
-    const job = new Job(this.#parts.context, { topic: log.topic, partition: log.partition }, () =>
-      this.#attempt(held),
-    );
+    const job = new Job(this.#parts.context, { topic: log.topic, partition: log.partition }, () => this.#attempt(held));
     const held: Held = { log, leaderEpoch, job, tried: Promise.withResolvers() };
     this.#held.set(key, held);
     job.tick(0);
@@ -128,8 +126,7 @@ export class EmptyLeaders {
     const { catalog, context, directory, downloads } = this.#parts;
     const id = { topic: log.topic, topicId: log.topicId, index: log.partition };
     const isOlderThanDisk =
-      directory.hasNewDirectory &&
-      (this.#firstImage ?? context.host.image).topicById(id.topicId) !== undefined;
+      directory.hasNewDirectory && (this.#firstImage ?? context.host.image).topicById(id.topicId) !== undefined;
     const isRecovered = leaderEpoch >= RECOVERY_EPOCHS;
     const isSuspect = isRecovered || isOlderThanDisk || directory.isLost(id.topic, id.index);
     await catalog.refresh(id).catch(onlyKafkaErrors);
@@ -139,9 +136,7 @@ export class EmptyLeaders {
     if (start !== null || !(isListed || isRecovered)) return start;
     const { notes, settings } = context;
     if (!isListed && (await notes.topic(id.topicId).read()) !== null) return null;
-    throw new ObjectStoreError(
-      `${locationText(settings)} lacks its segments: correct the bucket, prefix or mount`,
-    );
+    throw new ObjectStoreError(`${locationText(settings)} lacks its segments: correct the bucket, prefix or mount`);
   }
 
   async #continueAt({ leaderEpoch, log: empty }: Held, start: RemoteStart): Promise<void> {
@@ -166,9 +161,7 @@ export class EmptyLeaders {
 
 /** The markers of open transactions were never uploaded, and no coordinator resends them. Resolves to the count. */
 async function abortOpenTransactions(log: Log, leaderEpoch: LeaderEpoch): Promise<number> {
-  const open = [...log.producers.activeProducers()].filter(
-    ({ currentTxnStartOffset }) => currentTxnStartOffset >= 0,
-  );
+  const open = [...log.producers.activeProducers()].filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0);
   for (const producer of open) {
     const coordinatorEpoch = Math.max(producer.coordinatorEpoch, 0);
     const result = log.appendMarker(

@@ -21,8 +21,7 @@ export async function findRemoteStart(
   list: SegmentList,
   leader: TieredLeader,
 ): Promise<RemoteStart> {
-  const skipsAll =
-    host.config.effectiveText("follower.fetch.last.tiered.offset.enable")?.toLowerCase() === "true";
+  const skipsAll = host.config.effectiveText("follower.fetch.last.tiered.offset.enable")?.toLowerCase() === "true";
   const { offset, segment } = await chooseSegment(list, leader, skipsAll);
   const keys = keysOf(settings.keyPrefix, list.partition, segment);
   const places = parseManifest(keys.manifest, await downloads.get(keys.manifest));
@@ -31,8 +30,7 @@ export async function findRemoteStart(
   if (!epochs.ok || !parseProducerSnapshot(producers, scans().crc32c).ok) throw damaged(keys.indexes);
   const isAtEnd = offset === segment.nextOffset;
   const fields = { topic: list.partition.topic, partition: list.partition.index, offset };
-  if (!isAtEnd)
-    logger.warn("after unclean elections, this replica starts without its producers' state", fields);
+  if (!isAtEnd) logger.warn("after unclean elections, this replica starts without its producers' state", fields);
   return {
     logStartOffset: leader.logStartOffset,
     localStartOffset: offset,

@@ -16,11 +16,7 @@ const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
 /** The sealed segments that remote storage lacks, wholly or in part. */
 export function uncopiedOf({ logStartOffset, readableSegments, sealedSegments, tiering }: Log): Uncopied[] {
   return sealedSegments
-    .map((local, at) => ({
-      local,
-      baseOffset: local.baseOffset,
-      nextOffset: readableSegments[at + 1]!.baseOffset,
-    }))
+    .map((local, at) => ({ local, baseOffset: local.baseOffset, nextOffset: readableSegments[at + 1]!.baseOffset }))
     .filter(({ nextOffset }) => nextOffset > Math.max(tiering.copiedUpTo, logStartOffset));
 }
 

@@ -45,8 +45,7 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
   return {
     async offset(which) {
       if (which === "start") return partition.log.logStartOffset;
-      if (partition.leadership?.hasReachedEpoch === false)
-        throw failure(index, ErrorCode.OFFSET_NOT_AVAILABLE);
+      if (partition.leadership?.hasReachedEpoch === false) throw failure(index, ErrorCode.OFFSET_NOT_AVAILABLE);
       const { highWatermark, log } = partition;
       // These records allow local segments to be deleted, so they are fsynced regardless of flush.mode.
       if (log.syncedOffset < highWatermark) await log.flush();
@@ -55,9 +54,7 @@ function ofThisBroker({ clock }: TierContext, partition: Partition): MetadataLog
     async read(from) {
       const { errorCode, ranges } = partition.planRead(from, READ_BYTES, "uncommitted", true);
       if (errorCode !== ErrorCode.NONE) throw failure(index, errorCode);
-      return Buffer.concat(
-        await Promise.all(ranges.map((range) => fileSource(range.file, 0, clock).read(range))),
-      );
+      return Buffer.concat(await Promise.all(ranges.map((range) => fileSource(range.file, 0, clock).read(range))));
     },
     async append(batch) {
       if (partition.lacksReplicas) throw failure(index, ErrorCode.NOT_ENOUGH_REPLICAS);
@@ -83,28 +80,20 @@ function ofOtherBroker(peers: OtherBrokers, leader: number, topic: TopicImage, i
       const requested = { partitionIndex: index, currentLeaderEpoch, timestamp: which === "start" ? -2 : -1 };
       const request = { replicaId: -1, isolationLevel: 0, topics: [{ name, partitions: [requested] }] };
       const call = { request: listOffsetsRequest, response: listOffsetsResponse };
-      return checked((await peers.call(leader, call, request, LANE)).topics[0]?.partitions[0])
-        .offset as Offset;
+      return checked((await peers.call(leader, call, request, LANE)).topics[0]?.partitions[0]).offset as Offset;
     },
     async read(fetchOffset) {
       const requested = { partition: index, currentLeaderEpoch, fetchOffset, partitionMaxBytes: READ_BYTES };
       const topics = [{ topic: name, topicId, partitions: [requested] }];
       const request = { maxWaitMs: 0, minBytes: 0, maxBytes: READ_BYTES, topics, forgottenTopicsData: [] };
-      const { responses } = await peers.call(
-        leader,
-        { request: fetchRequest, response: fetchResponse },
-        request,
-        LANE,
-      );
+      const { responses } = await peers.call(leader, { request: fetchRequest, response: fetchResponse }, request, LANE);
       return checked(responses[0]?.partitions[0]).records ?? new Uint8Array(0);
     },
     async append(records) {
       const topicData = [{ name, topicId, partitionData: [{ index, records }] }];
       const request = { acks: -1, timeoutMs: COMMIT_MS_MAX / 2, topicData };
       const call = { request: produceRequest, response: produceResponse };
-      checked(
-        (await peers.call(leader, call, request, `${LANE} writes`)).responses[0]?.partitionResponses[0],
-      );
+      checked((await peers.call(leader, call, request, `${LANE} writes`)).responses[0]?.partitionResponses[0]);
     },
   };
 }

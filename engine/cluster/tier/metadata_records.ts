@@ -29,11 +29,7 @@ const FRAME_BYTES = 3;
 /** Kafka declares it, and no broker writes it. */
 const PARTITION_DELETED = 2;
 
-export function encodeEvent(
-  { event, partition }: MetadataEvent,
-  brokerId: number,
-  nowMs: number,
-): Uint8Array {
+export function encodeEvent({ event, partition }: MetadataEvent, brokerId: number, nowMs: number): Uint8Array {
   const topicIdPartition = { name: partition.topic, id: partition.topicId, partition: partition.index };
   const id = event.kind === "added" ? event.segment.id : event.id;
   const common = { remoteLogSegmentId: { topicIdPartition, id }, brokerId, eventTimestampMs: nowMs };
@@ -47,10 +43,7 @@ export function encodeEvent(
     startOffset: baseOffset,
     endOffset: nextOffset - 1,
     maxTimestampMs: maxTimestamp,
-    segmentLeaderEpochs: epochs.map(({ epoch, startOffset }) => ({
-      leaderEpoch: epoch,
-      offset: startOffset,
-    })),
+    segmentLeaderEpochs: epochs.map(({ epoch, startOffset }) => ({ leaderEpoch: epoch, offset: startOffset })),
     segmentSizeInBytes: sizeBytes,
     remoteLogSegmentState: SegmentState.COPY_STARTED,
     txnIndexEmpty: !hasAborted,

@@ -16,11 +16,7 @@ const INDEX_NAMES = ["offset", "timestamp", "producerSnapshot", "leaderEpoch", "
 
 export type Indexes<Part> = Readonly<Record<(typeof INDEX_NAMES)[number], Part>>;
 
-export function keysOf(
-  prefix: string,
-  partition: PartitionId,
-  { baseOffset, id }: RemoteSegment,
-): SegmentKeys {
+export function keysOf(prefix: string, partition: PartitionId, { baseOffset, id }: RemoteSegment): SegmentKeys {
   const { index, topic, topicId } = partition;
   const stem = `${prefix}${topic}-${topicId}/${index}/${String(baseOffset).padStart(20, "0")}-${id}`;
   return { log: `${stem}.log`, indexes: `${stem}.indexes`, manifest: `${stem}.rsm-manifest` };
@@ -87,10 +83,7 @@ export function parseManifest(key: string, bytes: Uint8Array): Indexes<ByteRange
   if (encryption != null) throw unreadable("encrypted");
   if (version !== "1") throw unreadable(`of version ${String(version)}`);
   const places = INDEX_NAMES.map((name) => {
-    const { position, size: length } = segmentIndexes?.[name] ?? {
-      position: 0,
-      size: name === "transaction" ? 0 : -1,
-    };
+    const { position, size: length } = segmentIndexes?.[name] ?? { position: 0, size: name === "transaction" ? 0 : -1 };
     if (![position, length].every((each) => Number.isInteger(each) && each >= 0)) throw damaged(key);
     return [name, { position, length }];
   });

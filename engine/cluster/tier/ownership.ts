@@ -124,27 +124,20 @@ export class Ownership {
     const ownAt = this.#ownClaim === null ? -1 : ids.indexOf(this.#ownClaim);
     const isConfirmed = ownAt >= 0 && ids.indexOf(marker.claim) >= ownAt;
     const isTrusted = this.#takesOver || isConfirmed || (!this.isCopy && this.storeId === storeId);
-    const isDue =
-      isTrusted && this.#marked?.claim === marker.claim && this.#context.isStale(this.#marked.sinceMs);
+    const isDue = isTrusted && this.#marked?.claim === marker.claim && this.#context.isStale(this.#marked.sinceMs);
     const latest = ownAt < 0 || isDue ? await this.#appendClaim() : ids.at(-1)!;
     if (!isTrusted) return this.#notConfirmed();
-    await this.#remember(
-      storeId,
-      [...new Set([marker.claim, ...ids.slice(-REMEMBERED_CLAIMS), latest])],
-      marker,
-    );
+    await this.#remember(storeId, [...new Set([marker.claim, ...ids.slice(-REMEMBERED_CLAIMS), latest])], marker);
     if ((recorded ?? (await this.#recordStore(storeId)).storeId) !== storeId) return this.#notConfirmed();
     if (latest !== marker.claim) await this.#writeMarker(storeId, latest);
-    if (latest !== this.#marked?.claim)
-      this.#marked = { claim: latest, sinceMs: this.#context.clock.monotonicMs() };
+    if (latest !== this.#marked?.claim) this.#marked = { claim: latest, sinceMs: this.#context.clock.monotonicMs() };
     return null;
   }
 
   /** Owners overwrite each other's markers, so a late write may set it back a little. */
   #isOutdated({ claim, time }: OwnerMarker, ids: readonly Uuid[]): boolean {
     const seen = this.#file?.marker;
-    if (seen === undefined || !ids.includes(claim) || ids.indexOf(claim) >= ids.indexOf(seen.claim))
-      return false;
+    if (seen === undefined || !ids.includes(claim) || ids.indexOf(claim) >= ids.indexOf(seen.claim)) return false;
     return Date.parse(seen.time) - Date.parse(time) > LATE_WRITE_INTERVALS * this.#context.intervalMs;
   }
 
@@ -163,8 +156,7 @@ export class Ownership {
   async #createMarker(known: Uuid | null): Promise<string | null> {
     const { host, notes, settings } = this.#context;
     if (known !== null && !this.#takesOver) {
-      const before =
-        this.#file?.location == null ? "" : ` It last used ${locationText(this.#file.location)}.`;
+      const before = this.#file?.location == null ? "" : ` It last used ${locationText(this.#file.location)}.`;
       return (
         `${locationText(settings)} is not this cluster's store: it lacks ` +
         `${notes.owner(known).key}.${before} Correct the bucket, prefix or mount. If this store is ` +

@@ -28,12 +28,7 @@ export interface LocalPart {
  * The log start after retention.ms and retention.bytes. Records that two segments have count once. Local
  * segments expire without a copy, so that an outage of the store does not fill the disk.
  */
-export function startAfterRetention(
-  list: SegmentList,
-  log: TieredLog,
-  local: LocalPart,
-  retention: Retention,
-): Offset {
+export function startAfterRetention(list: SegmentList, log: TieredLog, local: LocalPart, retention: Retention): Offset {
   const remote = [...list.from(log.logStartOffset, log)];
   const remoteEnd = remote.at(-1)?.end ?? log.logStartOffset;
   const uncopied = local.sealed.filter(({ nextOffset }) => nextOffset > remoteEnd);
@@ -42,8 +37,7 @@ export function startAfterRetention(
     bytesWithin(segment, parts[at - 1]?.end ?? log.logStartOffset, end),
   );
   const { retentionBytes } = retention;
-  let excess =
-    retentionBytes < 0 ? -1 : sizes.reduce((sum, size) => sum + size, local.activeBytes - retentionBytes);
+  let excess = retentionBytes < 0 ? -1 : sizes.reduce((sum, size) => sum + size, local.activeBytes - retentionBytes);
   let start = log.logStartOffset;
   for (const [at, { end, segment }] of parts.entries()) {
     excess -= sizes[at]!;
@@ -78,11 +72,7 @@ export interface Gap {
 }
 
 /** The offsets below the local start that none of `segments`, which are sorted by base offset, has. */
-export function gapsIn(
-  segments: readonly RemoteSegment[],
-  log: TieredLog,
-  absent?: ReadonlySet<Uuid>,
-): Gap[] {
+export function gapsIn(segments: readonly RemoteSegment[], log: TieredLog, absent?: ReadonlySet<Uuid>): Gap[] {
   const present = segments.values().filter(({ id }) => absent?.has(id) !== true);
   const ranges = present.map((segment) => ({ from: segment.baseOffset, upTo: agreedEnd(segment, log) }));
   return uncovered(ranges, { from: log.logStartOffset, upTo: log.localStartOffset });
@@ -103,9 +93,7 @@ export function uncovered(ranges: Iterable<Gap>, wanted: Gap): Gap[] {
 
 /** Moves the log start past a leading gap, but only as far as a leader is known to have deleted. */
 export function startBehindGap(log: TieredLog, [first]: readonly Gap[], deletedUpTo: number): Offset {
-  return first?.from === log.logStartOffset
-    ? (Math.min(first.upTo, deletedUpTo) as Offset)
-    : log.logStartOffset;
+  return first?.from === log.logStartOffset ? (Math.min(first.upTo, deletedUpTo) as Offset) : log.logStartOffset;
 }
 
 /**
@@ -156,9 +144,7 @@ export function obsoleteSegments(list: SegmentList, leader: Leader): RemoteSegme
     ...list.finished.filter((segment) => isPassed(segment, leader)),
     ...list.copying
       .values()
-      .filter(
-        (segment) => isStale(segment) && (segment.nextOffset <= copiedUpTo || isPassed(segment, leader)),
-      ),
+      .filter((segment) => isStale(segment) && (segment.nextOffset <= copiedUpTo || isPassed(segment, leader))),
   ];
   return [...obsolete.filter((segment) => lastEpochOf(segment) <= leaderEpoch), ...list.deleting.values()];
 }

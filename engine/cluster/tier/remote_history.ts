@@ -90,9 +90,7 @@ export class RemoteHistory {
     const { log, survey } = this;
     if (survey === null || log.config.uncleanLeaderElectionEnable) return false;
     const unlisted = survey.later.filter(({ id }) => survey.unlisted.has(id));
-    return [...unlisted, ...survey.list.finished.slice(-1)].some(
-      ({ nextOffset }) => nextOffset > log.logEndOffset,
-    );
+    return [...unlisted, ...survey.list.finished.slice(-1)].some(({ nextOffset }) => nextOffset > log.logEndOffset);
   }
 
   /** Whether the copy starts below a log start that has not advanced since the first note. */
@@ -147,8 +145,7 @@ export class RemoteHistory {
     this.#survey = { ...survey, leaderEpoch, isOfOwner, atMs: clock.monotonicMs() };
     this.#note = survey.note;
     this.#firstOffset = survey.note?.firstOffset;
-    for (const segment of survey.list.finished)
-      if (survey.absent.has(segment.id)) this.#verdicts.delete(segment);
+    for (const segment of survey.list.finished) if (survey.absent.has(segment.id)) this.#verdicts.delete(segment);
   }
 
   forgetSurvey(): void {
@@ -169,9 +166,7 @@ export class RemoteHistory {
     for (let from = log.localStartOffset; log === this.log && this.isTiered && this.#owner().isOwner;) {
       from = list.copiedUpTo(from, this.view, isVerified);
       log.tiering.confirmCopies(from);
-      const next = list
-        .wholeAt(from, this.view)
-        .findLast((each) => !verdicts.has(each) && !lacking.has(each.id));
+      const next = list.wholeAt(from, this.view).findLast((each) => !verdicts.has(each) && !lacking.has(each.id));
       if (next === undefined) return;
       // Compaction before the topic was tiered may have left a follower other batches than the leader.
       if (this.#partition.isLed) verdicts.set(next, await isCopyOf(context, id, next, log));
@@ -191,9 +186,7 @@ export class RemoteHistory {
     const { later, replaced, unlisted } = survey;
     // Until the store has other records at their offsets, a recovery should still find the later ones.
     const isOvertaken = later.some(({ baseOffset }) => baseOffset < log.tiering.copiedUpTo);
-    const dropped = [...replaced, ...(isOvertaken ? later : [])]
-      .map(({ id }) => id)
-      .filter((id) => unlisted.has(id));
+    const dropped = [...replaced, ...(isOvertaken ? later : [])].map(({ id }) => id).filter((id) => unlisted.has(id));
     const firstOffset = (this.#firstOffset ??= log.logStartOffset);
     const note = { firstOffset, logStartOffset: log.logStartOffset, dropped };
     if (isSameData(note, this.#note)) return;

@@ -6,12 +6,7 @@ import { planRead } from "../../storage/log/read_planner.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import { findTimestamp } from "../../storage/log/timestamp_lookup.ts";
 import type { TimestampHit, TimestampQuery } from "../../storage/log/timestamp_lookup.ts";
-import type {
-  RemotePart,
-  RemotePlan,
-  RemoteRead,
-  TieredLeader,
-} from "../../storage/partition/remote_part.ts";
+import type { RemotePart, RemotePlan, RemoteRead, TieredLeader } from "../../storage/partition/remote_part.ts";
 import { PendingRead } from "../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "../../storage/segment/time_index.ts";
@@ -161,11 +156,7 @@ export class RemoteReader implements RemotePart {
     const { id, log } = this.#replica;
     let left = this.#downloads.readAheadBytes;
     try {
-      for (
-        let [found, at]: [AgreedSegment | null, number] = [first, firstSlice];
-        found !== null && left > 0;
-        at = 0
-      ) {
+      for (let [found, at]: [AgreedSegment | null, number] = [first, firstSlice]; found !== null && left > 0; at = 0) {
         const outline = this.#downloads.outline(id, found.segment);
         for (; at < outline.slices.count && left > 0; at++) {
           if (!this.#downloads.readAhead(id, outline, at)) return;
@@ -244,8 +235,7 @@ export class RemoteReader implements RemotePart {
     const index = await downloads.get(outline.keys.indexes, outline.places.timestamp);
     const entry = findTimeEntry(index, Math.floor(index.length / TIME_ENTRY_BYTES), bounds.timestamp);
     // An entry names the last offset of a batch, whose first record may be the one that is wanted.
-    const near =
-      entry < 0 ? bounds.from : Math.max(bounds.from, timeEntryOffset(index, entry, segment.baseOffset));
+    const near = entry < 0 ? bounds.from : Math.max(bounds.from, timeEntryOffset(index, entry, segment.baseOffset));
     const { slices } = outline;
     const first = slices.firstFor(near);
     for (let at = first; at < slices.count && slices.place(at, at + 1).from < bounds.upTo;) {

@@ -10,12 +10,7 @@ export interface PartitionId {
   readonly index: number;
 }
 
-export const SegmentState = {
-  COPY_STARTED: 0,
-  COPY_FINISHED: 1,
-  DELETE_STARTED: 2,
-  DELETE_FINISHED: 3,
-} as const;
+export const SegmentState = { COPY_STARTED: 0, COPY_FINISHED: 1, DELETE_STARTED: 2, DELETE_FINISHED: 3 } as const;
 export type SegmentState = (typeof SegmentState)[keyof typeof SegmentState];
 
 export interface RemoteSegment {

@@ -34,8 +34,7 @@ export class SegmentList {
 
   static of(partition: PartitionId, finished: readonly RemoteSegment[]): SegmentList {
     const list = new SegmentList(partition);
-    for (const segment of finished.toSorted((one, other) => one.baseOffset - other.baseOffset))
-      list.#finish(segment);
+    for (const segment of finished.toSorted((one, other) => one.baseOffset - other.baseOffset)) list.#finish(segment);
     return list;
   }
 
@@ -97,16 +96,14 @@ export class SegmentList {
     let best: AgreedSegment | null = null;
     for (const segment of this.covering(offset)) {
       const end = agreedEnd(segment, lineage);
-      if (end > offset && segment.copiedAtMs >= (best?.segment.copiedAtMs ?? -Infinity))
-        best = { segment, end };
+      if (end > offset && segment.copiedAtMs >= (best?.segment.copiedAtMs ?? -Infinity)) best = { segment, end };
     }
     return best;
   }
 
   /** Yields consecutive segments from `offset` up to the first gap. */
   *from(offset: number, lineage: Lineage): Generator<AgreedSegment> {
-    for (let next = this.find(offset, lineage); next !== null; next = this.find(next.end, lineage))
-      yield next;
+    for (let next = this.find(offset, lineage); next !== null; next = this.find(next.end, lineage)) yield next;
   }
 
   /** Returns the segments that contain `offset` and match the lineage up to their end. */

@@ -14,10 +14,7 @@ import { describeCopies, listCopies } from "./stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
 
 /** Returns the segment with the latest leader epoch, breaking ties by the highest end offset. */
-export function lastSegment(
-  segments: readonly RemoteSegment[],
-  note: PartitionNote | null,
-): RemoteSegment | undefined {
+export function lastSegment(segments: readonly RemoteSegment[], note: PartitionNote | null): RemoteSegment | undefined {
   const dropped = new Set(note?.dropped);
   return segments
     .filter(({ id }) => !dropped.has(id))

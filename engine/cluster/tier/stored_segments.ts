@@ -62,10 +62,7 @@ export function isComplete({ objects }: StoredCopy): boolean {
 }
 
 /** Leaves out copies that are incomplete, were deleted meanwhile, or whose manifest cannot be read. */
-export async function describeCopies(
-  { objects }: StoreNotes,
-  copies: readonly StoredCopy[],
-): Promise<RemoteSegment[]> {
+export async function describeCopies({ objects }: StoreNotes, copies: readonly StoredCopy[]): Promise<RemoteSegment[]> {
   const described = await inGroups(copies.filter(isComplete), async (copy) => {
     const bytes = await objects.get(copy.objects["rsm-manifest"]!.key).catch(nullIfMissing);
     return bytes && segmentOf(copy, parseJsonObject(bytes) ?? {});
@@ -112,8 +109,7 @@ export async function inGroups<Item, Result>(
   request: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
-  for (const group of groupsOf(items, REQUESTS_AT_ONCE))
-    results.push(...(await Promise.all(group.map(request))));
+  for (const group of groupsOf(items, REQUESTS_AT_ONCE)) results.push(...(await Promise.all(group.map(request))));
   return results;
 }
 

@@ -23,20 +23,14 @@ const KEEP_ALL = { "retention.ms": "-1", "retention.bytes": "-1" };
 
 /** Sorted by name. Omits topics that were deleted or are no longer tiered. */
 export async function storedTopics(notes: StoreNotes): Promise<StoredTopic[]> {
-  const copies = Map.groupBy(
-    (await listCopies(notes)).filter(isComplete),
-    ({ partition }) => partition.topicId,
-  );
+  const copies = Map.groupBy((await listCopies(notes)).filter(isComplete), ({ partition }) => partition.topicId);
   const ids = [...new Set([...(await notes.topicIds()), ...copies.keys()])];
   const topics = await inGroups(ids, async (topicId): Promise<StoredTopic[]> => {
     const [own, found] = [copies.get(topicId) ?? [], await notes.topic(topicId).read()];
     const note = found ?? (own.length === 0 ? null : await guessNote(notes, own));
     if (note === null || note.isDeleted === true) return [];
     if (note.configs["remote.storage.enable"]?.trim().toLowerCase() !== "true") return [];
-    const partitions = own.reduce(
-      (count, { partition }) => Math.max(count, partition.index + 1),
-      note.partitions,
-    );
+    const partitions = own.reduce((count, { partition }) => Math.max(count, partition.index + 1), note.partitions);
     const bytes = own.reduce((sum, { objects }) => sum + objects["log"]!.sizeBytes, 0);
     return [{ topicId, note: { ...note, partitions }, isGuessed: found === null, copies: own, bytes }];
   });
@@ -74,16 +68,10 @@ export function recoveryRequest(
 }
 
 /** For each partition with segments, the one after which a recovery continues. */
-export async function lastSegments(
-  notes: StoreNotes,
-  { copies }: StoredTopic,
-): Promise<Map<number, RemoteSegment>> {
+export async function lastSegments(notes: StoreNotes, { copies }: StoredTopic): Promise<Map<number, RemoteSegment>> {
   const byIndex = [...Map.groupBy(copies, ({ partition }) => partition.index)];
   const found = await inGroups(byIndex, async ([index, own]) => {
-    const last = lastSegment(
-      await describeCopies(notes, own),
-      await notes.partition(own[0]!.partition).read(),
-    );
+    const last = lastSegment(await describeCopies(notes, own), await notes.partition(own[0]!.partition).read());
     return last === undefined ? [] : [[index, last] as const];
   });
   return new Map(found.flat());

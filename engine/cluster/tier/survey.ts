@@ -37,8 +37,7 @@ export interface SurveyedReplica {
 }
 
 export const LATER_RECORDS =
-  "the store has later records than this log: to keep them, " +
-  "use `millrace recover-topics` on an empty cluster";
+  "the store has later records than this log: to keep them, " + "use `millrace recover-topics` on an empty cluster";
 
 const ADDED_AT_ONCE = 200;
 
@@ -65,12 +64,10 @@ export async function surveyPartition(
   const needed = new Set(gapFillers(replica, list, absent, candidates));
   for (const segment of candidates.filter((each) => !copying.has(each.id))) {
     const { log, view } = replica;
-    const isLocal =
-      segment.nextOffset > view.localStartOffset && agreedEnd(segment, view) === segment.nextOffset;
+    const isLocal = segment.nextOffset > view.localStartOffset && agreedEnd(segment, view) === segment.nextOffset;
     if (isLocal && (await isCopyOf(context, id, segment, log))) needed.add(segment);
   }
-  for (const group of groupsOf([...needed], ADDED_AT_ONCE))
-    await catalog.publish(id, group.flatMap(finishedEvents));
+  for (const group of groupsOf([...needed], ADDED_AT_ONCE)) await catalog.publish(id, group.flatMap(finishedEvents));
   if (needed.size > 0) {
     const fields = { topic: id.topic, partition: id.index, segments: needed.size };
     logger.warn(`added segments from the store that ${REMOTE_METADATA_TOPIC} lacked`, fields);

@@ -113,9 +113,7 @@ export class Tier {
   /** Called once for every partition, because any topic may become tiered. */
   remotePartOf(partition: Partition): RemotePart {
     const context = this.#context;
-    const replica = new TieredReplica(context, this.#catalog, partition, () =>
-      this.#ownerOf(partition.topicId),
-    );
+    const replica = new TieredReplica(context, this.#catalog, partition, () => this.#ownerOf(partition.topicId));
     const where = { topic: partition.topic, partition: partition.index };
     this.#replicaJobs.set(partition, {
       replica,
@@ -174,8 +172,7 @@ export class Tier {
     if (ofReplicas.some(({ kind }) => kind === "remote_copy_failed")) return;
     const failure = own.failure ?? probe.failure;
     if (failure !== null) yield { kind: "remote_copy_failed", reason: `checking the store: ${failure}` };
-    else if (sweep.failure !== null)
-      yield { kind: "upkeep_failed", reason: `deleted topics: ${sweep.failure}` };
+    else if (sweep.failure !== null) yield { kind: "upkeep_failed", reason: `deleted topics: ${sweep.failure}` };
   }
 
   #ownerOf(topicId: Uuid): TopicOwner {
@@ -250,13 +247,10 @@ export class Tier {
 
   #noteRefusal(nowMs: number): void {
     const { refusal: reason } = this.#ownership;
-    const refused = (this.#refused =
-      reason === null ? null : (this.#refused ?? { sinceMs: nowMs, logged: null }));
+    const refused = (this.#refused = reason === null ? null : (this.#refused ?? { sinceMs: nowMs, logged: null }));
     if (refused === null || nowMs - refused.sinceMs < UNCONFIRMED_MS) return;
     if (refused.logged === null)
-      this.#context.logger.warn("this node only reads from the store, and keeps its local segments", {
-        reason,
-      });
+      this.#context.logger.warn("this node only reads from the store, and keeps its local segments", { reason });
     refused.logged = reason;
   }
 }
@@ -277,23 +271,14 @@ function* problemsOf(
       ...where,
     };
   }
-  if (isOwner && history.hasLaterRecords)
-    yield { kind: "remote_data_unused", reason: LATER_RECORDS, ...where };
-  if (
-    isOwner &&
-    history.survey?.unlisted.values().some(({ copy }) => history.isBeforeFirstNote(copy)) === true
-  ) {
+  if (isOwner && history.hasLaterRecords) yield { kind: "remote_data_unused", reason: LATER_RECORDS, ...where };
+  if (isOwner && history.survey?.unlisted.values().some(({ copy }) => history.isBeforeFirstNote(copy)) === true) {
     const reason = "the store has records before this log's start, which stay until that start moves";
     yield { kind: "remote_data_unused", reason, ...where };
   }
   const stuck = copy.failure ?? (isOwner && nowMs - caughtUpAtMs >= BEHIND_MS ? obstacle : null);
   const leftOver = retain.failure ?? (isOwner ? clean.failure : null);
   if (stuck !== null)
-    yield {
-      kind: "remote_copy_failed",
-      reason: `${stuck}; ${lagBytes} bytes wait for remote storage`,
-      ...where,
-    };
-  else if (leftOver !== null)
-    yield { kind: "upkeep_failed", reason: `deleting segments: ${leftOver}`, ...where };
+    yield { kind: "remote_copy_failed", reason: `${stuck}; ${lagBytes} bytes wait for remote storage`, ...where };
+  else if (leftOver !== null) yield { kind: "upkeep_failed", reason: `deleting segments: ${leftOver}`, ...where };
 }

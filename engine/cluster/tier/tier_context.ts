@@ -30,10 +30,7 @@ export interface TierHost {
   readonly partitions: { find(topic: string, index: number): Partition | undefined };
   /** Null on a single node. */
   readonly peers: OtherBrokers | null;
-  createTopics(
-    requests: readonly TopicRequest[],
-    how: { validateOnly: boolean },
-  ): Promise<readonly Outcome[]>;
+  createTopics(requests: readonly TopicRequest[], how: { validateOnly: boolean }): Promise<readonly Outcome[]>;
   logConfigOf(topic: TopicImage): LogConfig;
   persistLogStarts(): Promise<void>;
 }
@@ -120,10 +117,7 @@ export class TierContext {
   async pace(way: "upload" | "download", bytes: number): Promise<void> {
     const rate =
       way === "upload"
-        ? Math.min(
-            this.settings.uploadBytesPerSecond,
-            this.number("remote.log.manager.copy.max.bytes.per.second"),
-          )
+        ? Math.min(this.settings.uploadBytesPerSecond, this.number("remote.log.manager.copy.max.bytes.per.second"))
         : this.number("remote.log.manager.fetch.max.bytes.per.second");
     const nowMs = this.clock.monotonicMs();
     const waitMs = Math.max(0, this.#dueAtMs[way] - nowMs);

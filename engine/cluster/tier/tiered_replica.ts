@@ -84,8 +84,7 @@ export class TieredReplica {
     if (next === null) return null;
     const { highWatermark, isLed, lastStableOffset } = this.partition;
     // A follower's last sealed segment may end inside the leader's active one.
-    if (!isLed)
-      return uncopiedOf(this.log).length > 2 ? `the store has no copy of offset ${next.baseOffset}` : null;
+    if (!isLed) return uncopiedOf(this.log).length > 2 ? `the store has no copy of offset ${next.baseOffset}` : null;
     if (next.nextOffset > highWatermark) return `offset ${highWatermark} is not committed`;
     return next.nextOffset > lastStableOffset
       ? `a transaction is open at offset ${lastStableOffset}`
@@ -161,9 +160,7 @@ export class TieredReplica {
     const abandoned = [...this.#abandoned];
     const list = await catalog.refresh(this.id);
     // A leader that lacked its records may have finished an abandoned copy.
-    const unused = abandoned.filter(
-      (each) => !list.isFinished(each) && !listed.some(({ id }) => id === each.id),
-    );
+    const unused = abandoned.filter((each) => !list.isFinished(each) && !listed.some(({ id }) => id === each.id));
     await deleteSegments(context, catalog, this.id, [...listed, ...unused]);
     for (const segment of abandoned) this.#abandoned.delete(segment);
   }
@@ -177,10 +174,7 @@ export class TieredReplica {
     const leader = { ...view, ...this.#retention, leaderEpoch: survey.leaderEpoch, copiedUpTo, isStale };
     // The remains of an interrupted upload or deletion do not show where their records end.
     const isLeftOver = (copy: StoredCopy): boolean =>
-      gap === undefined &&
-      !isComplete(copy) &&
-      copy.baseOffset < copiedUpTo &&
-      this.#context.isStale(survey.atMs);
+      gap === undefined && !isComplete(copy) && copy.baseOffset < copiedUpTo && this.#context.isStale(survey.atMs);
     const unlisted = [...survey.unlisted.values()]
       .filter(({ copy }) => !this.history.isBeforeFirstNote(copy))
       .filter(({ copy, segment }) => (segment === undefined ? isLeftOver(copy) : isPassed(segment, leader)));
@@ -194,11 +188,7 @@ export class TieredReplica {
   get #retention(): Retention {
     const [{ config }, nowMs] = [this.log, this.#context.clock.wallMs()];
     const isOff = !config.cleanupPolicy.includes("delete") || this.#context.delaysRetention;
-    return {
-      retentionMs: isOff ? -1 : config.retentionMs,
-      retentionBytes: isOff ? -1 : config.retentionBytes,
-      nowMs,
-    };
+    return { retentionMs: isOff ? -1 : config.retentionMs, retentionBytes: isOff ? -1 : config.retentionBytes, nowMs };
   }
 
   /** Only below the last stable offset: no election and no open transaction changes what is there. */
@@ -218,10 +208,7 @@ export class TieredReplica {
       requireLeading: () => {
         this.#context.requireRunning();
         if (leads() && log === this.log && log.sealedSegments.includes(uncopied.local)) return;
-        throw new KafkaError(
-          ErrorCode.NOT_LEADER_OR_FOLLOWER,
-          "the partition changed while a segment was copied",
-        );
+        throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed while a segment was copied");
       },
       confirmStore: () => this.#owner().confirmStore(),
       abandon: (segment) => {

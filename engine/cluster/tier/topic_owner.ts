@@ -42,8 +42,7 @@ export class TopicOwner {
   async poll(): Promise<boolean> {
     if (!this.#ownership.isOwner) return false;
     const { clock, intervalMs } = this.#context;
-    if (this.#checkedAtMs === null || clock.monotonicMs() - this.#checkedAtMs >= intervalMs)
-      await this.#check();
+    if (this.#checkedAtMs === null || clock.monotonicMs() - this.#checkedAtMs >= intervalMs) await this.#check();
     return true;
   }
 
@@ -70,8 +69,7 @@ export class TopicOwner {
     const isHeir = found?.heir === host.clusterId && found.recoveries === note.recoveries;
     // A read-only recovery leaves a note without an owner, which the topic's first cluster may still claim.
     const isUnclaimed =
-      found === null ||
-      (found.storeId === null && found.heir === undefined && found.recoveries === note.recoveries);
+      found === null || (found.storeId === null && found.heir === undefined && found.recoveries === note.recoveries);
     const isOurs = isUnclaimed || isHeir || found.storeId === note.storeId;
     if (!isOurs && !this.#takesOver) {
       this.#checkedAtMs = null;

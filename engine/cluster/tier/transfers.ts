@@ -150,11 +150,7 @@ export class DirectTransfers implements Transfers {
     return disk.freeBytesSoon(cacheFolder);
   }
 
-  async #keepChunk(
-    { epochs, key, path, place }: ChunkOrder,
-    bytes: Uint8Array,
-    { disk }: Local,
-  ): Promise<ChunkIndex> {
+  async #keepChunk({ epochs, key, path, place }: ChunkOrder, bytes: Uint8Array, { disk }: Local): Promise<ChunkIndex> {
     const index = newChunkIndex();
     const accept = (batch: VerifiedBatch): boolean => {
       noteBatch(index, batch);

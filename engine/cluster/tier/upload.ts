@@ -40,11 +40,7 @@ export interface Upload {
 }
 
 /** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
-export async function uploadSegment(
-  context: TierContext,
-  catalog: Catalog,
-  upload: Upload,
-): Promise<RemoteSegment> {
+export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<RemoteSegment> {
   const { counts, settings, transfers } = context;
   const { log, partition, requireLeading } = upload;
   const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
@@ -82,13 +78,7 @@ export async function uploadSegment(
 async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise<SegmentFile> {
   const { local, log, nextOffset: upTo, requireLeading } = upload;
   const epochs = epochsWithin(log.epochs.entries, local.baseOffset, upTo);
-  const file = {
-    epochs,
-    path: local.file.path,
-    sizeBytes: local.readableBytes,
-    from: local.baseOffset,
-    upTo,
-  };
+  const file = { epochs, path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
   try {
     await transfers.verifySegment(file, { disk: log.disk });
   } catch (error) {
@@ -114,9 +104,7 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
     offset: shifted(offset, OFFSET_ENTRY_BYTES, 0, shift),
     timestamp: shifted(timestamp, TIME_ENTRY_BYTES, BigInt64Array.BYTES_PER_ELEMENT, shift),
     producerSnapshot: producersAt(context, log, nextOffset),
-    leaderEpoch: formatEpochCheckpoint(
-      log.epochs.entries.filter(({ startOffset }) => startOffset < nextOffset),
-    ),
+    leaderEpoch: formatEpochCheckpoint(log.epochs.entries.filter(({ startOffset }) => startOffset < nextOffset)),
     transaction: local.abortedTransactions(),
   };
 }
@@ -158,7 +146,6 @@ function describe({ host }: TierContext, upload: Upload, indexes: Indexes<Uint8A
 function shifted(index: Uint8Array, entryBytes: number, offsetAt: number, shift: number): Uint8Array {
   if (shift === 0) return index;
   const copy = new Uint8Array(index);
-  for (let at = offsetAt; at < copy.length; at += entryBytes)
-    writeInt32(copy, at, readInt32(copy, at) + shift);
+  for (let at = offsetAt; at < copy.length; at += entryBytes) writeInt32(copy, at, readInt32(copy, at) + shift);
   return copy;
 }

@@ -29,7 +29,7 @@ export function oddCombinations<Name extends string, Known extends Facts>(
   const names = [...new Set(table.flatMap(({ when }) => Object.keys(when)))];
   const odd: { facts: Known; rows: Name[] }[] = [];
   for (let bits = 0; bits < 2 ** names.length; bits++) {
-    const facts = Object.fromEntries(names.map((name, at) => [name, (bits >> at & 1) === 1])) as Known;
+    const facts = Object.fromEntries(names.map((name, at) => [name, ((bits >> at) & 1) === 1])) as Known;
     const rows = table.filter(({ when }) => meets(when, facts)).map(({ name }) => name);
     if (rows.length !== 1) odd.push({ facts, rows });
   }

@@ -44,12 +44,12 @@ function bucketOf(micros: number): number {
   const whole = Math.min(micros, 0xffff_ffff) >>> 0;
   if (whole < 1 << BUCKET_BITS) return whole;
   const exponent = 31 - Math.clz32(whole);
-  return (exponent - BUCKET_BITS + 1 << BUCKET_BITS) + (whole >>> exponent - BUCKET_BITS) - (1 << BUCKET_BITS);
+  return ((exponent - BUCKET_BITS + 1) << BUCKET_BITS) + (whole >>> (exponent - BUCKET_BITS)) - (1 << BUCKET_BITS);
 }
 
 /** Returns the lower bound of a bucket. */
 function microsOf(index: number): number {
   if (index < 1 << BUCKET_BITS) return index;
   const shift = (index >> BUCKET_BITS) - 1;
-  return ((index & (1 << BUCKET_BITS) - 1) + (1 << BUCKET_BITS)) * 2 ** shift;
+  return ((index & ((1 << BUCKET_BITS) - 1)) + (1 << BUCKET_BITS)) * 2 ** shift;
 }

@@ -12,5 +12,6 @@ export function printable(text: string): string {
 /** Like `printable`, but preserves line feeds. */
 export function printableLines(text: string): string {
   return text.replace(CONTROLS, (char) =>
-    char === "\r" ? "\\r" : `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
+    char === "\r" ? "\\r" : `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }

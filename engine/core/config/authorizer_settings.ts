@@ -10,9 +10,7 @@ export interface AuthorizerSettings {
 
 /** Returns null if no authorizer is configured, in which case every request is allowed. */
 export function authorizerSettings(config: BrokerConfig): AuthorizerSettings | null {
-  const isSet = [config.text("authorizer.class.name"), config.text("authorizer")].some(
-    (name) => name !== "",
-  );
+  const isSet = [config.text("authorizer.class.name"), config.text("authorizer")].some((name) => name !== "");
   if (!isSet) return null;
   return {
     superUsers: superUsersOf(config.text("super.users")!),

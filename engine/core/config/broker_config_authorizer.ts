@@ -41,18 +41,11 @@ export const AUTHORIZER_CONFIGS = [
     ...OF_AUTHORIZER,
     check: isKnown,
   }),
-  define(
-    "authorizer.class.name",
-    "string",
-    "",
-    "The authorizer that enforces ACLs; empty: every request is allowed.",
-    { check: isKnown },
-  ),
-  define(
-    "super.users",
-    "string",
-    "",
-    "With an authorizer: principals that bypass ACLs, as User:name;User:name.",
-    { ...OF_AUTHORIZER, check: arePrincipals },
-  ),
+  define("authorizer.class.name", "string", "", "The authorizer that enforces ACLs; empty: every request is allowed.", {
+    check: isKnown,
+  }),
+  define("super.users", "string", "", "With an authorizer: principals that bypass ACLs, as User:name;User:name.", {
+    ...OF_AUTHORIZER,
+    check: arePrincipals,
+  }),
 ] as const;

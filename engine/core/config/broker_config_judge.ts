@@ -157,7 +157,7 @@ function* addressesOf(config: ConfigToValidate): Iterable<Contradiction> {
     return;
   }
   const hosts = config.listeners.listeners.map(({ host }) => host);
-  const otherName = (host: string) => host === "localhost" ? "127.0.0.1" : "localhost";
+  const otherName = (host: string) => (host === "localhost" ? "127.0.0.1" : "localhost");
   const isBlocked = (host: string) => (counts.get(host) ?? counts.get(otherName(host)) ?? general) === 0;
   if (hosts.length === 0 || !hosts.every((host) => isLoopback(host) && isBlocked(host))) return;
   const text = `only this machine can connect, and would be shut out: allow ${hosts[0]} at least 1`;

@@ -11,16 +11,19 @@ const THIS_MACHINE: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "::
  */
 export function chosenListener(properties: Texts, host: string, port: number): string {
   const named = ["advertised.listeners", "listeners"].flatMap((name) => entriesOf(properties.get(name)));
-  const controllers = entriesOf(properties.get("controller.listener.names"))
-    .map((name) => name.toUpperCase());
+  const controllers = entriesOf(properties.get("controller.listener.names")).map((name) => name.toUpperCase());
   const protocolMap = properties.get("listener.security.protocol.map") ?? "";
   const names = named
     .map((text) => parseListener(text)?.name)
     .filter((name) => name !== undefined && !controllers.includes(name));
   const isPlain = (name: string | undefined) => protocolOf(name!, protocolMap) === "PLAINTEXT";
   const plain = names.find(isPlain);
-  const isServedThere = entriesOf(properties.get("listeners")).map(parseListener).some((listener) =>
-    listener !== null && listener.name === plain && ["", host, ...EVERY_ADDRESS].includes(listener.host));
+  const isServedThere = entriesOf(properties.get("listeners"))
+    .map(parseListener)
+    .some(
+      (listener) =>
+        listener !== null && listener.name === plain && ["", host, ...EVERY_ADDRESS].includes(listener.host),
+    );
   const mayStayPlain = THIS_MACHINE.has(host) || isServedThere;
   const name = (mayStayPlain ? plain : names.find((each) => !isPlain(each))) ?? names[0];
   return `${name ?? "PLAINTEXT"}://${formatHostAndPort(host, port)}`;
@@ -30,7 +33,8 @@ export function chosenListener(properties: Texts, host: string, port: number): s
 export function securedListenersLeftOut(properties: Texts, chosen: string): string[] {
   const map = properties.get("listener.security.protocol.map") ?? "";
   const kept = [parseListener(chosen)?.name, ...entriesOf(properties.get("controller.listener.names"))];
-  return entriesOf(properties.get("listeners")).flatMap((text) => parseListener(text)?.name ?? [])
+  return entriesOf(properties.get("listeners"))
+    .flatMap((text) => parseListener(text)?.name ?? [])
     .filter((name) => !kept.includes(name) && (protocolOf(name, map) ?? "PLAINTEXT") !== "PLAINTEXT");
 }
 
@@ -44,5 +48,8 @@ export function partAdvertised(advertised: string, listeners: string): { kept: s
 }
 
 function entriesOf(text: string | undefined): string[] {
-  return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
+  return (text ?? "")
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
 }

@@ -17,8 +17,7 @@ const LISTENER_PREFIX = /^listener\.name\.([^.]+)\./;
 /** Java-specific settings that could restrict access in Kafka. */
 const JAVA_ONLY = /^(security\.providers|ssl\.trustmanager\.algorithm|sasl\.login\.class)$/;
 /** Settings that show that the operator intends to secure a listener. */
-const PROTECTING =
-  /^(ssl\.(keystore\.(location|key)|client\.auth)|sasl\.(enabled\.mechanisms|jaas\.config))$/;
+const PROTECTING = /^(ssl\.(keystore\.(location|key)|client\.auth)|sasl\.(enabled\.mechanisms|jaas\.config))$/;
 
 /** Yields one warning per finding among the configured `names`. Warnings never contain secret values. */
 export function* ineffectiveSecurity(config: SecurityConfig, names: readonly string[]): Generator<string> {

@@ -57,8 +57,10 @@ function entriesOf(body: readonly Token[], propertyText: PropertyText): JaasEntr
   if (names.some((name) => propertyText(name) === null)) {
     return "a placeholder names a property that is not set: write the value itself";
   }
-  const tokens = body.map(({ isWord, text }) =>
-    ({ isWord, text: text.replaceAll(PLACEHOLDER, (_, name: string) => propertyText(name)!) }));
+  const tokens = body.map(({ isWord, text }) => ({
+    isWord,
+    text: text.replaceAll(PLACEHOLDER, (_, name: string) => propertyText(name)!),
+  }));
   const entries: JaasEntry[] = [];
   while (tokens.length > 0) {
     const length = tokens.findIndex((token) => isPunctuation(token, END)) + 1;
@@ -101,17 +103,19 @@ function isPunctuation(token: Token | undefined, sign: string): boolean {
 }
 
 /** As in Java's tokenizer, a slash starts a comment and an unquoted word cannot start with a digit. */
-const TOKEN = new RegExp([
-  /[\0- ]+|\/\*[\s\S]*?\*\/|\/[^\r\n]*/,
-  /"((?:\\[^\r\n]|[^"\\\r\n])*)"|'((?:\\[^\r\n]|[^'\\\r\n])*)'/,
-  /([A-Za-z_$\u00a0-\uffff][\w.$\u00a0-\uffff-]*)|[^"'\w]/,
-].map(({ source }) => source).join("|"), "y");
+const TOKEN = new RegExp(
+  [
+    /[\0- ]+|\/\*[\s\S]*?\*\/|\/[^\r\n]*/,
+    /"((?:\\[^\r\n]|[^"\\\r\n])*)"|'((?:\\[^\r\n]|[^'\\\r\n])*)'/,
+    /([A-Za-z_$\u00a0-\uffff][\w.$\u00a0-\uffff-]*)|[^"'\w]/,
+  ]
+    .map(({ source }) => source)
+    .join("|"),
+  "y",
+);
 
 /** In a file, a comment that is never closed runs to the end, and a line may be commented out with `#`. */
-const FILE_TOKEN = new RegExp(
-  String.raw`/\*(?![^]*\*/)[^]*|(?<=^[ \t]*)(?<comment>#.*)|${TOKEN.source}`,
-  "my",
-);
+const FILE_TOKEN = new RegExp(String.raw`/\*(?![^]*\*/)[^]*|(?<=^[ \t]*)(?<comment>#.*)|${TOKEN.source}`, "my");
 
 function tokensOf(text: string, pattern: RegExp): Token[] | string {
   const tokens: Token[] = [];
@@ -132,10 +136,17 @@ function tokensOf(text: string, pattern: RegExp): Token[] | string {
 }
 
 const CONTROLS: Readonly<Record<string, string>> = {
-  a: "\x07", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\x0b",
+  a: "\x07",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\x0b",
 };
 
 function unescaped(text: string): string {
   return text.replace(/\\([0-3][0-7]{0,2}|[4-7][0-7]?|[\s\S])/g, (_, escaped: string) =>
-    /^[0-7]/.test(escaped) ? String.fromCharCode(Number.parseInt(escaped, 8)) : CONTROLS[escaped] ?? escaped);
+    /^[0-7]/.test(escaped) ? String.fromCharCode(Number.parseInt(escaped, 8)) : (CONTROLS[escaped] ?? escaped),
+  );
 }

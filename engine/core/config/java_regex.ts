@@ -7,8 +7,12 @@
 export function translateJavaRegex(pattern: string): RegExp | string {
   const [prefix = "", flags = ""] = /^\(\?([is]+)\)/.exec(pattern) ?? [];
   const mode = { ignoresCase: flags.includes("i"), dotIsAll: flags.includes("s") };
-  const body = pattern.slice(prefix.length).replace(/\\Q(.*?)(?:\\E|$)|\\./gs, (whole, quoted?: string) =>
-    quoted?.replace(/./gsu, (char) => `\\x{${hexOf(char.codePointAt(0)!)}}`) ?? whole);
+  const body = pattern
+    .slice(prefix.length)
+    .replace(
+      /\\Q(.*?)(?:\\E|$)|\\./gs,
+      (whole, quoted?: string) => quoted?.replace(/./gsu, (char) => `\\x{${hexOf(char.codePointAt(0)!)}}`) ?? whole,
+    );
   try {
     return new RegExp(new Translation(body, mode).expression(), "gv");
   } catch (error) {
@@ -45,11 +49,23 @@ const SHORT_CLASSES: Readonly<Record<string, string>> = {
 };
 
 /** In Java these match only ASCII. */
-const POSIX_CLASSES: ReadonlyMap<string, string> = new Map(Object.entries({
-  Lower: "a-z", Upper: "A-Z", Alpha: "a-zA-Z", Digit: "0-9", Alnum: "a-zA-Z0-9", XDigit: "0-9a-fA-F",
-  Punct: PUNCTUATION, Space: SPACE, Blank: " \\t", ASCII: "\\x00-\\x7f", Cntrl: "\\x00-\\x1f\\x7f",
-  Graph: "\\x21-\\x7e", Print: "\\x20-\\x7e",
-}));
+const POSIX_CLASSES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    Lower: "a-z",
+    Upper: "A-Z",
+    Alpha: "a-zA-Z",
+    Digit: "0-9",
+    Alnum: "a-zA-Z0-9",
+    XDigit: "0-9a-fA-F",
+    Punct: PUNCTUATION,
+    Space: SPACE,
+    Blank: " \\t",
+    ASCII: "\\x00-\\x7f",
+    Cntrl: "\\x00-\\x1f\\x7f",
+    Graph: "\\x21-\\x7e",
+    Print: "\\x20-\\x7e",
+  }),
+);
 
 /** A code point, or a class in the runtime's syntax. */
 type Atom = number | string;
@@ -133,7 +149,12 @@ class Translation {
 
   #range(from: number, to: number): string {
     const ranges: (readonly [number, number])[] = [[from, to]];
-    for (const [first, other] of this.#mode.ignoresCase ? [[0x41, 0x61], [0x61, 0x41]] as const : []) {
+    for (const [first, other] of this.#mode.ignoresCase
+      ? ([
+          [0x41, 0x61],
+          [0x61, 0x41],
+        ] as const)
+      : []) {
       const [low, high] = [Math.max(from, first), Math.min(to, first + 25)];
       if (low <= high) ranges.push([low - first + other, high - first + other]);
     }

@@ -94,12 +94,7 @@ export function readListenerSecurity(
   return security;
 }
 
-function readTls(
-  protocol: SecurityProtocol,
-  prefix: string,
-  textOf: SettingText,
-  problems: string[],
-): ListenerTls {
+function readTls(protocol: SecurityProtocol, prefix: string, textOf: SettingText, problems: string[]): ListenerTls {
   const own = (setting: string) => textOf(prefix + setting) ?? textOf(setting);
   const settings = readTlsSettings(own, problems);
   if (settings.keystore === null) {
@@ -140,15 +135,9 @@ function isMechanism(name: string): name is MechanismName {
   return (MECHANISMS as readonly string[]).includes(name);
 }
 
-function readMechanism(
-  name: MechanismName,
-  prefix: string,
-  textOf: SettingText,
-  problems: string[],
-): OfferedMechanism {
+function readMechanism(name: MechanismName, prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
   const mechanismPrefix = `${prefix}${name.toLowerCase()}.`;
-  const own = (setting: string) =>
-    textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+  const own = (setting: string) => textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
   const key = `${mechanismPrefix}sasl.jaas.config`;
   if (own("sasl.server.callback.handler.class") !== null) {
     problems.push("sasl.server.callback.handler.class: Java classes cannot be loaded; leave it out");
@@ -175,15 +164,14 @@ const TOKEN_HANDLERS: ReadonlySet<string | null> = new Set([
   TOKEN_HANDLER,
   "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
 ]);
-const UNSIGNED_HANDLER = "org.apache.kafka.common.security.oauthbearer.internals.unsecured." +
-  "OAuthBearerUnsecuredValidatorCallbackHandler";
+const UNSIGNED_HANDLER =
+  "org.apache.kafka.common.security.oauthbearer.internals.unsecured." + "OAuthBearerUnsecuredValidatorCallbackHandler";
 const VALIDATORS = /^org\.apache\.kafka\.common\.security\.oauthbearer\.(Default|Broker)JwtValidator$/;
 
 /** Kafka accepts unsigned tokens by default. Millrace does so only if the unsecured handler is set explicitly. */
 function readTokens(prefix: string, textOf: SettingText, problems: string[]): OfferedMechanism {
   const mechanismPrefix = `${prefix}oauthbearer.`;
-  const own = (setting: string) =>
-    textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
+  const own = (setting: string) => textOf(mechanismPrefix + setting) ?? textOf(prefix + setting) ?? textOf(setting);
   const handler = "sasl.server.callback.handler.class";
   const isSigned = own(handler) !== UNSIGNED_HANDLER;
   if (isSigned && !TOKEN_HANDLERS.has(own(handler))) {
@@ -192,7 +180,7 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
   if (!VALIDATORS.test(own("sasl.oauthbearer.jwt.validator.class")!)) {
     problems.push("sasl.oauthbearer.jwt.validator.class: Java classes cannot be loaded; leave it out");
   }
-  const keysUrl = isSigned ? own("sasl.oauthbearer.jwks.endpoint.url") ?? "" : null;
+  const keysUrl = isSigned ? (own("sasl.oauthbearer.jwks.endpoint.url") ?? "") : null;
   if (keysUrl !== null && (!/^(https?|file):\/\/./.test(keysUrl) || !URL.canParse(keysUrl))) {
     const text = "set it to where the keys of your identity provider are: https://..., or file:///...";
     problems.push(`sasl.oauthbearer.jwks.endpoint.url: ${text}`);
@@ -201,7 +189,7 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
   const jaasText = textOf(jaasKey);
   const jaas = jaasText === null ? null : parseJaas(jaasText);
   if (typeof jaas === "string" && jaasText!.includes("ssl.")) problems.push(`${jaasKey}: ${jaas}`);
-  const optionOf = (name: string) => (typeof jaas === "string" ? null : jaas?.options.get(name) ?? null);
+  const optionOf = (name: string) => (typeof jaas === "string" ? null : (jaas?.options.get(name) ?? null));
   const tokens = {
     keysUrl,
     keysTls: readTlsSettings(optionOf, problems),
@@ -217,7 +205,10 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
 }
 
 function listOf(text: string | null): string[] {
-  return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
+  return (text ?? "")
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
 }
 
 const USER_OPTION = "user_";

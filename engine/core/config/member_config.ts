@@ -221,7 +221,10 @@ function* ownListenerProblems(config: ConfigTexts): Generator<MemberProblem> {
 }
 
 function listOf(text: string | null): string[] {
-  return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
+  return (text ?? "")
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
 }
 
 /** Parses HOST:PORT, with brackets around an IPv6 address. */

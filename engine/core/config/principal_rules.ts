@@ -23,7 +23,7 @@ interface Rule {
  */
 export function parsePrincipalRules(text: string): NameMapping | string {
   const rules: (Rule | null)[] = [];
-  for (let rest = text.trim(); rest !== ""; ) {
+  for (let rest = text.trim(); rest !== "";) {
     const match = RULE.exec(rest);
     if (match === null) return `"${rest}" does not begin with DEFAULT or RULE:pattern/replacement/`;
     const [whole, pattern, replacement, changesCase] = match;
@@ -63,7 +63,7 @@ function replacementOf(text: string, groupCount: number, names: readonly string[
       let length = digits.length;
       while (length > 0 && Number(digits.slice(0, length)) > groupCount) length--;
       if (length === 0 && groupCount === 0) return `the pattern has no group ${digits}`;
-      parts.push(...length === 0 ? [whole] : [Number(digits.slice(0, length)), digits.slice(length)]);
+      parts.push(...(length === 0 ? [whole] : [Number(digits.slice(0, length)), digits.slice(length)]));
     } else if (whole === "$") return "write a group as $1 or ${name}, and a dollar sign as \\$";
     else parts.push(escaped ?? whole);
   }

@@ -110,18 +110,14 @@ export function defaultBucket(name: string): Bucket {
 }
 
 /** Returns null if no store is configured. Appends to `findings`; messages never contain secrets. */
-export function readRemoteSettings(
-  all: ReadonlyMap<string, string>,
-  findings: Findings,
-): RemoteSettings | null {
+export function readRemoteSettings(all: ReadonlyMap<string, string>, findings: Findings): RemoteSettings | null {
   const file = new Properties(all, findings.problems);
   for (const [name, allowed, reason] of REFUSED) {
     const text = file.text(name);
     if (text !== null && !allowed.test(text)) findings.problems.push(`${name}=${text}: ${reason}`);
   }
   const [bucket, root] = [readBucket(file), file.text(FOLDER_ROOT)];
-  if (bucket !== null && root !== null)
-    findings.problems.push(`set ${BUCKET_NAME} or ${FOLDER_ROOT}, not both`);
+  if (bucket !== null && root !== null) findings.problems.push(`set ${BUCKET_NAME} or ${FOLDER_ROOT}, not both`);
   const cacheBytes = file.number("rsm.config.fetch.chunk.cache.size", -1) ?? -1;
   const rest = {
     keyPrefix: file.text(KEY_PREFIX) ?? "",
@@ -136,8 +132,7 @@ export function readRemoteSettings(
     metadataMinIsr: file.number(`${TOPIC}min.isr`, 1) ?? 2,
     takesOver: file.parsed(TAKE_OVER, "boolean", null) === true,
   };
-  for (const name of file.unread())
-    (TUNING.test(name) ? findings.withoutEffect : findings.unknown).push(name);
+  for (const name of file.unread()) (TUNING.test(name) ? findings.withoutEffect : findings.unknown).push(name);
   const address = bucket ?? (root === null ? null : ({ kind: "folder", root } as const));
   return address === null ? null : { address, ...rest };
 }

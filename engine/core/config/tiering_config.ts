@@ -41,8 +41,7 @@ export function tieringRefusal(before: LogConfig | null, after: LogConfig, isOn:
       `start every node with --remote, or with ${TIERING_CONFIG}=true`
     );
   }
-  if (after.cleanupPolicy.includes("compact"))
-    return "A compacted topic cannot have remote.storage.enable=true.";
+  if (after.cleanupPolicy.includes("compact")) return "A compacted topic cannot have remote.storage.enable=true.";
   const { localRetentionBytes, localRetentionMs, remoteLogCopyDisable, retentionBytes, retentionMs } = after;
   return (
     localRefusal("ms", localRetentionMs, retentionMs, remoteLogCopyDisable) ??

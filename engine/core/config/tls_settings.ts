@@ -49,7 +49,8 @@ export function readTlsSettings(textOf: SettingText, problems: string[]): TlsSet
   const suites = listOf(textOf("ssl.cipher.suites"));
   const ciphers = suites.flatMap((name) => CIPHERS.get(name) ?? []);
   const named = listOf(textOf("ssl.enabled.protocols"));
-  const hasSuite = (version: TlsVersion) => suites.length === 0 ||
+  const hasSuite = (version: TlsVersion) =>
+    suites.length === 0 ||
     (version === "TLSv1.2" ? ciphers.length > 0 : suites.some((name) => TLS13_SUITES.includes(name)));
   const versions = VERSIONS.filter((one) => (named.length === 0 || named.includes(one)) && hasSuite(one));
   if (!VERSIONS.some(hasSuite)) {
@@ -101,5 +102,8 @@ function hasText(text: string | null): text is string {
 }
 
 function listOf(text: string | null): string[] {
-  return (text ?? "").split(",").map((part) => part.trim()).filter((part) => part !== "");
+  return (text ?? "")
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
 }

@@ -16,7 +16,8 @@ const TAG_UTC_TIME = 0x17;
 /** The blocks of a PEM text with standard line breaks: a property may hold a block on one line. */
 export function pemBlocks(text: string): string[] {
   return Array.from(text.matchAll(PEM_BLOCK), ([whole, type, body]) =>
-    body!.includes(":") ? whole : pemBlock(type!, body!.replace(/\s+/g, ""))); // old keys have headers
+    body!.includes(":") ? whole : pemBlock(type!, body!.replace(/\s+/g, "")),
+  ); // old keys have headers
 }
 
 export function pemBlock(type: string, base64: string): string {

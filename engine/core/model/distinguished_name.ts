@@ -35,16 +35,18 @@ const NAMES: Readonly<Record<string, string>> = {
 
 /** Formats a relative distinguished name, which usually has one attribute. */
 function textOfSet(set: Element): string {
-  return partsOf(set).map((attribute) => {
-    const [type, value] = partsOf(attribute);
-    if (type === undefined || value === undefined) throw new RangeError("a name attribute lacks its type or value");
-    const identifier = identifierOf(type);
-    const name = NAMES[identifier];
-    const text = name === undefined ? null : textOf(value);
-    if (text !== null) return `${name}=${escaped(text)}`;
-    const { at, bytes, end } = value;
-    return `${name ?? identifier}=#${Buffer.from(bytes.subarray(at, end)).toString("hex")}`;
-  }).join("+");
+  return partsOf(set)
+    .map((attribute) => {
+      const [type, value] = partsOf(attribute);
+      if (type === undefined || value === undefined) throw new RangeError("a name attribute lacks its type or value");
+      const identifier = identifierOf(type);
+      const name = NAMES[identifier];
+      const text = name === undefined ? null : textOf(value);
+      if (text !== null) return `${name}=${escaped(text)}`;
+      const { at, bytes, end } = value;
+      return `${name ?? identifier}=#${Buffer.from(bytes.subarray(at, end)).toString("hex")}`;
+    })
+    .join("+");
 }
 
 function textOf({ bytes, end, start, tag }: Element): string | null {
@@ -54,7 +56,8 @@ function textOf({ bytes, end, start, tag }: Element): string | null {
   if (tag === TAG_BMP && content.length % 2 === 0) return content.swap16().toString("utf16le");
   if (tag !== TAG_UNIVERSAL) return null;
   return Array.from({ length: Math.floor(content.length / 4) }, (_, index) => content.readUInt32BE(index * 4))
-    .map((point) => (point <= 0x10_ffff ? String.fromCodePoint(point) : "\ufffd")).join("");
+    .map((point) => (point <= 0x10_ffff ? String.fromCodePoint(point) : "\ufffd"))
+    .join("");
 }
 
 /** Leading and trailing spaces are significant, so they are escaped like separators. */

@@ -17,9 +17,13 @@ export interface ImpairedReplica {
 /** For log lines. */
 export function impairmentText(impairment: number): string {
   switch (impairment) {
-    case Impairment.DAMAGED: return "its log is damaged";
-    case Impairment.DISK_FULL: return "its disk is nearly full";
-    case Impairment.DISK_STALLED: return "its fsyncs hang";
-    default: return `impairment ${impairment}`;
+    case Impairment.DAMAGED:
+      return "its log is damaged";
+    case Impairment.DISK_FULL:
+      return "its disk is nearly full";
+    case Impairment.DISK_STALLED:
+      return "its fsyncs hang";
+    default:
+      return `impairment ${impairment}`;
   }
 }

@@ -84,7 +84,7 @@ export function validateClaims(
     return `its ${scopeClaim} is not a list of strings`;
   }
   const subject = claims[subjectClaim];
-  const trimmed = typeof subject === "string" ? TRIMMED.exec(subject)?.[0] ?? "" : "";
+  const trimmed = typeof subject === "string" ? (TRIMMED.exec(subject)?.[0] ?? "") : "";
   if (trimmed.trim() === "") return `its ${subjectClaim} names nobody`;
   return { subject: trimmed, issuedAtMs: iat * 1000, expiresAtMs: exp * 1000 };
 }

@@ -46,10 +46,15 @@ export function readClientFirst(message: Uint8Array): ClientFirst | null {
   const match = matched(CLIENT_FIRST, message);
   if (match === null) return null;
   const [, gs2Header, actsFor = "", bare, user, nonce, rest] = match;
-  const extensions = new Map(rest!.split(",").slice(1).map((text): [string, string] => {
-    const at = text.indexOf("=");
-    return [text.slice(0, at), text.slice(at + 1)];
-  }));
+  const extensions = new Map(
+    rest!
+      .split(",")
+      .slice(1)
+      .map((text): [string, string] => {
+        const at = text.indexOf("=");
+        return [text.slice(0, at), text.slice(at + 1)];
+      }),
+  );
   return {
     gs2Header: gs2Header!,
     actsFor: plainName(actsFor),

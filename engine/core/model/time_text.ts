@@ -6,7 +6,8 @@ const YEAR = String.raw`(?<year>\d{4})`;
 const MONTH = `(?<month>${MONTHS.join("|")})`;
 const DAY = String.raw`(?<day>\d\d?)`;
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? )?";
-const CLOCK = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?` +
+const CLOCK =
+  String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?` +
   String.raw`(?: ?(?<half>[ap]m))?(?: ?(?<zone>[a-z]{1,4}|(?:utc|gmt)?[+-][\d:]+))?`;
 
 const DATE_TIME_FORMS: readonly string[] = [
@@ -32,9 +33,9 @@ export const DATE_TIME_FORM = "YYYY-MM-DDTHH:mm:SS.sss, in UTC unless a zone suc
  */
 export function readDateTime(text: string): DateTime | null {
   const tidy = text.trim().replace(/\s+/g, " ");
-  const parts: Partial<Record<string, string>> | undefined = DATE_TIME_FORMS
-    .map((form) => new RegExp(`^${form}$`, "i").exec(tidy)?.groups)
-    .find((groups) => groups !== undefined);
+  const parts: Partial<Record<string, string>> | undefined = DATE_TIME_FORMS.map(
+    (form) => new RegExp(`^${form}$`, "i").exec(tidy)?.groups,
+  ).find((groups) => groups !== undefined);
   if (parts === undefined) return null;
   const numberOf = (name: string): number => Number(parts[name] ?? 0);
   const month = MONTHS.indexOf(parts["month"]!.toLowerCase()) + 1 || numberOf("month");
@@ -43,8 +44,12 @@ export function readDateTime(text: string): DateTime | null {
   const date = new Date(Date.UTC(numberOf("year"), month - 1, ...fields.slice(2)));
   // Date normalizes out-of-range fields, so an invalid time fails the round trip.
   const shown = [
-    date.getUTCFullYear(), date.getUTCMonth() + 1, date.getUTCDate(),
-    date.getUTCHours(), date.getUTCMinutes(), date.getUTCSeconds(),
+    date.getUTCFullYear(),
+    date.getUTCMonth() + 1,
+    date.getUTCDate(),
+    date.getUTCHours(),
+    date.getUTCMinutes(),
+    date.getUTCSeconds(),
   ];
   if (fields.some((field, index) => field !== shown[index])) return null;
   const zone = parts["zone"];
@@ -63,7 +68,7 @@ export function parseDateTime(text: string): number | null {
 function hourOfDay(hour: number, half: string | undefined): number {
   if (half === undefined) return hour;
   if (hour < 1 || hour > 12) return Number.NaN;
-  return hour % 12 + (half.toLowerCase() === "pm" ? 12 : 0);
+  return (hour % 12) + (half.toLowerCase() === "pm" ? 12 : 0);
 }
 
 /** Ten digits, as `date +%s` prints from 2001 to 2286. As milliseconds they would be in early 1970. */

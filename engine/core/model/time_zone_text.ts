@@ -2,13 +2,54 @@ const MINUTES_PER_HOUR = 60;
 const HOURS_PER_DAY = 24;
 
 /** Hours ahead of UTC, by the abbreviations that `date` prints. Most other zones it prints as numbers. */
-const ZONES: ReadonlyMap<string, number> = new Map(Object.entries({
-  Z: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, BST: 1, CET: 1, CEST: 2, EET: 2, EEST: 3, MSK: 3,
-  WAT: 1, CAT: 2, SAST: 2, EAT: 3, IDT: 3, PKT: 5, WIB: 7, WITA: 8, WIT: 9, HKT: 8, JST: 9, KST: 9,
-  AWST: 8, ACST: 9.5, ACDT: 10.5, AEST: 10, AEDT: 11, NZST: 12, NZDT: 13,
-  NST: -3.5, NDT: -2.5, AST: -4, ADT: -3, EST: -5, EDT: -4, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7,
-  AKST: -9, AKDT: -8, HST: -10,
-}));
+const ZONES: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    Z: 0,
+    UTC: 0,
+    GMT: 0,
+    WET: 0,
+    WEST: 1,
+    BST: 1,
+    CET: 1,
+    CEST: 2,
+    EET: 2,
+    EEST: 3,
+    MSK: 3,
+    WAT: 1,
+    CAT: 2,
+    SAST: 2,
+    EAT: 3,
+    IDT: 3,
+    PKT: 5,
+    WIB: 7,
+    WITA: 8,
+    WIT: 9,
+    HKT: 8,
+    JST: 9,
+    KST: 9,
+    AWST: 8,
+    ACST: 9.5,
+    ACDT: 10.5,
+    AEST: 10,
+    AEDT: 11,
+    NZST: 12,
+    NZDT: 13,
+    NST: -3.5,
+    NDT: -2.5,
+    AST: -4,
+    ADT: -3,
+    EST: -5,
+    EDT: -4,
+    CDT: -5,
+    MST: -7,
+    MDT: -6,
+    PST: -8,
+    PDT: -7,
+    AKST: -9,
+    AKDT: -8,
+    HST: -10,
+  }),
+);
 
 /** The United States and China; India, Ireland and Israel. */
 const SHARED_NAMES: ReadonlyMap<string, readonly number[]> = new Map([
@@ -24,8 +65,7 @@ export function parseZone(text: string, localMinutes: number): number | null {
   const name = text.toUpperCase();
   const match = /^(?:UTC|GMT)?([+-])(\d\d?)(?::?(\d\d))?$/.exec(name);
   if (match === null) {
-    const hours = ZONES.get(name) ??
-      SHARED_NAMES.get(name)?.find((each) => each * MINUTES_PER_HOUR === localMinutes);
+    const hours = ZONES.get(name) ?? SHARED_NAMES.get(name)?.find((each) => each * MINUTES_PER_HOUR === localMinutes);
     return hours === undefined ? null : hours * MINUTES_PER_HOUR;
   }
   const [hours, minutes] = [Number(match[2]), Number(match[3] ?? 0)];
@@ -35,7 +75,10 @@ export function parseZone(text: string, localMinutes: number): number | null {
 
 /** Returns advice for a rejected time that has an ambiguous zone abbreviation, or null. */
 export function zoneAdvice(text: string): string | null {
-  const name = text.toUpperCase().split(/\s+/).find((word) => SHARED_NAMES.has(word));
+  const name = text
+    .toUpperCase()
+    .split(/\s+/)
+    .find((word) => SHARED_NAMES.has(word));
   if (name === undefined) return null;
   const offsets = SHARED_NAMES.get(name)!.map((hours) => zoneText(hours * MINUTES_PER_HOUR));
   return `${name} names several zones: write a time that exists, with ${offsets.join(" or ")} in its place`;

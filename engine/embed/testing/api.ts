@@ -27,15 +27,17 @@ export interface TestTopic {
 }
 
 /** A string stands for a record with this value. */
-export type TestRecord = string | {
-  readonly key?: string | Uint8Array | null;
-  readonly value: string | Uint8Array | null;
-  readonly headers?: Readonly<Record<string, string | Uint8Array | null>>;
-  /** Default: the time of the broker's clock. */
-  readonly timestamp?: number;
-  /** Default: where Kafka's Java client puts the key; 0 without a key. */
-  readonly partition?: number;
-};
+export type TestRecord =
+  | string
+  | {
+      readonly key?: string | Uint8Array | null;
+      readonly value: string | Uint8Array | null;
+      readonly headers?: Readonly<Record<string, string | Uint8Array | null>>;
+      /** Default: the time of the broker's clock. */
+      readonly timestamp?: number;
+      /** Default: where Kafka's Java client puts the key; 0 without a key. */
+      readonly partition?: number;
+    };
 
 export interface ReadRecord {
   readonly partition: number;

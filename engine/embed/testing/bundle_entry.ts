@@ -2,7 +2,14 @@
 import type * as TestBrokers from "./test_broker.ts";
 
 export {
-  AppendAborted, DataDirectoryError, DiskFault, EmbeddedLog, KafkaError, UsageError, openLog, startBroker,
+  AppendAborted,
+  DataDirectoryError,
+  DiskFault,
+  EmbeddedLog,
+  KafkaError,
+  UsageError,
+  openLog,
+  startBroker,
 } from "../entry.ts";
 
 export const testBroker: typeof TestBrokers.testBroker = (options) =>

@@ -18,7 +18,7 @@ export function controlApi(broker: TestBroker, stop: () => void): (request: Requ
     if (route === undefined) return failure(404, `no such call, only ${Object.keys(routes).join(", ")}`);
     try {
       const input = request.method === "GET" ? Object.fromEntries(searchParams) : await bodyOf(request);
-      return Response.json(await route(input as never) ?? stateOf(broker));
+      return Response.json((await route(input as never)) ?? stateOf(broker));
     } catch (error) {
       return failure(error instanceof UsageError ? 400 : 500, (error as Error).message);
     }

@@ -33,7 +33,7 @@ export function wantedTopics(topics: TestTopics, brokerCount: number): WantedTop
       replicationFactor: -1,
       assignments: Array.from({ length: partitions }, (_, partitionIndex) => ({
         partitionIndex,
-        brokerIds: Array.from({ length: brokerCount }, (__, at) => (partitionIndex + at) % brokerCount + 1),
+        brokerIds: Array.from({ length: brokerCount }, (__, at) => ((partitionIndex + at) % brokerCount) + 1),
       })),
       configs: Object.entries(configTexts(config)).map(([key, value]) => ({ name: key, value })),
       records: placedRecords(records, partitions),
@@ -43,7 +43,7 @@ export function wantedTopics(topics: TestTopics, brokerCount: number): WantedTop
 
 function spelledOut(given: TestTopics[string]): TestTopic {
   if (typeof given === "number") return { partitions: given };
-  return Array.isArray(given) ? { records: given } : given as TestTopic;
+  return Array.isArray(given) ? { records: given } : (given as TestTopic);
 }
 
 export function placedRecords(records: readonly TestRecord[], partitions: number): PlacedRecord[] {

@@ -19,7 +19,7 @@ export class MovedClock extends LeapingClock {
   }
 
   override wallMs(): TimestampMs {
-    return super.wallMs() + this.#shiftMs as TimestampMs;
+    return (super.wallMs() + this.#shiftMs) as TimestampMs;
   }
 
   override after(delayMs: number, action: () => void): Cancel {

@@ -15,7 +15,7 @@ export function* recordsIn(
   codecs: Codecs,
   { encoding, isolation }: Required<RecordsOptions>,
 ): Generator<ReadRecord> {
-  const text = (field: Uint8Array | null) => field === null ? null : Buffer.from(field).toString(encoding);
+  const text = (field: Uint8Array | null) => (field === null ? null : Buffer.from(field).toString(encoding));
   for (let next = partition.log.logStartOffset; ;) {
     const plan = partition.planRead(next, READ_BYTES, isolation, true);
     if (plan.errorCode !== ErrorCode.NONE) throw new KafkaError(plan.errorCode, "the read was refused");

@@ -30,9 +30,11 @@ type Produce = ValueOf<typeof produceRequest>;
 /** Pending faults, oldest first. They intercept requests, so the handlers need no fault injection code. */
 export class RequestFaults {
   /** Replaces a broker's default API table. */
-  readonly apis = SERVED_APIS.map((served): ServedApi => !FAULTY_APIS.includes(served.api.name)
-    ? served
-    : { ...served, serve: (call, frame, bodyAt) => this.#serve(served, call, frame, bodyAt) });
+  readonly apis = SERVED_APIS.map((served): ServedApi =>
+    !FAULTY_APIS.includes(served.api.name)
+      ? served
+      : { ...served, serve: (call, frame, bodyAt) => this.#serve(served, call, frame, bodyAt) },
+  );
   readonly #faults = new Set<Fault>();
 
   get count(): number {
@@ -104,8 +106,9 @@ function produceIn(call: Call, frame: Frame, bodyAt: number): Produce {
 function topicsOf(call: Call, request: Produce, fault: Fault, isMatch: boolean): Produce["topicData"] {
   return request.topicData.flatMap((topic) => {
     const name = call.services.store.image.topicById(topic.topicId)?.name ?? topic.name;
-    const partitionData = topic.partitionData.filter(({ index }) =>
-      ((fault.topic ?? name) === name && (fault.partition ?? index) === index) === isMatch);
+    const partitionData = topic.partitionData.filter(
+      ({ index }) => ((fault.topic ?? name) === name && (fault.partition ?? index) === index) === isMatch,
+    );
     return partitionData.length === 0 ? [] : { ...topic, partitionData };
   });
 }
@@ -119,10 +122,12 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
     reply.writeBody(writer, call);
     const answer = decode(produceResponse, call.version, writer.take());
     const responses = request.topicData.map(({ name, topicId }) => {
-      const isSame = (other: { name: string; topicId: string }) =>
-        other.name === name && other.topicId === topicId;
-      const errors = (matched.find(isSame)?.partitionData ?? [])
-        .map(({ index }) => ({ index, errorCode: fault.errorCode!, baseOffset: -1 }));
+      const isSame = (other: { name: string; topicId: string }) => other.name === name && other.topicId === topicId;
+      const errors = (matched.find(isSame)?.partitionData ?? []).map(({ index }) => ({
+        index,
+        errorCode: fault.errorCode!,
+        baseOffset: -1,
+      }));
       const others = answer.responses.find(isSame)?.partitionResponses ?? [];
       return { name, topicId, partitionResponses: [...others, ...errors] };
     });

@@ -72,8 +72,10 @@ class Kit implements TestBroker {
 
   async start(count: number, port: number): Promise<void> {
     await this.#nodes.start(count, port);
-    await this.#until("each other", ({ image }) =>
-      [...image.brokers.values()].filter(({ fenced }) => !fenced).length === count);
+    await this.#until(
+      "each other",
+      ({ image }) => [...image.brokers.values()].filter(({ fenced }) => !fenced).length === count,
+    );
   }
 
   get brokers(): string[] {
@@ -91,7 +93,8 @@ class Kit implements TestBroker {
   async createTopics(topics: TestTopics): Promise<void> {
     const wanted = wantedTopics(topics, this.#stores.length);
     if (wanted.length === 0) return;
-    for (const validateOnly of [true, false]) { // all of them, or none
+    for (const validateOnly of [true, false]) {
+      // all of them, or none
       const results = await this.#stores[0]!.createTopics(wanted, { validateOnly });
       const refused = results.find(({ errorCode }) => errorCode !== ErrorCode.NONE);
       if (refused !== undefined) throw new UsageError(`topic ${refused.name}: ${refused.errorMessage}`);
@@ -111,8 +114,9 @@ class Kit implements TestBroker {
     requireOneOf("encoding", encoding, ["utf8", "base64", "hex"]);
     await this.#settled(); // a commit is acknowledged before its markers are written
     const { codecs } = this.#nodes.brokers[0]!;
-    return this.#topic(topic).partitions.flatMap((_, index) =>
-      [...recordsIn(this.#led(topic, index), codecs, { encoding, isolation })]);
+    return this.#topic(topic).partitions.flatMap((_, index) => [
+      ...recordsIn(this.#led(topic, index), codecs, { encoding, isolation }),
+    ]);
   }
 
   failNextProduce(error: ErrorName | number, options: FaultOptions = {}): void {
@@ -136,7 +140,7 @@ class Kit implements TestBroker {
     const { leader, replicas } = this.#partition(topic, partition);
     const count = this.#stores.length;
     if (count === 1) throw new UsageError("a leader needs another broker to move to: start 2 or more");
-    const next = to ?? leader % count + 1;
+    const next = to ?? (leader % count) + 1;
     requireWhole("to", next, 1, count);
     if (!replicas.includes(next)) throw new UsageError(`broker ${next} has no replica of it`);
     const { highWatermark } = this.#led(topic, partition);
@@ -153,7 +157,7 @@ class Kit implements TestBroker {
 
   close(): Promise<void> {
     this.heal();
-    return this.#closing ??= keepingAlive(this.#nodes.stop());
+    return (this.#closing ??= keepingAlive(this.#nodes.stop()));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -169,8 +173,9 @@ class Kit implements TestBroker {
 
   #settled(): Promise<void> {
     const lags = (one: Partition) => one.isLed && one.highWatermark < one.log.logEndOffset;
-    return this.#clock.settled(() =>
-      !this.#syncs.isSlow && this.#stores.some(({ partitions }) => [...partitions.opened()].some(lags)));
+    return this.#clock.settled(
+      () => !this.#syncs.isSlow && this.#stores.some(({ partitions }) => [...partitions.opened()].some(lags)),
+    );
   }
 
   get #stores(): Store[] {
@@ -199,17 +204,20 @@ class Kit implements TestBroker {
   async #append(topic: string, records: readonly PlacedRecord[]): Promise<void> {
     const native = scans();
     const { crc32c } = native;
-    await Promise.all(records.map(async (record) => {
-      const partition = this.#led(topic, record.partition);
-      const result = await partition.appendInOrder([plainBatch([record], this.#clock.wallMs(), crc32c)]);
-      if (!result.ok) throw new UsageError(`a record of ${topic}: ${result.message}`);
-      await partition.committed(result);
-    }));
+    await Promise.all(
+      records.map(async (record) => {
+        const partition = this.#led(topic, record.partition);
+        const result = await partition.appendInOrder([plainBatch([record], this.#clock.wallMs(), crc32c)]);
+        if (!result.ok) throw new UsageError(`a record of ${topic}: ${result.message}`);
+        await partition.committed(result);
+      }),
+    );
   }
 
   async #until(what: string, knows: (store: Store) => boolean): Promise<void> {
     for (let poll = 0; !this.#stores.every(knows); poll++) {
-      if (poll === POLLS_MAX) throw new Error(`timed out waiting for the brokers to see ${what}: pass a logger for details`);
+      if (poll === POLLS_MAX)
+        throw new Error(`timed out waiting for the brokers to see ${what}: pass a logger for details`);
       await pause(1);
     }
   }

@@ -93,7 +93,7 @@ export class TestNodes {
     const { clusterId } = await this.#start(CONTROLLER_ID, ofController, asController, null);
     const nodes: Node[] = [];
     for (const [at, held] of ports.entries()) {
-      const own = { ...shared, "process.roles": "broker", "listeners": `PLAINTEXT://${HOST}:${held.port}` };
+      const own = { ...shared, "process.roles": "broker", listeners: `PLAINTEXT://${HOST}:${held.port}` };
       nodes.push(await this.#start(at + 1, held, own, clusterId));
     }
     await Promise.all(nodes.map(({ ready }) => ready));

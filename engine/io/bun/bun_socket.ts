@@ -23,23 +23,24 @@ interface ServerUpgrade {
 }
 
 /** For Bun.listen. */
-export function handlersFor(
-  options: ListenOptions,
-  native: Native,
-  leaving: LeavingCount,
-): BunHandlers<undefined> {
+export function handlersFor(options: ListenOptions, native: Native, leaving: LeavingCount): BunHandlers<undefined> {
   const sockets = new WeakMap<BunSocket<undefined>, PortableSocket>();
   return {
     ...eventsOf((bun) => sockets.get(bun)),
     open(bun) {
-      const { buffers: { receiveBytes, sendBytes }, tls } = options;
+      const {
+        buffers: { receiveBytes, sendBytes },
+        tls,
+      } = options;
       const { fd } = bun as unknown as { readonly fd: number }; // missing from Bun's types
       bun.setNoDelay(true);
       if (sendBytes > 0) native.setSendBuffer(fd, sendBytes);
       if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
       const addresses = {
-        localAddress: plainAddress(bun.localAddress), localPort: bun.localPort,
-        remoteAddress: plainAddress(bun.remoteAddress), remotePort: bun.remotePort,
+        localAddress: plainAddress(bun.localAddress),
+        localPort: bun.localPort,
+        remoteAddress: plainAddress(bun.remoteAddress),
+        remotePort: bun.remotePort,
       };
       const own = tls === undefined ? bun : upgraded(bun, tls, () => socket);
       const socket: PortableSocket = new PortableSocket(own, addresses, leaving, options);
@@ -73,11 +74,7 @@ function upgraded(
   const upgrade: ServerUpgrade = {
     isServer: true,
     allowHalfOpen: true,
-    tls: {
-      ...context,
-      requestCert: clientAuth !== "none",
-      rejectUnauthorized: clientAuth === "required",
-    },
+    tls: { ...context, requestCert: clientAuth !== "none", rejectUnauthorized: clientAuth === "required" },
     socket: {
       ...eventsOf(socketOf),
       handshake: (_, isDone, error) => {

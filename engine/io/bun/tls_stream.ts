@@ -18,11 +18,7 @@ export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<
     hostname: address,
     port,
     // `target.judge` validates the certificate, so it can report the exact reason and skip the hostname check.
-    tls: {
-      ...context,
-      ...(host !== address && { serverName: host }),
-      rejectUnauthorized: false,
-    } as Bun.TLSOptions,
+    tls: { ...context, ...(host !== address && { serverName: host }), rejectUnauthorized: false } as Bun.TLSOptions,
     socket: {
       handshake: (socket, _, error) => {
         const refusal = target.judge((error as { code?: string } | null)?.code ?? null);

@@ -1,7 +1,5 @@
 import { crc32 } from "../crypto/crc32.ts";
-import {
-  readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64,
-} from "../../core/base/int64.ts";
+import { readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { Codec, codecName } from "../../core/model/compression.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -131,7 +129,7 @@ export function readWrapped(wrapper: Uint8Array, start: number, unpacked: Uint8A
   const isLogAppendTime = (legacyAttributesOf(wrapper, start) & batch.TIMESTAMP_TYPE_BIT) !== 0;
   const logAppendTime = legacyTimestampOf(wrapper, start);
   const records: LegacyRecord[] = [];
-  for (let at = 0; at + LEGACY_BYTES_MIN <= unpacked.length; ) {
+  for (let at = 0; at + LEGACY_BYTES_MIN <= unpacked.length;) {
     const size = legacyBytesOf(unpacked, at, unpacked.length);
     if (size === 0) throw new RecordsError("a wrapped message has an impossible size or format");
     // Old producers could append a partial message, which is not part of the topic.

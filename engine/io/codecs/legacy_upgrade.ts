@@ -53,8 +53,13 @@ function regionOf(records: readonly LegacyRecord[]): RecordsRegion {
 /** The size of a record, excluding its length prefix. */
 function bodyBytes(record: LegacyRecord, baseOffset: number, baseTimestamp: number): number {
   const { key, offset, timestamp, value } = record;
-  return 2 + sizeOfVarlong(timestamp - baseTimestamp) + sizeOfVarint(offset - baseOffset) +
-    fieldBytes(key) + fieldBytes(value);
+  return (
+    2 +
+    sizeOfVarlong(timestamp - baseTimestamp) +
+    sizeOfVarint(offset - baseOffset) +
+    fieldBytes(key) +
+    fieldBytes(value)
+  );
 }
 
 function fieldBytes(field: Uint8Array | null): number {
@@ -77,13 +82,11 @@ function sealed(
   crc32c: Crc32c,
 ): Uint8Array {
   const { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE } = batch;
-  const bytes = sealBatch(region, {
-    packed,
-    attributes,
-    producerId: NO_PRODUCER_ID,
-    producerEpoch: NO_PRODUCER_EPOCH,
-    baseSequence: NO_SEQUENCE,
-  }, crc32c);
+  const bytes = sealBatch(
+    region,
+    { packed, attributes, producerId: NO_PRODUCER_ID, producerEpoch: NO_PRODUCER_EPOCH, baseSequence: NO_SEQUENCE },
+    crc32c,
+  );
   const { offset: baseOffset } = records[0]!;
   writeInt64(bytes, batch.BASE_OFFSET_AT, baseOffset);
   const lastOffsetDelta = records.at(-1)!.offset - baseOffset;

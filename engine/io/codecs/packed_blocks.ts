@@ -50,8 +50,11 @@ function addSnappy(bytes: Uint8Array, start: number, end: number, blocks: Packed
 }
 
 function startsXerial(bytes: Uint8Array, at: number): boolean {
-  return at + XERIAL_HEADER_BYTES <= bytes.length && readInt32(bytes, at) === XERIAL_MAGIC_HIGH &&
-    readInt32(bytes, at + 4) === XERIAL_MAGIC_LOW;
+  return (
+    at + XERIAL_HEADER_BYTES <= bytes.length &&
+    readInt32(bytes, at) === XERIAL_MAGIC_HIGH &&
+    readInt32(bytes, at + 4) === XERIAL_MAGIC_LOW
+  );
 }
 
 function damaged(what: string): CompressionError {

@@ -46,7 +46,7 @@ function skipFrame(bytes: Uint8Array, walk: FrameWalk): void {
   const sizeKind = descriptor >> 6;
   const sizeBytes = sizeKind === 0 && isSingle ? 1 : CONTENT_SIZE_BYTES[sizeKind]!;
   let at = descriptorAt + 1 + (isSingle ? 0 : 1) + DICTIONARY_ID_BYTES[descriptor & 3]! + sizeBytes;
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const header = byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8) | (byteAt(bytes, at + 2) << 16);
     isLast = (header & 1) === 1;
     const type = (header >> 1) & 3;
@@ -57,8 +57,13 @@ function skipFrame(bytes: Uint8Array, walk: FrameWalk): void {
 }
 
 function uint32(bytes: Uint8Array, at: number): number {
-  return (byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8) | (byteAt(bytes, at + 2) << 16) |
-    (byteAt(bytes, at + 3) << 24)) >>> 0;
+  return (
+    (byteAt(bytes, at) |
+      (byteAt(bytes, at + 1) << 8) |
+      (byteAt(bytes, at + 2) << 16) |
+      (byteAt(bytes, at + 3) << 24)) >>>
+    0
+  );
 }
 
 function byteAt(bytes: Uint8Array, at: number): number {

@@ -19,12 +19,7 @@ export const SCRAM_ITERATIONS_MIN = 4096;
 export const SCRAM_ITERATIONS_MAX = 16_384;
 
 /** Takes milliseconds, by design. */
-export function saltedPassword(
-  name: HashName,
-  password: string,
-  salt: Uint8Array,
-  iterations: number,
-): Uint8Array {
+export function saltedPassword(name: HashName, password: string, salt: Uint8Array, iterations: number): Uint8Array {
   // Loaded lazily, because a server has only derived keys and no passwords.
   const { pbkdf2Sync } = require("node:crypto") as typeof Crypto;
   return pbkdf2Sync(password, salt, iterations, name === "sha256" ? 32 : 64, name);
@@ -39,12 +34,7 @@ export function serverKeyOf(name: HashName, salted: Uint8Array): Uint8Array {
 }
 
 /** XORs `key` with the client signature, which turns the client key into the proof and vice versa. */
-export function maskedKey(
-  name: HashName,
-  storedKey: Uint8Array,
-  exchange: string,
-  key: Uint8Array,
-): Uint8Array {
+export function maskedKey(name: HashName, storedKey: Uint8Array, exchange: string, key: Uint8Array): Uint8Array {
   const signature = hmac(name, storedKey, exchange);
   return key.map((byte, at) => byte ^ signature[at]!);
 }

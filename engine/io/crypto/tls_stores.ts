@@ -50,14 +50,18 @@ export function ownKeyOf(store: TlsStore, content: StoreContent, keyPassword: st
   const source = store.location ?? "ssl.keystore.key";
   const isText = content === null || isPem(content);
   return naming(source, () => {
-    const texts = content === null ? store.pem
-      : isText ? [content.toString("latin1")]
-      : isJks(content) ? [keyOfJks(content, store.password ?? "", keyPassword ?? store.password ?? "")]
-      : keyOfPkcs12(content, store.password ?? keyPassword ?? "");
+    const texts =
+      content === null
+        ? store.pem
+        : isText
+          ? [content.toString("latin1")]
+          : isJks(content)
+            ? [keyOfJks(content, store.password ?? "", keyPassword ?? store.password ?? "")]
+            : keyOfPkcs12(content, store.password ?? keyPassword ?? "");
     const blocks = content === null ? blocksOfProperties(texts) : texts.flatMap(pemBlocks);
     const key = blocks.find((block) => /^-----BEGIN [A-Z ]*PRIVATE KEY/.test(block));
     if (key === undefined) throw new RangeError("there is no private key in it (BEGIN PRIVATE KEY)");
-    const passphrase = isText ? keyPassword ?? store.password ?? undefined : undefined;
+    const passphrase = isText ? (keyPassword ?? store.password ?? undefined) : undefined;
     return { source, key, passphrase, chain: certificatesIn(blocks) };
   });
 }

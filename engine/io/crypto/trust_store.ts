@@ -73,7 +73,8 @@ function bagsOfPkcs12(store: Uint8Array, password: string): Bag[] {
 }
 
 function bagsOf(safe: Uint8Array): Bag[] {
-  return partsOf(elementAt(safe, 0)).map(partsOf)
+  return partsOf(elementAt(safe, 0))
+    .map(partsOf)
     .map(([type, value]) => ({ type: identifierOf(type), value }));
 }
 

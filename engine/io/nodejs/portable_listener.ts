@@ -28,12 +28,7 @@ interface BindsAtOnce {
   _createServerHandle(address: string, port: number, family: number): TcpHandle | number;
 }
 
-export function openListener(
-  native: Native,
-  host: string,
-  options: ListenOptions,
-  leaving: LeavingCount,
-): RawListener {
+export function openListener(native: Native, host: string, options: ListenOptions, leaving: LeavingCount): RawListener {
   if (IS_DENO && options.tls !== undefined) {
     const advice = "install libssl.so.3, and listen in the main thread, or use Node.js or Bun";
     throw new UsageError(`under Deno a TLS listener needs OpenSSL 3 and the native library: ${advice}`);
@@ -83,8 +78,10 @@ function serve(plain: net.Socket, options: ListenOptions, leaving: LeavingCount)
   // It was reset before it was accepted.
   if (plain.remoteAddress === undefined) return void plain.destroy();
   const addresses = {
-    localAddress: plainAddress(plain.localAddress!), localPort: plain.localPort!,
-    remoteAddress: plainAddress(plain.remoteAddress), remotePort: plain.remotePort!,
+    localAddress: plainAddress(plain.localAddress!),
+    localPort: plain.localPort!,
+    remoteAddress: plainAddress(plain.remoteAddress),
+    remotePort: plain.remotePort!,
   };
   const own = tls === undefined ? plain : encrypted(plain, tls, () => socket);
   const raw = new NodeRawSocket(own);
@@ -95,7 +92,11 @@ function serve(plain: net.Socket, options: ListenOptions, leaving: LeavingCount)
 
 function encrypted(plain: net.Socket, listening: TlsListening, socketOf: () => PortableSocket): net.Socket {
   const { TLSSocket } = require("node:tls") as typeof Tls;
-  const { clientAuth, identity: { context, trustsNobody }, onRefused } = listening;
+  const {
+    clientAuth,
+    identity: { context, trustsNobody },
+    onRefused,
+  } = listening;
   const requestCert = clientAuth !== "none";
   return new TLSSocket(plain, { ...context, isServer: true, requestCert, rejectUnauthorized: false })
     .once("secure", () => {

@@ -19,11 +19,13 @@ export async function requestOnce(url: URL, { form, headers, signal, tls }: WebR
     headers: { ...headers, ...(form !== undefined && FORM_HEADER) },
   };
   const message = await new Promise<http.IncomingMessage>((resolve, reject) => {
-    (url.protocol === "https:" ? https : http).request(url, options, resolve).on("error", reject)
-      .end(form?.toString());
+    (url.protocol === "https:" ? https : http).request(url, options, resolve).on("error", reject).end(form?.toString());
   });
-  const { headers: { location }, statusCode: status = 0 } = message;
-  const body = WITHOUT_BODY.has(status) ? null : Readable.toWeb(message) as unknown as ReadableStream;
+  const {
+    headers: { location },
+    statusCode: status = 0,
+  } = message;
+  const body = WITHOUT_BODY.has(status) ? null : (Readable.toWeb(message) as unknown as ReadableStream);
   return new Response(body, { status, headers: location ? { location } : {} });
 }
 

@@ -93,11 +93,9 @@ function keysIn(env: Environment): Credentials {
 
 async function fromFile(path: string): Promise<IssuedCredentials> {
   const file = parseProperties((await readFile(path, "utf8")).trimStart());
-  const value = (name: string): string | undefined =>
-    file.get(`rsm.config.storage.${name}`) ?? file.get(name);
+  const value = (name: string): string | undefined => file.get(`rsm.config.storage.${name}`) ?? file.get(name);
   const [accessKeyId, secretAccessKey] = [value("aws.access.key.id"), value("aws.secret.access.key")];
-  if (!accessKeyId || !secretAccessKey)
-    throw new Error("it needs aws.access.key.id and aws.secret.access.key");
+  if (!accessKeyId || !secretAccessKey) throw new Error("it needs aws.access.key.id and aws.secret.access.key");
   return { accessKeyId, secretAccessKey, sessionToken: value("aws.session.token") };
 }
 

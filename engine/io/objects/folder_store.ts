@@ -24,8 +24,7 @@ export class FolderStore implements ObjectStore {
       const temporary = path + UNFINISHED + this.#random.uuid();
       const file = await create(temporary);
       try {
-        for (const range of rangesOf(source.sizeBytes, WRITE_BYTES))
-          await file.writeFile(await source.read(range));
+        for (const range of rangesOf(source.sizeBytes, WRITE_BYTES)) await file.writeFile(await source.read(range));
         await file.sync();
         await fs.rename(temporary, path);
       } catch (error) {
@@ -45,9 +44,7 @@ export class FolderStore implements ObjectStore {
     const read = async (path: string): Promise<Uint8Array> => {
       if (range === undefined) return fs.readFile(path);
       const [file, bytes] = [await fs.open(path), new Uint8Array(range.length)];
-      const { bytesRead } = await file
-        .read(bytes, 0, range.length, range.position)
-        .finally(() => file.close());
+      const { bytesRead } = await file.read(bytes, 0, range.length, range.position).finally(() => file.close());
       if (bytesRead < range.length) throw new ObjectStoreError(`${path} is shorter than it should be`);
       return bytes;
     };
@@ -86,9 +83,7 @@ export class FolderStore implements ObjectStore {
       const key = relative(this.name, join(this.name, folder, entry.name));
       if (entry.isDirectory()) yield* this.list(`${key}/`);
       if (!entry.isFile() || entry.name.includes(UNFINISHED)) continue;
-      yield* await this.#at(key, (path) =>
-        fs.stat(path).then(({ size }) => [{ key, sizeBytes: size }], noneIfMissing),
-      );
+      yield* await this.#at(key, (path) => fs.stat(path).then(({ size }) => [{ key, sizeBytes: size }], noneIfMissing));
     }
   }
 

@@ -82,9 +82,7 @@ export class S3Requests {
         const text = `${request.method} s3://${this.#bucket.name}/${request.key}: ${outcome.text}`;
         throw new ObjectStoreError(text, outcome.isMissing);
       }
-      await new Promise<void>((resolve) =>
-        this.#abortAfter(this.#random.below(BACKOFF_MS_FIRST << attempt), resolve),
-      );
+      await new Promise<void>((resolve) => this.#abortAfter(this.#random.below(BACKOFF_MS_FIRST << attempt), resolve));
     }
   }
 
@@ -101,9 +99,7 @@ export class S3Requests {
       const outcome = await this.#attempt(request, used);
       if ("status" in outcome || !outcome.blamesCredentials || this.#isClosed) return outcome;
       const renewed = await this.#credentials.renew();
-      return JSON.stringify(renewed) === JSON.stringify(used)
-        ? outcome
-        : await this.#attempt(request, renewed);
+      return JSON.stringify(renewed) === JSON.stringify(used) ? outcome : await this.#attempt(request, renewed);
     } catch (error) {
       return { text: `S3 needs credentials: ${(error as Error).message}`, mayPass: false };
     }

@@ -197,7 +197,7 @@ export class Reactor {
       if (kind !== ShardEvent.DATA) return member.onEvent(kind, value);
       this.servedInRow = this.served === member ? this.servedInRow + 1 : 1;
       this.served = member;
-      member.onData(lane.current = this.slabs.byId(slabId), at, value);
+      member.onData((lane.current = this.slabs.byId(slabId)), at, value);
     };
     const lane: Lane = { shard, onEvent, slabs: new Set(), current: null, largeJobs: 0 };
     if (this.#lanes.push(lane) === 2) process.on("exit", this.#haltThreads);

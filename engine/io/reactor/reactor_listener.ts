@@ -38,7 +38,7 @@ export class ReactorListener implements Member, SocketHome {
 
   /** Takes over the listening socket `fd`, unless it throws NativeError. */
   constructor(home: ListenerHome, options: ListenOptions, fd: number) {
-    const reactor = this.reactor = home.reactor;
+    const reactor = (this.reactor = home.reactor);
     this.leaving = home.leaving;
     this.tls = home.tls;
     this.logger = options.logger;
@@ -104,8 +104,10 @@ export class ReactorListener implements Member, SocketHome {
     if (receiveBytes > 0) native.setReceiveBuffer(fd, receiveBytes);
     const room = sendBytes > 0 && isSendGrowing === true ? { descriptor: fd, sendBytes } : null;
     const addresses = {
-      localAddress: addressText(local.ip), localPort: local.port,
-      remoteAddress: addressText(remote.ip), remotePort: remote.port,
+      localAddress: addressText(local.ip),
+      localPort: local.port,
+      remoteAddress: addressText(remote.ip),
+      remotePort: remote.port,
     };
     let socket: ReactorSocket | null = null;
     try {

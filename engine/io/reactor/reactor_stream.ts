@@ -49,12 +49,7 @@ export class ReactorStream implements TcpStream, Member {
   }
 
   /** Connects to a numeric address. Rejects with a NetError that carries the kernel's error code. */
-  static async connect(
-    reactor: Reactor,
-    address: string,
-    port: number,
-    events: TcpEvents,
-  ): Promise<TcpStream> {
+  static async connect(reactor: Reactor, address: string, port: number, events: TcpEvents): Promise<TcpStream> {
     const { native } = reactor;
     const ip = addressBytes(address);
     const fd = native.tcpSocket(ip);

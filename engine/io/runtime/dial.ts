@@ -28,19 +28,15 @@ export function connectTcp(host: string, port: number, events: TcpEvents): Promi
  * The common part of all system dialers. It resolves `host` for every connection, and rejects with ECONNREFUSED only if
  * every address of the host has really refused.
  */
-export async function dial(
-  host: string,
-  port: number,
-  events: TcpEvents,
-  connect: ConnectAddress,
-): Promise<TcpStream> {
+export async function dial(host: string, port: number, events: TcpEvents, connect: ConnectAddress): Promise<TcpStream> {
   const addresses = NUMERIC_HOST.test(host) ? [host] : await tracked(resolve(host));
   return dialFirst(addresses, events, (address, own) =>
     tracked(connect(address, own)).catch(async (error: unknown) => {
       if (error instanceof NetError || codeOf(error) !== "ECONNREFUSED") throw error;
       const code = await connectFailure(loadNative(), address, port);
       throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
-    }));
+    }),
+  );
 }
 
 /** Tries the addresses in order, overlapping slow attempts. Only the first to connect reports to `events`. */
@@ -70,8 +66,11 @@ export async function dialFirst(
   return Promise.any(attempts).catch(({ errors }: AggregateError) => {
     const failures = errors as Error[];
     // A failed handshake, which has no code, says more than an address without a route.
-    throw failures.find((error) => codeOf(error) === undefined) ??
-      failures.find((error) => codeOf(error) !== "ECONNREFUSED") ?? failures[0]!;
+    throw (
+      failures.find((error) => codeOf(error) === undefined) ??
+      failures.find((error) => codeOf(error) !== "ECONNREFUSED") ??
+      failures[0]!
+    );
   });
 }
 

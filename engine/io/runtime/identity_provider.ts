@@ -20,7 +20,7 @@ export async function askProvider(url: URL, { form, tls }: ProviderRequest): Pro
   const request = {
     signal: AbortSignal.any([done.signal, AbortSignal.timeout(RESPONSE_MS_MAX)]),
     headers: {
-      "accept": "application/json",
+      accept: "application/json",
       // A compressed body could exceed the limit within one chunk.
       "accept-encoding": "identity",
       ...(form !== undefined && { authorization: form.authorization }),

@@ -111,12 +111,17 @@ export class Jwks {
 
 function isSignedByAny(token: Jwt, scheme: Scheme, keys: readonly KnownKey[]): boolean {
   const { algorithm, keyId } = token;
-  const fitting = keys.filter(({ id, key }) =>
-    (keyId === null || id === keyId) && (key.asymmetricKeyType ?? "secret") === scheme.keyType &&
-    (scheme.curve === undefined || key.asymmetricKeyDetails?.namedCurve === scheme.curve));
+  const fitting = keys.filter(
+    ({ id, key }) =>
+      (keyId === null || id === keyId) &&
+      (key.asymmetricKeyType ?? "secret") === scheme.keyType &&
+      (scheme.curve === undefined || key.asymmetricKeyDetails?.namedCurve === scheme.curve),
+  );
   // As in Kafka, a key's own `alg` only chooses among several.
-  return fitting.some(({ algorithm: only, key }) =>
-    (fitting.length === 1 || only === null || only === algorithm) && isSignedBy(token, scheme, key));
+  return fitting.some(
+    ({ algorithm: only, key }) =>
+      (fitting.length === 1 || only === null || only === algorithm) && isSignedBy(token, scheme, key),
+  );
 }
 
 function isSignedBy({ signature, signed }: Jwt, scheme: Scheme, key: Crypto.KeyObject): boolean {
@@ -150,9 +155,10 @@ function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
   return (keys as Record<string, unknown>[]).flatMap((jwk): KnownKey[] => {
     try {
       if ((jwk["use"] ?? "sig") !== "sig") return [];
-      const key = jwk["kty"] === "oct" && mayHoldSecrets
-        ? createSecretKey(jwk["k"] as string, "base64url")
-        : createPublicKey({ key: jwk, format: "jwk" });
+      const key =
+        jwk["kty"] === "oct" && mayHoldSecrets
+          ? createSecretKey(jwk["k"] as string, "base64url")
+          : createPublicKey({ key: jwk, format: "jwk" });
       if ((key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) < RSA_BITS_MIN) return [];
       return [{ id: textOf(jwk["kid"]), algorithm: textOf(jwk["alg"]), key }];
     } catch {

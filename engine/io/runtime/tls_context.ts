@@ -191,9 +191,15 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
       return otherwise(error);
     }
   };
-  const trust = attempt(() => trustFor(settings), (error) => substitutes.trust(error));
+  const trust = attempt(
+    () => trustFor(settings),
+    (error) => substitutes.trust(error),
+  );
   const withKey = (own: OwnKey | null) => ({ own, context: makeContext(settings, own, trust, checksPeers) });
-  const made = attempt(() => withKey(ownKeyFor(settings)), (error) => withKey(substitutes.own(error)));
+  const made = attempt(
+    () => withKey(ownKeyFor(settings)),
+    (error) => withKey(substitutes.own(error)),
+  );
   let material: TlsMaterial | null = null;
   return {
     ...made,
@@ -204,8 +210,7 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
 }
 
 /** All TLS 1.2 ciphers that Bun offers, so both TLS libraries accept the same clients. */
-const USUAL_CIPHERS =
-  "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:kRSA+AESGCM:kRSA+AES+SHA1:!aNULL";
+const USUAL_CIPHERS = "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:kRSA+AESGCM:kRSA+AES+SHA1:!aNULL";
 
 function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trust): TlsMaterial {
   const wellKnown = () => (require("node:tls") as typeof Tls).getCACertificates("default");

@@ -18,14 +18,15 @@ export function ownTlsDialer(identity: TlsIdentity): Dialer {
 
 function dialerOf(identity: TlsIdentity, isHarmless: (code: string) => boolean): Dialer {
   return {
-    connect: (host, port, events) => dial(host, port, events, (address, own) => {
-      const { context, trustsNobody } = identity;
-      const judge = (found: string | null): Error | null => {
-        const code = trustsNobody ? "NO_TRUST_STORE" : found;
-        return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, host));
-      };
-      return connectTls({ host, address, port, context, judge }, own);
-    }),
+    connect: (host, port, events) =>
+      dial(host, port, events, (address, own) => {
+        const { context, trustsNobody } = identity;
+        const judge = (found: string | null): Error | null => {
+          const code = trustsNobody ? "NO_TRUST_STORE" : found;
+          return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, host));
+        };
+        return connectTls({ host, address, port, context, judge }, own);
+      }),
   };
 }
 

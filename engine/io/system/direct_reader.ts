@@ -28,7 +28,7 @@ export class NodeDirectReader implements DirectReader {
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
-    const start = position - position % DIRECT_BLOCK_BYTES;
+    const start = position - (position % DIRECT_BLOCK_BYTES);
     const size = Math.ceil((position + length - start) / DIRECT_BLOCK_BYTES) * DIRECT_BLOCK_BYTES;
     if (this.#buffer.length < size) this.#buffer = alignedBytes(size, DIRECT_BLOCK_BYTES);
     try {

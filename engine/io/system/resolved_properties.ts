@@ -25,18 +25,20 @@ export function withProvidedValues(properties: Texts): Map<string, string> {
   if (!properties.has("config.providers")) return new Map(properties);
   const providers = readProviders(properties);
   const own = [...properties].filter(([name]) => !name.startsWith("config.providers."));
-  return new Map(own.map(([name, text]) => {
-    const replaced = placeholdersReplaced(text, [...providers.keys()], (provider, path, key) => {
-      try {
-        return lookUp(providers.get(provider)!, path, key);
-      } catch (error) {
-        const { code = "malformed", message } = error as { code?: string; message: string };
-        const reason = error instanceof UsageError ? message : `${path} cannot be read (${code})`;
-        throw new UsageError(`${name}: config provider ${provider}: ${reason}`, { cause: error });
-      }
-    });
-    return [name, replaced];
-  }));
+  return new Map(
+    own.map(([name, text]) => {
+      const replaced = placeholdersReplaced(text, [...providers.keys()], (provider, path, key) => {
+        try {
+          return lookUp(providers.get(provider)!, path, key);
+        } catch (error) {
+          const { code = "malformed", message } = error as { code?: string; message: string };
+          const reason = error instanceof UsageError ? message : `${path} cannot be read (${code})`;
+          throw new UsageError(`${name}: config provider ${provider}: ${reason}`, { cause: error });
+        }
+      });
+      return [name, replaced];
+    }),
+  );
 }
 
 function lookUp({ allowedPaths, allowedVariables, kind }: Provider, path: string, key: string): string {

@@ -35,9 +35,7 @@ export function workerSetup(): unknown {
 }
 
 /** Called in the Worker. Returns a function that sends to the parent. */
-export function listenToParent<Received, Sent>(
-  receive: (message: Received) => void,
-): (message: Sent) => void {
+export function listenToParent<Received, Sent>(receive: (message: Received) => void): (message: Sent) => void {
   const port = parentPort!.on("message", receive);
   port.postMessage(null);
   return (message) => port.postMessage(message);

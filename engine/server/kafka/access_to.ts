@@ -22,9 +22,10 @@ export function accessTo(
 ): Access | null {
   const settings = authorizerSettings(store.config);
   if (settings === null) return null;
-  const guards = place === "broker"
-    ? (require("./access/table.ts") as typeof Table).ACCESS
-    : (require("./access/controllers.ts") as typeof Controllers).CONTROLLER_ACCESS;
+  const guards =
+    place === "broker"
+      ? (require("./access/table.ts") as typeof Table).ACCESS
+      : (require("./access/controllers.ts") as typeof Controllers).CONTROLLER_ACCESS;
   const { AccessControl } = require("./access/access_control.ts") as typeof AccessControls;
   return new AccessControl({ settings, image: () => store.image, logger, guards, apis });
 }

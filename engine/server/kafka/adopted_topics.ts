@@ -1,7 +1,5 @@
 import { readInt16 } from "../../core/base/int64.ts";
-import {
-  OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
-} from "../coordinators/runtime/internal_topic.ts";
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from "../coordinators/runtime/internal_topic.ts";
 import type { InternalTopic } from "../coordinators/runtime/internal_topic.ts";
 import { partitionCountOf } from "../coordinators/runtime/partition_count.ts";
 import type { PlacedKey } from "../coordinators/runtime/partition_count.ts";

@@ -14,7 +14,7 @@ export function topicCreatorFor(call: Call): CreateTopics {
   return async (requests) => {
     const { store } = call.services;
     // In a cluster the controller enforces the quota.
-    const quota = store.controller === null ? call.services.quotas?.mutationsOf(call) ?? null : null;
+    const quota = store.controller === null ? (call.services.quotas?.mutationsOf(call) ?? null) : null;
     const granted: TopicRequest[] = [];
     const refused: (Outcome & { readonly name: string })[] = [];
     for (const request of requests) {
@@ -26,7 +26,7 @@ export function topicCreatorFor(call: Call): CreateTopics {
       }
     }
     const requester = store.controller === null ? undefined : requesterOf(call);
-    return [...await store.createTopics(granted, { validateOnly: false }, requester), ...refused];
+    return [...(await store.createTopics(granted, { validateOnly: false }, requester)), ...refused];
   };
 }
 

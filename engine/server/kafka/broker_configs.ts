@@ -1,7 +1,9 @@
 import { tryTls } from "../../io/runtime/tls.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import {
-  resourceKey, planAlterConfigs, planIncrementalAlterConfigs,
+  resourceKey,
+  planAlterConfigs,
+  planIncrementalAlterConfigs,
 } from "../../cluster/metadata/plans/plan_configs.ts";
 import type { AlteredResource } from "../../cluster/metadata/plans/plan_configs.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -31,7 +33,11 @@ export interface ConfigRequest {
 
 /** Returns null if the request does not alter configs. */
 export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): ConfigRequest | null {
-  const { api, services: { access, random, store }, version } = call;
+  const {
+    api,
+    services: { access, random, store },
+    version,
+  } = call;
   const { bytes, end, start } = joinFrame(frame);
   const at = bodyAt - frame.start + start;
   const context = {
@@ -50,9 +56,10 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
   ): ConfigRequest => {
     const own = resources.filter(isValidatedLocally);
     // Authorization comes first, because a validation error may reveal other values.
-    const refused = own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
-      ? validate(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
+    const refused =
+      own.length === 0 || access === null || access.rightsOf(call).allow(ALTER_CLUSTER_CONFIGS)
+        ? validate(own).filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
+        : own.map((resource) => ({ ...resource, ...CLUSTER_DENIED }));
     const gone = new Set(refused.map(resourceKey));
     const rest = resources.filter((resource) => !gone.has(resourceKey(resource)));
     return {
@@ -63,13 +70,19 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
   };
   if (api.key === alterConfigsRequest.apiKey) {
     const request = decode(alterConfigsRequest, version, bytes, at, end);
-    return without(request.resources, (own) => planAlterConfigs(context, own).results, (resources) =>
-      encode(alterConfigsRequest, version, { ...request, resources }));
+    return without(
+      request.resources,
+      (own) => planAlterConfigs(context, own).results,
+      (resources) => encode(alterConfigsRequest, version, { ...request, resources }),
+    );
   }
   if (api.key === incrementalAlterConfigsRequest.apiKey) {
     const request = decode(incrementalAlterConfigsRequest, version, bytes, at, end);
-    return without(request.resources, (own) => planIncrementalAlterConfigs(context, own).results, (rest) =>
-      encode(incrementalAlterConfigsRequest, version, { ...request, resources: rest }));
+    return without(
+      request.resources,
+      (own) => planIncrementalAlterConfigs(context, own).results,
+      (rest) => encode(incrementalAlterConfigsRequest, version, { ...request, resources: rest }),
+    );
   }
   return null;
 }

@@ -8,9 +8,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { alterPartitionRequest, alterPartitionResponse } from "../../core/wire/api/56_alter_partition.ts";
 import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
-import {
-  brokerRegistrationRequest, brokerRegistrationResponse,
-} from "../../core/wire/api/62_broker_registration.ts";
+import { brokerRegistrationRequest, brokerRegistrationResponse } from "../../core/wire/api/62_broker_registration.ts";
 import { brokerHeartbeatRequest, brokerHeartbeatResponse } from "../../core/wire/api/63_broker_heartbeat.ts";
 import {
   allocateProducerIdsRequest,
@@ -56,20 +54,20 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       findApi(brokerRegistrationRequest.apiKey),
       brokerRegistrationRequest,
       brokerRegistrationResponse,
-      ({ listeners, previousBrokerEpoch, ...registration }) => orCode(async () => {
-        const requested = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
-        const register = () => role.require().registerBroker(requested);
-        const brokerEpoch = await register().catch(async (error: unknown) => {
-          const isDouble = error instanceof KafkaError &&
-            error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION;
-          const { brokerId, logDirs } = requested;
-          const mayReplace = isDouble &&
-            (role.active?.givesWay(brokerId, logDirs) === true || await watch.suspect(brokerId));
-          if (!mayReplace) throw error;
-          return register();
-        });
-        return { errorCode: ErrorCode.NONE, brokerEpoch };
-      }),
+      ({ listeners, previousBrokerEpoch, ...registration }) =>
+        orCode(async () => {
+          const requested = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
+          const register = () => role.require().registerBroker(requested);
+          const brokerEpoch = await register().catch(async (error: unknown) => {
+            const isDouble = error instanceof KafkaError && error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION;
+            const { brokerId, logDirs } = requested;
+            const mayReplace =
+              isDouble && (role.active?.givesWay(brokerId, logDirs) === true || (await watch.suspect(brokerId)));
+            if (!mayReplace) throw error;
+            return register();
+          });
+          return { errorCode: ErrorCode.NONE, brokerEpoch };
+        }),
     ),
     sharedApi(
       findApi(brokerHeartbeatRequest.apiKey),
@@ -77,7 +75,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       brokerHeartbeatResponse,
       (request, { caller }) => {
         caller.onceClosed = () => void watch.suspect(request.brokerId);
-        return orCode(async () => ({ errorCode: ErrorCode.NONE, ...await heartbeat(role, request) }), {
+        return orCode(async () => ({ errorCode: ErrorCode.NONE, ...(await heartbeat(role, request)) }), {
           shouldShutDown: false,
         });
       },
@@ -92,10 +90,14 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       findApi(allocateProducerIdsRequest.apiKey),
       allocateProducerIdsRequest,
       allocateProducerIdsResponse,
-      ({ brokerEpoch, brokerId }) => orCode(async () => {
-        const { end, first } = await role.require().allocateProducerIds(brokerId, brokerEpoch);
-        return { errorCode: ErrorCode.NONE, producerIdStart: first, producerIdLen: end - first };
-      }, { producerIdStart: 0, producerIdLen: 0 }),
+      ({ brokerEpoch, brokerId }) =>
+        orCode(
+          async () => {
+            const { end, first } = await role.require().allocateProducerIds(brokerId, brokerEpoch);
+            return { errorCode: ErrorCode.NONE, producerIdStart: first, producerIdLen: end - first };
+          },
+          { producerIdStart: 0, producerIdLen: 0 },
+        ),
     ),
     sharedApi(
       findApi(assignReplicasToDirsRequest.apiKey),
@@ -108,11 +110,14 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       controllerRegistrationRequest,
       controllerRegistrationResponse,
       ({ controllerId: id, features, incarnationId, listeners: endpoints, zkMigrationReady }) =>
-        orCode(async () => {
-          const controller: ControllerImage = { id, features, incarnationId, endpoints, zkMigrationReady };
-          await role.require().registerController(controller);
-          return { errorCode: ErrorCode.NONE, errorMessage: null };
-        }, { errorMessage: null }),
+        orCode(
+          async () => {
+            const controller: ControllerImage = { id, features, incarnationId, endpoints, zkMigrationReady };
+            await role.require().registerController(controller);
+            return { errorCode: ErrorCode.NONE, errorMessage: null };
+          },
+          { errorMessage: null },
+        ),
     ),
     sharedApi(
       findApi(describeClusterRequest.apiKey),
@@ -120,8 +125,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       describeClusterResponse,
       ({ endpointType }, { version }) => {
         if (endpointType === CONTROLLERS) {
-          const brokers = controllers().map(({ host, id, port }) =>
-            ({ brokerId: id, host, port, rack: null }));
+          const brokers = controllers().map(({ host, id, port }) => ({ brokerId: id, host, port, rack: null }));
           const errorCode = ErrorCode.NONE;
           return { errorCode, endpointType, clusterId, controllerId: leaderId(), brokers };
         }
@@ -138,7 +142,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
 async function orCode<Response extends { readonly errorCode: ErrorCode }, Rest extends object>(
   answer: () => Promise<Response>,
   rest?: Rest,
-): Promise<Response | Rest & { readonly errorCode: ErrorCode }> {
+): Promise<Response | (Rest & { readonly errorCode: ErrorCode })> {
   try {
     return await answer();
   } catch (error) {
@@ -149,17 +153,19 @@ async function orCode<Response extends { readonly errorCode: ErrorCode }, Rest e
 
 function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeatRequest>) {
   const { brokerEpoch, brokerId, currentMetadataOffset, offlineLogDirs, wantFence, wantShutDown } = request;
-  return role.require().heartbeat({
-    brokerId,
-    brokerEpoch,
-    metadataOffset: currentMetadataOffset as Offset,
-    wantsFence: wantFence,
-    wantsShutdown: wantShutDown,
-    failedDirectories: offlineLogDirs,
-    cordonedDirectories: request.cordonedLogDirs,
-    impairedReplicas: request.impairedReplicas,
-    leaderlessLogs: request.leaderlessLogs,
-  });
+  return role
+    .require()
+    .heartbeat({
+      brokerId,
+      brokerEpoch,
+      metadataOffset: currentMetadataOffset as Offset,
+      wantsFence: wantFence,
+      wantsShutdown: wantShutDown,
+      failedDirectories: offlineLogDirs,
+      cordonedDirectories: request.cordonedLogDirs,
+      impairedReplicas: request.impairedReplicas,
+      leaderlessLogs: request.leaderlessLogs,
+    });
 }
 
 async function alterPartitions(
@@ -167,13 +173,16 @@ async function alterPartitions(
   { brokerEpoch, brokerId, topics }: ValueOf<typeof alterPartitionRequest>,
   version: number,
 ) {
-  const proposals = topics.flatMap(({ partitions, topicId }) => partitions.map((partition): IsrProposal => ({
-    ...partition,
-    topicId,
-    newIsr: version >= EPOCHS_SINCE_VERSION
-      ? partition.newIsrWithEpochs
-      : partition.newIsr.map((id) => ({ brokerId: id, brokerEpoch: -1 })),
-  })));
+  const proposals = topics.flatMap(({ partitions, topicId }) =>
+    partitions.map((partition): IsrProposal => ({
+      ...partition,
+      topicId,
+      newIsr:
+        version >= EPOCHS_SINCE_VERSION
+          ? partition.newIsrWithEpochs
+          : partition.newIsr.map((id) => ({ brokerId: id, brokerEpoch: -1 })),
+    })),
+  );
   const responses = await role.require().alterPartitions(brokerId, brokerEpoch, proposals);
   let next = 0;
   return {
@@ -202,7 +211,9 @@ async function assignDirectories(
 ) {
   const replicas = directories.flatMap(({ id: directoryId, topics }) =>
     topics.flatMap(({ partitions, topicId }) =>
-      partitions.map(({ partitionIndex }) => ({ directoryId, partitionIndex, topicId }))));
+      partitions.map(({ partitionIndex }) => ({ directoryId, partitionIndex, topicId })),
+    ),
+  );
   const errorCodes = await role.require().assignDirectories(brokerId, brokerEpoch, replicas);
   let next = 0;
   return {
@@ -211,8 +222,7 @@ async function assignDirectories(
       id,
       topics: topics.map(({ partitions, topicId }) => ({
         topicId,
-        partitions: partitions.map(({ partitionIndex }) =>
-          ({ partitionIndex, errorCode: errorCodes[next++]! })),
+        partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode: errorCodes[next++]! })),
       })),
     })),
   };

@@ -72,9 +72,10 @@ export class ControllerListener {
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
       const address = formatHostAndPort(host, port);
-      const text = error.code === "EADDRINUSE"
-        ? `${address} is in use: stop what listens there, or choose another port for ${name} in listeners`
-        : `cannot listen on ${address} for ${name} (${error.code}): choose another address in listeners`;
+      const text =
+        error.code === "EADDRINUSE"
+          ? `${address} is in use: stop what listens there, or choose another port for ${name} in listeners`
+          : `cannot listen on ${address} for ${name} (${error.code}): choose another address in listeners`;
       throw new UsageError(text, { cause: error });
     }
   }
@@ -120,7 +121,12 @@ function routerFor(
   access: Access | null,
 ): Router<NodeServices> {
   const services: NodeServices = {
-    clock, random, logger, store, apis, access,
+    clock,
+    random,
+    logger,
+    store,
+    apis,
+    access,
     quotas: new MutationQuotas({ clock, config: () => store.config }, () => store.image),
     requestMeter: requestMeter ?? null,
     get sweptAt() {

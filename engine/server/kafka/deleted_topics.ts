@@ -36,10 +36,13 @@ export class DeletedTopics<Requester = void> {
     const coming = this.#names.get(name);
     if (coming === undefined) return false;
     if (coming === null) {
-      this.#names.set(name, this.#clock.after(CREATED_AGAIN_MS, () => {
-        this.#names.delete(name);
-        this.#create(name, requester);
-      }));
+      this.#names.set(
+        name,
+        this.#clock.after(CREATED_AGAIN_MS, () => {
+          this.#names.delete(name);
+          this.#create(name, requester);
+        }),
+      );
     }
     return true;
   }

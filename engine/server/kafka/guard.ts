@@ -171,13 +171,15 @@ export class Guard implements Dispatcher, Login {
       clientId: null,
       frameBytes: frame.length + FRAME_PREFIX_BYTES,
     });
-    void this.#take(bytes.subarray(start, end)).then(async (step) => {
-      if (step.kind === "failed") await this.#failLate();
-      call.answer(step.kind === "failed" ? NO_ANSWER : new BareReply(step.token));
-    }).catch((error: unknown) => {
-      this.#logFailure(String(error));
-      this.#refuse("its login failed");
-    });
+    void this.#take(bytes.subarray(start, end))
+      .then(async (step) => {
+        if (step.kind === "failed") await this.#failLate();
+        call.answer(step.kind === "failed" ? NO_ANSWER : new BareReply(step.token));
+      })
+      .catch((error: unknown) => {
+        this.#logFailure(String(error));
+        this.#refuse("its login failed");
+      });
     return call;
   }
 

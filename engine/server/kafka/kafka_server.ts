@@ -13,8 +13,7 @@ import type { Dispatcher } from "./kafka_connection.ts";
 import type * as ListenerGates from "./listener_gate.ts";
 import type { ListenerGate } from "./listener_gate.ts";
 
-export interface KafkaServerOptions
-  extends Omit<ServerOptions<KafkaConnection>, "connect" | "listeners" | "onSweep"> {
+export interface KafkaServerOptions extends Omit<ServerOptions<KafkaConnection>, "connect" | "listeners" | "onSweep"> {
   /** All listeners of the node, and those of them that this server opens. */
   readonly settings: ListenerSettings;
   readonly opened: readonly ListenerConfig[];
@@ -59,10 +58,7 @@ export class KafkaServer extends Server<KafkaConnection> {
   }
 
   /** Throws NetError. */
-  open(
-    wanted: ListenerConfig,
-    tuning: Pick<ListenOptions, "backlog" | "buffers" | "networkThreads">,
-  ): BoundListener {
+  open(wanted: ListenerConfig, tuning: Pick<ListenOptions, "backlog" | "buffers" | "networkThreads">): BoundListener {
     const { host, name } = wanted;
     const gate = this.gates.get(name);
     const { isDualStack, port } = this.listen(name, {
@@ -87,10 +83,14 @@ export class KafkaServer extends Server<KafkaConnection> {
 /** Loads TLS and SASL lazily, because most nodes have no secured listener. */
 function gatesOf({ clock, logger, opened, settings, store }: KafkaServerOptions): Map<string, ListenerGate> {
   const options = { clock, logger, image: () => store.image, configNow: () => store.config };
-  return new Map(opened.filter(({ name }) => settings.security.has(name)).map(({ name }) => {
-    const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
-    return [name, new Gate(name, settings.security.get(name)!, options)];
-  }));
+  return new Map(
+    opened
+      .filter(({ name }) => settings.security.has(name))
+      .map(({ name }) => {
+        const { ListenerGate: Gate } = require("./listener_gate.ts") as typeof ListenerGates;
+        return [name, new Gate(name, settings.security.get(name)!, options)];
+      }),
+  );
 }
 
 interface Arrival {

@@ -23,12 +23,10 @@ type Quorum = Pick<MetadataQuorum, "kraftVersion" | "makeVotersChangeable">;
 export function kraftVersionApis(quorum: Quorum): ServedApi<NodeServices>[] {
   return [
     sharedApi(findApi(apiVersionsRequest.apiKey), apiVersionsRequest, apiVersionsResponse, (request, call) =>
-      answerVersions(request, call, quorum.kraftVersion)),
-    sharedApi(
-      findApi(updateFeaturesRequest.apiKey),
-      updateFeaturesRequest,
-      updateFeaturesResponse,
-      (request, call) => updateFeatures(request, call, quorum),
+      answerVersions(request, call, quorum.kraftVersion),
+    ),
+    sharedApi(findApi(updateFeaturesRequest.apiKey), updateFeaturesRequest, updateFeaturesResponse, (request, call) =>
+      updateFeatures(request, call, quorum),
     ),
   ];
 }

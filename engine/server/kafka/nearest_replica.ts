@@ -13,6 +13,8 @@ export function replicaInRack(call: Call, partition: Partition, from: Offset, ra
   const { config } = call.services.store;
   if (leadership === null || config.text("broker.rack") === rack) return null;
   if (config.effectiveText("replica.selector.class") !== RACK_AWARE_SELECTOR) return null;
-  const nodes = nodesInService(call).filter((node) => node.rack === rack).map(({ nodeId }) => nodeId);
+  const nodes = nodesInService(call)
+    .filter((node) => node.rack === rack)
+    .map(({ nodeId }) => nodeId);
   return leadership.followersWith(from).find((id) => nodes.includes(id)) ?? null;
 }

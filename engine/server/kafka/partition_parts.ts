@@ -21,9 +21,11 @@ export async function changePartitions<Requested>(
   change: (part: readonly (Requested & { readonly topic: string })[]) => Promise<readonly Outcome[]>,
 ): Promise<(readonly Outcome[])[]> {
   const changes = topics.flatMap(({ name, partitions }) =>
-    partitions.map((requested) => ({ ...requested, topic: name })));
+    partitions.map((requested) => ({ ...requested, topic: name })),
+  );
   const parts = Array.from({ length: Math.ceil(changes.length / PART_PARTITIONS_MAX) }, (_, index) =>
-    changes.slice(index * PART_PARTITIONS_MAX, (index + 1) * PART_PARTITIONS_MAX));
+    changes.slice(index * PART_PARTITIONS_MAX, (index + 1) * PART_PARTITIONS_MAX),
+  );
   const outcomes = (await mapInTurns(call.services.clock, parts, change)).flat();
   let at = 0;
   return topics.map(({ partitions }) => outcomes.slice(at, (at += partitions.length)));

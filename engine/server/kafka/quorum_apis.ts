@@ -20,12 +20,7 @@ export function quorumApis(metadata: MetadataQuorum, others: QuorumTable | null)
       znodeVoters: znodeVotersOf(metadata.image),
     }),
   };
-  const apis = [
-    ...RAFT_APIS,
-    ...VOTER_CHANGE_APIS,
-    describe,
-    ...(others === null ? [] : [FORWARDED_WRITE_API]),
-  ];
+  const apis = [...RAFT_APIS, ...VOTER_CHANGE_APIS, describe, ...(others === null ? [] : [FORWARDED_WRITE_API])];
   return [
     ...kraftVersionApis(metadata),
     ...apis.map(({ request, respond, response }) =>

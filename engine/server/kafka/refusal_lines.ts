@@ -55,6 +55,6 @@ export function refusalIn(response: CommonFields, request: CommonFields): LogFie
     name: refused.name ?? refused.resourceName,
     group: refused.groupId ?? request.groupId,
     transactionalId: request.transactionalId ?? undefined,
-    reason: isSecret ? undefined : refused.errorMessage ?? undefined,
+    reason: isSecret ? undefined : (refused.errorMessage ?? undefined),
   };
 }

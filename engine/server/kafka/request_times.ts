@@ -43,7 +43,7 @@ export class RequestTimes implements RequestMeter {
   }
 
   weightOf({ api, takenUpAt }: NodeCall): number {
-    const requests = this.#byKey[api.key] ??= new Requests(api.name);
+    const requests = (this.#byKey[api.key] ??= new Requests(api.name));
     if (requests.sweptAt !== takenUpAt) {
       requests.sweptAt = takenUpAt;
       requests.begun = 0;
@@ -54,7 +54,7 @@ export class RequestTimes implements RequestMeter {
 
   answered(call: NodeCall): void {
     const { api } = call;
-    this.#count(this.#byKey[api.key] ??= new Requests(api.name), call);
+    this.#count((this.#byKey[api.key] ??= new Requests(api.name)), call);
     if (api.key === FETCH) this.#count(call.isOfConsumer ? this.#ofConsumers : this.#ofFollowers, call);
   }
 

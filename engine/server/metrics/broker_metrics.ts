@@ -60,7 +60,10 @@ export class BrokerMetrics {
     const serving = [...this.#broker.store.image.brokers.values()].filter(({ fenced }) => !fenced);
     page.gauge("kafka_brokers", "Brokers in service").add(serving.length);
     const info = page.gauge("kafka_broker_info", "A broker in service");
-    for (const { endpoints: [first], id } of serving) {
+    for (const {
+      endpoints: [first],
+      id,
+    } of serving) {
       if (first !== undefined) info.add(1, { id, address: formatHostAndPort(first.host, first.port) });
     }
     const isr = "kafka_server_replicamanager_isr";
@@ -76,11 +79,14 @@ export class BrokerMetrics {
     const { memory, writes } = this.#broker;
     page.gauge("millrace_memory_budget_bytes", "The memory budget").add(memory.budget.totalBytes);
     page.gauge("millrace_response_bytes", "Memory of unsent responses").add(memory.responseBytes);
-    page.gauge("millrace_unwritten_bytes", "Bytes of produced records that wait for a write or an fsync")
+    page
+      .gauge("millrace_unwritten_bytes", "Bytes of produced records that wait for a write or an fsync")
       .add(writes.all.reduce((sum, queue) => sum + queue.unwrittenBytes, 0));
-    page.gauge("millrace_requests_held", "Requests that wait for memory or for a disk")
+    page
+      .gauge("millrace_requests_held", "Requests that wait for memory or for a disk")
       .add(writes.all.reduce((sum, queue) => sum + queue.waitingCount, memory.requestMemory.waitingCount));
-    page.counter("millrace_cold_reads_total", "Fetch reads that missed the page cache")
+    page
+      .counter("millrace_cold_reads_total", "Fetch reads that missed the page cache")
       .add(requestMeter?.coldReads ?? 0);
     const byKind = Map.groupBy(store.problems.list(Infinity).problems, ({ kind }): string => kind);
     const problems = page.gauge("millrace_problems", "Problems that GET /health reports, by kind");

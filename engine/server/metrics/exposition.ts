@@ -118,7 +118,7 @@ export class Family {
       let end = start + 1;
       for (let limit = 10; value >= limit; limit *= 10) end++;
       this.#at = end;
-      for (let rest = value | 0; end > start; rest = rest / 10 | 0) piece[--end] = ZERO + rest % 10;
+      for (let rest = value | 0; end > start; rest = (rest / 10) | 0) piece[--end] = ZERO + (rest % 10);
     } else {
       const text = String(value);
       for (let index = 0; index < text.length; index++) piece[this.#at++] = text.charCodeAt(index);

@@ -50,7 +50,7 @@ export class NodeMetrics {
     const { directories, nodeId } = store;
     const requests = broker.measureRequests();
     const controller = store.peers === null ? ownController(store) : quorum;
-    const gates = [...new Map([...broker.gates, ...ofQuorum ?? []]).values()];
+    const gates = [...new Map([...broker.gates, ...(ofQuorum ?? [])]).values()];
     return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates });
   }
 

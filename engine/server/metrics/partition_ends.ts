@@ -28,7 +28,7 @@ export class PartitionEnds {
   /** Returns a mutable cache by partition. A second log lookup would cost more than writing the samples. */
   knownOf(topic: string): (number | undefined)[] {
     let ends = this.#known.get(topic);
-    if (ends === undefined) this.#known.set(topic, ends = []);
+    if (ends === undefined) this.#known.set(topic, (ends = []));
     return ends;
   }
 
@@ -58,8 +58,10 @@ export class PartitionEnds {
   }
 
   async #queryLeader(leader: number, wanted: Topics): Promise<void> {
-    const topics = Array.from(wanted, ([name, indexes]) =>
-      ({ name, partitions: Array.from(indexes, (index) => ({ partitionIndex: index, timestamp: LATEST })) }));
+    const topics = Array.from(wanted, ([name, indexes]) => ({
+      name,
+      partitions: Array.from(indexes, (index) => ({ partitionIndex: index, timestamp: LATEST })),
+    }));
     try {
       const request = { replicaId: -1, isolationLevel: 0, topics };
       const response = await this.#store.peers!.call(leader, LIST_OFFSETS, request);

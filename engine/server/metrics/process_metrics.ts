@@ -29,7 +29,8 @@ export class ProcessMetrics {
     page.gauge("process_start_time_seconds", "Start, since 1970").add(performance.timeOrigin / 1000);
     page.gauge("process_open_fds", "Open files and sockets").add(openDescriptors());
     page.gauge("process_max_fds", "Limit on open files and sockets").add(this.#descriptorsMax);
-    page.family("millrace_event_loop_delay_seconds", "summary", "Event loop lag")
+    page
+      .family("millrace_event_loop_delay_seconds", "summary", "Event loop lag")
       .addSeconds(this.#loopDelays, this.#clock.monotonicMs());
   }
 

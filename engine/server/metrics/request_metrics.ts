@@ -25,11 +25,17 @@ export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number
 /** Kafka has broker-wide queues. Here requests and responses queue per connection, so they are summed. */
 export function addQueues(page: Exposition, connections: Iterable<KafkaConnection>): void {
   let [requests, responses] = [0, 0];
-  const parked = new Map([["Produce", 0], ["Fetch", 0]]);
+  const parked = new Map([
+    ["Produce", 0],
+    ["Fetch", 0],
+  ]);
   for (const { calls, hasWaitingRequest, isSending } of connections) {
     if (hasWaitingRequest) requests++;
     if (isSending) responses++;
-    for (const { api: { name }, reply } of calls) {
+    for (const {
+      api: { name },
+      reply,
+    } of calls) {
       if (reply !== null) responses++;
       else if (parked.has(name)) parked.set(name, parked.get(name)! + 1);
     }

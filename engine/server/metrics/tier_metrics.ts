@@ -2,25 +2,16 @@ import type { TierFigures } from "../../cluster/tier/tier.ts";
 import type { Exposition } from "./exposition.ts";
 
 export function addTier(page: Exposition, figures: TierFigures): void {
-  const lag = page.gauge(
-    "millrace_remote_copy_lag_bytes",
-    "Sealed segments of led partitions that are not copied",
-  );
+  const lag = page.gauge("millrace_remote_copy_lag_bytes", "Sealed segments of led partitions that are not copied");
   const stored = page.gauge("millrace_remote_bytes", "Bytes of led partitions in remote storage");
   for (const [topic, { lagBytes, remoteBytes }] of figures.topics) {
     lag.add(lagBytes, { topic });
     stored.add(remoteBytes, { topic });
   }
-  page
-    .counter("millrace_remote_copied_bytes_total", "Bytes copied to remote storage")
-    .add(figures.copiedBytes);
-  page
-    .counter("millrace_remote_read_bytes_total", "Bytes read from remote storage")
-    .add(figures.downloadedBytes);
+  page.counter("millrace_remote_copied_bytes_total", "Bytes copied to remote storage").add(figures.copiedBytes);
+  page.counter("millrace_remote_read_bytes_total", "Bytes read from remote storage").add(figures.downloadedBytes);
   const errors = page.counter("millrace_remote_errors_total", "Failures of tiered storage, after retries");
   errors.add(figures.copyErrors, { operation: "copy" });
   errors.add(figures.readErrors, { operation: "read" });
-  page
-    .gauge("millrace_remote_cache_bytes", "Bytes of remote chunks on the local disk")
-    .add(figures.cacheBytes);
+  page.gauge("millrace_remote_cache_bytes", "Bytes of remote chunks on the local disk").add(figures.cacheBytes);
 }

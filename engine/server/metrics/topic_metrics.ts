@@ -136,12 +136,7 @@ export class TopicMetrics {
     if (addingReplicas.length + removingReplicas.length > 0) counts.reassigning++;
   }
 
-  #addPartition(
-    image: PartitionImage,
-    partition: Partition | undefined,
-    index: number,
-    labels: Uint8Array,
-  ): void {
+  #addPartition(image: PartitionImage, partition: Partition | undefined, index: number, labels: Uint8Array): void {
     const of = this.#of;
     const { isr, leader, replicas } = image;
     if (partition !== undefined) of.sizeBytes.addOfPartition(partition.log.sizeBytes, index, labels);

@@ -3,12 +3,7 @@ import type { Logger } from "../../io/logger.ts";
 import type { Net, Socket, SocketHandler } from "../../io/net.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import {
-  WAITING_BYTES_MAX,
-  WAITING_MS_TOLD,
-  WAITING_TOLD_MS,
-  WAITING_TOTAL_BYTES_MAX,
-} from "./broker_limits.ts";
+import { WAITING_BYTES_MAX, WAITING_MS_TOLD, WAITING_TOLD_MS, WAITING_TOTAL_BYTES_MAX } from "./broker_limits.ts";
 import { AddressLimits, CreationRate, addressKey } from "./connection_limits.ts";
 import type { ConnectionLimits } from "./connection_limits.ts";
 import { HeldConnection } from "./held_connection.ts";
@@ -263,8 +258,7 @@ export class Admission implements AdmissionQueue {
   get #sparedListener(): string | null {
     if (this.#queues.size < 2) return null;
     const config = this.#options.config();
-    return config.effectiveText("inter.broker.listener.name") ??
-      config.effectiveText("security.inter.broker.protocol");
+    return config.effectiveText("inter.broker.listener.name") ?? config.effectiveText("security.inter.broker.protocol");
   }
 
   #enter(socket: Socket, listener: string): SocketHandler {

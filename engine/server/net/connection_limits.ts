@@ -54,7 +54,10 @@ export class AddressLimits {
     this.#overrides = overrides;
     for (const entry of text.split(",")) {
       const at = entry.lastIndexOf(":");
-      const host = entry.slice(0, Math.max(at, 0)).trim().replace(/^\[(.*)\]$/, "$1");
+      const host = entry
+        .slice(0, Math.max(at, 0))
+        .trim()
+        .replace(/^\[(.*)\]$/, "$1");
       const count = Number(entry.slice(at + 1));
       if (host === "" || !Number.isInteger(count)) continue;
       if (host.includes(":") || /^[\d.]+$/.test(host)) overrides.set(addressKey(host), count);

@@ -125,7 +125,7 @@ class HttpConnection implements SocketHandler {
       return;
     }
     this.#head = parseHead(this.#headText.slice(0, end));
-    const length = bodyBytesMax === 0 ? "0" : this.#head.headers.get("content-length") ?? "0";
+    const length = bodyBytesMax === 0 ? "0" : (this.#head.headers.get("content-length") ?? "0");
     if (!/^\d+$/.test(length) || Number(length) > bodyBytesMax) {
       this.#respond(textAnswer("413 Content Too Large", `a request may have ${bodyBytesMax} bytes at most`));
       return;
@@ -153,8 +153,9 @@ class HttpConnection implements SocketHandler {
   #respond({ body, headers, status }: HttpAnswer): void {
     const pieces = typeof body === "string" ? [Buffer.from(body)] : body;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    const lines = Object.entries({ ...headers, "Content-Length": length, "Connection": "close" })
-      .map(([name, value]) => `${name}: ${value}\r\n`);
+    const lines = Object.entries({ ...headers, "Content-Length": length, Connection: "close" }).map(
+      ([name, value]) => `${name}: ${value}\r\n`,
+    );
     const head = Buffer.from(`HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`);
     const all = this.#head!.method === "HEAD" ? [head] : [head, ...pieces];
     // Simple health checks read only once, so a short response goes out in one write.
@@ -182,9 +183,11 @@ class HttpConnection implements SocketHandler {
 function parseHead(text: string): Head {
   const [first = "", ...lines] = text.split("\r\n");
   const [method = "", target = ""] = first.split(" ");
-  const headers = new Map(lines.map((line) => {
-    const colon = line.indexOf(":");
-    return [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
-  }));
+  const headers = new Map(
+    lines.map((line) => {
+      const colon = line.indexOf(":");
+      return [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
+    }),
+  );
   return { method, path: target.split("?")[0]!, headers };
 }

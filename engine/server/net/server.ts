@@ -13,8 +13,10 @@ import { RequestMemory } from "./request_memory.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 import type { MemoryBudget } from "../../core/config/broker_config_memory.ts";
 
-export interface ServerOptions<Served extends Connection>
-  extends Pick<AdmissionOptions, "config" | "heldMs" | "listeners" | "peers"> {
+export interface ServerOptions<Served extends Connection> extends Pick<
+  AdmissionOptions,
+  "config" | "heldMs" | "listeners" | "peers"
+> {
   readonly net: Net;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -25,8 +27,9 @@ export interface ServerOptions<Served extends Connection>
 }
 
 /** What handlers and metrics see of a server's memory. */
-export type ServerMemory =
-  Readonly<Pick<Server<Connection>, "budget" | "isResponseMemoryFull" | "requestMemory" | "responseBytes">>;
+export type ServerMemory = Readonly<
+  Pick<Server<Connection>, "budget" | "isResponseMemoryFull" | "requestMemory" | "responseBytes">
+>;
 
 const NEVER = -Infinity as MonotonicMs;
 

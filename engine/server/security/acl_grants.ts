@@ -68,7 +68,10 @@ export class Grants {
     const left = (this.#byPattern.get(patternOf(acl)) ?? []).filter(({ id }) => id !== acl.id);
     if (left.length === 0) this.#byPattern.delete(patternOf(acl));
     else this.#byPattern.set(patternOf(acl), left);
-    this.#note(acl, left.reduce((verdict, other) => verdict | verdictOf(other), 0));
+    this.#note(
+      acl,
+      left.reduce((verdict, other) => verdict | verdictOf(other), 0),
+    );
   }
 
   #note(pattern: Acl, verdict: Verdict): void {

@@ -83,8 +83,8 @@ export class AclIndex {
     const sides = [principal, ANY_PRINCIPAL]
       .flatMap((one) => byPrincipal?.get(one) ?? [])
       .flatMap((grants) => [grants, grants.hosts?.get(host) ?? []].flat());
-    const isAllowing = (acl: StoredAcl): boolean => acl.permissionType === Permission.ALLOW &&
-      (acl.operation === operation || acl.operation === Operation.ALL);
+    const isAllowing = (acl: StoredAcl): boolean =>
+      acl.permissionType === Permission.ALLOW && (acl.operation === operation || acl.operation === Operation.ALL);
     const isOverruled = (acl: StoredAcl): boolean =>
       sides.some((side) => includesOperation(deniedBy(side.aboutAllOf(acl)), operation));
     return sides.some(({ acls }) => acls.some((acl) => isAllowing(acl) && !isOverruled(acl)));

@@ -1,7 +1,5 @@
 import type { Acl } from "../../core/model/acl.ts";
-import {
-  CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
-} from "../../core/model/acl.ts";
+import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../core/model/acl.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -62,8 +60,7 @@ export function planAclDeletion(
   const removed = new Set<string>();
   const records: MetadataRecord[] = [];
   const results = filters.map((filter): AclDeletion => {
-    if (!isKnownFilter(filter))
-      return { ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] };
+    if (!isKnownFilter(filter)) return { ...refused(ErrorCode.INVALID_REQUEST, "Unknown filter."), deleted: [] };
     const deleted = findAcls(image, filter, lookup);
     for (const { id } of deleted) {
       if (removed.has(id)) continue;
@@ -77,11 +74,7 @@ export function planAclDeletion(
 }
 
 /** DescribeAcls (29). */
-export function findAcls(
-  image: MetadataImage,
-  filter: AclFilter,
-  lookup: AclLookup = new AclLookup(),
-): StoredAcl[] {
+export function findAcls(image: MetadataImage, filter: AclFilter, lookup: AclLookup = new AclLookup()): StoredAcl[] {
   // MATCH also finds the wildcard and prefixes, which are stored under other names.
   const name = filter.patternTypeFilter === PatternType.MATCH ? null : filter.resourceNameFilter;
   return [...lookup.candidates(image, name, filter.principalFilter)].filter((acl) => matches(filter, acl));
@@ -131,9 +124,7 @@ function matchesPattern({ patternTypeFilter, resourceNameFilter: name }: AclFilt
       return name === null || name === resourceName;
     case PatternType.MATCH:
       if (name === null || name === resourceName) return true;
-      return patternType === PatternType.LITERAL
-        ? resourceName === WILDCARD
-        : name.startsWith(resourceName);
+      return patternType === PatternType.LITERAL ? resourceName === WILDCARD : name.startsWith(resourceName);
     default:
       return patternTypeFilter === patternType && (name === null || name === resourceName);
   }

@@ -92,10 +92,9 @@ export class Authorizer {
   tellDenied({ host, principal }: ClientIdentity, operation: Operation, type: ResourceType, name: string): void {
     const shown = name.length > LOGGED_LENGTH_MAX ? `${name.slice(0, LOGGED_LENGTH_MAX)}...` : name;
     const about = `${NAMES_OF_TYPES.get(type)} ${shown}`;
-    this.#logger.info(
-      `denied: ${principal} is not authorized to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`,
-      { host },
-    );
+    this.#logger.info(`denied: ${principal} is not authorized to ${NAMES_OF_OPERATIONS.get(operation)} ${about}`, {
+      host,
+    });
   }
 }
 

@@ -51,12 +51,14 @@ const SWEPT_TOKENS_MAX = 10_000;
 export function tokenSettings(config: Pick<BrokerConfig, "effectiveText">): TokenSettings | null {
   const text = (name: string) => config.effectiveText(`delegation.token.${name}`);
   const secret = text("secret.key") ?? "";
-  return secret === "" ? null : {
-    secret,
-    lifetimeMsMax: Number(text("max.lifetime.ms")),
-    periodMsMax: Number(text("expiry.time.ms")),
-    sweepMs: Number(text("expiry.check.interval.ms")),
-  };
+  return secret === ""
+    ? null
+    : {
+        secret,
+        lifetimeMsMax: Number(text("max.lifetime.ms")),
+        periodMsMax: Number(text("expiry.time.ms")),
+        sweepMs: Number(text("expiry.check.interval.ms")),
+      };
 }
 
 /** HMACs are cached because requests identify a token only by its HMAC, so a lookup scans all tokens. */

@@ -6,8 +6,7 @@ import type { SaslExchange, SaslStep } from "./sasl_exchange.ts";
 
 /** The error challenge, which the client acknowledges with one byte before authentication fails (RFC 7628). */
 const INVALID_TOKEN = Buffer.from('{"status":"invalid_token"}');
-const REASON =
-  "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
+const REASON = "Authentication failed during authentication due to invalid credentials with SASL mechanism OAUTHBEARER";
 
 export type Signers = Pick<Jwks, "hasSigned" | "refresh">;
 

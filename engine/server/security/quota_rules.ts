@@ -65,9 +65,14 @@ export class QuotaRules {
     const both = JSON.stringify([user, clientId]);
     const [ofUser, ofClient] = [JSON.stringify([user]), JSON.stringify([null, clientId])];
     const candidates: readonly (readonly [user: Side, clientId: Side, sharedBy: string])[] = [
-      [user, clientId, both], [user, null, both], [user, undefined, ofUser],
-      [null, clientId, both], [null, null, both], [null, undefined, ofUser],
-      [undefined, clientId, ofClient], [undefined, null, ofClient],
+      [user, clientId, both],
+      [user, null, both],
+      [user, undefined, ofUser],
+      [null, clientId, both],
+      [null, null, both],
+      [null, undefined, ofUser],
+      [undefined, clientId, ofClient],
+      [undefined, null, ofClient],
     ];
     for (const [userSide, clientSide, sharedBy] of candidates) {
       const limit = this.#limits.get(ruleKey(kind, userSide, clientSide, undefined));

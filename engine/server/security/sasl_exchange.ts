@@ -10,22 +10,22 @@ import { readClientFinal, readClientFirst } from "../../core/model/scram_message
 export type SaslStep =
   | { readonly kind: "goesOn"; readonly token: Uint8Array }
   | {
-    readonly kind: "done";
-    readonly token: Uint8Array;
-    readonly user: string;
-    /** The token's owner, if `user` is the id of a delegation token. */
-    readonly owner?: Principal;
-    /** When the credential was issued, by the issuer's clock. */
-    readonly issuedAtMs?: number;
-    /** By the wall clock. Absent: for as long as the listener allows. */
-    readonly expiresAtMs?: number;
-  }
+      readonly kind: "done";
+      readonly token: Uint8Array;
+      readonly user: string;
+      /** The token's owner, if `user` is the id of a delegation token. */
+      readonly owner?: Principal;
+      /** When the credential was issued, by the issuer's clock. */
+      readonly issuedAtMs?: number;
+      /** By the wall clock. Absent: for as long as the listener allows. */
+      readonly expiresAtMs?: number;
+    }
   | {
-    readonly kind: "failed";
-    readonly reason: string;
-    /** Logged, but never sent to the client. */
-    readonly detail?: string;
-  };
+      readonly kind: "failed";
+      readonly reason: string;
+      /** Logged, but never sent to the client. */
+      readonly detail?: string;
+    };
 
 /** The server side of one SASL exchange. Tokens are untrusted input. */
 export interface SaslExchange {
@@ -79,11 +79,7 @@ export interface ScramCredential {
   readonly serverKey: Uint8Array;
   readonly iterations: number;
   /** Set only for delegation tokens. */
-  readonly delegation?: {
-    readonly owner: Principal;
-    readonly issuedAtMs: number;
-    readonly expiresAtMs: number;
-  };
+  readonly delegation?: { readonly owner: Principal; readonly issuedAtMs: number; readonly expiresAtMs: number };
 }
 
 /** `isToken`: the name is the id of a delegation token. */

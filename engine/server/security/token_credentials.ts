@@ -12,10 +12,7 @@ import type { ScramCredential } from "./sasl_exchange.ts";
  * Derives SCRAM credentials for delegation tokens; the password is the HMAC in base64. Derivation takes milliseconds,
  * so it runs at a token's first login and is cached for the lifetime of the token's record.
  */
-export function tokenCredentials(
-  hash: HashName,
-  settings: TokenSettings,
-): (token: StoredToken) => ScramCredential {
+export function tokenCredentials(hash: HashName, settings: TokenSettings): (token: StoredToken) => ScramCredential {
   const made = new WeakMap<StoredToken, ScramCredential>();
   return (token) => {
     const credential = made.get(token) ?? derive(hash, token, settings);

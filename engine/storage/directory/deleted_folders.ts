@@ -43,12 +43,18 @@ export class DeletedFolders {
 
   /** Renames on I/O threads. Once the renames are durable, `then` receives the folders that failed. */
   rename(topic: string, folders: readonly DoomedFolder[], then: (left: DoomedFolder[]) => void): void {
-    const renaming = this.#rename(topic, folders).then(then).finally(() => this.#renaming.delete(renaming));
+    const renaming = this.#rename(topic, folders)
+      .then(then)
+      .finally(() => this.#renaming.delete(renaming));
     this.#renaming.set(renaming, topic);
   }
 
   async #rename(topic: string, folders: readonly DoomedFolder[]): Promise<DoomedFolder[]> {
-    const { dir, environment: { disk }, logger } = this.#options;
+    const {
+      dir,
+      environment: { disk },
+      logger,
+    } = this.#options;
     const failed = (error: unknown): void => {
       if (!(error instanceof DiskFault)) throw error;
       logger.error("a deleted topic's directories remain", { topic, reason: error.message });
@@ -58,7 +64,7 @@ export class DeletedFolders {
       const { from, log, to } = folder;
       await log?.quiet();
       try {
-        if (await disk.statSoon(from) === null) {
+        if ((await disk.statSoon(from)) === null) {
           log?.closeFiles();
           continue;
         }
@@ -91,7 +97,11 @@ export class DeletedFolders {
   }
 
   async remove(path: string): Promise<void> {
-    const { environment: { disk }, logger, onLeft } = this.#options;
+    const {
+      environment: { disk },
+      logger,
+      onLeft,
+    } = this.#options;
     this.#renamed.get(path)?.closeFiles();
     this.#renamed.delete(path);
     try {

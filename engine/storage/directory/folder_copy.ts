@@ -78,7 +78,7 @@ export class FolderCopy {
 
   async #copyBytes(source: DiskFile, target: DiskFile, size: number): Promise<void> {
     const piece = new Uint8Array(Math.min(size, PIECE_BYTES));
-    for (let position = 0; position < size; ) {
+    for (let position = 0; position < size;) {
       this.#checkWanted();
       const wanted = Math.min(piece.length, size - position);
       if (!source.isResident(position, wanted)) await source.warm(position, wanted);

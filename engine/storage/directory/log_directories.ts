@@ -87,8 +87,11 @@ export class LogDirectories {
     this.hasNewDirectory = this.#holders.some(({ directory }) => directory.partitionCount === 0);
     if (isFirstApart) this.#checkApart();
     this.#findDoubles();
-    this.#lost = new Set(members.flatMap(({ directory }) => [...directory.lostFolders]).filter((name) =>
-      !members.some(({ directory, disk }) => disk.exists(`${directory.dir}/${name}`))));
+    this.#lost = new Set(
+      members
+        .flatMap(({ directory }) => [...directory.lostFolders])
+        .filter((name) => !members.some(({ directory, disk }) => disk.exists(`${directory.dir}/${name}`))),
+    );
   }
 
   #checkApart(): void {
@@ -148,10 +151,12 @@ export class LogDirectories {
 
   /** Deletes the copies of moves that the last run left unfinished. Returns their partitions and destinations. */
   async clearArrivals(): Promise<(PartitionName & { readonly dir: string })[]> {
-    const cleared = await Promise.all(this.#working().map(async (directory) => {
-      const { dir } = directory;
-      return (await directory.clearArrivals()).map(({ partition, topic }) => ({ topic, partition, dir }));
-    }));
+    const cleared = await Promise.all(
+      this.#working().map(async (directory) => {
+        const { dir } = directory;
+        return (await directory.clearArrivals()).map(({ partition, topic }) => ({ topic, partition, dir }));
+      }),
+    );
     return cleared.flat();
   }
 
@@ -162,7 +167,8 @@ export class LogDirectories {
     if (named !== undefined && this.#isMissing(named)) return named;
     if (this.#holders.length === 1) return this.#holders[0]!.id!; // nothing to remember for each partition
     const name = partitionDirectoryName(topic, partition);
-    const member = this.#holders.find(({ id }) => id === named) ??
+    const member =
+      this.#holders.find(({ id }) => id === named) ??
       this.#members.find(({ expected }) => expected.has(name)) ??
       this.#emptiest();
     for (const { expected } of this.#members) expected.delete(name);
@@ -181,8 +187,7 @@ export class LogDirectories {
   #emptiest(): Member {
     const working = this.#holders.filter(({ disk }) => disk.fault === null);
     const size = ({ directory, expected }: Member) => directory.partitionCount + expected.size;
-    return (working.length > 0 ? working : this.#holders).reduce((best, one) =>
-      (size(one) < size(best) ? one : best));
+    return (working.length > 0 ? working : this.#holders).reduce((best, one) => (size(one) < size(best) ? one : best));
   }
 
   /** The ids of directories whose disk has latched. */
@@ -302,9 +307,8 @@ export class LogDirectories {
     const member = this.#members.find((one) => one.id === id);
     if (member === undefined) {
       const name = partitionDirectoryName(topic, partition);
-      const advice = this.#leftOut.length > 0
-        ? "restart when its disk is repaired"
-        : "name it in log.dirs, or delete the topic";
+      const advice =
+        this.#leftOut.length > 0 ? "restart when its disk is repaired" : "name it in log.dirs, or delete the topic";
       const why = `${name} is in the directory ${id}, which is missing`;
       throw new DataDirectoryError("DAMAGED", `${why}: ${advice}`);
     }
@@ -383,8 +387,9 @@ export class LogDirectories {
 
   /** `othersClosed` applies only to the first directory, whose metadata log is closed separately. */
   async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
-    const closed = await Promise.all(this.#directories().map((directory) =>
-      directory.close(brokerEpoch, othersClosed || directory !== this.#first)));
+    const closed = await Promise.all(
+      this.#directories().map((directory) => directory.close(brokerEpoch, othersClosed || directory !== this.#first)),
+    );
     return closed.every((isClean) => isClean);
   }
 
@@ -440,11 +445,7 @@ function areTwins(one: MemberDirectory, other: MemberDirectory, name: string): b
 }
 
 /** Releases every directory, even if one throws, then rethrows the first error. */
-export function abandonAll(
-  directories: readonly LogDirectory[],
-  isUnchanged: boolean,
-  keepsPageCache = false,
-): void {
+export function abandonAll(directories: readonly LogDirectory[], isUnchanged: boolean, keepsPageCache = false): void {
   let first: unknown = null;
   for (const directory of directories) {
     try {

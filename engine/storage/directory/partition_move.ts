@@ -58,7 +58,10 @@ export class PartitionMove {
     const { clock, from, log, random, to } = options;
     const name = suffixedDirectoryName(log.topic, log.partition, "future", random.uuid());
     this.#folder = `${to.directory.dir}/${name}`;
-    const [source, target] = [{ disk: from.disk, path: log.dir }, { disk: to.disk, path: this.#folder }];
+    const [source, target] = [
+      { disk: from.disk, path: log.dir },
+      { disk: to.disk, path: this.#folder },
+    ];
     this.#copy = new FolderCopy(source, target, clock, () => this.#check());
   }
 
@@ -96,7 +99,10 @@ export class PartitionMove {
 
   /** Whether the log has been neither deleted nor replaced. */
   #isThere(): boolean {
-    const { from: { directory }, log } = this.#options;
+    const {
+      from: { directory },
+      log,
+    } = this.#options;
     return directory.findLog(log.topic, log.partition) === log;
   }
 

@@ -91,7 +91,13 @@ export class Repairer {
   }
 
   async #attend(finding: Finding): Promise<void> {
-    const { changed, environment: { clock }, find, findings, rescan } = this.#options;
+    const {
+      changed,
+      environment: { clock },
+      find,
+      findings,
+      rescan,
+    } = this.#options;
     const { entry, log } = finding.target;
     const isThere = find(entry.topic, entry.partition) === entry;
     // The log is being truncated or moved, and is rescanned once it is open.
@@ -119,12 +125,17 @@ export class Repairer {
     const fields = { topic: log.topic, partition: log.partition, from: range.from, to: range.to - 1 };
     const pace = new CleaningPace(clock, new CleaningBudget(clock, bytesPerSecond()));
     try {
-      const how = await cleaner.exclusively(log, pace, () => repairRange({
-        ...this.#options, log, range, pace,
-        file: finding.target.file!,
-        sources: source.copiesOf?.(log) ?? [],
-        highWatermark: () => source.highWatermarkOf(log),
-      }));
+      const how = await cleaner.exclusively(log, pace, () =>
+        repairRange({
+          ...this.#options,
+          log,
+          range,
+          pace,
+          file: finding.target.file!,
+          sources: source.copiesOf?.(log) ?? [],
+          highWatermark: () => source.highWatermarkOf(log),
+        }),
+      );
       this.#repairs++;
       if (how === "patched") findings.repaired(finding, range);
       else findings.forget(finding);

@@ -77,13 +77,19 @@ export class Scrubber {
   #readBytes = 0;
 
   constructor(options: ScrubberOptions, settings: ScrubSettings) {
-    const { checkpoints, environment: { clock }, logger } = options;
+    const {
+      checkpoints,
+      environment: { clock },
+      logger,
+    } = options;
     this.#options = options;
     this.#settings = settings;
     this.#lifetime = new Lifetime(clock);
     this.#slices = new SlicedWork(clock);
-    this.#findings = new Findings(logger, ({ log, partition, topic }) =>
-      log?.logStartOffset ?? checkpoints.of(topic, partition).logStartOffset);
+    this.#findings = new Findings(
+      logger,
+      ({ log, partition, topic }) => log?.logStartOffset ?? checkpoints.of(topic, partition).logStartOffset,
+    );
   }
 
   get hasDamage(): boolean {
@@ -99,7 +105,8 @@ export class Scrubber {
   *problems(): Generator<Problem, void, undefined> {
     yield* this.#findings.problems();
     if (fitsInterval(this.#settings, this.#totalBytes)) return;
-    const reason = `the scrub cannot read ${this.#totalBytes} bytes within log.scrub.interval.ms: ` +
+    const reason =
+      `the scrub cannot read ${this.#totalBytes} bytes within log.scrub.interval.ms: ` +
       "raise that, or log.scrub.max.bytes.per.second";
     yield { kind: "config_not_in_force", reason, path: this.#options.dir };
   }
@@ -114,7 +121,8 @@ export class Scrubber {
 
   start(source: PartitionSource): void {
     this.#repairer = new Repairer({
-      ...this.#options, source,
+      ...this.#options,
+      source,
       findings: this.#findings,
       bytesPerSecond: () => repairRate(this.#settings),
       rescan: (place) => this.#rescan(place),
@@ -131,7 +139,11 @@ export class Scrubber {
    * Then the repair begins. Rejects with a DiskFault or a KafkaError.
    */
   async truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
-    const { dir, environment: { disk }, find } = this.#options;
+    const {
+      dir,
+      environment: { disk },
+      find,
+    } = this.#options;
     const { partition, topic } = log;
     const entry = find(topic, partition);
     const target = entry?.log === log ? targetAt(disk, dir, entry, offset) : null;
@@ -154,7 +166,10 @@ export class Scrubber {
   }
 
   async #run(): Promise<void> {
-    const { dir, environment: { clock, disk } } = this.#options;
+    const {
+      dir,
+      environment: { clock, disk },
+    } = this.#options;
     let restedFromMs = clock.monotonicMs();
     let restMsMax = START_DELAY_MS_MAX;
     this.#guarded(() => (this.#note = readScrubNote(disk, dir)));
@@ -194,14 +209,18 @@ export class Scrubber {
   }
 
   async #pass(): Promise<void> {
-    const { dir, environment: { clock }, logger } = this.#options;
+    const {
+      dir,
+      environment: { clock },
+      logger,
+    } = this.#options;
     const resumeAt = this.#note.next;
     const startedMs = resumeAt === null ? clock.wallMs() : this.#note.startedMs;
     const entries = [...this.#options.entries()].sort(compareNames);
     await this.#measure(entries);
     for (const entry of entries) {
       const order = resumeAt === null ? 1 : compareNames(entry, resumeAt);
-      let offset: Offset | null = order < 0 ? null : order === 0 ? resumeAt!.offset : 0 as Offset;
+      let offset: Offset | null = order < 0 ? null : order === 0 ? resumeAt!.offset : (0 as Offset);
       while (offset !== null && !this.#isPaused) {
         const next: LogPlace = { topic: entry.topic, partition: entry.partition, offset };
         this.#note = { ...this.#note, startedMs, next };
@@ -218,11 +237,19 @@ export class Scrubber {
   }
 
   async #measure(entries: readonly ScrubEntry[]): Promise<void> {
-    const { dir, environment: { disk } } = this.#options;
+    const {
+      dir,
+      environment: { disk },
+    } = this.#options;
     let totalBytes = 0;
-    await this.#slices.run(entries, (entry) => this.#guarded(() => {
-      for (const size of segmentSizes(disk, dir, entry)) totalBytes += SEGMENT_COST_BYTES + size;
-    }), MEASURE_PAUSE_MS);
+    await this.#slices.run(
+      entries,
+      (entry) =>
+        this.#guarded(() => {
+          for (const size of segmentSizes(disk, dir, entry)) totalBytes += SEGMENT_COST_BYTES + size;
+        }),
+      MEASURE_PAUSE_MS,
+    );
     this.#totalBytes = totalBytes;
   }
 
@@ -238,7 +265,11 @@ export class Scrubber {
 
   /** Verifies the segment that holds `offset`. Returns the next offset to scan, or null when the log is done. */
   async #scrubSegment(entry: ScrubEntry, offset: Offset, rate: () => number): Promise<Offset | null> {
-    const { dir, environment: { disk }, find } = this.#options;
+    const {
+      dir,
+      environment: { disk },
+      find,
+    } = this.#options;
     if (find(entry.topic, entry.partition) !== entry) return null;
     const target = this.#guarded(() => targetAt(disk, dir, entry, offset));
     if (target === null) return null;
@@ -266,7 +297,7 @@ export class Scrubber {
     let paidAtMs = clock.monotonicMs();
     const pay = async (): Promise<void> => {
       const passedMs = clock.monotonicMs() - paidAtMs;
-      if (rate() > 0) await this.#lifetime.sleep(Math.max(0, owedBytes * 1000 / rate() - passedMs));
+      if (rate() > 0) await this.#lifetime.sleep(Math.max(0, (owedBytes * 1000) / rate() - passedMs));
       paidAtMs = clock.monotonicMs();
       owedBytes = 0;
       if (this.#lifetime.isStopped || rate() === 0 || !this.#isCurrent(target)) throw new ScanEnded();
@@ -292,13 +323,19 @@ export class Scrubber {
   }
 
   #saveNote(): void {
-    const { dir, environment: { clock, disk } } = this.#options;
+    const {
+      dir,
+      environment: { clock, disk },
+    } = this.#options;
     this.#notedAtMs = clock.monotonicMs();
     const damaged = [...this.#note.damaged, ...this.#findings.all.map(placeOf)];
     const steps = writeScrubNote(disk, dir, { ...this.#note, damaged });
-    void attempt(() => this.#noteWrites.run(steps), (error) => {
-      if (!(error instanceof DiskFault)) throw error; // a restart repeats more of the pass
-    });
+    void attempt(
+      () => this.#noteWrites.run(steps),
+      (error) => {
+        if (!(error instanceof DiskFault)) throw error; // a restart repeats more of the pass
+      },
+    );
   }
 
   #guarded<Result>(action: () => Result): Result | null {

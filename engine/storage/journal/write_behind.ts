@@ -69,7 +69,10 @@ export class WriteBehind implements TailHolder, TailOwner {
   }
 
   *problems(): Generator<Problem, void, undefined> {
-    for (const { fault, file: { path } } of this.#tails.values()) {
+    for (const {
+      fault,
+      file: { path },
+    } of this.#tails.values()) {
       if (fault instanceof DiskFault) yield { kind: "segment_not_written", reason: fault.message, path };
     }
   }

@@ -29,8 +29,8 @@ export function planCopy(
   const magic = records[0]![batch.MAGIC_AT] ?? -1;
   if (magic === 0 || magic === 1) {
     const message = joined(records, totalBytes(records));
-    const isIntact = legacyBytesOf(message, 0, message.length) === message.length &&
-      isLegacyMessage(message, 0, message.length);
+    const isIntact =
+      legacyBytesOf(message, 0, message.length) === message.length && isLegacyMessage(message, 0, message.length);
     if (!isIntact) return refusal(ErrorCode.CORRUPT_MESSAGE, `not a valid message of format ${magic}`);
     describeMessage(message, scan, logEndOffset);
   } else {

@@ -47,7 +47,10 @@ export class EpochMender {
 
   /** Returns the correct epoch of the batch at `position`, and repairs the header on disk if it differs. */
   mend(file: DiskFile, scan: RunScan, row: number, position: number): LeaderEpoch {
-    const { environment: { hasPeers }, isMetadata } = this.#options;
+    const {
+      environment: { hasPeers },
+      isMetadata,
+    } = this.#options;
     const before = this.#before;
     const own = scan.leaderEpoch[row]! as LeaderEpoch;
     const lastOffset = scan.lastOffset[row]! as Offset;
@@ -86,7 +89,10 @@ export class EpochMender {
 
   /** Returns null unless a batch with offsets above `lastOffset` starts at `position`. */
   #claimsAt(file: DiskFile, position: number, lastOffset: Offset): EpochClaims | null {
-    const { environment: { scanner }, stored } = this.#options;
+    const {
+      environment: { scanner },
+      stored,
+    } = this.#options;
     scanner.start(file, position, file.size());
     if (!scanner.next() || scanner.baseOffset <= lastOffset) return null;
     return { own: scanner.leaderEpoch, stored: stored.epochAt(scanner.lastOffset) };

@@ -29,15 +29,19 @@ const EPOCH_BITS = 32;
  */
 export function trueEpoch({ after, before, mayBeginEpoch, own, stored }: EpochWitnesses): number {
   if (own === stored && own >= before.own) return own; // A
-  if (stored !== NO_EPOCH && before.own === before.stored) { // B
-    const isOutvoted = own < stored
-      ? after === null || after.own >= stored
-      : after === null ? !mayBeginEpoch : after.own === after.stored;
+  if (stored !== NO_EPOCH && before.own === before.stored) {
+    // B
+    const isOutvoted =
+      own < stored
+        ? after === null || after.own >= stored
+        : after === null
+          ? !mayBeginEpoch
+          : after.own === after.stored;
     if (isOutvoted) return stored;
   }
   const highest = after?.own ?? (mayBeginEpoch || stored === NO_EPOCH ? Infinity : before.own);
   const fits = (epoch: number) => before.own <= epoch && epoch <= highest;
   if (before.own < 0 || before.own > highest || fits(own)) return own; // C
-  const near = Array.from({ length: EPOCH_BITS }, (_, bit) => own ^ 1 << bit).filter(fits);
+  const near = Array.from({ length: EPOCH_BITS }, (_, bit) => own ^ (1 << bit)).filter(fits);
   return [before.own, highest].find((epoch) => near.includes(epoch)) ?? near[0] ?? before.own; // D
 }

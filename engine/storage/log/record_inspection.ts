@@ -8,9 +8,7 @@ import { blocksOf } from "../../io/codecs/packed_blocks.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import {
-  ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT,
-} from "../../core/model/record_batch.ts";
+import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
@@ -34,10 +32,7 @@ export interface Inspection {
 const BLOCK_RATIO_MAX = 255;
 
 /** Validates a batch of any size off the event loop. Each record is limited to `recordBytesMax`. */
-export async function inspectRecords(
-  inspection: Inspection,
-  recordBytesMax: number,
-): Promise<AppendRefusal | null> {
+export async function inspectRecords(inspection: Inspection, recordBytesMax: number): Promise<AppendRefusal | null> {
   const { batch, codecs, native, scan } = inspection;
   let walk = startWalk(scan);
   const headers = recordBytesMax === Infinity ? null : new RecordHeads();
@@ -71,10 +66,7 @@ function unpackBeside({ batch, native, scan }: Inspection, walk: RecordWalk): Pr
 }
 
 /** Validates synchronously. Returns "undecided" if the batch decompresses to more than `unpackedBytesMax`. */
-export function inspectNow(
-  inspection: Inspection,
-  unpackedBytesMax: number,
-): AppendRefusal | null | "undecided" {
+export function inspectNow(inspection: Inspection, unpackedBytesMax: number): AppendRefusal | null | "undecided" {
   const { codecs, native, scan } = inspection;
   const walk = startWalk(scan);
   const codec = scan.codec as Codec;

@@ -19,18 +19,12 @@ export interface RemoteStart {
  * Populates the folder of a log without segments. The segment comes last: a crash before that leaves an empty log,
  * whose recovery drops the epochs and the snapshot. Rejects with a DiskFault.
  */
-export async function writeRemoteStart(
-  disk: Disk,
-  dir: string,
-  topicId: Uuid,
-  start: RemoteStart,
-): Promise<void> {
+export async function writeRemoteStart(disk: Disk, dir: string, topicId: Uuid, start: RemoteStart): Promise<void> {
   const { epochs, localStartOffset, producers } = start;
   await disk.makeDirectorySoon(dir);
   await disk.replaceFileLater(`${dir}/${PARTITION_METADATA_FILE}`, formatPartitionMetadata({ topicId }));
   await disk.syncDirectoryLater(dir.slice(0, dir.lastIndexOf("/")));
   await disk.replaceFileLater(`${dir}/${EPOCH_CHECKPOINT_FILE}`, formatEpochCheckpoint(epochs));
-  if (producers !== null)
-    await disk.replaceFileLater(segmentPath(dir, localStartOffset, SNAPSHOT_SUFFIX), producers);
+  if (producers !== null) await disk.replaceFileLater(segmentPath(dir, localStartOffset, SNAPSHOT_SUFFIX), producers);
   await disk.replaceFileLater(segmentPath(dir, localStartOffset, LOG_SUFFIX), new Uint8Array(0));
 }

@@ -18,9 +18,10 @@ export function enforceAndTell(
     const deleted = readableSegments.filter(({ baseOffset }) => baseOffset < firstBase);
     if (deleted.length === 0) return false;
     const { logStartOffset, partition, sizeBytes, topic } = log;
-    const limit = retentionBytes >= 0 && sizeBytes >= retentionBytes
-      ? `${kind}.bytes is ${retentionBytes}`
-      : `${kind}.ms is ${retentionMs}`;
+    const limit =
+      retentionBytes >= 0 && sizeBytes >= retentionBytes
+        ? `${kind}.bytes is ${retentionBytes}`
+        : `${kind}.ms is ${retentionMs}`;
     const reason = log.localStartOffset === startBefore ? "their records were deleted" : limit;
     const bytes = deleted.reduce((sum, { readableBytes }) => sum + readableBytes, 0);
     logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });

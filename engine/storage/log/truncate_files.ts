@@ -27,12 +27,7 @@ const SEGMENT_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFF
  * Each step is durable before the next, so a crash leaves a contiguous log that ends between the new and the old end.
  * Indexes are left for the next open, which must scan, to repair. Rejects with a DiskFault, and is safe to retry.
  */
-export async function truncateFiles(
-  disk: Disk,
-  scanner: HeaderScanner,
-  dir: string,
-  offset: Offset,
-): Promise<void> {
+export async function truncateFiles(disk: Disk, scanner: HeaderScanner, dir: string, offset: Offset): Promise<void> {
   const { segments, snapshotOffsets } = settleFiles(disk, dir);
   const holder = segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? segments[0];
   if (holder === undefined) return;

@@ -32,11 +32,7 @@ const TURN_MS = 0.5;
 let sharedScan: RunScan | null = null;
 
 /** Rejects with CORRUPT_MESSAGE unless `source` is whole batches with right checksums and rising offsets. */
-export async function verifyBatches(
-  source: ByteSource,
-  expected: ExpectedBatches,
-  clock: Clock,
-): Promise<void> {
+export async function verifyBatches(source: ByteSource, expected: ExpectedBatches, clock: Clock): Promise<void> {
   const damaged = (at: number): KafkaError =>
     new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${expected.name} is damaged at byte ${at}`);
   const turn = new Turn(clock, TURN_MS);

@@ -6,14 +6,8 @@ import type { Partition } from "./partition.ts";
 export type Deletion = "done" | "late" | "gone";
 
 /** Waits until no live replica has records below `offset`, leadership is lost, or the timeout expires. */
-export function whenDeleted(
-  clock: Clock,
-  partition: Partition,
-  offset: Offset,
-  waitMsMax: number,
-): Promise<Deletion> {
-  const outcome = (): Deletion =>
-    !partition.isLed ? "gone" : partition.lowWatermark >= offset ? "done" : "late";
+export function whenDeleted(clock: Clock, partition: Partition, offset: Offset, waitMsMax: number): Promise<Deletion> {
+  const outcome = (): Deletion => (!partition.isLed ? "gone" : partition.lowWatermark >= offset ? "done" : "late");
   const now = outcome();
   if (now !== "late" || waitMsMax <= 0) return Promise.resolve(now);
   return new Promise((resolve) => {

@@ -194,7 +194,7 @@ export class Leadership {
     let least = ends.durable;
     for (const [id, follower] of this.#followers) {
       if (follower.offset >= least) continue;
-      const counts = this.#counts(id) || this.#isNear(follower, ends) && this.#mayJoin(id, follower);
+      const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));
       if (counts) least = follower.offset;
     }
     if (least <= this.#highWatermark) return false;
@@ -210,19 +210,16 @@ export class Leadership {
       const follower = this.#followers.get(id);
       return follower === undefined ? id === this.#options.nodeId : this.#isNear(follower, ends);
     });
-    const join = [...this.#followers]
-      .filter(([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower, ends));
+    const join = [...this.#followers].filter(
+      ([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower, ends),
+    );
     if (stay.length === isr.length && join.length === 0) return null;
     for (const [id, follower] of this.#followers) {
       if (isr.includes(id) && !stay.includes(id)) follower.hasAdvanced = false;
     }
     this.#proposed = [...stay, ...join.map(([id]) => id)];
     assert(new Set(this.#proposed).size === this.#proposed.length, "a replica twice in the ISR", isr);
-    return {
-      isr: this.#proposed,
-      partitionEpoch,
-      brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1,
-    };
+    return { isr: this.#proposed, partitionEpoch, brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1 };
   }
 
   /** Called when the controller has rejected the proposal. */
@@ -233,8 +230,10 @@ export class Leadership {
   /** The ISR followers whose log covers `from`, most up to date first. */
   followersWith(from: Offset): readonly number[] {
     return [...this.#followers]
-      .filter(([id, { brokerEpoch, logStartOffset, offset }]) =>
-        this.#state.isr.includes(id) && brokerEpoch !== null && logStartOffset <= from && from <= offset)
+      .filter(
+        ([id, { brokerEpoch, logStartOffset, offset }]) =>
+          this.#state.isr.includes(id) && brokerEpoch !== null && logStartOffset <= from && from <= offset,
+      )
       .sort(([, one], [, other]) => other.offset - one.offset || other.caughtUpMs - one.caughtUpMs)
       .map(([id]) => id);
   }
@@ -284,8 +283,8 @@ export class Leadership {
     const { epochStart, lagMsMax } = this.#options;
     const hasReached = follower.offset >= this.#highWatermark && follower.offset >= epochStart;
     // Below min.insync.replicas the high watermark stands still, so it alone proves nothing.
-    const isFetching = ends.nowMs - this.#requestedAtMs(follower) <= lagMsMax &&
-      (follower.hasAdvanced || this.#isNear(follower, ends));
+    const isFetching =
+      ends.nowMs - this.#requestedAtMs(follower) <= lagMsMax && (follower.hasAdvanced || this.#isNear(follower, ends));
     return hasReached && isFetching && this.#mayJoin(id, follower);
   }
 

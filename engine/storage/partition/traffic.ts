@@ -35,7 +35,7 @@ export class TrafficTable {
 
   of(topicId: Uuid): Traffic {
     let traffic = this.#byTopic.get(topicId);
-    if (traffic === undefined) this.#byTopic.set(topicId, traffic = new Traffic());
+    if (traffic === undefined) this.#byTopic.set(topicId, (traffic = new Traffic()));
     return traffic;
   }
 

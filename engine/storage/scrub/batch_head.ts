@@ -1,9 +1,4 @@
-import {
-  isLegacyMessage,
-  legacyBytesOf,
-  legacyTimestampOf,
-  looksLegacy,
-} from "../../io/codecs/legacy_message.ts";
+import { isLegacyMessage, legacyBytesOf, legacyTimestampOf, looksLegacy } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";

@@ -74,8 +74,10 @@ function verifiedRun(request: CopyRequest, offset: Offset, bytes: Uint8Array): C
     const head = headerAt(bytes, at);
     if (head === null || at + head.sizeBytes > bytes.length) break;
     const end = at + head.sizeBytes;
-    const isTrusted = hasTrueOffset(request, head, next, at === 0, headerAt(bytes, end)) &&
-      agreesWithEpochs(log.epochs.entries, head) && hasValidChecksum(native, bytes, at, head);
+    const isTrusted =
+      hasTrueOffset(request, head, next, at === 0, headerAt(bytes, end)) &&
+      agreesWithEpochs(log.epochs.entries, head) &&
+      hasValidChecksum(native, bytes, at, head);
     if (!isTrusted) break;
     run.push({ head, bytes: bytes.subarray(at, end) });
     at = end;
@@ -98,7 +100,7 @@ function hasTrueOffset(
 ): boolean {
   // DeleteRecords can put the log start inside a batch.
   const mayStartEarlier = isFirst && expected === log.logStartOffset;
-  if (lastOffset < expected || baseOffset < expected && !mayStartEarlier) return false;
+  if (lastOffset < expected || (baseOffset < expected && !mayStartEarlier)) return false;
   if (baseOffset < to && lastOffset >= to) return false;
   const followsGap = baseOffset > expected && !isLegacy;
   if (followsGap && !isCompacted && !knowsLength) return false;

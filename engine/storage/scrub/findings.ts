@@ -48,14 +48,18 @@ export class Findings {
 
   /** The result of a scan replaces what was known of the segment. False: nothing was or is damaged there. */
   record(target: ScrubTarget, ranges: readonly DamagedRange[]): boolean {
-    const known = this.#all.find((each) =>
-      each.target.entry === target.entry && each.target.baseOffset === target.baseOffset);
+    const known = this.#all.find(
+      (each) => each.target.entry === target.entry && each.target.baseOffset === target.baseOffset,
+    );
     if (known !== undefined) this.forget(known);
     if (ranges.length === 0) return known !== undefined;
     const finding: Finding = { target, ranges, obstacle: null, retryAtMs: 0, retryDelayMs: 0 };
     this.#all = [...this.#all, finding];
     this.#publish(target.log);
-    const { entry: { partition, topic }, path } = target;
+    const {
+      entry: { partition, topic },
+      path,
+    } = target;
     for (const range of this.liveRanges(finding)) {
       if (known?.ranges.some(({ from }) => from === range.from) === true) continue;
       this.#logger.error("a log is damaged", { topic, partition, reason: damageText(path, range) });
@@ -84,7 +88,13 @@ export class Findings {
 
   *problems(): Generator<Problem, void, undefined> {
     for (const finding of this.#all) {
-      const { obstacle, target: { entry: { partition, topic }, path } } = finding;
+      const {
+        obstacle,
+        target: {
+          entry: { partition, topic },
+          path,
+        },
+      } = finding;
       for (const range of this.liveRanges(finding)) {
         const reason = damageText(path, range) + (obstacle === null ? "" : `; not repaired: ${obstacle}`);
         yield { kind: "log_damaged", reason, topic, partition, path };
@@ -94,12 +104,18 @@ export class Findings {
 
   #publish(log: Log | null): void {
     if (log === null) return;
-    const damage = this.#all.filter(({ target }) => target.log === log)
+    const damage = this.#all
+      .filter(({ target }) => target.log === log)
       .map(({ ranges, target }) => ({ file: target.file!, ranges }));
     log.damage.report(damage);
   }
 }
 
-export function placeOf({ ranges, target: { entry: { partition, topic } } }: Finding): LogPlace {
+export function placeOf({
+  ranges,
+  target: {
+    entry: { partition, topic },
+  },
+}: Finding): LogPlace {
   return { topic, partition, offset: ranges[0]!.from };
 }

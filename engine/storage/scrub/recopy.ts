@@ -59,8 +59,7 @@ export async function recopySegment(task: RecopyTask): Promise<void> {
   if (damaged === undefined) throw new CleaningAborted("the damaged segment is gone");
   if (!isCompacted) return replace(task, damaged, null);
   const upTo = Math.max(task.highWatermark(), damaged.nextOffset);
-  const segments = log.sealedSegments
-    .filter(({ nextOffset }) => nextOffset > log.logStartOffset && nextOffset <= upTo);
+  const segments = log.sealedSegments.filter(({ nextOffset }) => nextOffset > log.logStartOffset && nextOffset <= upTo);
   const open: OpenTransactions = new Map();
   let openAtDamage = open;
   for (const segment of segments) {
@@ -127,7 +126,8 @@ function copyTransactionIndex(old: SealedSegment, output: CleanedOutput): void {
 async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenerator<readonly CopiedBatch[]> {
   const { fallbacks, isCompacted, log, primary } = task;
   const runs = copyBatches({
-    log, primary,
+    log,
+    primary,
     native: scans(),
     from: Math.max(segment.baseOffset, log.logStartOffset) as Offset,
     to: segment.nextOffset,
@@ -180,6 +180,6 @@ function abortedBy(open: OpenTransactions, { bytes, head }: CopiedBatch): Aborte
   const isAbort = endTransactionMarker(bytes, 0, bytes.length)?.isAbort === true;
   if (firstOffset === undefined || !isAbort) return null;
   // A Map keeps the order of insertion, so its first value is the oldest open transaction.
-  const lastStableOffset = open.values().next().value ?? (head.lastOffset + 1) as Offset;
+  const lastStableOffset = open.values().next().value ?? ((head.lastOffset + 1) as Offset);
   return { producerId, firstOffset, lastOffset: head.lastOffset, lastStableOffset };
 }

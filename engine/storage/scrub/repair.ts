@@ -35,7 +35,12 @@ type Origin = Pick<CopyRequest, "primary" | "fallbacks">;
  * DiskFault.
  */
 export async function repairRange(task: RepairTask): Promise<Repair> {
-  const { environment: { disk }, file, log, pace } = task;
+  const {
+    environment: { disk },
+    file,
+    log,
+    pace,
+  } = task;
   const isCompacted = mayHaveGaps(task);
   const sources = task.sources.map((source) => paced(source, pace));
   const guard = (): void => {
@@ -44,11 +49,12 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
     throw new CleaningAborted("the log changed during its repair");
   };
   let failure = new NoGoodCopy("no other replica is in service");
-  const attempt = async (work: Promise<boolean>): Promise<boolean | null> => work.catch((error: unknown) => {
-    if (!(error instanceof NoGoodCopy)) throw error;
-    failure = error;
-    return null;
-  });
+  const attempt = async (work: Promise<boolean>): Promise<boolean | null> =>
+    work.catch((error: unknown) => {
+      if (!(error instanceof NoGoodCopy)) throw error;
+      failure = error;
+      return null;
+    });
   const differing: Origin[] = [];
   for (const primary of sources) {
     const origin = { primary, fallbacks: sources.filter((each) => each !== primary) };
@@ -58,7 +64,7 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
   }
   for (const origin of differing) {
     guard();
-    if (await attempt(recopy(task, origin)) === true) return "recopied";
+    if ((await attempt(recopy(task, origin))) === true) return "recopied";
   }
   throw failure;
 }

@@ -24,7 +24,7 @@ export const SEGMENT_COST_BYTES = 64 * 1024;
 
 /** The lowest rate at which a pass over `totalBytes` ends well within the interval. */
 export function scrubRate({ bytesPerSecondMax, intervalMs }: ScrubSettings, totalBytes: number): number {
-  const needed = totalBytes * 1000 / Math.max(1, intervalMs * INTERVAL_SHARE);
+  const needed = (totalBytes * 1000) / Math.max(1, intervalMs * INTERVAL_SHARE);
   return Math.min(bytesPerSecondMax, Math.max(BYTES_PER_SECOND_MIN, needed));
 }
 
@@ -34,5 +34,5 @@ export function repairRate({ bytesPerSecondMax }: ScrubSettings): number {
 }
 
 export function fitsInterval({ bytesPerSecondMax, intervalMs }: ScrubSettings, totalBytes: number): boolean {
-  return intervalMs < 0 || totalBytes * 1000 / bytesPerSecondMax <= intervalMs;
+  return intervalMs < 0 || (totalBytes * 1000) / bytesPerSecondMax <= intervalMs;
 }

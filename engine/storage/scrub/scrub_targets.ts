@@ -42,13 +42,18 @@ export function targetAt(disk: Disk, dir: string, entry: ScrubEntry, offset: Off
 function closedTargetAt(disk: Disk, dir: string, entry: ScrubEntry, offset: Offset): ScrubTarget | null {
   const folder = folderOf(dir, entry);
   const bases = closedBases(disk, folder, entry);
-  const index = Math.max(0, bases.findLastIndex((base) => base <= offset));
+  const index = Math.max(
+    0,
+    bases.findLastIndex((base) => base <= offset),
+  );
   const baseOffset = bases[index];
   if (baseOffset === undefined) return null;
   const path = segmentPath(folder, baseOffset, LOG_SUFFIX);
   const epochs = parseEpochCheckpoint(disk.readAll(`${folder}/${EPOCH_CHECKPOINT_FILE}`) ?? new Uint8Array());
   return {
-    entry, path, baseOffset,
+    entry,
+    path,
+    baseOffset,
     log: null,
     file: null,
     isActive: index === bases.length - 1,

@@ -34,11 +34,7 @@ const BAD_BLOCK_CODES: ReadonlySet<string> = new Set(["EIO", "EBADMSG", "ENODATA
  * Verifies every batch of a segment. After damage, it searches byte by byte for the next valid batch, so a
  * range covers no more than what is lost. Rejects as `read` does, except for bad blocks, which are damage.
  */
-export function scanSegment(
-  native: Scans,
-  target: ScanTarget,
-  read: ReadBytes,
-): Promise<readonly DamagedRange[]> {
+export function scanSegment(native: Scans, target: ScanTarget, read: ReadBytes): Promise<readonly DamagedRange[]> {
   return new SegmentScan(native, target, read).run();
 }
 
@@ -64,9 +60,9 @@ class SegmentScan {
     const tracker = this.#tracker;
     for (let position = 0; position < this.#sizeBytes;) {
       const headerBytes = Math.min(BATCH_HEADER_BYTES, this.#sizeBytes - position);
-      if (!this.#has(position, headerBytes) && !await this.#load(position, headerBytes)) {
+      if (!this.#has(position, headerBytes) && !(await this.#load(position, headerBytes))) {
         this.#noteDamage(position, "the file ends early");
-        position += DIRECT_BLOCK_BYTES - position % DIRECT_BLOCK_BYTES;
+        position += DIRECT_BLOCK_BYTES - (position % DIRECT_BLOCK_BYTES);
         continue;
       }
       const header = headerAt(this.#window, position - this.#windowStart);
@@ -97,14 +93,14 @@ class SegmentScan {
   /** Reads in chunks, because a corrupt length may claim a gigabyte. */
   async #loadAndVerify(header: BatchHeader, position: number): Promise<boolean> {
     if (header.isLegacy) {
-      if (header.sizeBytes > LEGACY_BYTES_MAX || !await this.#load(position, header.sizeBytes)) return false;
+      if (header.sizeBytes > LEGACY_BYTES_MAX || !(await this.#load(position, header.sizeBytes))) return false;
       return this.#isValid(header, position);
     }
     const expected = crcOf(this.#window, position - this.#windowStart);
     const end = position + header.sizeBytes;
     let crc = 0;
     for (let at = position + ATTRIBUTES_AT; at < end;) {
-      if (!this.#has(at, 1) && !await this.#load(at, 1)) return false;
+      if (!this.#has(at, 1) && !(await this.#load(at, 1))) return false;
       const upTo = Math.min(end, this.#windowStart + this.#window.length);
       crc = this.#native.crc32c(this.#window, at - this.#windowStart, upTo - this.#windowStart, crc);
       at = upTo;

@@ -32,8 +32,11 @@ export function readScrubNote(disk: Disk, dir: string): ScrubNote {
   try {
     const text = new TextDecoder().decode(bytes);
     const { completedMs, damaged, next, startedMs } = JSON.parse(text) as ScrubNote;
-    const isWhole = Number.isFinite(startedMs) && Number.isFinite(completedMs) &&
-      (next === null || isPlace(next)) && damaged.every(isPlace);
+    const isWhole =
+      Number.isFinite(startedMs) &&
+      Number.isFinite(completedMs) &&
+      (next === null || isPlace(next)) &&
+      damaged.every(isPlace);
     return isWhole ? { startedMs, completedMs, next, damaged } : NO_SCRUB_NOTE;
   } catch {
     return NO_SCRUB_NOTE;

@@ -129,9 +129,7 @@ export class BucketPlace implements BackupPlace {
   async remove(keys: readonly string[]): Promise<void> {
     for (let at = 0; at < keys.length; at += CALLS_AT_ONCE) {
       this.#requireLock();
-      await Promise.all(
-        keys.slice(at, at + CALLS_AT_ONCE).map((key) => this.#objects.remove(this.#prefix + key)),
-      );
+      await Promise.all(keys.slice(at, at + CALLS_AT_ONCE).map((key) => this.#objects.remove(this.#prefix + key)));
     }
   }
 

@@ -39,9 +39,7 @@ export class FolderPlace implements BackupPlace {
   #keysBelow(folder: string): string[] {
     return this.#disk
       .listEntries(this.#path(folder))
-      .flatMap(({ isDirectory, name }) =>
-        isDirectory ? this.#keysBelow(`${folder}/${name}`) : `${folder}/${name}`,
-      );
+      .flatMap(({ isDirectory, name }) => (isDirectory ? this.#keysBelow(`${folder}/${name}`) : `${folder}/${name}`));
   }
 
   sizeOf(key: string): Promise<number> {
@@ -73,8 +71,7 @@ export class FolderPlace implements BackupPlace {
         const file = disk.file(path);
         await file.sync().finally(() => file.close());
       }
-      for (const dir of new Set([...paths.map(folderOf), this.#path("chunks"), this.name]))
-        disk.syncDirectory(dir);
+      for (const dir of new Set([...paths.map(folderOf), this.#path("chunks"), this.name])) disk.syncDirectory(dir);
     }
     disk.replaceFile(this.#path(key), bytes);
   }

@@ -2,7 +2,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Disk } from "../../io/disk.ts";
 import * as checkpoint from "../../storage/log/checkpoint_file.ts";
 import {
-  METADATA_LOG_DIRECTORY, ZNODE_LOG_DIRECTORY, parsePartitionDirectory,
+  METADATA_LOG_DIRECTORY,
+  ZNODE_LOG_DIRECTORY,
+  parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
@@ -38,7 +40,7 @@ export class LiveNode {
     if (unformatted !== undefined) {
       throw new UsageError(`${unformatted} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
     }
-    const folders = [METADATA_LOG_DIRECTORY, ...isZooKeeperAlone(disk, paths) ? [ZNODE_LOG_DIRECTORY] : []];
+    const folders = [METADATA_LOG_DIRECTORY, ...(isZooKeeperAlone(disk, paths) ? [ZNODE_LOG_DIRECTORY] : [])];
     const first = paths.find((path) => folders.some((name) => hasMetadataFiles(disk, `${path}/${name}`)));
     if (first === undefined) {
       throw new UsageError(`${paths.join(", ")}: no metadata log: name all data directories of the node`);
@@ -46,14 +48,17 @@ export class LiveNode {
     const meta = inspectDirectory(disk, first, { clusterId: null, nodeId: null }).meta!;
     this.clusterId = meta.clusterId!;
     this.nodeId = meta.nodeId!;
-    this.directories = [...new Set([first, ...paths])].map((path) =>
-      ({ path, id: inspectDirectory(disk, path, meta).meta!.directoryId }));
+    this.directories = [...new Set([first, ...paths])].map((path) => ({
+      path,
+      id: inspectDirectory(disk, path, meta).meta!.directoryId,
+    }));
   }
 
   /** Throws UsageError when the node has partitions in a directory that was not named. */
   requireAll(image: MetadataImage): void {
-    const missing = (image.brokers.get(this.nodeId)?.logDirs ?? [])
-      .filter((id) => !this.directories.some((directory) => directory.id === id));
+    const missing = (image.brokers.get(this.nodeId)?.logDirs ?? []).filter(
+      (id) => !this.directories.some((directory) => directory.id === id),
+    );
     for (const { name, partitions } of image.topics()) {
       if (!partitions.some(({ directories }) => directories.some((id) => missing.includes(id)))) continue;
       throw new UsageError(`topic ${name} has partitions in another directory: name all of log.dirs`);
@@ -96,13 +101,14 @@ export class LiveNode {
   }
 
   #folders(): Place[] {
-    return this.directories.flatMap(({ path }) => this.disk.listEntries(path)).flatMap((entry) => {
-      const isLog = entry.isDirectory &&
-        ![METADATA_LOG_DIRECTORY, ZNODE_LOG_DIRECTORY].includes(entry.name);
-      const name = isLog ? parsePartitionDirectory(entry.name) : null;
-      if (name?.kind !== "live" && name?.kind !== "future") return [];
-      return { topic: name.topic, partition: name.partition };
-    });
+    return this.directories
+      .flatMap(({ path }) => this.disk.listEntries(path))
+      .flatMap((entry) => {
+        const isLog = entry.isDirectory && ![METADATA_LOG_DIRECTORY, ZNODE_LOG_DIRECTORY].includes(entry.name);
+        const name = isLog ? parsePartitionDirectory(entry.name) : null;
+        if (name?.kind !== "live" && name?.kind !== "future") return [];
+        return { topic: name.topic, partition: name.partition };
+      });
   }
 }
 

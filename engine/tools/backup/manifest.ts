@@ -112,10 +112,12 @@ export function parseManifest(path: string, bytes: Uint8Array): Manifest {
 
 /** Prevents path traversal, since these names are used in file paths. */
 function hasPlainNames(manifest: Manifest): boolean {
-  return filesOf(manifest).every(({ name }) => !name.includes("/")) &&
+  return (
+    filesOf(manifest).every(({ name }) => !name.includes("/")) &&
     manifest.logs.every((log) => topicNameInvalidReason(log.topic) === null) &&
     manifest.logs.every((log) => Number.isInteger(log.partition)) &&
-    chunksOf(manifest).every(({ hash }) => /^[0-9a-f]{64}$/.test(hash));
+    chunksOf(manifest).every(({ hash }) => /^[0-9a-f]{64}$/.test(hash))
+  );
 }
 
 function raftLogsOf({ metadata, znodes }: Manifest): SavedMetadata[] {

@@ -39,7 +39,10 @@ export class Repository {
   /** Oldest first. */
   async ids(): Promise<number[]> {
     const keys = await this.#place.list("manifests");
-    return keys.flatMap((key) => MANIFEST_KEY.exec(key)?.[1] ?? []).map(Number).sort((a, b) => a - b);
+    return keys
+      .flatMap((key) => MANIFEST_KEY.exec(key)?.[1] ?? [])
+      .map(Number)
+      .sort((a, b) => a - b);
   }
 
   async manifest(id: number): Promise<Manifest> {
@@ -61,7 +64,7 @@ export class Repository {
   /** Checks only the sizes, not the content. */
   async hasAll(chunks: readonly Chunk[]): Promise<boolean> {
     for (const { bytes, hash } of chunks) {
-      if (await this.#place.sizeOf(chunkKey(hash)) !== bytes) return false;
+      if ((await this.#place.sizeOf(chunkKey(hash))) !== bytes) return false;
     }
     return true;
   }

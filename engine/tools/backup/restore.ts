@@ -149,7 +149,9 @@ class Restore {
       await writeFile(disk, path, [Buffer.from(remote.producers, "base64")]);
     }
     const log = Log.open({
-      environment, dir, topicId,
+      environment,
+      dir,
+      topicId,
       topic: planned.topic,
       partition: planned.partition,
       config: { ...LOG_CONFIG_DEFAULTS, remoteStorageEnable: remote !== undefined },
@@ -177,7 +179,7 @@ class Restore {
         if (batch.kind === "marker") written.markerTimes.set(batch.producerId, batch.timeMs);
       }
       yield bytes;
-      this.#tools.onProgress("restoring", this.#bytesDone += bytes.length, this.#bytesTotal);
+      this.#tools.onProgress("restoring", (this.#bytesDone += bytes.length), this.#bytesTotal);
     }
   }
 
@@ -236,13 +238,20 @@ class Restore {
     const nowMs = clock.wallMs();
     const ids = this.#destinations.map(() => newDirectoryId(random));
     const { epoch, offset } = this.#plan.newest.position;
-    const endOffset = offset + 1 as Offset;
+    const endOffset = (offset + 1) as Offset;
     const empty = { baseOffset: endOffset, chunks: [], modifiedMs: nowMs, identity: "", lastBatch: null };
     const folder = await this.#writeRaftLog(0, [empty]);
-    this.#destinations[0]!.disk.replaceFile(`${folder}/${QUORUM_STATE_FILE}`, formatQuorumState({
-      leaderId: -1, leaderEpoch: epoch, votedId: -1, votedDirectoryId: ZERO_UUID,
-      currentVoters: [this.#plan.manifest.nodeId], version: 0,
-    }));
+    this.#destinations[0]!.disk.replaceFile(
+      `${folder}/${QUORUM_STATE_FILE}`,
+      formatQuorumState({
+        leaderId: -1,
+        leaderEpoch: epoch,
+        votedId: -1,
+        votedDirectoryId: ZERO_UUID,
+        currentVoters: [this.#plan.manifest.nodeId],
+        version: 0,
+      }),
+    );
     const path = `${folder}/${snapshotFileName({ endOffset, epoch })}`;
     const records = restoredRecords(this.#plan, ids);
     const content = { records, controls: [], epoch, lastContainedLogTimestamp: nowMs };
@@ -256,8 +265,15 @@ class Restore {
   /** Returns the log's directory. */
   async #writeRaftLog(partition: number, segments: readonly SavedSegment[]): Promise<string> {
     const { log } = await this.#writeLog(this.#destinations[0]!, {
-      topic: METADATA_TOPIC_NAME, partition, topicId: METADATA_TOPIC_ID, directory: 0, segments,
-      startOffset: 0, settledOffset: 0, cleanedOffset: null, endOffset: endOfLog({ segments }),
+      topic: METADATA_TOPIC_NAME,
+      partition,
+      topicId: METADATA_TOPIC_ID,
+      directory: 0,
+      segments,
+      startOffset: 0,
+      settledOffset: 0,
+      cleanedOffset: null,
+      endOffset: endOfLog({ segments }),
     });
     return log.dir;
   }

@@ -48,21 +48,20 @@ export interface RestorePlan {
 
 /** Writes nothing. Throws UsageError if no backup covers the point, and DataDirectoryError for corruption. */
 export async function planRestore(tools: Tools, point: RestorePoint): Promise<RestorePlan> {
-  const id = point.backup ?? await chooseBackup(tools, point.timeMs);
+  const id = point.backup ?? (await chooseBackup(tools, point.timeMs));
   const manifest = await tools.repository.manifest(id);
   const rejoins = manifest.isMember && !point.isStandalone;
   if (rejoins && (point.timeMs !== null || point.offsets.size > 0)) {
     throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
   }
-  const plan = manifest.clusterId === ENSEMBLE_ID
-    ? planWithoutTopics(id, manifest, point)
-    : await planTopics(tools, id, manifest, point);
+  const plan =
+    manifest.clusterId === ENSEMBLE_ID
+      ? planWithoutTopics(id, manifest, point)
+      : await planTopics(tools, id, manifest, point);
   if (manifest.znodes === undefined || rejoins) return { ...plan, znodes: null };
   const znodes = await znodesAt(tools, manifest.znodes, point.timeMs ?? Infinity);
   const { timestamp } = znodes.position;
-  const later = timestamp > (point.timeMs ?? Infinity)
-    ? [`the znodes are those of ${isoTime(timestamp)}`]
-    : [];
+  const later = timestamp > (point.timeMs ?? Infinity) ? [`the znodes are those of ${isoTime(timestamp)}`] : [];
   return { ...plan, znodes, losses: [...plan.losses, ...later] };
 }
 
@@ -80,19 +79,18 @@ function requireReach(id: number, manifest: Manifest, timeMs: number): void {
   throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
 }
 
-async function planTopics(
-  tools: Tools,
-  id: number,
-  manifest: Manifest,
-  point: RestorePoint,
-): Promise<TopicsPlan> {
+async function planTopics(tools: Tools, id: number, manifest: Manifest, point: RestorePoint): Promise<TopicsPlan> {
   const newest = await imageAt(tools, manifest.metadata, Infinity);
   if (manifest.isMember && !point.isStandalone) {
     const logs = manifest.logs.map((log) => ({ ...log, endOffset: endOfLog(log) }));
     const { timeMs } = manifest;
     return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, losses: [] };
   }
-  const { image, logs: saved, losses } = point.timeMs === null
+  const {
+    image,
+    logs: saved,
+    losses,
+  } = point.timeMs === null
     ? { image: newest, logs: manifest.logs, losses: [] as string[] }
     : await pastOf(tools, { id, manifest, newest }, point.timeMs);
   const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
@@ -104,19 +102,20 @@ async function planTopics(
   const logs = await Array.fromAsync(saved, async (log) => {
     // Keep this log whole: its later records describe remote segments that are not in the backup.
     if (log.topic === REMOTE_METADATA_TOPIC) return { ...log, endOffset: endOfLog(log) };
-    const atTime = point.timeMs === null || isInternalTopic(log.topic)
-      ? await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
-      : await endAtTime(tools, log, timeMs, isCommitted);
+    const atTime =
+      point.timeMs === null || isInternalTopic(log.topic)
+        ? await endAtBackup(tools, timeMs < manifest.timeMs ? unsettled(log) : log, timeMs)
+        : await endAtTime(tools, log, timeMs, isCommitted);
     if (point.timeMs !== null && log.remote !== undefined && atTime <= log.startOffset) {
       losses.push(`${nameOf(log)} keeps all below offset ${atTime}, which is in remote storage`);
     }
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
-    if (endOffset !== atTime) losses.push(...await lossesOfTruncation(tools, log, endOffset, atTime));
+    if (endOffset !== atTime) losses.push(...(await lossesOfTruncation(tools, log, endOffset, atTime)));
     const goesBack = point.timeMs !== null || endOffset !== atTime;
     if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
       losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);
     }
-    tools.onProgress("searching", done += bytesOf(batchChunksOf(log)), total);
+    tools.onProgress("searching", (done += bytesOf(batchChunksOf(log))), total);
     return { ...log, endOffset, startOffset: Math.min(log.startOffset, endOffset) };
   });
   const ofCluster = manifest.isMember ? lossesOfMember(newest, manifest.nodeId) : [];
@@ -181,12 +180,7 @@ function joined(old: SavedLog, log: SavedLog): SavedLog | null {
   return { ...log, segments, startOffset, remote: front.length > 0 ? old.remote : log.remote };
 }
 
-async function lossesOfTruncation(
-  tools: Tools,
-  log: SavedLog,
-  offset: number,
-  endOffset: number,
-): Promise<string[]> {
+async function lossesOfTruncation(tools: Tools, log: SavedLog, offset: number, endOffset: number): Promise<string[]> {
   if (offset < log.startOffset || offset > endOffset) {
     throw new UsageError(`--to-offset: for ${nameOf(log)} give one from ${log.startOffset} to ${endOffset}`);
   }

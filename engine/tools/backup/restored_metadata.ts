@@ -8,12 +8,16 @@ import { EPOCHS_SKIPPED, PRODUCER_IDS_SKIPPED } from "../../cluster/metadata/rew
 
 export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, partition: number): LeaderEpoch {
   const topic = newest.topicById(topicId) ?? image.topicById(topicId)!;
-  return topic.partitions[partition]!.leaderEpoch + EPOCHS_SKIPPED as LeaderEpoch;
+  return (topic.partitions[partition]!.leaderEpoch + EPOCHS_SKIPPED) as LeaderEpoch;
 }
 
 /** Yields the plan's metadata, rewritten for a stopped single node with the given directory ids. */
 export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Generator<MetadataRecord> {
-  const { image, manifest: { nodeId }, newest } = plan;
+  const {
+    image,
+    manifest: { nodeId },
+    newest,
+  } = plan;
   const places = new Map(plan.logs.map((log) => [nameOf(log), ids[log.directory]]));
   for (const record of imageRecords(image)) {
     if (record.kind === "registerBroker") {
@@ -27,8 +31,14 @@ export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Gener
       const place = places.get(nameOf({ topic: image.topicById(topicId)!.name, partition })) ?? ids[0]!;
       const value = {
         ...record.value,
-        replicas: [nodeId], isr: [nodeId], leader: nodeId, removingReplicas: [], addingReplicas: [],
-        eligibleLeaderReplicas: null, lastKnownElr: null, leaderRecoveryState: 0,
+        replicas: [nodeId],
+        isr: [nodeId],
+        leader: nodeId,
+        removingReplicas: [],
+        addingReplicas: [],
+        eligibleLeaderReplicas: null,
+        lastKnownElr: null,
+        leaderRecoveryState: 0,
         leaderEpoch: restoredEpoch(plan, topicId, partition),
         directories: directories.length === 0 ? [] : [place],
       };

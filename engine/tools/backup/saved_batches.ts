@@ -33,7 +33,9 @@ export function* batchesOfChunk(bytes: Uint8Array): Generator<SavedBatch> {
     const header = isLegacy ? described : bytes;
     const at = isLegacy ? 0 : start;
     yield {
-      bytes, start, end,
+      bytes,
+      start,
+      end,
       kind: isLegacy ? "legacy" : kindOf(format.attributesOf(bytes, start)),
       baseOffset: format.baseOffsetOf(header, at),
       endOffset: format.nextOffsetOf(header, at),
@@ -81,6 +83,10 @@ export function truncateBatch({ codecs, crc32c }: Tools, batch: SavedBatch, endO
   const bytes = Buffer.concat([header, codecs.compressNow(compressed.codec, decompressed.subarray(0, cursor.at))]);
   writeInt32(bytes, format.LAST_OFFSET_DELTA_AT, endOffset - 1 - batch.baseOffset);
   writeInt32(bytes, format.RECORDS_COUNT_AT, kept.length);
-  writeInt64(bytes, format.MAX_TIMESTAMP_AT, kept.reduce((max, one) => Math.max(max, one.timestamp), -1));
+  writeInt64(
+    bytes,
+    format.MAX_TIMESTAMP_AT,
+    kept.reduce((max, one) => Math.max(max, one.timestamp), -1),
+  );
   return finish(bytes, crc32c);
 }

@@ -2,9 +2,7 @@ import { RunScan, SCAN_FULL, SCAN_PARTIAL } from "../../../native/scan.ts";
 import type { Disk } from "../../io/disk.ts";
 import { PinnedFile, factsOf } from "../../io/pinned_file.ts";
 import { scanStored } from "../../storage/log/run_scan.ts";
-import {
-  CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName,
-} from "../../storage/segment/segment_names.ts";
+import { CLEANED_SUFFIX, LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName } from "../../storage/segment/segment_names.ts";
 import { BATCH_HEADER_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
@@ -108,12 +106,7 @@ export class SegmentCopier {
     }
   }
 
-  async #copySegment(
-    log: string,
-    file: PinnedFile,
-    baseOffset: number,
-    isLast: boolean,
-  ): Promise<SavedSegment> {
+  async #copySegment(log: string, file: PinnedFile, baseOffset: number, isLast: boolean): Promise<SavedSegment> {
     const { identity, modifiedMs } = file.facts;
     const known = this.#known.get(`${log} ${identity}`);
     const canResume = known?.baseOffset === baseOffset && stillHas(file, known.lastBatch);
@@ -124,7 +117,7 @@ export class SegmentCopier {
     for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {
       const { bytes, endOffset, lastBatchAt } = run;
       if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} keeps being truncated`);
-      chunks.push({ ...await this.#repository.put(bytes), endOffset });
+      chunks.push({ ...(await this.#repository.put(bytes)), endOffset });
       const header = bytes.toString("base64", lastBatchAt, lastBatchAt + BATCH_HEADER_BYTES);
       lastBatch = { position: position + lastBatchAt, header };
       position += bytes.length;

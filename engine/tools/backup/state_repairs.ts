@@ -1,6 +1,8 @@
 /** Builds records for internal topics that make coordinator state consistent with the restored logs. */
 import {
-  OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC,
+  OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
+  TRANSACTION_STATE_TOPIC,
 } from "../../server/coordinators/runtime/internal_topic.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { offsetOfRecord, offsetRecord } from "../../server/coordinators/group/committed_offset.ts";
@@ -28,11 +30,7 @@ interface PlacedRecord extends StateRecord {
 type Records = AsyncGenerator<PlacedRecord>;
 
 /** `committing`: producers whose open transaction in this log gets a commit marker. */
-export async function repairsOf(
-  context: RepairContext,
-  log: PlannedLog,
-  committing: number[],
-): Promise<StateRecord[]> {
+export async function repairsOf(context: RepairContext, log: PlannedLog, committing: number[]): Promise<StateRecord[]> {
   switch (log.topic) {
     case OFFSETS_TOPIC.name:
       return offsetsWithinLogs(context, committedRecords(context.tools, log, committing));
@@ -40,7 +38,8 @@ export async function repairsOf(
       return sharesWithinLogs(context, committedRecords(context.tools, log, committing));
     case TRANSACTION_STATE_TOPIC.name:
       // Delete these ids, so that a surviving producer cannot commit a transaction whose first part is lost.
-      return context.plan.transactions!.inUse.filter(({ partition }) => partition === log.partition)
+      return context.plan
+        .transactions!.inUse.filter(({ partition }) => partition === log.partition)
         .map(({ id }) => tombstone(id));
     default:
       return [];
@@ -67,7 +66,10 @@ async function offsetsWithinLogs({ endOf, plan }: RepairContext, records: Record
   for await (const stored of records) {
     const record = parseGroupRecord(stored);
     if (record?.kind !== "offset") continue;
-    const { key: { group, partition, topic }, value } = record;
+    const {
+      key: { group, partition, topic },
+      value,
+    } = record;
     const name = `${topic} ${partition} ${group}`;
     if (stored.offset < (latest.get(name)?.at ?? -1)) continue;
     const offset = endOf(topic, partition);
@@ -106,7 +108,8 @@ async function sharesWithinLogs({ endOf, plan }: RepairContext, records: Records
       snapshotEpoch: state.snapshotEpoch + 1,
       startOffset: Math.min(state.startOffset, end) as Offset,
       deliveryCompleteCount: UNINITIALIZED,
-      spans: state.spans.filter(({ first }) => first < end)
+      spans: state.spans
+        .filter(({ first }) => first < end)
         .map((span) => ({ ...span, last: Math.min(span.last, end - 1) as Offset })),
     });
   });

@@ -5,7 +5,11 @@ import { pause } from "../../io/clock.ts";
 import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import {
-  CLEANED_SUFFIX, DELETED_SUFFIX, SNAPSHOT_SUFFIX, SWAP_SUFFIX, segmentPath,
+  CLEANED_SUFFIX,
+  DELETED_SUFFIX,
+  SNAPSHOT_SUFFIX,
+  SWAP_SUFFIX,
+  segmentPath,
 } from "../../storage/segment/segment_names.ts";
 import { BOOTSTRAP_FILE } from "../../cluster/metadata/log/format.ts";
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
@@ -90,7 +94,8 @@ class Backup {
     this.#tools = tools;
     this.#node = node;
     this.#copier = new SegmentCopier(node.disk, tools.repository, (count) =>
-      tools.onProgress("copying", this.#bytesDone += count, this.#bytesTotal));
+      tools.onProgress("copying", (this.#bytesDone += count), this.#bytesTotal),
+    );
   }
 
   async copy(isFull: boolean): Promise<Manifest> {
@@ -104,13 +109,16 @@ class Backup {
       await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
       const copied = await this.#pass(before);
       const { image, metadata } = await retryUntilConsistent(() => this.#copyMetadata());
-      const logs = [...copied.values()].filter((log) => isKnown(image, log))
+      const logs = [...copied.values()]
+        .filter((log) => isKnown(image, log))
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
         .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
       const isOvertaken = (log: SavedLog) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs);
       if (!(await Array.fromAsync(logs, isOvertaken)).includes(true)) {
-        const directories = await Array.fromAsync(this.#node.directories, async (one) =>
-          ({ ...one, files: await this.#copyFiles(one.path, NODE_FILES) }));
+        const directories = await Array.fromAsync(this.#node.directories, async (one) => ({
+          ...one,
+          files: await this.#copyFiles(one.path, NODE_FILES),
+        }));
         const znodes = await retryUntilConsistent(() => this.#copyZnodes());
         const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
         const store = readOwnerFile(this.#node.disk, directories[0]!.path)?.location;
@@ -142,7 +150,9 @@ class Backup {
 
   #survey(): void {
     const { disk } = this.#node;
-    this.#bytesTotal = this.#node.places().flatMap((place) => this.#node.find(place) ?? [])
+    this.#bytesTotal = this.#node
+      .places()
+      .flatMap((place) => this.#node.find(place) ?? [])
       .flatMap(({ path }) => listSegments(disk, path))
       .reduce((sum, { path }) => sum + disk.fileSize(path), 0);
   }
@@ -187,15 +197,20 @@ class Backup {
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
     // The cleaner updates its checkpoint only after a compaction finishes.
-    const isBeingCleaned = this.#node.disk.list(path)
+    const isBeingCleaned = this.#node.disk
+      .list(path)
       .some((name) => name.endsWith(CLEANED_SUFFIX) || name.endsWith(SWAP_SUFFIX));
     const [start, { baseOffset }] = [starts.get(topic, partition) ?? 0, segments[0]!];
     const log = {
-      topic, partition, topicId, directory, segments,
+      topic,
+      partition,
+      topicId,
+      directory,
+      segments,
       startOffset: Math.max(start, baseOffset),
       remote: start < baseOffset ? this.#remoteFront(path, start, baseOffset) : undefined,
       settledOffset: before?.topicId === topicId ? endOfLog(before) : 0,
-      cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : cleaned.get(topic, partition) ?? null,
+      cleanedOffset: isBeingCleaned ? segments.at(-1)!.baseOffset : (cleaned.get(topic, partition) ?? null),
     };
     const lost = firstLostOffset(log, synced.get(topic, partition) ?? 0);
     if (lost !== null) throw new Unsteady(`${path} lacks records from offset ${lost} on`);
@@ -214,7 +229,7 @@ class Backup {
     if (log.cleanedOffset === null) return false;
     const identities = new Set(log.segments.map(({ identity }) => identity));
     if (before?.segments.every(({ identity }) => identities.has(identity)) === true) return false;
-    return await endAtBackup(this.#tools, log, timeMs) < log.segments.at(-1)!.baseOffset;
+    return (await endAtBackup(this.#tools, log, timeMs)) < log.segments.at(-1)!.baseOffset;
   }
 
   async #copyMetadata(): Promise<{ metadata: SavedMetadata; image: MetadataImage; isMember: boolean }> {
@@ -225,9 +240,12 @@ class Backup {
       const isMember = (readBallotFile(disk, folder)?.currentVoters ?? []).length > 1;
       return { metadata: { files: [], segments: [] }, image: EMPTY_IMAGE, isMember };
     }
-    const snapshots = await this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const snapshots = await this.#copyFiles(
+      dir,
+      disk.list(dir).filter((name) => isSnapshot(name)),
+    );
     const segments = await this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
-    const metadata = { files: [...snapshots, ...await this.#copyFiles(dir, [QUORUM_STATE_FILE])], segments };
+    const metadata = { files: [...snapshots, ...(await this.#copyFiles(dir, [QUORUM_STATE_FILE]))], segments };
     try {
       const image = await imageAt(this.#tools, metadata, Infinity);
       this.#node.requireAll(image);
@@ -243,7 +261,10 @@ class Backup {
     const { directories, disk } = this.#node;
     const dir = `${directories[0]!.path}/${ZNODE_LOG_DIRECTORY}`;
     if (!hasMetadataFiles(disk, dir)) return null;
-    const files = await this.#copyFiles(dir, disk.list(dir).filter((name) => isSnapshot(name)));
+    const files = await this.#copyFiles(
+      dir,
+      disk.list(dir).filter((name) => isSnapshot(name)),
+    );
     const segments = await this.#copier.copy(ZNODE_LOG_DIRECTORY, dir);
     const saved = { files, segments, treeId: readReplica(disk, dir)?.treeId ?? null };
     try {
@@ -259,7 +280,7 @@ class Backup {
     const files: SavedFile[] = [];
     for (const name of names) {
       const bytes = this.#node.disk.readAll(`${dir}/${name}`);
-      if (bytes !== null) files.push({ name, ...await this.#tools.repository.put(bytes) });
+      if (bytes !== null) files.push({ name, ...(await this.#tools.repository.put(bytes)) });
     }
     return files;
   }

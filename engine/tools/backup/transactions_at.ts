@@ -32,11 +32,7 @@ interface TransactionEntry {
  * transaction. The timestamp of the producer's last marker distinguishes the cases, unless the previous transaction
  * ended in the same millisecond as the prepare. The restore point then moves to the preceding millisecond.
  */
-export async function transactionsAt(
-  tools: Tools,
-  logs: readonly SavedLog[],
-  timeMs: number,
-): Promise<TransactionsAt> {
+export async function transactionsAt(tools: Tools, logs: readonly SavedLog[], timeMs: number): Promise<TransactionsAt> {
   const states = logs.filter(({ topic }) => topic === TRANSACTION_STATE_TOPIC.name);
   const all = (await Array.fromAsync(states, (log) => entriesIn(tools, log, timeMs))).flat();
   const decided = all.filter(({ transaction }) => transaction.state === TransactionState.PREPARE_COMMIT);
@@ -52,7 +48,8 @@ export async function transactionsAt(
       if (entry?.transaction.partitions.get(topic)?.has(partition) !== true) return false;
       return !entry.wentOn || lastMarkerMs < entry.writtenMs;
     },
-    inUse: all.filter(({ transaction, wentOn }) => wentOn || !isIdle(transaction.state))
+    inUse: all
+      .filter(({ transaction, wentOn }) => wentOn || !isIdle(transaction.state))
       .map(({ partition, transaction }) => ({ id: transaction.transactionalId, partition })),
   };
 }
@@ -76,7 +73,7 @@ async function entriesIn(tools: Tools, log: SavedLog, timeMs: number): Promise<T
       } else if (transaction === null) {
         entries.delete(id);
       } else {
-        const idleMs = isIdle(transaction.state) ? writtenMs : before?.idleMs ?? -1;
+        const idleMs = isIdle(transaction.state) ? writtenMs : (before?.idleMs ?? -1);
         entries.set(id, { partition: log.partition, transaction, writtenMs, idleMs, wentOn: false });
       }
     }

@@ -20,7 +20,7 @@ export async function damagedChunks({ onProgress, repository }: Tools): Promise<
       if (!(error instanceof DataDirectoryError || error instanceof DiskFault)) throw error;
       damaged.set(chunk.hash, error.message);
     }
-    onProgress("verifying", done += chunk.bytes, total);
+    onProgress("verifying", (done += chunk.bytes), total);
   }
   return damaged;
 }

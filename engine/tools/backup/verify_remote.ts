@@ -52,18 +52,13 @@ export class RemoteVerifier {
         }
       });
     } catch (error) {
-      if (this.#named !== undefined || !(error instanceof KafkaError || error instanceof UsageError))
-        throw error;
+      if (this.#named !== undefined || !(error instanceof KafkaError || error instanceof UsageError)) throw error;
       findings.warnings.push(`the remote part of backup ${backup} was not verified: ${error.message}`);
     }
     return findings;
   }
 
-  #storedOf(
-    notes: StoreNotes,
-    location: StoreLocation,
-    { partition, topic, topicId }: SavedLog,
-  ): Promise<Stored> {
+  #storedOf(notes: StoreNotes, location: StoreLocation, { partition, topic, topicId }: SavedLog): Promise<Stored> {
     const key = `${locationText(location)} ${topicId} ${partition}`;
     const stored = this.#stored.get(key) ?? readStored(notes, { topic, topicId: topicId!, index: partition });
     this.#stored.set(key, stored);

@@ -55,7 +55,7 @@ export function planClient(given: Properties, namedServers: string | undefined):
 
 /** Rejects a misspelt property if ignoring it would change the client's servers, trust or identity. */
 function refuseMisspelt(given: Properties, unknown: readonly string[], hasServers: boolean): void {
-  const decisive = [PROTOCOL, ...TLS_MATERIAL, ...LOGIN_MATERIAL, ...hasServers ? [] : SERVER_LISTS];
+  const decisive = [PROTOCOL, ...TLS_MATERIAL, ...LOGIN_MATERIAL, ...(hasServers ? [] : SERVER_LISTS)];
   for (const name of unknown) {
     const meant = nearestName(name, CLIENT_PROPERTIES);
     if (meant === null || !decisive.includes(meant) || given.has(meant)) continue;
@@ -70,8 +70,7 @@ function defaultProtocol(given: Properties): SecurityProtocol {
   const missing = `${PROTOCOL} is missing, so everything would be sent in the clear`;
   // The two exceptions configure TLS versions and the schema registry.
   const isStray = ([name, value]: readonly [string, string]): boolean =>
-    name !== "ssl.protocol" && !name.startsWith("schema.registry.") &&
-    STRAY_PROTOCOL.test(`${name}=${value}`);
+    name !== "ssl.protocol" && !name.startsWith("schema.registry.") && STRAY_PROTOCOL.test(`${name}=${value}`);
   if ([...given].some(isStray)) {
     throw new UsageError(`${missing}: write ${PROTOCOL}=... in a line of its own, with nothing before it`);
   }
@@ -92,23 +91,25 @@ function checkFeatures(given: Properties, protocol: SecurityProtocol, mechanism:
 }
 
 function unusedWarnings(given: Properties, protocol: SecurityProtocol): string[] {
-  const unused = (names: readonly string[], result: string): string[] => names
-    .filter((name) => isSet(given, name))
-    .slice(0, 1)
-    .map((name) => `${name} has no effect with ${PROTOCOL}=${protocol}: ${result}`);
+  const unused = (names: readonly string[], result: string): string[] =>
+    names
+      .filter((name) => isSet(given, name))
+      .slice(0, 1)
+      .map((name) => `${name} has no effect with ${PROTOCOL}=${protocol}: ${result}`);
   const mechanisms = given.has(PROTOCOL) ? [] : ["sasl.mechanism", "sasl.mechanisms"];
   return [
-    ...isEncrypted(protocol) ? [] : unused(TLS_MATERIAL, "the connection is not encrypted"),
-    ...usesSasl(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "SASL is not used"),
+    ...(isEncrypted(protocol) ? [] : unused(TLS_MATERIAL, "the connection is not encrypted")),
+    ...(usesSasl(protocol) ? [] : unused([...LOGIN_MATERIAL, ...mechanisms], "SASL is not used")),
   ];
 }
 
 /** Prints only names that look like properties, because a stray line may be part of a password or key. */
 function unknownWarnings(given: Properties, unknown: readonly string[]): string[] {
-  const names = unknown.filter((name) => nearestName(name, CLIENT_PROPERTIES) !== null ||
-    (/^[a-z]+([._-][a-z\d]+)+$/i.test(name) && isSet(given, name)));
-  const warnings = names.map((name) =>
-    `unknown property ${visible(name)}${didYouMean(name, CLIENT_PROPERTIES)}`);
+  const names = unknown.filter(
+    (name) =>
+      nearestName(name, CLIENT_PROPERTIES) !== null || (/^[a-z]+([._-][a-z\d]+)+$/i.test(name) && isSet(given, name)),
+  );
+  const warnings = names.map((name) => `unknown property ${visible(name)}${didYouMean(name, CLIENT_PROPERTIES)}`);
   const others = unknown.length - names.length;
   if (others === 0) return warnings;
   const advice = "a value that goes on in the next line needs a backslash before the line break";

@@ -57,8 +57,13 @@ const FAMILIES = words(`
   retry. sasl.kerberos. sasl.login. sasl.oauthbearer.assertion. sasl.oauthbearer.jwks. schema.registry.
   share. socket. topic. transaction. value.`);
 
-export const CLIENT_PROPERTIES: ReadonlySet<string> =
-  new Set([...SERVER_LISTS, ...TLS_MATERIAL, ...LOGIN_MATERIAL, ...OTHER_SECURITY, ...UNRELATED]);
+export const CLIENT_PROPERTIES: ReadonlySet<string> = new Set([
+  ...SERVER_LISTS,
+  ...TLS_MATERIAL,
+  ...LOGIN_MATERIAL,
+  ...OTHER_SECURITY,
+  ...UNRELATED,
+]);
 
 export function isClientProperty(name: string): boolean {
   return CLIENT_PROPERTIES.has(name) || FAMILIES.some((prefix) => name.startsWith(prefix));

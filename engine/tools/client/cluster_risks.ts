@@ -52,8 +52,9 @@ const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state)]
-    .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
+  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state)].sort(
+    (one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"),
+  );
 }
 
 function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Generator<Risk> {
@@ -74,9 +75,10 @@ function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Genera
     yield { kind: "at risk", what, advice: bringBack(silent, brokers) };
   } else if (sparesLeft === 0 && brokers.length > 1) {
     const ids = voters.map(({ id }) => id);
-    const what = voters.length === 1
-      ? `node ${ids[0]} is the only controller: when it stops, ${WITHOUT_CONTROLLER}`
-      : `there are two controllers, ${ids.join(" and ")}: when one stops, ${WITHOUT_CONTROLLER}`;
+    const what =
+      voters.length === 1
+        ? `node ${ids[0]} is the only controller: when it stops, ${WITHOUT_CONTROLLER}`
+        : `there are two controllers, ${ids.join(" and ")}: when one stops, ${WITHOUT_CONTROLLER}`;
     yield { kind: "at risk", what, advice: moreControllers(quorum, brokers) };
   }
 }
@@ -110,8 +112,7 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     yield { kind: "down", what, advice: replicaAdvice(leaderless, state) };
   }
   const led = partitions.filter(({ leader }) => leader >= 0);
-  const isShort = ({ isr, minInSync, replicas }: PartitionState) =>
-    isr.length < Math.min(minInSync, replicas.length);
+  const isShort = ({ isr, minInSync, replicas }: PartitionState) => isr.length < Math.min(minInSync, replicas.length);
   const short = led.filter(isShort);
   if (short.length > 0) {
     const what = `${counted(short)} fewer replicas in sync than min.insync.replicas: acks=all fails`;
@@ -129,8 +130,10 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     const topic = `--topic ${single[0]!.topic} --replication-factor ${Math.min(inService.size, 3)}`;
     yield { kind: "at risk", what, advice: `for each topic \`millrace topics --alter ${topic}\`` };
   }
-  const tight = led.filter(({ isr, minInSync, replicas }) =>
-    replicas.length > 1 && isr.length === replicas.length && replicas.length <= minInSync);
+  const tight = led.filter(
+    ({ isr, minInSync, replicas }) =>
+      replicas.length > 1 && isr.length === replicas.length && replicas.length <= minInSync,
+  );
   if (tight.length > 0) {
     const what = `${counted(tight)} no more replicas than min.insync.replicas: all must run for acks=all`;
     yield { kind: "at risk", what, advice: "give them more replicas, or lower min.insync.replicas" };
@@ -147,8 +150,8 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
   const silent = ids.filter((id) => brokerOf(id)?.unreachableAt !== undefined);
   const ifStopped = `if ${silent.length === 1 ? "it has" : "they have"} stopped`;
   const toStart = [
-    ...away.length > 0 ? [bringBack(away, brokers)] : [],
-    ...silent.length > 0 ? [`${start(silent)} ${ifStopped}`] : [],
+    ...(away.length > 0 ? [bringBack(away, brokers)] : []),
+    ...(silent.length > 0 ? [`${start(silent)} ${ifStopped}`] : []),
   ];
   if (toStart.length > 0) return toStart.join("; ");
   if (quorum === null && isQuorumHidden !== true) {
@@ -157,13 +160,16 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
   if (partitions.some(({ leader }) => leader < 0)) {
     const look = `no replica can lead: see the log or /health of ${nodesText(ids)} for a failed disk`;
     if (partitions.every(({ replicas }) => replicas.length === 1)) return look;
-    return `${look}. If the last leader's records are lost, stop it and run ` +
-      "`millrace elect-leaders --election-type unclean --all-topic-partitions`, which may lose records";
+    return (
+      `${look}. If the last leader's records are lost, stop it and run ` +
+      "`millrace elect-leaders --election-type unclean --all-topic-partitions`, which may lose records"
+    );
   }
-  const behind = distinct(partitions.flatMap(({ isr, replicas }) =>
-    replicas.filter((id) => !isr.includes(id))));
-  return `${nodesText(behind)} ${behind.length === 1 ? "is" : "are"} in service, but behind. That passes ` +
-    "after a start or a reassignment; if it lasts, see the log or /health there, and replication throttles";
+  const behind = distinct(partitions.flatMap(({ isr, replicas }) => replicas.filter((id) => !isr.includes(id))));
+  return (
+    `${nodesText(behind)} ${behind.length === 1 ? "is" : "are"} in service, but behind. That passes ` +
+    "after a start or a reassignment; if it lasts, see the log or /health there, and replication throttles"
+  );
 }
 
 /** "partition a-0 has", "3 partitions (a-0, a-1, b-0) have" */

@@ -26,16 +26,12 @@ export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, 
     const quorum = await within(new SystemClock(), QUORUM_MS_MAX, describeQuorum(cluster), () => null);
     const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
     if (quorum === null || leader === undefined) return { quorum: null };
-    const voters = quorum.voters.map((voter) => ({
-      id: voter.id,
-      isFollowing: isFollowing(quorum, voter),
-    }));
+    const voters = quorum.voters.map((voter) => ({ id: voter.id, isFollowing: isFollowing(quorum, voter) }));
     return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum) } };
   } catch (error) {
     const isUnavailable = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
     if (!isUnavailable) throw error;
-    const isDenied = error instanceof KafkaError &&
-      error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
+    const isDenied = error instanceof KafkaError && error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
     return { quorum: null, isQuorumHidden: isDenied };
   }
 }

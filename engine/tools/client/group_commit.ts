@@ -42,8 +42,7 @@ export async function commit(
       version,
     );
     for (const { name, partitions } of response.topics) {
-      for (const { errorCode, partitionIndex } of partitions)
-        refuseError(errorCode, `${name} ${partitionIndex}`);
+      for (const { errorCode, partitionIndex } of partitions) refuseError(errorCode, `${name} ${partitionIndex}`);
     }
   });
 }

@@ -12,7 +12,9 @@ import type { Client } from "../../cluster/client/client.ts";
 import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { WaitForBroker } from "./fetch_loop.ts";
-import { GROUP_KEY, coordinatorOf, isPassing, refuseError, retryWhilePassing } from "../../cluster/client/coordinators.ts";
+import {
+  GROUP_KEY, coordinatorOf, isPassing, refuseError, retryWhilePassing,
+} from "../../cluster/client/coordinators.ts";
 
 export interface GroupMemberOptions {
   readonly cluster: Cluster;

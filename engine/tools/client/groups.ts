@@ -10,7 +10,9 @@ import {
 import { decodeExactly } from "../../core/wire/codec.ts";
 import { consumerProtocolAssignment } from "../../core/wire/records/consumer_protocol.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
-import { GROUP_KEY, coordinatorOf, isAbsentGroup, refuseError, retryWhilePassing } from "../../cluster/client/coordinators.ts";
+import {
+  GROUP_KEY, coordinatorOf, isAbsentGroup, refuseError, retryWhilePassing,
+} from "../../cluster/client/coordinators.ts";
 import { describeShareGroup } from "./share_groups.ts";
 import type { DescribedShareGroup } from "./share_groups.ts";
 import { describeStreamsGroup, partitionsRead } from "./streams_groups.ts";

@@ -15,8 +15,7 @@ export interface Translation {
 export const PEM_FILES = ["ssl.ca.location", "ssl.key.location", "ssl.certificate.location"];
 
 /** Properties for which it matters that librdkafka reads UTF-8 and has no escapes. */
-export const LITERAL_PROPERTIES =
-  ["sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", ...PEM_FILES];
+export const LITERAL_PROPERTIES = ["sasl.username", "sasl.password", "sasl.oauthbearer.client.secret", ...PEM_FILES];
 
 const JAVA_NAMES: Properties = new Map([
   ["metadata.broker.list", "bootstrap.servers"],
@@ -88,7 +87,8 @@ const UNSUPPORTED: readonly Unsupported[] = [
     of: "TLS",
     name: "enable.ssl.certificate.verification",
     harmless: /^(true|t|1)$/i,
-    advice: "certificates are always verified. Leave it out, and name the broker's CA in ssl.ca.location; " +
+    advice:
+      "certificates are always verified. Leave it out, and name the broker's CA in ssl.ca.location; " +
       "ssl.endpoint.identification.algorithm=none accepts any host name",
   },
   { of: "TLS", name: "ssl.crl.location" },

@@ -25,7 +25,9 @@ import {
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
 } from "../../storage/log/checkpoint_file.ts";
-import { CLEAN_SHUTDOWN_FILE, formatCleanShutdown, parseCleanShutdown } from "../../storage/directory/clean_shutdown.ts";
+import {
+  CLEAN_SHUTDOWN_FILE, formatCleanShutdown, parseCleanShutdown,
+} from "../../storage/directory/clean_shutdown.ts";
 import {
   CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,

@@ -26,8 +26,27 @@ import index from "./browser/index.html" with { type: "text" };
 import style from "./browser/page.css" with { type: "text" };
 
 export const SCRIPTS = {
-  charts, cluster, dialogs, dom, format, group, groups, headers_text, login, main, message, messages,
-  overview, parts, place, produce, reset, server, settings, topic, topics,
+  charts,
+  cluster,
+  dialogs,
+  dom,
+  format,
+  group,
+  groups,
+  headers_text,
+  login,
+  main,
+  message,
+  messages,
+  overview,
+  parts,
+  place,
+  produce,
+  reset,
+  server,
+  settings,
+  topic,
+  topics,
 };
 
 export const FILES = new Map([

@@ -26,7 +26,9 @@ export async function createTopic(visit: Visit, params: ApiRequest<"createTopic"
   if (!may(visit, CREATE_IN_CLUSTER)) requirePermission(visit, CREATE_TOPIC, params.topic);
   const { partitions: numPartitions, policy, replicas: replicationFactor, topic: name } = params;
   const configs = policy === "" ? [] : [{ name: "cleanup.policy", value: policy }];
-  const { topics: [result] } = await visit.cluster.any(
+  const {
+    topics: [result],
+  } = await visit.cluster.any(
     { request: createTopicsRequest, response: createTopicsResponse },
     { topics: [{ name, numPartitions, replicationFactor, assignments: [], configs }], timeoutMs: TIMEOUT_MS },
   );
@@ -47,7 +49,9 @@ async function untilServed(visit: Visit, name: string): Promise<void> {
 
 export async function deleteTopic(visit: Visit, { topic }: ApiRequest<"deleteTopic">): Promise<void> {
   if (!may(visit, DELETE_IN_CLUSTER)) requirePermission(visit, DELETE_TOPIC, topic);
-  const { responses: [result] } = await visit.cluster.any(
+  const {
+    responses: [result],
+  } = await visit.cluster.any(
     { request: deleteTopicsRequest, response: deleteTopicsResponse },
     { topicNames: [topic], timeoutMs: TIMEOUT_MS },
     DELETE_BY_NAMES_VERSION,
@@ -59,24 +63,26 @@ export async function deleteGroup(visit: Visit, { group }: ApiRequest<"deleteGro
   requirePermission(visit, DELETE_GROUP, group);
   const client = await coordinatorOf(visit.cluster, visit.clock, GROUP_KEY, group);
   const call = { request: deleteGroupsRequest, response: deleteGroupsResponse };
-  const { results: [result] } = await client.call(call, { groupsNames: [group] });
+  const {
+    results: [result],
+  } = await client.call(call, { groupsNames: [group] });
   refuseError(result.errorCode, group);
 }
 
 export async function produce(visit: Visit, params: ApiRequest<"produce">): Promise<ApiResponse<"produce">> {
   const { id, name, partitions } = topicFor(visit, WRITE_TOPIC, params.topic, params.partition);
-  const bytesOf = (text: string | null): Buffer | null => text === null ? null : Buffer.from(text);
+  const bytesOf = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text));
   const [key, value] = [params.key, params.value].map(bytesOf);
   const headers = params.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
-  const index = params.partition ??
+  const index =
+    params.partition ??
     (key === null ? visit.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
   const records = plainBatch([{ key, value, headers }], visit.clock.wallMs(), scans().crc32c);
   const client = await visit.cluster.broker(partitions[index].leader);
-  const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
-    acks: -1,
-    timeoutMs: TIMEOUT_MS,
-    topicData: [{ name, topicId: id, partitionData: [{ index, records }] }],
-  });
+  const { responses } = await client.call(
+    { request: produceRequest, response: produceResponse },
+    { acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name, topicId: id, partitionData: [{ index, records }] }] },
+  );
   const [result] = responses[0].partitionResponses;
   refuseError(result.errorCode, name, result.errorMessage);
   return { partition: index, offset: result.baseOffset };

@@ -22,7 +22,7 @@ export interface Entrance {
 export function entranceOf({ listeners, security }: ListenerSettings, pageHost: string): Entrance {
   const ways = listeners.map(({ name }) => {
     const { sasl, tls } = security.get(name) ?? { sasl: null, tls: null };
-    const offered = tls?.clientAuth === "required" ? [] : sasl?.mechanisms ?? [];
+    const offered = tls?.clientAuth === "required" ? [] : (sasl?.mechanisms ?? []);
     return {
       listener: name,
       tls: tls?.settings ?? null,
@@ -33,5 +33,5 @@ export function entranceOf({ listeners, security }: ListenerSettings, pageHost: 
   if (!ways.some(({ asks }) => asks)) return { ...ways[0]!, entry: "token", isOpen: isLoopback(pageHost) };
   const withPasswords = ways.filter(({ mechanisms }) => mechanisms.length > 0);
   const way = withPasswords.find(({ tls }) => tls !== null) ?? withPasswords[0];
-  return { ...way ?? ways[0]!, entry: way === undefined ? "none" : "password", isOpen: false };
+  return { ...(way ?? ways[0]!), entry: way === undefined ? "none" : "password", isOpen: false };
 }

@@ -16,8 +16,7 @@ export class PageFiles {
     // Start bundling on the first request, so that the script is ready when the browser requests it.
     this.#script ??= buildScript();
     this.#script.catch(() => {});
-    const file =
-      path === "/page.js" ? { type: "text/javascript", text: await this.#script } : FILES.get(path);
+    const file = path === "/page.js" ? { type: "text/javascript", text: await this.#script } : FILES.get(path);
     if (file === undefined || (method !== "GET" && method !== "HEAD")) {
       throw new Refusal("missing", "there is no such page");
     }

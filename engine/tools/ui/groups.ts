@@ -1,9 +1,7 @@
 import { DESCRIBE_GROUP, DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
 import { commit } from "../client/group_commit.ts";
-import {
-  byTopicPartition, committedOffsets, describeGroup, listGroups,
-} from "../client/groups.ts";
+import { byTopicPartition, committedOffsets, describeGroup, listGroups } from "../client/groups.ts";
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
 import { shareOffsets } from "../client/share_groups.ts";
@@ -50,20 +48,14 @@ export async function findGroups(visit: Visit, query: ApiRequest<"groups">): Pro
 }
 
 async function measure(visit: Visit, groups: readonly ListedGroup[]): Promise<void> {
-  const stale = groups.filter(({ groupId }) =>
-    figures.isStale(visit, groupId, groups.length * TTL_MS_PER_GROUP),
-  );
+  const stale = groups.filter(({ groupId }) => figures.isStale(visit, groupId, groups.length * TTL_MS_PER_GROUP));
   while (stale.length > 0) {
     await Promise.all(
       stale.splice(-GROUPS_AT_ONCE).map(async ({ groupId }) => {
         const group = await describeGroup(visit.cluster, visit.clock, groupId).catch(unheard);
         const view = group === null ? null : await viewOf(visit, group).catch(unheard);
         const topics = [...new Set(view?.offsets.map(({ topic }) => topic))];
-        figures.keep(visit, groupId, {
-          members: view?.members.length ?? null,
-          lag: view?.lag ?? null,
-          topics,
-        });
+        figures.keep(visit, groupId, { members: view?.members.length ?? null, lag: view?.lag ?? null, topics });
       }),
     );
   }
@@ -87,10 +79,7 @@ interface Position extends TopicPartition {
   readonly client?: string;
 }
 
-async function positionsOf(
-  { clock, cluster }: Visit,
-  { groupId, type }: DescribedGroup,
-): Promise<Position[]> {
+async function positionsOf({ clock, cluster }: Visit, { groupId, type }: DescribedGroup): Promise<Position[]> {
   if (type !== "share") return committedOffsets(cluster, clock, groupId);
   const offsets = await shareOffsets(await coordinatorOf(cluster, clock, GROUP_KEY, groupId), clock, groupId);
   return offsets.map((one) => ({ ...one, offset: one.startOffset }));
@@ -107,13 +96,11 @@ async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
   }
   const positions = [...byPlace.values()].sort(byTopicPartition);
   const ends = await offsetsOf(visit, positions, LATEST);
-  const offsets = positions.map(
-    ({ client = null, lag, offset = null, partition, topic }, at): GroupOffset => {
-      const end = ends[at];
-      const behind = end === null || offset === null ? null : Math.max(0, end - offset);
-      return { topic, partition, committed: offset, end, lag: lag ?? behind, client };
-    },
-  );
+  const offsets = positions.map(({ client = null, lag, offset = null, partition, topic }, at): GroupOffset => {
+    const end = ends[at];
+    const behind = end === null || offset === null ? null : Math.max(0, end - offset);
+    return { topic, partition, committed: offset, end, lag: lag ?? behind, client };
+  });
   const lags = offsets.filter(({ committed }) => committed !== null).map(({ lag }) => lag);
   const members = group.members.map(({ assignment, clientId, host, memberId }) => ({
     id: memberId,

@@ -26,15 +26,22 @@ export function offsetsOf(
   isCommitted = false,
 ): Promise<(number | null)[]> {
   return queryLeaders(visit, places, async (client, wanted) => {
-    const { topics } = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
-      replicaId: -1,
-      isolationLevel: Number(isCommitted),
-      topics: wanted.map(({ partitions, topic }) =>
-        ({ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, timestamp })) })),
-    });
-    return topics.flatMap(({ name, partitions }) => partitions
-      .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
-      .map(({ offset, partitionIndex }): PartitionValue => [keyOf(name, partitionIndex), offset]));
+    const { topics } = await client.call(
+      { request: listOffsetsRequest, response: listOffsetsResponse },
+      {
+        replicaId: -1,
+        isolationLevel: Number(isCommitted),
+        topics: wanted.map(({ partitions, topic }) => ({
+          name: topic,
+          partitions: partitions.map((partitionIndex) => ({ partitionIndex, timestamp })),
+        })),
+      },
+    );
+    return topics.flatMap(({ name, partitions }) =>
+      partitions
+        .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+        .map(({ offset, partitionIndex }): PartitionValue => [keyOf(name, partitionIndex), offset]),
+    );
   });
 }
 
@@ -43,9 +50,13 @@ export async function sizesOf(visit: Visit, places: readonly TopicPartition[]): 
   return queryLeaders(visit, places, async (client, topics) => {
     const call = { request: describeLogDirsRequest, response: describeLogDirsResponse };
     const { results } = await client.call(call, { topics });
-    return results.flatMap((result) => result.topics).flatMap(({ name, partitions }) => partitions
-      .filter(({ isFutureKey }) => !isFutureKey)
-      .map(({ partitionIndex, partitionSize }): PartitionValue => [keyOf(name, partitionIndex), partitionSize]));
+    return results
+      .flatMap((result) => result.topics)
+      .flatMap(({ name, partitions }) =>
+        partitions
+          .filter(({ isFutureKey }) => !isFutureKey)
+          .map(({ partitionIndex, partitionSize }): PartitionValue => [keyOf(name, partitionIndex), partitionSize]),
+      );
   });
 }
 
@@ -59,13 +70,17 @@ async function queryLeaders(
     const client = await cluster.broker(leader);
     for (let at = 0; at < led.length; at += PARTITIONS_MAX) {
       const byTopic = Map.groupBy(led.slice(at, at + PARTITIONS_MAX), ({ topic }) => topic);
-      const wanted = Array.from(byTopic, ([topic, some]) =>
-        ({ topic, partitions: some.map(({ partition }) => partition) }));
+      const wanted = Array.from(byTopic, ([topic, some]) => ({
+        topic,
+        partitions: some.map(({ partition }) => partition),
+      }));
       for (const [key, figure] of await query(client, wanted)) values.set(key, figure);
     }
   };
-  const byLeader = Map.groupBy(places, ({ partition, topic }) =>
-    image.topic(topic)?.partitions[partition]?.leader ?? -1);
+  const byLeader = Map.groupBy(
+    places,
+    ({ partition, topic }) => image.topic(topic)?.partitions[partition]?.leader ?? -1,
+  );
   await Promise.all(Array.from(byLeader, ([leader, led]) => queryLeader(leader, led).catch(unheard)));
   return places.map(({ partition, topic }) => values.get(keyOf(topic, partition)) ?? null);
 }

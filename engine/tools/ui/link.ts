@@ -100,9 +100,7 @@ export class Link {
         const events = { onData, onEnd: ended };
         // This node's advertised address may be unreachable from inside its container.
         const isSelf = [own, this.addressOf(nodeId)!].some((one) => one.host === host && one.port === port);
-        stream = isSelf
-          ? await toSelf.connect(own.host, own.port, events)
-          : await toOthers.connect(host, port, events);
+        stream = isSelf ? await toSelf.connect(own.host, own.port, events) : await toOthers.connect(host, port, events);
         streams.add(stream);
         if (streams === this.#streams) return stream;
         stream.close();

@@ -23,8 +23,8 @@ export class Needle {
   readonly #overlapBytes: number;
 
   constructor(text: string) {
-    const escaped = (form: string) => form.replace(/[^\0-~]/g, (letter) =>
-      `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`).toLowerCase();
+    const escaped = (form: string) =>
+      form.replace(/[^\0-~]/g, (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`).toLowerCase();
     this.#forms = [...new Set([text.toLowerCase(), escaped(text), escaped(text.toLowerCase())])];
     this.#json = jsonPatternOf(text);
     const header = /^([^:=]+)[:=](.*)$/.exec(text.toLowerCase());
@@ -34,15 +34,18 @@ export class Needle {
 
   /** Use only for records of at most PIECE_BYTES. */
   isIn({ headers, key, value }: StoredRecord): boolean {
-    return this.#holds(value) || this.#holds(key) ||
-      headers.some((one) => this.#hitIn(one.key) !== null || this.#holds(one.value) || this.#isHeader(one));
+    return (
+      this.#holds(value) ||
+      this.#holds(key) ||
+      headers.some((one) => this.#hitIn(one.key) !== null || this.#holds(one.value) || this.#isHeader(one))
+    );
   }
 
   async isInLarge({ headers, key, value }: StoredRecord, turn: Turn): Promise<boolean> {
-    if (await this.#holdsInTurns(value, turn) || await this.#holdsInTurns(key, turn)) return true;
+    if ((await this.#holdsInTurns(value, turn)) || (await this.#holdsInTurns(key, turn))) return true;
     for (const header of headers) {
       const isInName = await this.#holdsInTurns(Buffer.from(header.key), turn);
-      if (isInName || this.#isHeader(header) || await this.#holdsInTurns(header.value, turn)) return true;
+      if (isInName || this.#isHeader(header) || (await this.#holdsInTurns(header.value, turn))) return true;
     }
     return false;
   }
@@ -53,7 +56,13 @@ export class Needle {
     const wantedBytes = this.#forms[0] === "" ? (EXCERPT_LENGTH + 1) * UTF8_BYTES_MAX : PIECE_BYTES;
     const whole = UTF8.decode(bytes.subarray(0, wantedBytes));
     if (/[\0-\x08\x0e-\x1a\ufffd]/.test(whole.slice(0, EXCERPT_LENGTH))) {
-      return { text: bytes.subarray(0, HEX_BYTES).toHex().replace(/..(?!$)/g, "$& "), isHex: true };
+      return {
+        text: bytes
+          .subarray(0, HEX_BYTES)
+          .toHex()
+          .replace(/..(?!$)/g, "$& "),
+        isHex: true,
+      };
     }
     const hit = this.#forms[0] === "" ? null : this.#hitIn(whole);
     const from = Math.max(0, (hit?.from ?? 0) - BEFORE_HIT_LENGTH);

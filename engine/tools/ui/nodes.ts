@@ -56,8 +56,9 @@ function ownProblems(visit: Visit): string[] {
   const { disk, problems } = visit.broker.store;
   return [
     ...(disk.fault === null ? [] : [disk.fault.message]),
-    ...problems.list(ROWS_MAX).problems
-      .filter(({ topic }) => topic === null || may(visit, DESCRIBE_TOPIC, topic))
+    ...problems
+      .list(ROWS_MAX)
+      .problems.filter(({ topic }) => topic === null || may(visit, DESCRIBE_TOPIC, topic))
       .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
   ];
 }
@@ -67,10 +68,7 @@ function topicProblemsOf(image: MetadataImage): readonly string[] {
     topicProblems.get(image) ??
     [...Map.groupBy(image.topics(), stateOf)]
       .filter(([state]) => state !== "healthy")
-      .map(
-        ([state, { length }]) =>
-          `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`,
-      );
+      .map(([state, { length }]) => `${length} ${length === 1 ? "topic has" : "topics have"} ${state} partitions`);
   topicProblems.set(image, lines);
   return lines;
 }
@@ -96,10 +94,7 @@ export async function describeCluster(visit: Visit): Promise<ClusterView> {
   }
   const brokers = brokersOf(store).map((broker) => {
     const address = link.addressOf(broker.id);
-    return {
-      ...broker,
-      address: address === undefined ? null : formatHostAndPort(address.host, address.port),
-    };
+    return { ...broker, address: address === undefined ? null : formatHostAndPort(address.host, address.port) };
   });
   const state = { clusterId: store.clusterId, brokers, partitions, quorum };
   return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(visit) };

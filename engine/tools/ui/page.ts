@@ -140,11 +140,7 @@ export class Page {
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
       // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
-      logger.info(`a change was made in the web UI (${name})`, {
-        ...about,
-        user,
-        peer: request.remoteAddress,
-      });
+      logger.info(`a change was made in the web UI (${name})`, { ...about, user, peer: request.remoteAddress });
     }
     return result;
   }
@@ -178,10 +174,8 @@ export class Page {
 
   #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
     if (error instanceof Refusal) return error;
-    if (error instanceof KafkaError)
-      return new Refusal(isWrongPassword(error) ? "stranger" : "bad", error.message);
-    if (error instanceof ConnectionLost || error instanceof UsageError)
-      return new Refusal("away", error.message);
+    if (error instanceof KafkaError) return new Refusal(isWrongPassword(error) ? "stranger" : "bad", error.message);
+    if (error instanceof ConnectionLost || error instanceof UsageError) return new Refusal("away", error.message);
     if (error instanceof RecordsError || error instanceof CompressionError) {
       return new Refusal("bad", `the batch cannot be read: ${error.message}`);
     }

@@ -49,7 +49,11 @@ export class Pulse {
       if (++looked % TOPICS_PER_CLOCK_CHECK === 0 && turn.isOver) await turn.next();
       const now: Counts = store.partitions.traffic.find(id) ?? NOTHING;
       const before = last?.counts.get(id) ?? NOTHING;
-      if (bytesOf(now) > 0) counts.set(id, countsBy((field) => now[field]));
+      if (bytesOf(now) > 0)
+        counts.set(
+          id,
+          countsBy((field) => now[field]),
+        );
       if (bytesOf(now) <= bytesOf(before)) continue;
       busy.push({ name, ...countsBy((field) => (now[field] - before[field]) / seconds) });
     }

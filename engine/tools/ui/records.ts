@@ -65,14 +65,8 @@ export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1):
     if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(visit, reading, attempt + 1);
     throw new Refusal("busy", "these records are in remote storage, which does not respond: retry later");
   }
-  const tools = {
-    codecs: visit.broker.codecs,
-    crc32c: scans().crc32c,
-    unpackedBytesMax: UNPACKED_BYTES_MAX,
-  };
-  const bytes = startsLegacy(result.records)
-    ? (await upgradedRun(result.records, tools)).bytes
-    : result.records;
+  const tools = { codecs: visit.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
+  const bytes = startsLegacy(result.records) ? (await upgradedRun(result.records, tools)).bytes : result.records;
   const aborted = new AbortedProducers(result.abortedTransactions ?? []);
   return Array.from(batchesIn(bytes, 0, bytes.length), (span) => {
     const isHidden = aborted.covers(bytes, span);
@@ -101,10 +95,7 @@ export async function wholeMessage(visit: Visit, params: ApiRequest<"message">):
     if (turn.isOver) await turn.next();
     if (record.offset !== params.offset) continue;
     if (sizeOf(record) > SHOWN_BYTES_MAX) {
-      throw new Refusal(
-        "bad",
-        "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`",
-      );
+      throw new Refusal("bad", "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`");
     }
     const coded = (bytes: Uint8Array | null) => bytes?.toBase64() ?? null;
     return {

@@ -21,8 +21,10 @@ export interface Route<Given = unknown, Result = unknown> {
 }
 
 type Routes = {
-  readonly [Name in Exclude<keyof Api, "session" | "login" | "logout">]:
-    Route<ApiRequest<Name>, keyof ApiResponse<Name> extends never ? void : ApiResponse<Name>>;
+  readonly [Name in Exclude<keyof Api, "session" | "login" | "logout">]: Route<
+    ApiRequest<Name>,
+    keyof ApiResponse<Name> extends never ? void : ApiResponse<Name>
+  >;
 };
 
 const PARTITIONS_MAX = 100_000;

@@ -17,10 +17,7 @@ export const SAFE_HEADERS = {
 /** Prevents DNS rebinding. Throws Refusal. */
 export function checkHost(request: HttpRequest, names: readonly string[]): void {
   if (isForOwnHost(request, names)) return;
-  throw new Refusal(
-    "forbidden",
-    "unknown host name: use the web UI's address, or allow the name with --page-name",
-  );
+  throw new Refusal("forbidden", "unknown host name: use the web UI's address, or allow the name with --page-name");
 }
 
 /** Prevents CSRF: forms cannot send application/json, and cross-origin scripts need CORS, which is never granted. */

@@ -60,8 +60,7 @@ export async function findMessages(visit: Visit, query: MessageQuery): Promise<F
     }
     const from = ends[partition] ?? (query.start === "offset" ? query.at : found < 0 ? end : found);
     ends[partition] = end;
-    const one =
-      rest === null ? { partition, from, to: end, time: null, step: FIRST_STEP } : rest.get(partition);
+    const one = rest === null ? { partition, from, to: end, time: null, step: FIRST_STEP } : rest.get(partition);
     // Retention may have deleted records since the previous call.
     return one === undefined ? [] : [{ ...one, from: Math.max(one.from, start), to: Math.min(one.to, end) }];
   });
@@ -172,17 +171,10 @@ class Search {
   async #scan(stretch: SearchRange, start: number): Promise<Scan> {
     const scan: Scan = { from: start, to: start, bytes: 0, firstTime: null, lastTime: null, hits: [] };
     const { partition } = stretch;
-    const reading = {
-      topic: this.#topic,
-      partition,
-      bytesMax: FETCH_BYTES,
-      committed: this.#query.committed,
-    };
+    const reading = { topic: this.#topic, partition, bytesMax: FETCH_BYTES, committed: this.#query.committed };
     for (;;) {
       const offset = scan.to;
-      const batches = (await fetchBatches(this.#visit, { ...reading, offset })).filter(
-        ({ to }) => to > offset,
-      );
+      const batches = (await fetchBatches(this.#visit, { ...reading, offset })).filter(({ to }) => to > offset);
       if (batches.length === 0) return { ...scan, to: stretch.to };
       for (const batch of batches) {
         if (this.#turn.isOver) await this.#turn.next();
@@ -214,8 +206,7 @@ class Search {
       scan.firstTime ??= record.timestamp;
       scan.lastTime = record.timestamp;
       const isHit =
-        this.#query.text === "" ||
-        (bytes <= PIECE_BYTES ? needle.isIn(record) : await needle.isInLarge(record, turn));
+        this.#query.text === "" || (bytes <= PIECE_BYTES ? needle.isIn(record) : await needle.isInLarge(record, turn));
       if (isHit && scan.hits.push(record) > ROWS_MAX) scan.hits.shift();
       if (!this.#hasEnough(scan)) continue;
       scan.to = record.offset + 1;

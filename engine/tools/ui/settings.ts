@@ -19,15 +19,23 @@ export async function listSettings(visit: Visit, params: Resource): Promise<Sett
   if (params.kind === "topic") requirePermission(visit, DESCRIBE_TOPIC_CONFIGS, params.name);
   else requirePermission(visit, DESCRIBE_CLUSTER_CONFIGS);
   const { client, resource } = await ownerOf(visit, params);
-  const { results: [result] } = await client.call(
+  const {
+    results: [result],
+  } = await client.call(
     { request: describeConfigsRequest, response: describeConfigsResponse },
     { resources: [{ ...resource, configurationKeys: null }], includeDocumentation: true },
   );
   refuseError(result.errorCode, params.name, result.errorMessage);
   return result.configs
-    .map(({ configSource, documentation: help, isSensitive, name, readOnly: isReadOnly, value }) =>
-      ({ name, value, source: SOURCES[configSource] ?? "unknown", isReadOnly, isSensitive, help }))
-    .sort((one, other) => one.name < other.name ? -1 : 1);
+    .map(({ configSource, documentation: help, isSensitive, name, readOnly: isReadOnly, value }) => ({
+      name,
+      value,
+      source: SOURCES[configSource] ?? "unknown",
+      isReadOnly,
+      isSensitive,
+      help,
+    }))
+    .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
 export async function changeSetting(visit: Visit, params: ApiRequest<"set">): Promise<void> {
@@ -35,7 +43,9 @@ export async function changeSetting(visit: Visit, params: ApiRequest<"set">): Pr
   else requirePermission(visit, ALTER_CLUSTER_CONFIGS);
   const { client, resource } = await ownerOf(visit, params);
   const config = { name: params.setting, configOperation: params.value === null ? DELETE : SET, value: params.value };
-  const { responses: [result] } = await client.call(
+  const {
+    responses: [result],
+  } = await client.call(
     { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
     { resources: [{ ...resource, configs: [config] }], validateOnly: false },
   );

@@ -13,13 +13,17 @@ function shape<Value>(wanted: string, fits: (value: unknown) => boolean): Shape<
 export const truth = shape<boolean>("true or false", (value) => typeof value === "boolean");
 
 export function text(bytesMax: number): Shape<string> {
-  return shape(`a text of at most ${bytesMax} bytes`, (value) =>
-    typeof value === "string" && Buffer.byteLength(value) <= bytesMax);
+  return shape(
+    `a text of at most ${bytesMax} bytes`,
+    (value) => typeof value === "string" && Buffer.byteLength(value) <= bytesMax,
+  );
 }
 
 export function whole(min: number, max = Number.MAX_SAFE_INTEGER): Shape<number> {
-  return shape(`a whole number from ${min} to ${max}`, (value) =>
-    typeof value === "number" && Number.isInteger(value) && value >= min && value <= max);
+  return shape(
+    `a whole number from ${min} to ${max}`,
+    (value) => typeof value === "number" && Number.isInteger(value) && value >= min && value <= max,
+  );
 }
 
 export function oneOf<const Word extends string>(...words: readonly Word[]): Shape<Word> {
@@ -27,12 +31,14 @@ export function oneOf<const Word extends string>(...words: readonly Word[]): Sha
 }
 
 export function orNull<Value>(other: Shape<Value>): Shape<Value | null> {
-  return (value, name) => value === null || value === undefined ? null : other(value, name);
+  return (value, name) => (value === null || value === undefined ? null : other(value, name));
 }
 
 export function listOf<Value>(item: Shape<Value>, countMax: number): Shape<Value[]> {
-  const list = shape<unknown[]>(`a list of at most ${countMax}`, (value) =>
-    Array.isArray(value) && value.length <= countMax);
+  const list = shape<unknown[]>(
+    `a list of at most ${countMax}`,
+    (value) => Array.isArray(value) && value.length <= countMax,
+  );
   return (value, name) => list(value, name).map((each) => item(each, name));
 }
 

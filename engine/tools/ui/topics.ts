@@ -37,7 +37,10 @@ export async function describeTopic(visit: Visit, request: ApiRequest<"topic">):
   return rowOf(visit, topic);
 }
 
-export async function listPartitions(visit: Visit, request: ApiRequest<"partitions">): Promise<ApiResponse<"partitions">> {
+export async function listPartitions(
+  visit: Visit,
+  request: ApiRequest<"partitions">,
+): Promise<ApiResponse<"partitions">> {
   const topic = topicFor(visit, DESCRIBE_TOPIC, request.topic);
   const page = pageOf(placesOf(topic), request.skip);
   const [starts, ends, sizes] = await extentsOf(visit, page.rows);
@@ -68,9 +71,7 @@ export function placesOf({ name, partitions }: TopicImage): TopicPartition[] {
 
 export function stateOf({ partitions }: TopicImage): TopicRow["state"] {
   if (partitions.some(({ leader }) => leader < 0)) return "offline";
-  return partitions.some(({ isr, replicas }) => isr.length < replicas.length)
-    ? "under-replicated"
-    : "healthy";
+  return partitions.some(({ isr, replicas }) => isr.length < replicas.length) ? "under-replicated" : "healthy";
 }
 
 async function visibleTopics(visit: Visit, filter: string, withInternal: boolean): Promise<TopicImage[]> {
@@ -80,9 +81,7 @@ async function visibleTopics(visit: Visit, filter: string, withInternal: boolean
   inOrder.set(image, all);
   const wanted = filter.toLowerCase();
   const isShown = ({ name }: TopicImage) =>
-    (withInternal || !name.startsWith("__")) &&
-    name.toLowerCase().includes(wanted) &&
-    may(visit, DESCRIBE_TOPIC, name);
+    (withInternal || !name.startsWith("__")) && name.toLowerCase().includes(wanted) && may(visit, DESCRIBE_TOPIC, name);
   const visible: TopicImage[] = [];
   for (let at = 0; at < all.length; at += TOPICS_AT_ONCE) {
     if (turn.isOver) await turn.next();
@@ -115,12 +114,7 @@ async function measure(visit: Visit, topics: readonly TopicImage[]): Promise<voi
       const passedMs = visit.clock.monotonicMs() - (last?.atMs ?? -Infinity);
       const before = passedMs > RATE_MS_MAX ? null : last!.value.end;
       const rate = end === null || before === null ? null : (Math.max(0, end - before) * 1000) / passedMs;
-      figures.keep(visit, id, {
-        messages: end === null || start === null ? null : end - start,
-        bytes,
-        rate,
-        end,
-      });
+      figures.keep(visit, id, { messages: end === null || start === null ? null : end - start, bytes, rate, end });
     }
   }
 }

@@ -45,7 +45,7 @@ export class UserSessions {
   find(token: string): UserSession | null {
     const { entry, isOpen } = this.#entrance;
     const holdsToken = entry === "token" && isSameSecret(Buffer.from(token), this.#token);
-    const session = holdsToken ? this.#holder : isOpen ? this.#reader : this.#logins.get(token) ?? null;
+    const session = holdsToken ? this.#holder : isOpen ? this.#reader : (this.#logins.get(token) ?? null);
     if (session !== null) session.seenAt = this.#broker.clock.monotonicMs();
     return session;
   }

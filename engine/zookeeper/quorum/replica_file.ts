@@ -29,14 +29,8 @@ export function readReplica(disk: Disk, folder: string): ZnodeReplica | null {
   const bytes = disk.readAll(path);
   if (bytes === null) return null;
   const texts = parseProperties(new TextDecoder().decode(bytes));
-  const [directoryId = "", treeId, founder] = ["directory.id", "tree.id", "founder"].map((key) =>
-    texts.get(key),
-  );
-  if (
-    !/^[\w-]{22}$/.test(directoryId) ||
-    treeId === undefined ||
-    (founder !== "true" && founder !== "false")
-  ) {
+  const [directoryId = "", treeId, founder] = ["directory.id", "tree.id", "founder"].map((key) => texts.get(key));
+  if (!/^[\w-]{22}$/.test(directoryId) || treeId === undefined || (founder !== "true" && founder !== "false")) {
     const advice = `delete ${folder} if other nodes have the znodes, or restore a backup`;
     throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
   }

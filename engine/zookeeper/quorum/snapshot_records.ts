@@ -63,8 +63,7 @@ export function decodeRecord(record: Uint8Array): Session | Znode {
       nextNumber: reader.long(),
     };
   }
-  if (kind !== ZNODE)
-    throw new DataDirectoryError("NEWER_FORMAT", "a later release wrote these znodes: upgrade");
+  if (kind !== ZNODE) throw new DataDirectoryError("NEWER_FORMAT", "a later release wrote these znodes: upgrade");
   const node = newZnode({
     path: reader.string(),
     data: copyOf(reader.buffer()),

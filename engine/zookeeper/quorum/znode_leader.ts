@@ -113,8 +113,9 @@ export class ZnodeLeader {
   /** Whether a server that has stopped reporting, or the previous leader, may still keep the client's trust. */
   #mayBeServed(activeAtMs: number, timeoutMs: number, nowMs: number): boolean {
     if (nowMs - this.#begunAtMs <= this.#options.handOverMs + timeoutMs) return true;
-    return this.#reportedAtMs.values().some((atMs) =>
-      atMs - activeAtMs <= timeoutMs * 2 / 3 && nowMs - atMs <= timeoutMs);
+    return this.#reportedAtMs
+      .values()
+      .some((atMs) => atMs - activeAtMs <= (timeoutMs * 2) / 3 && nowMs - atMs <= timeoutMs);
   }
 
   #reap(): void {

@@ -63,10 +63,7 @@ export class ZnodeState implements ReplicatedState, Contents {
       for (const batch of readRawBatches(bytes, scans().crc32c)) {
         const { baseOffset, epoch, lastOffset, records, timestamp } = batch;
         if (baseOffset !== this.zxid) {
-          throw new DataDirectoryError(
-            "DAMAGED",
-            `the znodes' log has a gap from ${this.zxid} to ${baseOffset}`,
-          );
+          throw new DataDirectoryError("DAMAGED", `the znodes' log has a gap from ${this.zxid} to ${baseOffset}`);
         }
         for (const record of records) {
           this.zxid++;
@@ -74,10 +71,7 @@ export class ZnodeState implements ReplicatedState, Contents {
           if (entry !== null) this.#take(entry, timestamp);
         }
         for (const { type, value } of batch.controls.filter(isOfVoters)) {
-          this.controls = [
-            ...this.controls.filter((each) => each.type !== type),
-            { type, value: value.slice() },
-          ];
+          this.controls = [...this.controls.filter((each) => each.type !== type), { type, value: value.slice() }];
         }
         this.zxid = lastOffset + 1;
         this.position = { offset: lastOffset, epoch, timestamp };
@@ -121,13 +115,7 @@ export class ZnodeState implements ReplicatedState, Contents {
   #attach({ knownZxid, password, session: id, timeoutMs }: Attach): Attached {
     const { sessions, zxid } = this;
     if (id === 0) {
-      const opened = {
-        id: zxid,
-        password: new Uint8Array(password),
-        timeoutMs,
-        attachment: zxid,
-        nextNumber: 0,
-      };
+      const opened = { id: zxid, password: new Uint8Array(password), timeoutMs, attachment: zxid, nextNumber: 0 };
       sessions.set(zxid, opened);
       return opened;
     }

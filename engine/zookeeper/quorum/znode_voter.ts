@@ -124,7 +124,12 @@ export class ZnodeVoter extends RaftVoter {
       // An entry that this release cannot apply would stop it for good.
       entries.forEach(decodeEntry);
       const report = new JuteReader(active);
-      take(this.#leader, entries, report.int(), report.list(() => report.long()));
+      take(
+        this.#leader,
+        entries,
+        report.int(),
+        report.list(() => report.long()),
+      );
       return ErrorCode.NONE;
     } catch (error) {
       if (!(error instanceof WireError || error instanceof DataDirectoryError)) throw error;
@@ -134,12 +139,7 @@ export class ZnodeVoter extends RaftVoter {
 }
 
 /** A submission with entries lists no sessions, so it does not count as an activity report. */
-function take(
-  leader: ZnodeLeader,
-  entries: readonly Uint8Array[],
-  server: number,
-  active: readonly number[],
-): true {
+function take(leader: ZnodeLeader, entries: readonly Uint8Array[], server: number, active: readonly number[]): true {
   if (entries.length === 0) leader.report(server, active);
   for (const entry of entries) leader.append(entry);
   return true;

@@ -14,7 +14,11 @@ const frames = new JuteWriter();
 /** A response with its length in front. `body` is emptied, and left out after an error. */
 export function responseFrame(xid: number, zxid: number, error: ZkError, body?: JuteWriter): Uint8Array {
   if (body !== undefined && error !== 0) body.length = 0;
-  frames.int(HEADER_BYTES + (body?.length ?? 0)).int(xid).long(zxid).int(error);
+  frames
+    .int(HEADER_BYTES + (body?.length ?? 0))
+    .int(xid)
+    .long(zxid)
+    .int(error);
   body?.moveTo(frames);
   return frames.take();
 }

@@ -38,9 +38,7 @@ const COMMANDS: Readonly<Record<string, (status: ServerStatus) => string>> = {
     "",
     ...summary(status),
   ]),
-  mntr: whenServing((status) =>
-    Object.entries(measures(status)).map(([name, value]) => `zk_${name}\t${value}`),
-  ),
+  mntr: whenServing((status) => Object.entries(measures(status)).map(([name, value]) => `zk_${name}\t${value}`)),
 };
 
 const OTHERS: readonly string[] = [
@@ -58,18 +56,11 @@ const OTHERS: readonly string[] = [
 ];
 
 /** `allowed`: 4lw.commands.whitelist. Returns null if the word is not a command. */
-export function runCommand(
-  word: string,
-  allowed: readonly string[],
-  status: () => ServerStatus,
-): string | null {
-  if (OTHERS.includes(word))
-    return `${word} is not supported: there are ${Object.keys(COMMANDS).join(", ")}.\n`;
+export function runCommand(word: string, allowed: readonly string[], status: () => ServerStatus): string | null {
+  if (OTHERS.includes(word)) return `${word} is not supported: there are ${Object.keys(COMMANDS).join(", ")}.\n`;
   if (!Object.hasOwn(COMMANDS, word)) return null;
   const isAllowed = word === "srvr" || allowed.includes(word) || allowed.includes("*");
-  return isAllowed
-    ? COMMANDS[word]!(status())
-    : `${word} is not executed because it is not in the whitelist.\n`;
+  return isAllowed ? COMMANDS[word]!(status()) : `${word} is not executed because it is not in the whitelist.\n`;
 }
 
 function whenServing(linesOf: (status: ServerStatus) => readonly string[]): (status: ServerStatus) => string {

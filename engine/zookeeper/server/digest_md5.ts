@@ -20,10 +20,7 @@ export function checkDigestResponse(
     .toString()
     .matchAll(/([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,]*))/g);
   const given = Object.fromEntries(
-    pairs.map(([, name, quoted, bare]) => [
-      name!.toLowerCase(),
-      quoted?.replaceAll(/\\(.)/g, "$1") ?? bare!.trim(),
-    ]),
+    pairs.map(([, name, quoted, bare]) => [name!.toLowerCase(), quoted?.replaceAll(/\\(.)/g, "$1") ?? bare!.trim()]),
   );
   const { authzid, cnonce = "", nc, qop = "auth", realm = "", response = "", username: user = "" } = given;
   const password = passwords.get(user);

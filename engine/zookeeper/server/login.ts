@@ -59,8 +59,7 @@ export class Login {
     if (this.identities.some(isSame)) return true;
     const all = [...this.identities, ...(this.#rules.superusers.some(isSame) ? [SUPER] : []), identity];
     if (isSame({ scheme: "sasl", id: SASL_SUPER_NAME })) all.push(SASL_SUPER);
-    if (all.reduce((sum, { id }) => sum + id.length + IDENTITY_LENGTH, 0) > IDENTITIES_LENGTH_MAX)
-      return false;
+    if (all.reduce((sum, { id }) => sum + id.length + IDENTITY_LENGTH, 0) > IDENTITIES_LENGTH_MAX) return false;
     this.identities = all;
     return true;
   }

@@ -30,14 +30,7 @@ export interface ReadContext {
 const { CHILDREN, DATA, PERSISTENT, RECURSIVE } = WatchKind;
 /** Watch kinds, indexed by the mode of addWatch and by the type of checkWatches and removeWatches. */
 const ADDED: readonly number[] = [PERSISTENT, RECURSIVE];
-const NAMED: readonly (number | undefined)[] = [
-  undefined,
-  CHILDREN,
-  DATA,
-  WatchKind.ANY,
-  PERSISTENT,
-  RECURSIVE,
-];
+const NAMED: readonly (number | undefined)[] = [undefined, CHILDREN, DATA, WatchKind.ANY, PERSISTENT, RECURSIVE];
 
 /** A small multiRead can ask for one large znode again and again. */
 const MULTI_READ_BYTES_MAX = 32 * 1024 * 1024;
@@ -131,11 +124,7 @@ function readSeveral(reads: readonly NodeRead[], context: ReadContext): ZkError 
 
 /** Restores a reconnected client's watches, and immediately fires one-time watches that missed a change. */
 function setWatches(request: SetWatches, { tree, watcher, watches }: ReadContext): void {
-  const renew = (
-    paths: readonly string[],
-    kind: number,
-    missed: (node?: Znode) => EventType | null,
-  ): void => {
+  const renew = (paths: readonly string[], kind: number, missed: (node?: Znode) => EventType | null): void => {
     for (const path of paths) {
       const node = tree.get(path);
       const type = missed(node);

@@ -60,7 +60,11 @@ const WATCH_BYTES_MAX = 128 * 1024 * 1024;
 const HANDSHAKE_MS_MAX = 5_000;
 /** Their cost grows with the tree. Reads queued behind a write all run in one tick, so these are not queued. */
 const LONG_READS: ReadonlySet<number> = new Set([
-  Op.GET_CHILDREN, Op.GET_CHILDREN2, Op.GET_ALL_CHILDREN_NUMBER, Op.GET_EPHEMERALS, Op.MULTI_READ,
+  Op.GET_CHILDREN,
+  Op.GET_CHILDREN2,
+  Op.GET_ALL_CHILDREN_NUMBER,
+  Op.GET_EPHEMERALS,
+  Op.MULTI_READ,
 ]);
 const CONNECT_BYTES_MAX = 1024;
 const TICKET_HALF = 2 ** 26;
@@ -133,9 +137,10 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
    */
   closeIfUnsafe(nowMs: number): boolean {
     const silenceMsMax = Math.min(this.#timeoutMs / 3, this.#zoo.rules.syncLimitMs);
-    const isUnsafe = this.session === 0
-      ? nowMs - this.openedAt > Math.min(HANDSHAKE_MS_MAX, (this.#connect?.timeoutMs ?? Infinity) / 3)
-      : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > silenceMsMax;
+    const isUnsafe =
+      this.session === 0
+        ? nowMs - this.openedAt > Math.min(HANDSHAKE_MS_MAX, (this.#connect?.timeoutMs ?? Infinity) / 3)
+        : nowMs - Math.max(this.#zoo.reportedAtMs, this.#proposedAtMs) > silenceMsMax;
     if (isUnsafe) this.abort(this.session === 0 ? "its handshake timed out" : "this server has no leader");
     return isUnsafe;
   }
@@ -279,14 +284,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
     if (read === null) return this.#refuse(call, ZkError.UNIMPLEMENTED);
     const { identities } = this.#login!;
     this.#inTurn(call, () => {
-      const context = {
-        tree: state.tree,
-        watches,
-        watcher: this,
-        session: this.session,
-        identities,
-        out: body,
-      };
+      const context = { tree: state.tree, watches, watcher: this, session: this.session, identities, out: body };
       return responseFrame(call.xid, state.zxid, executeRead(read, context), body);
     });
     if (watches.bytesOf(this) > WATCH_BYTES_MAX) this.#overLimit("its watches take too much memory");
@@ -303,9 +301,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
       const isRequired = op === Op.SASL && login.lacksSasl;
       return this.#refuse(call, isRequired ? ZkError.SASL_REQUIRED : ZkError.AUTH_FAILED);
     }
-    this.#inTurn(call, () =>
-      responseFrame(call.xid, 0, ZkError.OK, token === null ? body : body.buffer(token)),
-    );
+    this.#inTurn(call, () => responseFrame(call.xid, 0, ZkError.OK, token === null ? body : body.buffer(token)));
   }
 
   #refuse(call: ZooCall, error: ZkError): void {

@@ -154,8 +154,7 @@ export class ZooServer implements ZooHost, StateListener {
   async #report(nowMs: number): Promise<void> {
     const active = [...this.#unreported];
     this.#unreported.clear();
-    if (await this.#options.voter.submit([], active))
-      this.#reportedAtMs = Math.max(this.#reportedAtMs, nowMs);
+    if (await this.#options.voter.submit([], active)) this.#reportedAtMs = Math.max(this.#reportedAtMs, nowMs);
     else for (const id of active) this.#unreported.add(id);
   }
 

@@ -41,8 +41,7 @@ export function permits(acl: Acl, wanted: number, identities: readonly Identity[
 
 function permissionsOf(acl: Acl, identities: readonly Identity[]): number {
   if (identities.some(({ scheme }) => scheme === SUPER.scheme)) return Permission.ALL;
-  const applies = (entry: AclEntry) =>
-    entry.scheme === "world" || identities.some((own) => names(entry, own));
+  const applies = (entry: AclEntry) => entry.scheme === "world" || identities.some((own) => names(entry, own));
   return acl.filter(applies).reduce((bits, { permissions }) => bits | permissions, 0);
 }
 
@@ -60,10 +59,8 @@ function names(entry: Identity, identity: Identity): boolean {
 
 /** `address` or `address/bits`. Null: it is neither. */
 function networkOf(text: string): { bytes: Uint8Array; bits: number } | null {
-  const [, v4, v6, bits] =
-    /^(?:((?:\d{1,3}\.){3}\d{1,3})|([\da-f:]{2,39}))(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
-  const isValid =
-    v4 === undefined ? URL.canParse(`http://[${v6}]`) : v4.split(".").every((part) => Number(part) < 256);
+  const [, v4, v6, bits] = /^(?:((?:\d{1,3}\.){3}\d{1,3})|([\da-f:]{2,39}))(?:\/(\d{1,3}))?$/i.exec(text) ?? [];
+  const isValid = v4 === undefined ? URL.canParse(`http://[${v6}]`) : v4.split(".").every((part) => Number(part) < 256);
   if (!isValid) return null;
   const bytes = addressBytes(v4 ?? v6!);
   const prefix = bits === undefined ? 8 * bytes.length : Number(bits);
@@ -102,10 +99,7 @@ function isValid({ id, scheme }: Identity): boolean {
 function isOpen(acl: Acl): boolean {
   const [first] = acl;
   return (
-    acl.length === 1 &&
-    first!.permissions === Permission.ALL &&
-    first!.scheme === "world" &&
-    first!.id === "anyone"
+    acl.length === 1 && first!.permissions === Permission.ALL && first!.scheme === "world" && first!.id === "anyone"
   );
 }
 
@@ -122,7 +116,5 @@ export function sharedAcl(acl: Acl): Acl {
 /** Only an administrator of the znode sees the hashes of passwords. */
 export function shownAcl(acl: Acl, identities: readonly Identity[]): Acl {
   if (permits(acl, Permission.ADMIN, identities)) return acl;
-  return acl.map((entry) =>
-    entry.scheme === "digest" ? { ...entry, id: `${entry.id.split(":", 1)[0]}:x` } : entry,
-  );
+  return acl.map((entry) => (entry.scheme === "digest" ? { ...entry, id: `${entry.id.split(":", 1)[0]}:x` } : entry));
 }

@@ -137,8 +137,7 @@ export class Tree {
     this.#nodes.set(path, node);
     this.#dataBytes += path.length + (node.data?.length ?? 0);
     if (node.ttlMs !== 0) this.expiring.add(node);
-    if (owner !== 0)
-      this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
+    if (owner !== 0) this.#ephemerals.set(owner, (this.#ephemerals.get(owner) ?? new Set<string>()).add(path));
   }
 
   /** All znodes as they are now, parents first, even if the tree changes during the iteration. */

@@ -32,10 +32,7 @@ const SEQUENTIAL_FLAGS: readonly number[] = [2, 3, 6];
 const TTL_FLAGS: readonly number[] = [5, 6];
 const TTL_MS_MAX = 2 ** 40 - 1;
 
-export function executeWrite(
-  write: Exclude<Write, { kind: "closeSession" }>,
-  context: WriteContext,
-): ZkError {
+export function executeWrite(write: Exclude<Write, { kind: "closeSession" }>, context: WriteContext): ZkError {
   switch (write.kind) {
     case "multi":
       return multi(write.changes, context);
@@ -128,10 +125,7 @@ function multi(changes: readonly Change[], context: WriteContext): ZkError {
   if (!isDone) {
     out.length = start;
     for (let at = 0; at < changes.length; at++) {
-      writeFailure(
-        out,
-        at < doneCount ? ZkError.OK : at === doneCount ? error : ZkError.RUNTIME_INCONSISTENCY,
-      );
+      writeFailure(out, at < doneCount ? ZkError.OK : at === doneCount ? error : ZkError.RUNTIME_INCONSISTENCY);
     }
   }
   endResults(out);

@@ -33,8 +33,20 @@ export interface NewZnode extends Pick<Znode, "path" | "data" | "acl" | "owner" 
 
 export function newZnode({ acl, data, owner, path, timeMs, ttlMs, zxid }: NewZnode): Znode {
   return {
-    path, data, acl, czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: timeMs, mtime: timeMs, version: 0,
-    aversion: 0, creates: 0, owner, ttlMs, children: null,
+    path,
+    data,
+    acl,
+    czxid: zxid,
+    mzxid: zxid,
+    pzxid: zxid,
+    ctime: timeMs,
+    mtime: timeMs,
+    version: 0,
+    aversion: 0,
+    creates: 0,
+    owner,
+    ttlMs,
+    children: null,
   };
 }
 
@@ -51,7 +63,16 @@ export function hasExpired(node: Znode, nowMs: number): boolean {
 /** Its `cversion` counts creates and deletes of children. */
 export function writeStat(out: JuteWriter, node: Znode): void {
   const count = childCount(node);
-  out.long(node.czxid).long(node.mzxid).long(node.ctime).long(node.mtime)
-    .int(node.version).int(2 * node.creates - count).int(node.aversion)
-    .long(node.owner).int(node.data?.length ?? 0).int(count).long(node.pzxid);
+  out
+    .long(node.czxid)
+    .long(node.mzxid)
+    .long(node.ctime)
+    .long(node.mtime)
+    .int(node.version)
+    .int(2 * node.creates - count)
+    .int(node.aversion)
+    .long(node.owner)
+    .int(node.data?.length ?? 0)
+    .int(count)
+    .long(node.pzxid);
 }

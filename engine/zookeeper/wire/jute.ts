@@ -10,9 +10,7 @@ const FIRST_BYTES = 4096;
 const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
 /** Unlike a TextDecoder it needs no view, which would cost as much as the decoding. */
-const { utf8Slice } = Buffer.prototype as {
-  utf8Slice: (this: Uint8Array, start: number, end: number) => string;
-};
+const { utf8Slice } = Buffer.prototype as { utf8Slice: (this: Uint8Array, start: number, end: number) => string };
 const encoder = new TextEncoder();
 
 /** Errors: WireError. */
@@ -69,11 +67,7 @@ export class JuteReader {
 
   acl(): Acl {
     if (this.#skipIfNext(OPEN_ACL_BYTES)) return OPEN_ACL;
-    return this.list((reader) => ({
-      permissions: reader.int(),
-      scheme: reader.string(),
-      id: reader.string(),
-    }));
+    return this.list((reader) => ({ permissions: reader.int(), scheme: reader.string(), id: reader.string() }));
   }
 
   #skipIfNext(bytes: Uint8Array): boolean {
@@ -84,8 +78,7 @@ export class JuteReader {
   }
 
   #skip(count: number): number {
-    if (count < 0 || count > this.end - this.at)
-      throw new WireError("TRUNCATED", "a ZooKeeper record is cut off");
+    if (count < 0 || count > this.end - this.at) throw new WireError("TRUNCATED", "a ZooKeeper record is cut off");
     return (this.at += count) - count;
   }
 }
@@ -128,8 +121,7 @@ export class JuteWriter {
     const bytes = this.#bytes;
     let count = 0;
     if (text.length <= LOOPED_LENGTH_MAX) {
-      for (; count < text.length && text.charCodeAt(count) < 0x80; count++)
-        bytes[at + count] = text.charCodeAt(count);
+      for (; count < text.length && text.charCodeAt(count) < 0x80; count++) bytes[at + count] = text.charCodeAt(count);
     }
     if (count < text.length) count = encoder.encodeInto(text, bytes.subarray(at)).written;
     writeInt32(bytes, at - 4, count);

@@ -68,11 +68,7 @@ export type Read =
   | SetWatches
   | { readonly kind: "multiRead"; readonly reads: readonly NodeRead[] }
   | { readonly kind: "getEphemerals"; readonly prefix: string }
-  | {
-      readonly kind: "addWatch" | "checkWatches" | "removeWatches";
-      readonly path: string;
-      readonly type: number;
-    }
+  | { readonly kind: "addWatch" | "checkWatches" | "removeWatches"; readonly path: string; readonly type: number }
   | { readonly kind: "whoAmI" };
 
 export function readConnect(reader: JuteReader): ConnectRequest {
@@ -175,10 +171,7 @@ function readInMulti(op: number, reader: JuteReader): NodeRead | null {
   return op === Op.GET_DATA || op === Op.GET_CHILDREN ? readWatched(op, reader) : null;
 }
 
-function readSeveral<Part>(
-  reader: JuteReader,
-  read: (op: number, reader: JuteReader) => Part | null,
-): Part[] {
+function readSeveral<Part>(reader: JuteReader, read: (op: number, reader: JuteReader) => Part | null): Part[] {
   const parts: Part[] = [];
   for (;;) {
     const [op, isEnd] = [reader.int(), reader.bool(), reader.int()];

@@ -51,22 +51,36 @@ async function startNodes(kind: "millrace" | "kafka", dir: string, properties: P
   const all = { ...CLUSTER_PROPERTIES, ...properties };
   const controller = await startController(dir, all);
   const ids = Array.from({ length: CLUSTER_BROKERS }, (_, index) => index + 1);
-  const brokers = await Promise.all(ids.map(async (id) => {
-    // Named as librdkafka's test of racks wants them.
-    const own = { ...all, "broker.rack": `RACK${id}` };
-    if (kind === "kafka" || !OURS.includes(id)) {
-      const [port] = freePorts(1) as [number];
-      return { port, node: named(`kafka ${id}`, await startNode(`${dir}/kafka-${id}`, brokerProperties(controller, id, port, own))) };
-    }
-    const member = await Member.create(dir, controller, id, own);
-    await member.start();
-    return { port: member.port, node: named(`millrace ${id}`, member) };
-  }));
-  const title = kind === "kafka"
-    ? `three of Apache Kafka ${KAFKA_VERSION}`
-    : `two of Millrace ${manifest.version}, one of Apache Kafka ${KAFKA_VERSION}`;
+  const brokers = await Promise.all(
+    ids.map(async (id) => {
+      // Named as librdkafka's test of racks wants them.
+      const own = { ...all, "broker.rack": `RACK${id}` };
+      if (kind === "kafka" || !OURS.includes(id)) {
+        const [port] = freePorts(1) as [number];
+        return {
+          port,
+          node: named(
+            `kafka ${id}`,
+            await startNode(`${dir}/kafka-${id}`, brokerProperties(controller, id, port, own)),
+          ),
+        };
+      }
+      const member = await Member.create(dir, controller, id, own);
+      await member.start();
+      return { port: member.port, node: named(`millrace ${id}`, member) };
+    }),
+  );
+  const title =
+    kind === "kafka"
+      ? `three of Apache Kafka ${KAFKA_VERSION}`
+      : `two of Millrace ${manifest.version}, one of Apache Kafka ${KAFKA_VERSION}`;
   const nodes = [...brokers.map(({ node }) => node), named("controller", controller.kafka)];
-  return new Cluster(kind, title, brokers.map(({ port }) => port), nodes);
+  return new Cluster(
+    kind,
+    title,
+    brokers.map(({ port }) => port),
+    nodes,
+  );
 }
 
 function named(name: string, node: Omit<Node, "name">): Node {

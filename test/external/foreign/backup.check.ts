@@ -22,7 +22,10 @@ async function commit(brokers: string[], value: string): Promise<void> {
   await using producer = await producerAt(brokers, { transactionalId: "id" });
   const transaction = await producer.transaction();
   await transaction.send({ topic: "t", messages: [{ value }] });
-  await transaction.sendOffsets({ consumerGroupId: value, topics: [{ topic: "t", partitions: [{ partition: 0, offset: "6" }] }] });
+  await transaction.sendOffsets({
+    consumerGroupId: value,
+    topics: [{ topic: "t", partitions: [{ partition: 0, offset: "6" }] }],
+  });
   await transaction.commit();
 }
 
@@ -39,10 +42,22 @@ test.skipIf(NO_KAFKA !== null)("Apache Kafka serves a restored directory, and wr
   const kafka = await Kafka.start({ dataDir, properties });
   await commit([kafka.address], "by Kafka");
   await using admin = await adminAt([kafka.address]);
-  expect(await admin.fetchOffsets({ groupId: "committed", topics: ["t"] })).toMatchObject([{ partitions: [{ offset: "5" }] }]);
+  expect(await admin.fetchOffsets({ groupId: "committed", topics: ["t"] })).toMatchObject([
+    { partitions: [{ offset: "5" }] },
+  ]);
   const { stdout } = await kafkaTool(TOOLS.consoleConsumer, [
-    "--bootstrap-server", kafka.address, "--topic", "t", "--partition", "0", "--offset", "earliest",
-    "--isolation-level", "read_committed", "--max-messages", "4",
+    "--bootstrap-server",
+    kafka.address,
+    "--topic",
+    "t",
+    "--partition",
+    "0",
+    "--offset",
+    "earliest",
+    "--isolation-level",
+    "read_committed",
+    "--max-messages",
+    "4",
   ]);
   expect(stdout).toEndWith("committed\na\nb\nby Kafka\n");
   expect(kafka.complaints()).toEqual([]);
@@ -51,8 +66,11 @@ test.skipIf(NO_KAFKA !== null)("Apache Kafka serves a restored directory, and wr
 
 test("a cluster: one node comes back, all come back, one goes on alone", async () => {
   const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], {
-    "default.replication.factor": "3", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
-    "broker.session.timeout.ms": "6000", "replica.lag.time.max.ms": "30000",
+    "default.replication.factor": "3",
+    "offsets.topic.num.partitions": "2",
+    "transaction.state.log.num.partitions": "2",
+    "broker.session.timeout.ms": "6000",
+    "replica.lag.time.max.ms": "30000",
   });
   const brokers = nodes.all.map(({ port }) => `127.0.0.1:${port}`);
   const backups = nodes.all.map(path);
@@ -60,17 +78,23 @@ test("a cluster: one node comes back, all come back, one goes on alone", async (
     rmSync(nodes.node(id).dir, { recursive: true });
     await command("restore", backups[id - 1]!, "--config", nodes.node(id).config);
   };
-  const inSync = () => eventually(async () => {
-    await using admin = await adminAt(brokers);
-    return (await admin.fetchTopicMetadata()).topics.flatMap(({ partitions }) => partitions);
-  }, (partitions) => partitions.length > 0 && partitions.every(({ isr }) => isr.length === 3));
+  const inSync = () =>
+    eventually(
+      async () => {
+        await using admin = await adminAt(brokers);
+        return (await admin.fetchTopicMetadata()).topics.flatMap(({ partitions }) => partitions);
+      },
+      (partitions) => partitions.length > 0 && partitions.every(({ isr }) => isr.length === 3),
+    );
   const write = async (value: string) => {
     await using producer = await producerAt(brokers, { idempotent: true });
     await producer.send({ topic: "t", messages: [{ value }] });
   };
   try {
     await nodes.startAll();
-    await eventually(() => printed(["topics", "--bootstrap-server", brokers[0]!, "--create", "--if-not-exists", "--topic", "t"]));
+    await eventually(() =>
+      printed(["topics", "--bootstrap-server", brokers[0]!, "--create", "--if-not-exists", "--topic", "t"]),
+    );
     await inSync();
     await commit(brokers, "saved");
     await inSync();
@@ -79,14 +103,27 @@ test("a cluster: one node comes back, all come back, one goes on alone", async (
     await nodes.node(3).kill();
     await putBack(3);
     await nodes.node(3).start();
-    await eventually(() => Bun.file(`${nodes.node(3).dir}/t-0/00000000000000000000.log`).text(), (text) => text.includes("later"));
+    await eventually(
+      () => Bun.file(`${nodes.node(3).dir}/t-0/00000000000000000000.log`).text(),
+      (text) => text.includes("later"),
+    );
     await inSync();
     await Promise.all(nodes.all.map((node) => node.kill()));
     for (const { id } of nodes.all) await putBack(id);
     await nodes.startAll();
     await inSync();
     await write("anew");
-    expect(await printed(["consume", "--bootstrap-server", brokers[0]!, "--topic", "t", "--from-beginning", "--exit-at-end"])).toBe("saved\nanew\n");
+    expect(
+      await printed([
+        "consume",
+        "--bootstrap-server",
+        brokers[0]!,
+        "--topic",
+        "t",
+        "--from-beginning",
+        "--exit-at-end",
+      ]),
+    ).toBe("saved\nanew\n");
   } finally {
     await nodes.remove();
   }
@@ -118,8 +155,14 @@ test("kill -9 in the middle of either command", async () => {
   await using node = await startNode(path(), { t: 1 });
   await outgrow(node, backups);
   const before = readdirSync(`${backups}/chunks`).length;
-  await killWhen(["backup", node.dir, backups, "--keep", "1"], () => readdirSync(`${backups}/chunks`).length > before + 1);
-  expect(JSON.parse(await command("backup", "--verify", "--json", backups))).toMatchObject({ backup: 1, state: "sound" });
+  await killWhen(
+    ["backup", node.dir, backups, "--keep", "1"],
+    () => readdirSync(`${backups}/chunks`).length > before + 1,
+  );
+  expect(JSON.parse(await command("backup", "--verify", "--json", backups))).toMatchObject({
+    backup: 1,
+    state: "sound",
+  });
   await command("backup", node.dir, backups);
   await killWhen(["restore", backups, dir], () => existsSync(`${dir}/t-0`));
   expect(await refusal(startNode(dir))).toContain("only partly restored");
@@ -144,10 +187,16 @@ test.skipIf(NO_DEVICES !== null)("a file system that is too small for either com
 });
 
 test("a cluster that is restored with older metadata than logs reuses no producer ID and no leader epoch", async () => {
-  const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], { "broker.session.timeout.ms": "6000" });
+  const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], {
+    "broker.session.timeout.ms": "6000",
+  });
   const [brokers, backups] = [nodes.all.map(({ port }) => `127.0.0.1:${port}`), nodes.all.map(path)];
   const topic = ["--bootstrap-server", brokers[0]!, "--topic", "t"];
-  const inSync = () => eventually(() => printed(["topics", ...topic, "--describe"]), (text) => /Isr: \d,\d,\d/.test(text));
+  const inSync = () =>
+    eventually(
+      () => printed(["topics", ...topic, "--describe"]),
+      (text) => /Isr: \d,\d,\d/.test(text),
+    );
   const backUp = (id: number) => printed(["backup", "--config", nodes.node(id).config, backups[id - 1]!]);
   const write = async (value: string) => {
     await using producer = await producerAt(brokers, { idempotent: true });
@@ -170,7 +219,9 @@ test("a cluster that is restored with older metadata than logs reuses no produce
     await inSync();
     await write("anew");
     expect(await printed(["consume", ...topic, "--from-beginning", "--exit-at-end"])).toBe("saved\nanew\n");
-    expect(await printed(["dump", `${nodes.node(3).dir}/t-0/${"0".repeat(20)}.log`])).toMatch(/partitionLeaderEpoch: \d{4} /);
+    expect(await printed(["dump", `${nodes.node(3).dir}/t-0/${"0".repeat(20)}.log`])).toMatch(
+      /partitionLeaderEpoch: \d{4} /,
+    );
   } finally {
     await nodes.remove();
   }

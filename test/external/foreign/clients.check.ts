@@ -32,26 +32,41 @@ async function printed(command: readonly string[], cwd: string): Promise<string>
 
 const EXAMPLES: readonly Example[] = [
   {
-    heading: "Java", language: "java", file: "Example.java", whyNot: whyNoKafka(),
+    heading: "Java",
+    language: "java",
+    file: "Example.java",
+    whyNot: whyNoKafka(),
     run: async (file, cwd) => (await kafkaTool(file, [], { cwd, timeoutMs: RUN_TIMEOUT_MS })).stdout,
   },
   {
-    heading: "KafkaJS", language: "js", file: "example.mjs", whyNot: whyNoPrograms(["node"]),
+    heading: "KafkaJS",
+    language: "js",
+    file: "example.mjs",
+    whyNot: whyNoPrograms(["node"]),
     run: (file, cwd) => printed(["node", file], cwd),
   },
   {
-    heading: "Python", language: "python", file: "example.py", whyNot: await confluentKafka.obtain(console.error),
+    heading: "Python",
+    language: "python",
+    file: "example.py",
+    whyNot: await confluentKafka.obtain(console.error),
     run: (file, cwd) => printed([python(), file], cwd),
   },
   {
-    heading: "Go", language: "go", file: "main.go", whyNot: whyNoPrograms(["go"]) ?? await franzGo.obtain(console.error),
+    heading: "Go",
+    language: "go",
+    file: "main.go",
+    whyNot: whyNoPrograms(["go"]) ?? (await franzGo.obtain(console.error)),
     run: async (file, cwd) => {
       await printed(["go", "build", "-o", join(cwd, "example"), file], franzGoSource());
       return printed([join(cwd, "example")], cwd);
     },
   },
   {
-    heading: "kcat", language: "sh", file: "example.sh", whyNot: whyNoPrograms(["kcat"]),
+    heading: "kcat",
+    language: "sh",
+    file: "example.sh",
+    whyNot: whyNoPrograms(["kcat"]),
     run: (file, cwd) => printed(["timeout", "120", "sh", "-e", file], cwd),
   },
 ];
@@ -81,8 +96,10 @@ async function startBroker(cwd: string, isSecured: boolean): Promise<Millrace> {
   const config = ["--config", join(root, "secure/server.properties"), "--set", "listeners=SASL_SSL://127.0.0.1:0"];
   const broker = await Millrace.start({ dataDir, hasListeners: true, args: [...config, ...args] });
   const asAdmin = `--bootstrap-server ${broker.address} --command-config secure/client.properties`;
-  const setUp = blocksOf(PAGE, "sh")[0]!.text
-    .replaceAll(/^npx millrace (\w+)/gm, (_, command: string) => `"$0" "$1" ${command} ${asAdmin}`);
+  const setUp = blocksOf(PAGE, "sh")[0]!.text.replaceAll(
+    /^npx millrace (\w+)/gm,
+    (_, command: string) => `"$0" "$1" ${command} ${asAdmin}`,
+  );
   await printed(["sh", "-e", "-c", setUp, process.execPath, MAIN], root);
   copyFileSync(join(root, "secure/ca.pem"), join(cwd, "ca.pem"));
   return broker;
@@ -101,24 +118,35 @@ describe("docs/clients.md", () => {
   });
 
   for (const example of EXAMPLES) {
-    test.skipIf(example.whyNot !== null).each(["plain", "secured"])(`${example.heading}, %s`, async (kind) => {
-      const cwd = newFolder(`${example.language}-${kind}`);
-      const broker = await startBroker(cwd, kind === "secured");
-      const file = join(cwd, example.file);
-      writeFileSync(file, sourceOf(example, kind === "secured").replaceAll("localhost:9092", `localhost:${broker.port}`));
-      expect(await example.run(file, cwd)).toBe(`hello from ${example.heading}\n`);
-      await broker.stop();
-    }, PAGE_TIMEOUT_MS);
+    test.skipIf(example.whyNot !== null).each(["plain", "secured"])(
+      `${example.heading}, %s`,
+      async (kind) => {
+        const cwd = newFolder(`${example.language}-${kind}`);
+        const broker = await startBroker(cwd, kind === "secured");
+        const file = join(cwd, example.file);
+        writeFileSync(
+          file,
+          sourceOf(example, kind === "secured").replaceAll("localhost:9092", `localhost:${broker.port}`),
+        );
+        expect(await example.run(file, cwd)).toBe(`hello from ${example.heading}\n`);
+        await broker.stop();
+      },
+      PAGE_TIMEOUT_MS,
+    );
   }
 
-  test("the properties file works with --command-config", async () => {
-    const cwd = newFolder("properties");
-    const broker = await startBroker(cwd, true);
-    writeFileSync(join(cwd, "alice.properties"), blocksOf(PAGE, "properties")[0]!.text);
-    const flags = ["--bootstrap-server", broker.address, "--command-config", "alice.properties", "--topic", "events"];
-    await mustRun([process.execPath, MAIN, "produce", ...flags], { cwd, input: "hello\n" });
-    const consume = [process.execPath, MAIN, "consume", ...flags, "--from-beginning", "--exit-at-end"];
-    expect(await printed(consume, cwd)).toBe("hello\n");
-    await broker.stop();
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "the properties file works with --command-config",
+    async () => {
+      const cwd = newFolder("properties");
+      const broker = await startBroker(cwd, true);
+      writeFileSync(join(cwd, "alice.properties"), blocksOf(PAGE, "properties")[0]!.text);
+      const flags = ["--bootstrap-server", broker.address, "--command-config", "alice.properties", "--topic", "events"];
+      await mustRun([process.execPath, MAIN, "produce", ...flags], { cwd, input: "hello\n" });
+      const consume = [process.execPath, MAIN, "consume", ...flags, "--from-beginning", "--exit-at-end"];
+      expect(await printed(consume, cwd)).toBe("hello\n");
+      await broker.stop();
+    },
+    PAGE_TIMEOUT_MS,
+  );
 });

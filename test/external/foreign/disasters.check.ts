@@ -32,7 +32,11 @@ async function three(first = machine(), ...flags: string[]): Promise<[Machine, M
 }
 
 async function whileWriting(nodes: readonly Machine[], work: (writer: Writer) => Promise<void>): Promise<void> {
-  const writer = new Writer(nodes.map(({ port }) => port), "orders", 0);
+  const writer = new Writer(
+    nodes.map(({ port }) => port),
+    "orders",
+    0,
+  );
   await writer.goesOn();
   await work(writer);
   await writer.goesOn();
@@ -40,101 +44,140 @@ async function whileWriting(nodes: readonly Machine[], work: (writer: Writer) =>
   expect(await writer.lost()).toEqual([]);
 }
 
-test("most controllers are lost for good: one is rescued, and the others are replaced or removed", async () => {
-  const [a, b, c] = await three();
-  await a.says("topics --create --topic lonely --replica-assignment 2");
-  await a.untilVoters(1, 2, 3);
-  for (const node of [a, b]) node.program!.signal("SIGSTOP"); // at one moment
-  await Promise.all([a.loseDisk(), b.loseDisk()]);
-  const rescue = (...flags: string[]) => millrace(["quorum", "rescue", "--dir", c.dir, ...flags]);
-  expect(await rescue()).toMatchObject({ code: 1, out: expect.stringContaining("Lost may be") as string });
-  expect((await rescue("--force")).error).toContain("in use");
-  await killAll(c);
-  expect((await rescue("--force")).out).toContain("node 3 is the only controller");
-  await c.start(...a.join, "--set", "broker.session.timeout.ms=4000");
-  await c.until("cluster", /^1 .*not there.*\n2 .*not there/m);
-  expect(await a.refusal(...c.join, "--replace", "1")).toContain("orders-0 has no leader, and would begin empty");
-  await c.run("elect-leaders --election-type unclean --all-topic-partitions");
-  await a.start(...c.join, "--replace", "1");
-  expect((await c.run("cluster remove 2 --fewer-replicas")).error).toContain("lonely-0 has records that only a stopped node has");
-  await c.says("cluster remove 2 --fewer-replicas --lose-records");
-  await c.says("produce --topic orders", "two\n");
-  expect(await a.says(ALL)).toBe("one\ntwo\n");
-  await b.start(...c.join);
-  await b.untilVoters(1, 3, 4);
-}, TIMEOUT_MS);
+test(
+  "most controllers are lost for good: one is rescued, and the others are replaced or removed",
+  async () => {
+    const [a, b, c] = await three();
+    await a.says("topics --create --topic lonely --replica-assignment 2");
+    await a.untilVoters(1, 2, 3);
+    for (const node of [a, b]) node.program!.signal("SIGSTOP"); // at one moment
+    await Promise.all([a.loseDisk(), b.loseDisk()]);
+    const rescue = (...flags: string[]) => millrace(["quorum", "rescue", "--dir", c.dir, ...flags]);
+    expect(await rescue()).toMatchObject({ code: 1, out: expect.stringContaining("Lost may be") as string });
+    expect((await rescue("--force")).error).toContain("in use");
+    await killAll(c);
+    expect((await rescue("--force")).out).toContain("node 3 is the only controller");
+    await c.start(...a.join, "--set", "broker.session.timeout.ms=4000");
+    await c.until("cluster", /^1 .*not there.*\n2 .*not there/m);
+    expect(await a.refusal(...c.join, "--replace", "1")).toContain("orders-0 has no leader, and would begin empty");
+    await c.run("elect-leaders --election-type unclean --all-topic-partitions");
+    await a.start(...c.join, "--replace", "1");
+    expect((await c.run("cluster remove 2 --fewer-replicas")).error).toContain(
+      "lonely-0 has records that only a stopped node has",
+    );
+    await c.says("cluster remove 2 --fewer-replicas --lose-records");
+    await c.says("produce --topic orders", "two\n");
+    expect(await a.says(ALL)).toBe("one\ntwo\n");
+    await b.start(...c.join);
+    await b.untilVoters(1, 3, 4);
+  },
+  TIMEOUT_MS,
+);
 
-test("a directory of another cluster is refused, and both stay as they are", async () => {
-  const [here, there, stranger] = [machine(), machine(), machine()];
-  await Promise.all([here.start(), there.start()]);
-  await stranger.start(...there.join);
-  await stranger.says("topics --create --topic orders --replica-assignment 2");
-  await stranger.says("produce --topic orders", "mine\n");
-  await stranger.program!.stop();
-  expect(await stranger.refusal(...here.join)).toMatch(/^1: .* is of the cluster \S+, and that of \S+ is \S+: name a new/);
-  // Another cluster has come to the address that the directory remembers.
-  await killAll(here, there);
-  await here.start("--controller-port", String(there.port + 1));
-  expect(await stranger.refusal()).toMatch(/^1: .*belongs to another cluster/);
-  expect(await here.says("cluster")).not.toMatch(/^2 /m);
-  await killAll(here);
-  await Promise.all([there.start(), stranger.start()]);
-  expect(await stranger.says(ALL)).toBe("mine\n");
-}, TIMEOUT_MS);
+test(
+  "a directory of another cluster is refused, and both stay as they are",
+  async () => {
+    const [here, there, stranger] = [machine(), machine(), machine()];
+    await Promise.all([here.start(), there.start()]);
+    await stranger.start(...there.join);
+    await stranger.says("topics --create --topic orders --replica-assignment 2");
+    await stranger.says("produce --topic orders", "mine\n");
+    await stranger.program!.stop();
+    expect(await stranger.refusal(...here.join)).toMatch(
+      /^1: .* is of the cluster \S+, and that of \S+ is \S+: name a new/,
+    );
+    // Another cluster has come to the address that the directory remembers.
+    await killAll(here, there);
+    await here.start("--controller-port", String(there.port + 1));
+    expect(await stranger.refusal()).toMatch(/^1: .*belongs to another cluster/);
+    expect(await here.says("cluster")).not.toMatch(/^2 /m);
+    await killAll(here);
+    await Promise.all([there.start(), stranger.start()]);
+    expect(await stranger.says(ALL)).toBe("mine\n");
+  },
+  TIMEOUT_MS,
+);
 
-test("a wall clock that jumps by a day, forth and back, elects and fences nobody", async () => {
-  const first = machine();
-  const jumping = `${first.dir}-clock.ts`;
-  writeFileSync(jumping, `
+test(
+  "a wall clock that jumps by a day, forth and back, elects and fences nobody",
+  async () => {
+    const first = machine();
+    const jumping = `${first.dir}-clock.ts`;
+    writeFileSync(
+      jumping,
+      `
     const [now, days] = [Date.now, [0, 1, -1, 0]];
     Date.now = () => now() + days[0] * 86_400_000;
-    process.on("SIGUSR2", () => console.log("jumped to", days[1], "from", days.shift()));`);
-  first.command = [process.execPath, "--preload", jumping, MAIN];
-  // No stall of a busy machine is that long, and a day is longer.
-  const patient = ["controller.quorum.fetch.timeout.ms", "broker.session.timeout.ms"].flatMap((name) => ["--set", `${name}=600000`]);
-  const nodes = await three(first, ...patient);
-  const before = await first.untilVoters(1, 2, 3);
-  await whileWriting(nodes, async (writer) => {
-    for (const days of [1, -1, 0]) {
-      first.program!.signal("SIGUSR2");
-      await first.program!.waitFor(new RegExp(`jumped to ${days} `), TIMEOUT_MS);
-      await first.untilWell();
-      if (days < 0) expect((await first.run("produce --topic orders", "early\n")).error).toMatch(/timestamp/i);
-      else await writer.goesOn();
-    }
-  });
-  expect(await first.untilVoters(1, 2, 3)).toMatchObject({ leaderEpoch: before.leaderEpoch });
-  expect(first.program!.output).not.toContain("fenced");
-}, TIMEOUT_MS);
+    process.on("SIGUSR2", () => console.log("jumped to", days[1], "from", days.shift()));`,
+    );
+    first.command = [process.execPath, "--preload", jumping, MAIN];
+    // No stall of a busy machine is that long, and a day is longer.
+    const patient = ["controller.quorum.fetch.timeout.ms", "broker.session.timeout.ms"].flatMap((name) => [
+      "--set",
+      `${name}=600000`,
+    ]);
+    const nodes = await three(first, ...patient);
+    const before = await first.untilVoters(1, 2, 3);
+    await whileWriting(nodes, async (writer) => {
+      for (const days of [1, -1, 0]) {
+        first.program!.signal("SIGUSR2");
+        await first.program!.waitFor(new RegExp(`jumped to ${days} `), TIMEOUT_MS);
+        await first.untilWell();
+        if (days < 0) expect((await first.run("produce --topic orders", "early\n")).error).toMatch(/timestamp/i);
+        else await writer.goesOn();
+      }
+    });
+    expect(await first.untilVoters(1, 2, 3)).toMatchObject({ leaderEpoch: before.leaderEpoch });
+    expect(first.program!.output).not.toContain("fenced");
+  },
+  TIMEOUT_MS,
+);
 
-test("with fast.failover.enable=false a dead process is missed by its silence alone", async () => {
-  const [a, b, c] = await three(machine(), "--set", "fast.failover.enable=false", "--set", "broker.session.timeout.ms=2000");
-  await killAll(a);
-  await b.until("cluster", /^1 .*not there/m);
-  const told = b.program!.output + c.program!.output;
-  expect(told).toContain("its heartbeats have stopped");
-  expect(told).not.toContain("its process is dead");
-}, TIMEOUT_MS);
-
-test.skipIf(NO_DEVICES !== null).each(["full", "failed"])("a %s disk under the metadata log ends that node alone", async (kind) => {
-  const { mountPoint } = disk = LoopFileSystem.make("256M");
-  const nodes = await three(machine(join(mountPoint, "data")));
-  const [a, b] = nodes;
-  await whileWriting(nodes, async (writer) => {
-    if (kind === "failed") disk!.fail();
-    // The log has some room ahead of its end, and the node gives up a reserve.
-    for (let turn = 0; !a.program!.hasExited; turn++) {
-      if (kind === "full") await run(["dd", "if=/dev/zero", `of=${mountPoint}/filler`, "bs=4k", "oflag=append", "conv=notrunc,fsync"]);
-      await b.run(`configs --alter --entity-type brokers --entity-default --add-config filler=${String(turn).padEnd(30_000, "x")}`);
-    }
-    expect(await a.program!.exited).toBe(1);
-    expect(a.program!.output).toContain("this node has left the quorum");
-    await writer.goesOn();
-    await b.says("topics --create --topic meanwhile --replication-factor 3");
-    if (kind === "full") rmSync(`${mountPoint}/filler`);
+test(
+  "with fast.failover.enable=false a dead process is missed by its silence alone",
+  async () => {
+    const [a, b, c] = await three(
+      machine(),
+      "--set",
+      "fast.failover.enable=false",
+      "--set",
+      "broker.session.timeout.ms=2000",
+    );
+    await killAll(a);
     await b.until("cluster", /^1 .*not there/m);
-    await (kind === "full" ? a.start() : machine().start(...b.join, "--replace", "1"));
-    await b.untilVoters(1, 2, 3);
-    expect(await b.untilWell()).toMatch(/^1 .* 2 of 2$/m);
-  });
-}, TIMEOUT_MS);
+    const told = b.program!.output + c.program!.output;
+    expect(told).toContain("its heartbeats have stopped");
+    expect(told).not.toContain("its process is dead");
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(NO_DEVICES !== null).each(["full", "failed"])(
+  "a %s disk under the metadata log ends that node alone",
+  async (kind) => {
+    const { mountPoint } = (disk = LoopFileSystem.make("256M"));
+    const nodes = await three(machine(join(mountPoint, "data")));
+    const [a, b] = nodes;
+    await whileWriting(nodes, async (writer) => {
+      if (kind === "failed") disk!.fail();
+      // The log has some room ahead of its end, and the node gives up a reserve.
+      for (let turn = 0; !a.program!.hasExited; turn++) {
+        if (kind === "full")
+          await run(["dd", "if=/dev/zero", `of=${mountPoint}/filler`, "bs=4k", "oflag=append", "conv=notrunc,fsync"]);
+        await b.run(
+          `configs --alter --entity-type brokers --entity-default --add-config filler=${String(turn).padEnd(30_000, "x")}`,
+        );
+      }
+      expect(await a.program!.exited).toBe(1);
+      expect(a.program!.output).toContain("this node has left the quorum");
+      await writer.goesOn();
+      await b.says("topics --create --topic meanwhile --replication-factor 3");
+      if (kind === "full") rmSync(`${mountPoint}/filler`);
+      await b.until("cluster", /^1 .*not there/m);
+      await (kind === "full" ? a.start() : machine().start(...b.join, "--replace", "1"));
+      await b.untilVoters(1, 2, 3);
+      expect(await b.untilWell()).toMatch(/^1 .* 2 of 2$/m);
+    });
+  },
+  TIMEOUT_MS,
+);

@@ -3,7 +3,16 @@
  * their types, and one file that runs where nothing else is. And what Apache Kafka makes of a program's positions.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kafka as Client, logLevel } from "kafkajs";
@@ -15,7 +24,8 @@ const ROOT = join(import.meta.dir, "../../..");
 const TIMEOUT_MS = 600_000;
 const LOOK_MS = 500;
 
-const WHY_NOT = ["git", "npm"].filter((name) => !hasProgram(name)).map((name) => `no ${name} on this machine`)[0] ??
+const WHY_NOT =
+  ["git", "npm"].filter((name) => !hasProgram(name)).map((name) => `no ${name} on this machine`)[0] ??
   (existsSync(join(ROOT, ".git")) ? null : "not a git checkout");
 if (WHY_NOT !== null) console.error(`skipped: embedding in a program: ${WHY_NOT}`);
 const WHY_NO_KAFKA = whyNoKafka();
@@ -48,7 +58,8 @@ async function newProject(name: string, source: string): Promise<string> {
 /** Programs in README.md and the docs. */
 function examples(): string[] {
   const pages = [join(ROOT, "README.md"), ...readdirSync(join(ROOT, "docs")).map((name) => join(ROOT, "docs", name))];
-  return pages.filter((path) => path.endsWith(".md"))
+  return pages
+    .filter((path) => path.endsWith(".md"))
     .flatMap((path) => [...readFileSync(path, "utf8").matchAll(/^```ts\n([\s\S]*?)^```$/gm)])
     .map(([, text]) => text!)
     .filter((text) => text.includes('from "millrace"'));
@@ -152,48 +163,60 @@ console.log("serving", broker.port > 0);
 const SAID = "none true\ngzip true\nsnappy true\nlz4 true\nzstd true\nserving true\n";
 
 describe.skipIf(WHY_NOT !== null)("a project made by bun init", () => {
-  test("with the package from a git URL passes its type check", async () => {
-    await checkTypes(await newProject("from-git", `git+file://${ROOT}`));
-  }, TIMEOUT_MS);
+  test(
+    "with the package from a git URL passes its type check",
+    async () => {
+      await checkTypes(await newProject("from-git", `git+file://${ROOT}`));
+    },
+    TIMEOUT_MS,
+  );
 
-  test("with the packed package passes its type check, and compiles to one file that runs anywhere", async () => {
-    const archive = (await must(["npm", "pack", "--silent", "--pack-destination", base], ROOT)).trim();
-    const project = await newProject("from-archive", join(base, archive));
-    await checkTypes(project);
-    writeFileSync(join(project, "app.ts"), PROGRAM);
-    await must([process.execPath, "build", "--compile", "app.ts", "--outfile", "app"], project);
-    const elsewhere = join(base, "elsewhere");
-    mkdirSync(join(elsewhere, "home"), { recursive: true });
-    copyFileSync(join(project, "app"), join(elsewhere, "app"));
-    rmSync(project, { recursive: true });
-    const bare = ["/usr/bin/env", "-i", `HOME=${join(elsewhere, "home")}`, "PATH=/nowhere"];
-    expect(await must([...bare, "./app", "data"], elsewhere)).toBe(SAID);
-    // The sources of the native functions are within: refused, if they could not be had without a compiler.
-    if (process.platform === "linux" && process.arch === "x64") {
-      expect(await must([...bare, "MILLRACE_NATIVE=tcc", "./app", "again"], elsewhere)).toBe(SAID);
-    }
-  }, TIMEOUT_MS);
+  test(
+    "with the packed package passes its type check, and compiles to one file that runs anywhere",
+    async () => {
+      const archive = (await must(["npm", "pack", "--silent", "--pack-destination", base], ROOT)).trim();
+      const project = await newProject("from-archive", join(base, archive));
+      await checkTypes(project);
+      writeFileSync(join(project, "app.ts"), PROGRAM);
+      await must([process.execPath, "build", "--compile", "app.ts", "--outfile", "app"], project);
+      const elsewhere = join(base, "elsewhere");
+      mkdirSync(join(elsewhere, "home"), { recursive: true });
+      copyFileSync(join(project, "app"), join(elsewhere, "app"));
+      rmSync(project, { recursive: true });
+      const bare = ["/usr/bin/env", "-i", `HOME=${join(elsewhere, "home")}`, "PATH=/nowhere"];
+      expect(await must([...bare, "./app", "data"], elsewhere)).toBe(SAID);
+      // The sources of the native functions are within: refused, if they could not be had without a compiler.
+      if (process.platform === "linux" && process.arch === "x64") {
+        expect(await must([...bare, "MILLRACE_NATIVE=tcc", "./app", "again"], elsewhere)).toBe(SAID);
+      }
+    },
+    TIMEOUT_MS,
+  );
 });
 
-test.skipIf(WHY_NO_KAFKA !== null)("Apache Kafka has a position as the offset of a group, and keeps it when others expire", async () => {
-  const dataDir = join(base, "positions");
-  {
+test.skipIf(WHY_NO_KAFKA !== null)(
+  "Apache Kafka has a position as the offset of a group, and keeps it when others expire",
+  async () => {
+    const dataDir = join(base, "positions");
+    {
+      await using log = await openLog({ dir: dataDir, topic: "t" });
+      await log.append([{ value: "a" }, { value: "b" }, { value: "c" }]);
+      await (await log.position("projector")).save(2);
+    }
+    const properties = { "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000" };
+    const kafka = await Kafka.start({ dataDir, properties });
+    const admin = new Client({ brokers: [`127.0.0.1:${kafka.port}`], logLevel: logLevel.NOTHING }).admin();
+    await admin.connect();
+    const offsetOf = async (groupId: string): Promise<string> =>
+      (await admin.fetchOffsets({ groupId, topics: ["t"] }))[0]!.partitions[0]!.offset;
+    await admin.setOffsets({ groupId: "idle", topic: "t", partitions: [{ partition: 0, offset: "1" }] });
+    expect([await offsetOf("projector"), await offsetOf("idle")]).toEqual(["2", "1"]);
+    while ((await offsetOf("idle")) !== "-1") await Bun.sleep(LOOK_MS);
+    expect(await offsetOf("projector")).toBe("2");
+    await admin.disconnect();
+    await kafka.stop();
     await using log = await openLog({ dir: dataDir, topic: "t" });
-    await log.append([{ value: "a" }, { value: "b" }, { value: "c" }]);
-    await (await log.position("projector")).save(2);
-  }
-  const properties = { "offsets.retention.minutes": "1", "offsets.retention.check.interval.ms": "1000" };
-  const kafka = await Kafka.start({ dataDir, properties });
-  const admin = new Client({ brokers: [`127.0.0.1:${kafka.port}`], logLevel: logLevel.NOTHING }).admin();
-  await admin.connect();
-  const offsetOf = async (groupId: string): Promise<string> =>
-    (await admin.fetchOffsets({ groupId, topics: ["t"] }))[0]!.partitions[0]!.offset;
-  await admin.setOffsets({ groupId: "idle", topic: "t", partitions: [{ partition: 0, offset: "1" }] });
-  expect([await offsetOf("projector"), await offsetOf("idle")]).toEqual(["2", "1"]);
-  while ((await offsetOf("idle")) !== "-1") await Bun.sleep(LOOK_MS);
-  expect(await offsetOf("projector")).toBe("2");
-  await admin.disconnect();
-  await kafka.stop();
-  await using log = await openLog({ dir: dataDir, topic: "t" });
-  expect((await log.position("projector")).offset).toBe(2);
-}, TIMEOUT_MS);
+    expect((await log.position("projector")).offset).toBe(2);
+  },
+  TIMEOUT_MS,
+);

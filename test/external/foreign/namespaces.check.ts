@@ -44,7 +44,9 @@ async function play(plan: Plan): Promise<string> {
     const program = [process.execPath, join(import.meta.dir, "namespaces/rounds.ts"), JSON.stringify(plan)];
     const verdict = join(dir, "verdict");
     await Bun.spawn(["setpriv", "--pdeathsig", "KILL", ...APART, ...program], {
-      env: { ...process.env, TMPDIR: dir }, stdout: Bun.file(verdict), stderr: "inherit",
+      env: { ...process.env, TMPDIR: dir },
+      stdout: Bun.file(verdict),
+      stderr: "inherit",
     }).exited;
     return await Bun.file(verdict).text();
   } finally {
@@ -52,15 +54,23 @@ async function play(plan: Plan): Promise<string> {
   }
 }
 
-test.skipIf(WHY_NOT !== null)(`${PLAN.rounds} rounds of faults on ${PLAN.nodes} nodes`, async () => {
-  console.error(`seed ${PLAN.seed}`);
-  expect(await play(PLAN)).toBe("no anomaly\n");
-}, PLAN.rounds * ROUND_MS_MAX);
+test.skipIf(WHY_NOT !== null)(
+  `${PLAN.rounds} rounds of faults on ${PLAN.nodes} nodes`,
+  async () => {
+    console.error(`seed ${PLAN.seed}`);
+    expect(await play(PLAN)).toBe("no anomaly\n");
+  },
+  PLAN.rounds * ROUND_MS_MAX,
+);
 
-test.skipIf(WHY_NOT !== null)("a loss is noticed: nodes that do not wait for their disks lose power together", async () => {
-  // It ends at the first anomaly. More rounds are for the case that all had just been written back.
-  const plan = { ...PLAN, nodes: 3, rounds: 10, faults: ["blackout"], properties: { "flush.mode": "os" } };
-  const verdict = await play(plan);
-  console.error(verdict.split("\n", 1)[0]);
-  expect(verdict).toStartWith("anomaly: ");
-}, ROUND_MS_MAX);
+test.skipIf(WHY_NOT !== null)(
+  "a loss is noticed: nodes that do not wait for their disks lose power together",
+  async () => {
+    // It ends at the first anomaly. More rounds are for the case that all had just been written back.
+    const plan = { ...PLAN, nodes: 3, rounds: 10, faults: ["blackout"], properties: { "flush.mode": "os" } };
+    const verdict = await play(plan);
+    console.error(verdict.split("\n", 1)[0]);
+    expect(verdict).toStartWith("anomaly: ");
+  },
+  ROUND_MS_MAX,
+);

@@ -3,7 +3,17 @@
  * runs here without its sources, a compiler or anything else in PATH.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually } from "../../support/node/nodes.ts";
@@ -23,7 +33,9 @@ const BARE = { cwd: root, env: { PATH: "/nowhere", XDG_CACHE_HOME: join(root, "c
 
 beforeAll(async () => {
   const clone = join(root, "clone");
-  for (const name of readFileSync(join(ROOT, ".dockerignore"), "utf8").match(/(?<=^!).+/gm)!.concat(".gitignore")) {
+  for (const name of readFileSync(join(ROOT, ".dockerignore"), "utf8")
+    .match(/(?<=^!).+/gm)!
+    .concat(".gitignore")) {
     cpSync(join(ROOT, name), join(clone, name), { recursive: true });
   }
   symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
@@ -57,10 +69,14 @@ async function millrace(line: string, input = ""): Promise<string> {
 
 test.skipIf(!HAS_BOTH)("the archive has a library for each processor, which asks for no C library", () => {
   const folder = join(root, "package/prebuilt");
-  const libraries = readdirSync(folder).filter((name) => name.endsWith(".so")).sort().map((name) => readFileSync(join(folder, name)));
+  const libraries = readdirSync(folder)
+    .filter((name) => name.endsWith(".so"))
+    .sort()
+    .map((name) => readFileSync(join(folder, name)));
   const [MACHINE_AT, ARM64, X64] = [18, 183, 62];
   expect(libraries.map((bytes) => bytes.readUInt16LE(MACHINE_AT))).toEqual([ARM64, X64]);
-  for (const bytes of libraries) expect(bytes.toString("latin1").match(/libc\.|GLIBC|ld-linux|__aarch64_\w+/)?.[0]).toBeUndefined();
+  for (const bytes of libraries)
+    expect(bytes.toString("latin1").match(/libc\.|GLIBC|ld-linux|__aarch64_\w+/)?.[0]).toBeUndefined();
 });
 
 test.skipIf(!HAS_COMPILER)("the package loads its library without a compiler", async () => {
@@ -111,7 +127,14 @@ test("one file: the page", async () => {
 test("one file: certificates, TLS and a password", async () => {
   const port = freePort();
   await millrace(`secure keys --host localhost --port ${port}`); // every later node would take ./secure
-  const node = await serve("--dir", "safe", "--config", "keys/server.properties", "--set", `listeners=SASL_SSL://127.0.0.1:${port}`);
+  const node = await serve(
+    "--dir",
+    "safe",
+    "--config",
+    "keys/server.properties",
+    "--set",
+    `listeners=SASL_SSL://127.0.0.1:${port}`,
+  );
   const at = `--bootstrap-server localhost:${port} --command-config keys/client.properties --topic t`;
   await millrace(`produce ${at}`, "secret\n");
   expect(await millrace(`consume ${at} --from-beginning --exit-at-end`)).toBe("secret\n");
@@ -122,12 +145,26 @@ test("one file: three nodes, of which one is the active controller", async () =>
   const [ports, metricsPorts] = [freePorts(3), freePorts(3)];
   for (const [index, port] of ports.entries()) {
     const joins = index === 0 ? [] : ["--join", `127.0.0.1:${ports[0]}`];
-    await serve("--dir", `node-${index}`, "--port", port, "--controller-port", freePort(), "--metrics-port", metricsPorts[index]!, ...joins);
+    await serve(
+      "--dir",
+      `node-${index}`,
+      "--port",
+      port,
+      "--controller-port",
+      freePort(),
+      "--metrics-port",
+      metricsPorts[index]!,
+      ...joins,
+    );
   }
   const at = `--bootstrap-server 127.0.0.1:${ports[2]} --topic t`;
   await millrace(`topics ${at} --create --replication-factor 3`);
   await millrace(`produce ${at}`, "thrice\n");
   expect(await millrace(`consume ${at} --from-beginning --exit-at-end`)).toBe("thrice\n");
-  const isActive = async (port: number) => (await scrape(port)).get("kafka_controller_kafkacontroller_activecontrollercount");
-  await eventually(() => Promise.all(metricsPorts.map(isActive)), (counts) => counts.sort().join() === "0,0,1");
+  const isActive = async (port: number) =>
+    (await scrape(port)).get("kafka_controller_kafkacontroller_activecontrollercount");
+  await eventually(
+    () => Promise.all(metricsPorts.map(isActive)),
+    (counts) => counts.sort().join() === "0,0,1",
+  );
 });

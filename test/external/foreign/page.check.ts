@@ -16,7 +16,10 @@ import { Program } from "../../support/programs/process.ts";
 
 setDefaultTimeout(WAIT_MS);
 const PICTURES = process.env["MILLRACE_SCREENSHOTS"];
-const [DESK, PHONE] = [{ width: 1280, height: 800 }, { width: 390, height: 800 }];
+const [DESK, PHONE] = [
+  { width: 1280, height: 800 },
+  { width: 390, height: 800 },
+];
 const PATIENT = { "broker.session.timeout.ms": "120000", "replica.lag.time.max.ms": "120000" };
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
 const ODD_GROUP = "정산/<b>فواتير</b>?#%";
@@ -28,8 +31,8 @@ const order = (n: number) => ({
   key: `order-${1000 + n}`,
   partition: n % 6,
   timestamp: String(BEGAN + n * 1000),
-  headers: { "source": "checkout", "trace-id": `trace-${n}-x` },
-  value: `{"customer":"${CUSTOMERS[n % 5]}","total":${n * 37 % 500}.5,"id":9007199254740993,"items":[{"sku":"A-${n}"}]}`,
+  headers: { source: "checkout", "trace-id": `trace-${n}-x` },
+  value: `{"customer":"${CUSTOMERS[n % 5]}","total":${(n * 37) % 500}.5,"id":9007199254740993,"items":[{"sku":"A-${n}"}]}`,
 });
 
 if (CHROMIUM === null) console.log("skipped: page: no chromium here");
@@ -73,21 +76,33 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   beforeAll(async () => {
     nodes = new Nodes(["broker,controller", "broker", "broker"], { ...QUICK_GROUPS, ...PATIENT });
     const { config, dir } = nodes.node(1);
-    [{ site }, browser] = await Promise.all([startSite(dir, ["--config", config, "--page-port", "0"], LAUNCHED), startChromium()]);
+    [{ site }, browser] = await Promise.all([
+      startSite(dir, ["--config", config, "--page-port", "0"], LAUNCHED),
+      startChromium(),
+    ]);
     await Promise.all([nodes.node(2).start(), nodes.node(3).start()]);
     // The first node opens its data anew when others come. Its page keeps the address.
-    await eventually(() => site.call("overview", { since: 0 }), ({ brokersInService }) => brokersInService === 3);
+    await eventually(
+      () => site.call("overview", { since: 0 }),
+      ({ brokersInService }) => brokersInService === 3,
+    );
     await site.create("orders", 6, 3);
     await site.create("clicks", 3, 1);
     await site.create("documents", 1, 3);
     await site.write("orders", [Array.from({ length: 300 }, (_, n) => order(n))]);
     const odd = [{ key: MARKUP, value: MARKUP, headers: { [MARKUP]: MARKUP } }, { value: Buffer.from([0, 255, 1]) }];
-    await site.write("documents", [[{ value: LARGE }], [...odd, { value: "مرحبا بالعالم!" }, { key: "gone", value: null }]]);
+    await site.write("documents", [
+      [{ value: LARGE }],
+      [...odd, { value: "مرحبا بالعالم!" }, { key: "gone", value: null }],
+    ]);
     await site.commit(ODD_GROUP, "orders", [50, 40, 30, 45, 10, 50]);
     page = await browser.newPage({ viewport: DESK, timezoneId: "Asia/Seoul" });
     page.setDefaultTimeout(WAIT_MS / 5);
     page.on("pageerror", (error) => complaints.push(error.message));
-    page.on("console", (line) => void (/status of 40[014]/.test(line.text()) || line.type() !== "error" || complaints.push(line.text())));
+    page.on(
+      "console",
+      (line) => void (/status of 40[014]/.test(line.text()) || line.type() !== "error" || complaints.push(line.text())),
+    );
   });
 
   afterEach(() => expect(complaints.splice(0)).toEqual([]));
@@ -103,10 +118,13 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await consumer.subscribe({ topic: "clicks" });
     await consumer.run({ eachBatch: async () => {} });
     let isOver = false;
-    const writing = eventually(async () => {
-      await site.write("clicks", [Array.from({ length: 60 }, () => ({ value: "click ".repeat(20) }))]);
-      await Bun.sleep(200);
-    }, () => isOver);
+    const writing = eventually(
+      async () => {
+        await site.write("clicks", [Array.from({ length: 60 }, () => ({ value: "click ".repeat(20) }))]);
+        await Bun.sleep(200);
+      },
+      () => isOver,
+    );
     try {
       await go("overview");
       await see("3 of 3");
@@ -269,7 +287,10 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
       await press("Send");
       await see(`at offset ${offset}.`);
       const { headers } = await site.call("message", { topic: "headed", partition: 0, offset });
-      expect(headers).toEqual([{ key: "url", value: btoa("http://x") }, { key: "id", value: btoa("7") }]);
+      expect(headers).toEqual([
+        { key: "url", value: btoa("http://x") },
+        { key: "id", value: btoa("7") },
+      ]);
     }
   });
 
@@ -300,16 +321,21 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
       "ssl.keystore.type": "PEM",
       "ssl.keystore.location": certificatePath("server"),
       "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
-      "listener.name.plaintext.scram-sha-256.sasl.jaas.config": "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+      "listener.name.plaintext.scram-sha-256.sasl.jaas.config":
+        "org.apache.kafka.common.security.scram.ScramLoginModule required;",
       "sasl.mechanism.inter.broker.protocol": "PLAIN",
       "listener.name.plaintext.plain.sasl.jaas.config": USERS,
     });
     onTestFinished(() => secured.remove());
     await secured.startAll();
     const alice = await new Site(secured.node(2).log).as("alice", "wonder land");
-    await eventually(() => alice.call("overview", { since: 0 }), ({ brokersInService }) => brokersInService === 2);
+    await eventually(
+      () => alice.call("overview", { since: 0 }),
+      ({ brokersInService }) => brokersInService === 2,
+    );
     await alice.create("kept", 2);
-    for (const partition of [0, 1]) await alice.call("produce", { topic: "kept", partition, key: null, value: "", headers: [] });
+    for (const partition of [0, 1])
+      await alice.call("produce", { topic: "kept", partition, key: null, value: "", headers: [] });
     await page.goto(`${alice.url}#/topics/kept`);
     await field("User").fill("alice");
     await field("Password").fill("wrong");
@@ -321,7 +347,10 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see("2 messages");
     await press("Sign out alice");
     await addScramUser(alice.broker, "carol", "salted");
-    await eventually(() => alice.refusal("login", { user: "carol", password: "salted", mechanism: "SCRAM-SHA-256" }), (told) => told.endsWith("not refused"));
+    await eventually(
+      () => alice.refusal("login", { user: "carol", password: "salted", mechanism: "SCRAM-SHA-256" }),
+      (told) => told.endsWith("not refused"),
+    );
     await field("User").fill("carol");
     await field("Password").fill("salted");
     await press("Sign in");

@@ -72,9 +72,11 @@ afterAll(async () => {
 });
 
 async function query(expression: string): Promise<Found[]> {
-  const response = await fetch(`http://127.0.0.1:${prometheusPort}/api/v1/query?query=${encodeURIComponent(expression)}`);
+  const response = await fetch(
+    `http://127.0.0.1:${prometheusPort}/api/v1/query?query=${encodeURIComponent(expression)}`,
+  );
   if (!response.ok) throw new Error(`${expression}: ${await response.text()}`);
-  return (await response.json() as { data: { result: Found[] } }).data.result;
+  return ((await response.json()) as { data: { result: Found[] } }).data.result;
 }
 
 async function samplesOf(series: string): Promise<Map<number, number>> {
@@ -84,19 +86,42 @@ async function samplesOf(series: string): Promise<Map<number, number>> {
 
 async function startBoth(): Promise<void> {
   await Program.start([
-    process.execPath, MAIN, "serve", "--dir", join(root, "data"), "--port", String(port),
-    "--metrics-port", String(metricsPort), "--set", "group.initial.rebalance.delay.ms=0",
+    process.execPath,
+    MAIN,
+    "serve",
+    "--dir",
+    join(root, "data"),
+    "--port",
+    String(port),
+    "--metrics-port",
+    String(metricsPort),
+    "--set",
+    "group.initial.rebalance.delay.ms=0",
   ]).waitFor(/^millrace ready/m, 120_000);
   await admin.createTopics({ topics: [{ topic: "orders", numPartitions: PARTITIONS }] });
   // From the sources, these compile when they are first asked for.
   await Promise.all([scrape(metricsPort), admin.describeGroups(["billing"])]);
-  writeFileSync(join(root, "prometheus.yml"), readFileSync(join(DOCS, "prometheus.yml"), "utf8")
-    .replaceAll("15s", `${SCRAPE_SECONDS}s`).replace("9644", String(metricsPort)).replace("alerts.yml", ALERTS));
-  await startPeer("Prometheus", [
-    "prometheus", `--config.file=${join(root, "prometheus.yml")}`, `--storage.tsdb.path=${join(root, "tsdb")}`,
-    `--web.listen-address=127.0.0.1:${prometheusPort}`,
-  ], { untilReady: (program) => program.waitFor(/Server is ready to receive web requests/, 120_000) });
-  await eventually(() => samplesOf(MESSAGES_IN), (samples) => samples.size > 0);
+  writeFileSync(
+    join(root, "prometheus.yml"),
+    readFileSync(join(DOCS, "prometheus.yml"), "utf8")
+      .replaceAll("15s", `${SCRAPE_SECONDS}s`)
+      .replace("9644", String(metricsPort))
+      .replace("alerts.yml", ALERTS),
+  );
+  await startPeer(
+    "Prometheus",
+    [
+      "prometheus",
+      `--config.file=${join(root, "prometheus.yml")}`,
+      `--storage.tsdb.path=${join(root, "tsdb")}`,
+      `--web.listen-address=127.0.0.1:${prometheusPort}`,
+    ],
+    { untilReady: (program) => program.waitFor(/Server is ready to receive web requests/, 120_000) },
+  );
+  await eventually(
+    () => samplesOf(MESSAGES_IN),
+    (samples) => samples.size > 0,
+  );
 }
 
 /** It ends with a group that is behind, and a partition whose first records are deleted. */
@@ -113,13 +138,19 @@ async function load(): Promise<void> {
     sends.push({ sentMs, answeredMs: Date.now() });
   };
   for (const endMs = Date.now() + SECONDS * 1000; Date.now() < endMs; await Bun.sleep(50)) await send();
-  await eventually(() => samplesOf("kafka_consumergroup_lag_sum"), (samples) => samples.size >= 2);
+  await eventually(
+    () => samplesOf("kafka_consumergroup_lag_sum"),
+    (samples) => samples.size >= 2,
+  );
   await consumer.disconnect();
   await send();
   await producer.disconnect();
   await admin.fetchTopicOffsets("orders"); // it deletes only in topics that it has looked at
   await admin.deleteTopicRecords({ topic: "orders", partitions: [{ partition: 1, offset: "1" }] });
-  await eventually(() => samplesOf(MESSAGES_IN), (samples) => Math.max(...samples.keys()) > sends.at(-1)!.answeredMs);
+  await eventually(
+    () => samplesOf(MESSAGES_IN),
+    (samples) => Math.max(...samples.keys()) > sends.at(-1)!.answeredMs,
+  );
 }
 
 /** The series of kafka_exporter for one topic, from the answers that another client gets to the same questions. */
@@ -128,17 +159,27 @@ async function askedOverTheWire(): Promise<Series> {
   const { partitions } = (await admin.fetchTopicMetadata({ topics: ["orders"] })).topics[0]!;
   const ends = await admin.fetchTopicOffsets("orders");
   const [committed] = await admin.fetchOffsets({ groupId: "billing", topics: ["orders"] });
-  const add = (key: string, value: number | string | boolean) => series.set(key, (series.get(key) ?? 0) + Number(value));
+  const add = (key: string, value: number | string | boolean) =>
+    series.set(key, (series.get(key) ?? 0) + Number(value));
   add('kafka_topic_partitions{topic="orders"}', partitions.length);
-  add('kafka_consumergroup_members{consumergroup="billing"}', (await admin.describeGroups(["billing"])).groups[0]!.members.length);
+  add(
+    'kafka_consumergroup_members{consumergroup="billing"}',
+    (await admin.describeGroups(["billing"])).groups[0]!.members.length,
+  );
   for (const { isr, leader, partitionId, replicas } of partitions) {
     const labels = `partition="${partitionId}",topic="orders"`;
     const { high, low } = ends.find(({ partition }) => partition === partitionId)!;
     const { offset } = committed!.partitions.find(({ partition }) => partition === partitionId)!;
     for (const [name, value] of Object.entries({
-      current_offset: high, oldest_offset: low, leader, replicas: replicas.length, in_sync_replica: isr.length,
-      leader_is_preferred: leader === replicas[0], under_replicated_partition: isr.length < replicas.length,
-    })) add(`kafka_topic_partition_${name}{${labels}}`, value);
+      current_offset: high,
+      oldest_offset: low,
+      leader,
+      replicas: replicas.length,
+      in_sync_replica: isr.length,
+      leader_is_preferred: leader === replicas[0],
+      under_replicated_partition: isr.length < replicas.length,
+    }))
+      add(`kafka_topic_partition_${name}{${labels}}`, value);
     for (const [name, value] of Object.entries({ current_offset: offset, lag: Number(high) - Number(offset) })) {
       add(`kafka_consumergroup_${name}{consumergroup="billing",${labels}}`, value);
       add(`kafka_consumergroup_${name}_sum{consumergroup="billing",topic="orders"}`, value);
@@ -152,10 +193,13 @@ function ofExporter(series: Series): Record<string, number> {
 }
 
 describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
-  beforeAll(async () => {
-    await startBoth();
-    await load();
-  }, (SECONDS + 600) * 1000);
+  beforeAll(
+    async () => {
+      await startBoth();
+      await load();
+    },
+    (SECONDS + 600) * 1000,
+  );
 
   test("has every scrape, and in each as many records as the producer counted by then", async () => {
     const counted = await samplesOf(MESSAGES_IN);
@@ -172,20 +216,30 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
     const [requests] = await query('kafka_network_requestmetrics_requests_total{request="Produce"}');
     expect(Number(requests!.value[1])).toBe(sends.length);
     const [rate] = await query(`rate(${MESSAGES_IN}[${SECONDS}s] @ ${sends[0]!.sentMs / 1000 + SECONDS})`);
-    console.log(`${counted.size} scrapes, ${sends.length * PARTITIONS} records; a second: ` +
-      `${((sends.length - 1) * PARTITIONS / SECONDS).toFixed(2)} by the producer, ${Number(rate?.value[1]).toFixed(2)} by rate()`);
+    console.log(
+      `${counted.size} scrapes, ${sends.length * PARTITIONS} records; a second: ` +
+        `${(((sends.length - 1) * PARTITIONS) / SECONDS).toFixed(2)} by the producer, ${Number(rate?.value[1]).toFixed(2)} by rate()`,
+    );
   });
 
   test("has data for every query of the dashboard, and for what the alerts look at", async () => {
     const { panels, templating } = JSON.parse(readFileSync(join(DOCS, "dashboard.json"), "utf8")) as Dashboard;
     const expressions = [
       ...panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr)),
-      ...templating.list.filter(({ type }) => type === "query").map((each) => /^label_values\((.*), \w+\)$/.exec(each.query)![1]!),
+      ...templating.list
+        .filter(({ type }) => type === "query")
+        .map((each) => /^label_values\((.*), \w+\)$/.exec(each.query)![1]!),
       ...Object.values(ALERT_CASES).map(([series]) => series),
     ];
     for (const expression of expressions) {
-      const filled = expression.replaceAll("$job", "millrace").replaceAll(/\$(instance|topic)/g, ".+").replaceAll("$__rate_interval", "5m");
-      expect((await query(filled)).some(({ value }) => Number.isFinite(Number(value[1]))), filled).toBe(true);
+      const filled = expression
+        .replaceAll("$job", "millrace")
+        .replaceAll(/\$(instance|topic)/g, ".+")
+        .replaceAll("$__rate_interval", "5m");
+      expect(
+        (await query(filled)).some(({ value }) => Number.isFinite(Number(value[1]))),
+        filled,
+      ).toBe(true);
     }
     console.log(`${expressions.length} queries give data`);
   });
@@ -196,19 +250,25 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
     const { stderr } = await run(["promtool", "check", "metrics"], { input: page });
     // These names are not ours to choose.
     expect(stderr.split("\n").filter((line) => !/^(kafka_\w+_sum |kafka_\w+purgatorysize |$)/.test(line))).toEqual([]);
-    expect(readFileSync(ALERTS, "utf8").match(/(?<=alert: Millrace)\w+/g)).toEqual(Object.keys(ALERT_CASES) as RegExpMatchArray);
-    const tests = Object.entries(ALERT_CASES).flatMap(([name, [series, ...both]]) => both.map((values, firing) => ({
-      interval: "1m",
-      input_series: [
-        { series: series.replace("{", '{job="millrace",'), values },
-        { series: 'process_max_fds{job="millrace"}', values: "100+0x70" },
-      ],
-      promql_expr_test: [{
-        expr: `count(ALERTS{alertname="Millrace${name}",alertstate="firing",severity=~"critical|warning|info"}) or vector(0)`,
-        eval_time: "70m",
-        exp_samples: [{ labels: "{}", value: firing }],
-      }],
-    })));
+    expect(readFileSync(ALERTS, "utf8").match(/(?<=alert: Millrace)\w+/g)).toEqual(
+      Object.keys(ALERT_CASES) as RegExpMatchArray,
+    );
+    const tests = Object.entries(ALERT_CASES).flatMap(([name, [series, ...both]]) =>
+      both.map((values, firing) => ({
+        interval: "1m",
+        input_series: [
+          { series: series.replace("{", '{job="millrace",'), values },
+          { series: 'process_max_fds{job="millrace"}', values: "100+0x70" },
+        ],
+        promql_expr_test: [
+          {
+            expr: `count(ALERTS{alertname="Millrace${name}",alertstate="firing",severity=~"critical|warning|info"}) or vector(0)`,
+            eval_time: "70m",
+            exp_samples: [{ labels: "{}", value: firing }],
+          },
+        ],
+      })),
+    );
     writeFileSync(join(root, "cases.json"), JSON.stringify({ rule_files: [ALERTS], evaluation_interval: "5m", tests }));
     await mustRun(["promtool", "test", "rules", join(root, "cases.json")]);
   });
@@ -219,7 +279,11 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
 
   test.skipIf(!HAS_EXPORTER)("kafka_exporter tells the same", async () => {
     const exporterPort = freePort();
-    Program.start(["kafka_exporter", `--kafka.server=127.0.0.1:${port}`, `--web.listen-address=127.0.0.1:${exporterPort}`]);
+    Program.start([
+      "kafka_exporter",
+      `--kafka.server=127.0.0.1:${port}`,
+      `--web.listen-address=127.0.0.1:${exporterPort}`,
+    ]);
     const theirs = await eventually(() => scrape(exporterPort));
     expect(ofExporter(await scrape(metricsPort))).toEqual(ofExporter(theirs));
   });

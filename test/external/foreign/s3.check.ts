@@ -17,7 +17,8 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
   const s3 = new Seaweed();
   beforeAll(() => s3.start(), 900_000);
   afterAll(() => Program.killAll().then(() => s3[Symbol.asyncDispose]()));
-  const serve = (name: string, ...args: string[]) => Millrace.start({ dataDir: join(s3.root, name), args, env: s3.env });
+  const serve = (name: string, ...args: string[]) =>
+    Millrace.start({ dataDir: join(s3.root, name), args, env: s3.env });
   const command = (...args: string[]) => run([process.execPath, MAIN, ...args], { env: s3.env, cwd: s3.root });
 
   objectContract(() => s3.store());
@@ -30,7 +31,9 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
   });
 
   test("misses no key in a bucket that does not exist", async () => {
-    expect(await failureOf(s3.store({ ...s3.bucket, name: "mistyped" }).get("ready"))).toMatchObject({ isMissing: false });
+    expect(await failureOf(s3.store({ ...s3.bucket, name: "mistyped" }).get("ready"))).toMatchObject({
+      isMissing: false,
+    });
   });
 
   test("confirms uploads without sending them back", async () => {
@@ -42,10 +45,13 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
   test("lists more than a page, and forgets the parts of a killed upload", async () => {
     const store = s3.store();
     for (let at = 0; at < 1100; at += 20) {
-      await Promise.all(Array.from({ length: 20 }, (_, more) => store.put(`many/${at + more}`, bytesSource(new Uint8Array(1)))));
+      await Promise.all(
+        Array.from({ length: 20 }, (_, more) => store.put(`many/${at + more}`, bytesSource(new Uint8Array(1)))),
+      );
     }
     expect(new Set(await s3.keysBelow("many/")).size).toBe(1100);
-    const uploads = async () => Buffer.from((await s3.requests().send({ method: "GET", key: "", query: { uploads: "" } })).body).toString();
+    const uploads = async () =>
+      Buffer.from((await s3.requests().send({ method: "GET", key: "", query: { uploads: "" } })).body).toString();
     await s3.requests().send({ method: "POST", key: "killed/x", query: { uploads: "" } });
     expect(await uploads()).toContain("killed/x");
     await store.removeUnfinished("killed/x");
@@ -69,18 +75,28 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     await topic.untilLocalFrom(18_000);
     expect(await topic.consume()).toEqual(linesOf(0, 20_000));
     await topic.delete();
-    await eventually(() => s3.keysBelow("tiered/"), (keys) => keys.every((key) => key.startsWith("tiered/millrace/owners/")));
+    await eventually(
+      () => s3.keysBelow("tiered/"),
+      (keys) => keys.every((key) => key.startsWith("tiered/millrace/owners/")),
+    );
     await broker.stop();
     expect(await problemsIn(broker.dataDir)).toBe("");
   });
 
   test("restores a backup that 651d1347 wrote to a bucket", async () => {
-    await mustRun(["tar", "-xzf", join(import.meta.dir, "../../support/golden/millrace-651d1347/bucket.tar.gz"), "-C", s3.root]);
+    await mustRun([
+      "tar",
+      "-xzf",
+      join(import.meta.dir, "../../support/golden/millrace-651d1347/bucket.tar.gz"),
+      "-C",
+      s3.root,
+    ]);
     const objects = join(s3.root, "bucket");
-    for (const key of new Bun.Glob("**").scanSync(objects)) await s3.store().put(key, bytesSource(await Bun.file(join(objects, key)).bytes()));
+    for (const key of new Bun.Glob("**").scanSync(objects))
+      await s3.store().put(key, bytesSource(await Bun.file(join(objects, key)).bytes()));
     expect(await command("restore", "s3://logs/golden", "promised")).toMatchObject({ code: 0, stderr: "" });
     const broker = await serve("promised");
-    expect(await new TieredTopic(broker).consume()).toEqual(await Bun.file(`${objects}.json`).json() as string[]);
+    expect(await new TieredTopic(broker).consume()).toEqual((await Bun.file(`${objects}.json`).json()) as string[]);
     await broker.stop();
   });
 
@@ -100,11 +116,16 @@ describe.skipIf(WHY_NOT !== null)("SeaweedFS", () => {
     expect(second.removed).toEqual([1]);
     const lock = (atMs: number) => s3.store().put("backups/one/locks/other", bytesSource(Buffer.from(String(atMs))));
     await lock(Date.now());
-    expect((await command("backup", "plain", target)).stderr).toContain("another backup writes to s3://logs/backups/one");
+    expect((await command("backup", "plain", target)).stderr).toContain(
+      "another backup writes to s3://logs/backups/one",
+    );
     await lock(Date.now() - 301_000);
     const chunk = (await s3.keysBelow("backups/one/chunks/"))[0]!;
     await s3.store().put(chunk, bytesSource((await s3.store().get(chunk)).map((byte) => byte ^ 1)));
-    expect(await command("backup", "--verify", target)).toMatchObject({ code: 1, stdout: expect.stringContaining("does not match its checksum") });
+    expect(await command("backup", "--verify", target)).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining("does not match its checksum"),
+    });
     await backUp("--full", "--keep", "1");
     expect(await s3.keysBelow("backups/one/locks/")).toEqual([]);
     await broker.stop();

@@ -16,7 +16,8 @@ import { until } from "../../support/programs/until.ts";
 const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 5);
 const RECORDS_A_ROUND = 1_000;
 const DEVICE_SIZE = "2G"; // sparse
-const WHY_NOT = whyNoLoopDevices() ?? (hasProgram("mkfs.btrfs") ? null : "no mkfs.btrfs on this machine (package btrfs-progs)");
+const WHY_NOT =
+  whyNoLoopDevices() ?? (hasProgram("mkfs.btrfs") ? null : "no mkfs.btrfs on this machine (package btrfs-progs)");
 if (WHY_NOT !== null) console.error(`skipped: snapshots of a file system: ${WHY_NOT}`);
 
 function mustRunNow(...command: string[]): void {
@@ -27,61 +28,65 @@ function mustRunNow(...command: string[]): void {
 afterAll(Program.killAll);
 
 for (const mode of ["commit", "os"]) {
-  test.skipIf(WHY_NOT !== null)(`${ROUNDS} snapshots under load in mode ${mode}`, async () => {
-    const seed = seedFromEnvironment();
-    console.error(`seed ${seed}`);
-    const root = mkdtempSync(join(tmpdir(), "millrace-snapshot-"));
-    const mount = join(root, "mount");
-    const volume = join(mount, "log");
-    const args = ["--flush", mode];
-    const load = new Load({
-      topics: [
-        { name: "plain", partitions: 2, configs: {} },
-        { name: "rolled-by-size", partitions: 1, configs: { "segment.bytes": "1048576" } },
-        // So many that their syncs go through the journal.
-        { name: "many", partitions: 16, configs: {} },
-      ],
-      idempotentProducers: 5,
-      plainProducers: 3,
-      inFlightMax: 5,
-      recordsPerBatchMax: 20,
-      valueBytesMax: 200,
-      random: new SeededRandom(seed),
-      pauseMs: 1,
-    });
-    mkdirSync(mount);
-    mustRunNow("truncate", "-s", DEVICE_SIZE, join(root, "image"));
-    mustRunNow("mkfs.btrfs", "-q", join(root, "image"));
-    mustRunNow("mount", "-o", "loop", join(root, "image"), mount);
-    try {
-      mustRunNow("btrfs", "subvolume", "create", volume);
-      const broker = await Millrace.start({ dataDir: join(volume, "data"), args });
-      await load.createTopics(broker.port);
-      for (let round = 0; round < ROUNDS; round++) {
-        const where = `seed ${seed}, round ${round}`;
-        const before = load.acknowledgedRecords;
-        const running = load.run(broker.port);
-        await until("something to lose", () => load.acknowledgedRecords > before + RECORDS_A_ROUND);
-        load.freeze();
-        // What only the page cache has is written for a snapshot, but not the page that a write-back is busy with.
-        if (mode === "os") mustRunNow("sync", "--file-system", volume);
-        const snapshot = join(mount, `snapshot-${round}`);
-        mustRunNow("btrfs", "subvolume", "snapshot", "-r", volume, snapshot);
-        await running;
-        expect(await problemsIn(join(snapshot, "data")), where).toBe("");
-        const copy = join(mount, `copy-${round}`);
-        mustRunNow("cp", "-a", join(snapshot, "data"), copy);
-        const restored = await Millrace.start({ dataDir: copy, args });
-        expect(await load.verify(restored.port, true), where).toEqual([]);
-        await restored.stop();
-        expect(await problemsIn(copy), where).toBe("");
-        await load.settle(broker.port);
+  test.skipIf(WHY_NOT !== null)(
+    `${ROUNDS} snapshots under load in mode ${mode}`,
+    async () => {
+      const seed = seedFromEnvironment();
+      console.error(`seed ${seed}`);
+      const root = mkdtempSync(join(tmpdir(), "millrace-snapshot-"));
+      const mount = join(root, "mount");
+      const volume = join(mount, "log");
+      const args = ["--flush", mode];
+      const load = new Load({
+        topics: [
+          { name: "plain", partitions: 2, configs: {} },
+          { name: "rolled-by-size", partitions: 1, configs: { "segment.bytes": "1048576" } },
+          // So many that their syncs go through the journal.
+          { name: "many", partitions: 16, configs: {} },
+        ],
+        idempotentProducers: 5,
+        plainProducers: 3,
+        inFlightMax: 5,
+        recordsPerBatchMax: 20,
+        valueBytesMax: 200,
+        random: new SeededRandom(seed),
+        pauseMs: 1,
+      });
+      mkdirSync(mount);
+      mustRunNow("truncate", "-s", DEVICE_SIZE, join(root, "image"));
+      mustRunNow("mkfs.btrfs", "-q", join(root, "image"));
+      mustRunNow("mount", "-o", "loop", join(root, "image"), mount);
+      try {
+        mustRunNow("btrfs", "subvolume", "create", volume);
+        const broker = await Millrace.start({ dataDir: join(volume, "data"), args });
+        await load.createTopics(broker.port);
+        for (let round = 0; round < ROUNDS; round++) {
+          const where = `seed ${seed}, round ${round}`;
+          const before = load.acknowledgedRecords;
+          const running = load.run(broker.port);
+          await until("something to lose", () => load.acknowledgedRecords > before + RECORDS_A_ROUND);
+          load.freeze();
+          // What only the page cache has is written for a snapshot, but not the page that a write-back is busy with.
+          if (mode === "os") mustRunNow("sync", "--file-system", volume);
+          const snapshot = join(mount, `snapshot-${round}`);
+          mustRunNow("btrfs", "subvolume", "snapshot", "-r", volume, snapshot);
+          await running;
+          expect(await problemsIn(join(snapshot, "data")), where).toBe("");
+          const copy = join(mount, `copy-${round}`);
+          mustRunNow("cp", "-a", join(snapshot, "data"), copy);
+          const restored = await Millrace.start({ dataDir: copy, args });
+          expect(await load.verify(restored.port, true), where).toEqual([]);
+          await restored.stop();
+          expect(await problemsIn(copy), where).toBe("");
+          await load.settle(broker.port);
+        }
+        await broker.stop();
+      } finally {
+        await Program.killAll();
+        mustRunNow("umount", "--lazy", mount);
+        rmSync(root, { recursive: true });
       }
-      await broker.stop();
-    } finally {
-      await Program.killAll();
-      mustRunNow("umount", "--lazy", mount);
-      rmSync(root, { recursive: true });
-    }
-  }, 1_800_000);
+    },
+    1_800_000,
+  );
 }

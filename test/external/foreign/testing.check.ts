@@ -23,16 +23,33 @@ describe.skipIf(WHY_NOT !== null)("millrace/testing, installed", () => {
   }, PAGE_TIMEOUT_MS);
   afterAll(() => rmSync(cwd, { recursive: true, force: true }), PAGE_TIMEOUT_MS);
 
-  test("passes in bun:test, and has types", async () => {
-    writeFileSync(join(cwd, "example.test.ts"), example("ts"));
-    writeFileSync(join(cwd, "wrong.ts"), example("ts").replace("NOT_ENOUGH_REPLICAS", "NO_SUCH_ERROR"));
-    expect((await must(process.execPath, "test", "--timeout", "120000")).stderr).toContain("2 pass");
-    const tsc = [process.execPath, join(ROOT, "node_modules/typescript/bin/tsc"), "--noEmit", "--strict", "--skipLibCheck"];
-    const { stdout } = await run([...tsc, "--module", "nodenext", "--types", "bun-types", "example.test.ts", "wrong.ts"], { cwd });
-    expect(stdout).toMatch(/^wrong\.ts.*NO_SUCH_ERROR.*\n$/);
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "passes in bun:test, and has types",
+    async () => {
+      writeFileSync(join(cwd, "example.test.ts"), example("ts"));
+      writeFileSync(join(cwd, "wrong.ts"), example("ts").replace("NOT_ENOUGH_REPLICAS", "NO_SUCH_ERROR"));
+      expect((await must(process.execPath, "test", "--timeout", "120000")).stderr).toContain("2 pass");
+      const tsc = [
+        process.execPath,
+        join(ROOT, "node_modules/typescript/bin/tsc"),
+        "--noEmit",
+        "--strict",
+        "--skipLibCheck",
+      ];
+      const { stdout } = await run(
+        [...tsc, "--module", "nodenext", "--types", "bun-types", "example.test.ts", "wrong.ts"],
+        { cwd },
+      );
+      expect(stdout).toMatch(/^wrong\.ts.*NO_SUCH_ERROR.*\n$/);
+    },
+    PAGE_TIMEOUT_MS,
+  );
 
-  test.skipIf(!HAS_OTHERS)("serves Python and librdkafka", async () => {
-    expect((await must("python3", "-c", example("python"))).code).toBe(0);
-  }, PAGE_TIMEOUT_MS);
+  test.skipIf(!HAS_OTHERS)(
+    "serves Python and librdkafka",
+    async () => {
+      expect((await must("python3", "-c", example("python"))).code).toBe(0);
+    },
+    PAGE_TIMEOUT_MS,
+  );
 });

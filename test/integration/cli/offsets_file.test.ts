@@ -11,11 +11,18 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 function read(bytes: string | Uint8Array, groups: readonly string[] = ["billing"]) {
   const file = join(root, "offsets.csv");
   writeFileSync(file, bytes);
-  return readOffsetsFile("from-file", file, groups)
-    .map(({ group, offset, partition, topic }) => [...(group === null ? [] : [group]), topic, partition, offset]);
+  return readOffsetsFile("from-file", file, groups).map(({ group, offset, partition, topic }) => [
+    ...(group === null ? [] : [group]),
+    topic,
+    partition,
+    offset,
+  ]);
 }
 
-const EXPECTED = [["events", 0, 30], ["logs", 1, 4]];
+const EXPECTED = [
+  ["events", 0, 30],
+  ["logs", 1, 4],
+];
 
 describe("a file of offsets", () => {
   const plain = "events,0,30\nlogs,1,4\n";
@@ -31,20 +38,47 @@ describe("a file of offsets", () => {
     ["with empty lines and rows", "\nevents,0,30\n,,\n  \nlogs,1,4\n;;\n"],
     ["with an empty column", "events,0,30,\nlogs,1,4,,"],
     ["with a header row", `topic,partition,offset\n${plain}`],
-    ["with Excel's separator line and titles of its own", 'sep=;\r\n"Topic";"Partition";"New offset"\r\nevents;0;30\r\nlogs;1;4'],
-    ["with columns in another order, and more", "LAG,CURRENT-OFFSET,TOPIC,PARTITION,note\n7,30,events,0,x\n,4,logs,1\n"],
+    [
+      "with Excel's separator line and titles of its own",
+      'sep=;\r\n"Topic";"Partition";"New offset"\r\nevents;0;30\r\nlogs;1;4',
+    ],
+    [
+      "with columns in another order, and more",
+      "LAG,CURRENT-OFFSET,TOPIC,PARTITION,note\n7,30,events,0,x\n,4,logs,1\n",
+    ],
     ["with a line twice", `${plain}events,0,30\n`],
   ])("is read: %s", (_name, bytes) => {
     expect(read(bytes)).toEqual(EXPECTED);
   });
 
   test("may name groups, which may be called anything", () => {
-    const lines = [["a,b", "events", 0, 3], ['say "x"; y', "events", 0, 4], [" grün", "events", 1, 5]];
+    const lines = [
+      ["a,b", "events", 0, 3],
+      ['say "x"; y', "events", 0, 4],
+      [" grün", "events", 1, 5],
+    ];
     expect(read(lines.map(offsetLine).join(""), ["a,b", " grün"])).toEqual(lines);
   });
 
   test("gives back every group id, from one line without a formula", () => {
-    const ids = ["=1", "'=1", "''=1", "'", "", "-", "\t", " @x", "a\nb", "a\\nb", "=\\n", "\r\n", "\0\u001b", "\ufeffa", "a;b\tc", "topic"];
+    const ids = [
+      "=1",
+      "'=1",
+      "''=1",
+      "'",
+      "",
+      "-",
+      "\t",
+      " @x",
+      "a\nb",
+      "a\\nb",
+      "=\\n",
+      "\r\n",
+      "\0\u001b",
+      "\ufeffa",
+      "a;b\tc",
+      "topic",
+    ];
     const lines = ids.map((id) => [id, "-events", 0, 3]);
     const text = lines.map(offsetLine).join("");
     expect(text.split("\n")).toHaveLength(ids.length + 1);
@@ -54,7 +88,8 @@ describe("a file of offsets", () => {
   });
 
   test("may have its ids as they are, as Kafka's tool writes them", () => {
-    const text = '"=HYPERLINK(""http://x"",""y"")",odd,0,3\n"line1\nERROR fake line",odd,0,3\n"team, east",odd,0,3\n' +
+    const text =
+      '"=HYPERLINK(""http://x"",""y"")",odd,0,3\n"line1\nERROR fake line",odd,0,3\n"team, east",odd,0,3\n' +
       "'=1,odd,0,3\n=1,odd,0,3\nsay\"x,odd,0,3\n";
     const ids = ['=HYPERLINK("http://x","y")', "line1\nERROR fake line", "team, east", "'=1", "=1", 'say"x'];
     expect(read(text, ids)).toEqual(ids.map((id) => [id, "odd", 0, 3]));
@@ -63,7 +98,9 @@ describe("a file of offsets", () => {
   });
 
   test("of several groups needs each line's group", () => {
-    expect(() => read("topic,partition,offset\nevents,0,3\n", ["a", "b"])).toThrow("several groups need a column GROUP");
+    expect(() => read("topic,partition,offset\nevents,0,3\n", ["a", "b"])).toThrow(
+      "several groups need a column GROUP",
+    );
     expect(() => read("a,events,0,3\n,events,1,3\n", ["a", "b"])).toThrow("line 2, ,events,1,3: GROUP is empty");
   });
 

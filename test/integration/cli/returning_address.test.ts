@@ -24,11 +24,23 @@ afterAll(() => rmSync(root, { recursive: true }));
 async function hostAfterStart(remembered: string, controller: string, advertised?: string): Promise<string> {
   const [dir, [port]] = [mkdtempSync(join(root, "node-")), freePorts(1)];
   ensureFormatted([dir], { clusterId: null, nodeId: 2 });
-  writeMemberState(systemDisk({ readOnly: false }), dir, { address: { host: remembered, port: port! }, controllerPort: null, servers: [{ host: controller, port: 9093 }] });
-  const properties = new Map([["log.dirs", dir], ["listeners", `PLAINTEXT://0.0.0.0:${port}`]]);
+  writeMemberState(systemDisk({ readOnly: false }), dir, {
+    address: { host: remembered, port: port! },
+    controllerPort: null,
+    servers: [{ host: controller, port: 9093 }],
+  });
+  const properties = new Map([
+    ["log.dirs", dir],
+    ["listeners", `PLAINTEXT://0.0.0.0:${port}`],
+  ]);
   if (advertised !== undefined) properties.set("advertised.listeners", `PLAINTEXT://${advertised}:${port}`);
   const { flags } = parseCommand(serveCommand, []);
-  const place = await placeOf({ flags, config: parseBrokerConfig(properties).config!, logger: SILENT_LOGGER, net: new SystemNet(loadNative()) });
+  const place = await placeOf({
+    flags,
+    config: parseBrokerConfig(properties).config!,
+    logger: SILENT_LOGGER,
+    net: new SystemNet(loadNative()),
+  });
   const { host } = readMemberState(systemDisk({ readOnly: true }), dir)!.address;
   expect(place!.get("advertised.listeners")).toBe(`PLAINTEXT://${host}:${port}`);
   return host;

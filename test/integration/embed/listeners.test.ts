@@ -7,7 +7,7 @@ afterAll(removeFolders);
 
 test("a port wins over named listeners, and their other addresses are not advertised", async () => {
   const properties = {
-    "listeners": "INSIDE://127.0.0.1:1,OUTSIDE://127.0.0.1:2,CONTROLLER://127.0.0.1:3",
+    listeners: "INSIDE://127.0.0.1:1,OUTSIDE://127.0.0.1:2,CONTROLLER://127.0.0.1:3",
     "advertised.listeners": "INSIDE://inside.example:1,OUTSIDE://outside.example:2",
     "listener.security.protocol.map": "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT",
     "inter.broker.listener.name": "INSIDE",

@@ -9,21 +9,38 @@ const ROOT = join(import.meta.dir, "../../..");
 
 /** Classes with private members are else only themselves. */
 type Shape<Module> = {
-  [Name in keyof Module]: Module[Name] extends new (...args: infer Args) => infer Made ? (...args: Args) => Pick<Made, keyof Made> : Module[Name];
+  [Name in keyof Module]: Module[Name] extends new (...args: infer Args) => infer Made
+    ? (...args: Args) => Pick<Made, keyof Made>
+    : Module[Name];
 };
 type Replaces<Twin extends Shape<Original>, Original> = Twin;
 
 export type Twins = [
   Replaces<typeof import("../../../native/nodejs/builtins.ts"), typeof import("../../../native/bun/builtins.ts")>,
-  Replaces<Shape<typeof import("../../../native/nodejs/doorbell.ts")>, typeof import("../../../native/bun/doorbell.ts")>,
+  Replaces<
+    Shape<typeof import("../../../native/nodejs/doorbell.ts")>,
+    typeof import("../../../native/bun/doorbell.ts")
+  >,
   Replaces<typeof import("../../../native/nodejs/file_lock.ts"), typeof import("../../../native/bun/file_lock.ts")>,
   Replaces<typeof import("../../../native/nodejs/library.ts"), typeof import("../../../native/bun/library.ts")>,
-  Replaces<Shape<typeof import("../../../native/nodejs/thread_channel.ts")>, typeof import("../../../native/bun/thread_channel.ts")>,
+  Replaces<
+    Shape<typeof import("../../../native/nodejs/thread_channel.ts")>,
+    typeof import("../../../native/bun/thread_channel.ts")
+  >,
   Replaces<typeof import("../../../engine/io/nodejs/listen.ts"), typeof import("../../../engine/io/bun/listen.ts")>,
   Replaces<typeof import("../../../engine/io/nodejs/prepare.ts"), typeof import("../../../engine/io/bun/prepare.ts")>,
-  Replaces<typeof import("../../../engine/io/nodejs/secure_context.ts"), typeof import("../../../engine/io/bun/secure_context.ts")>,
-  Replaces<typeof import("../../../engine/io/nodejs/tcp.ts"), Omit<typeof import("../../../engine/io/bun/tcp.ts"), "BunTcpStream">>,
-  Replaces<typeof import("../../../engine/io/nodejs/tls_stream.ts"), typeof import("../../../engine/io/bun/tls_stream.ts")>,
+  Replaces<
+    typeof import("../../../engine/io/nodejs/secure_context.ts"),
+    typeof import("../../../engine/io/bun/secure_context.ts")
+  >,
+  Replaces<
+    typeof import("../../../engine/io/nodejs/tcp.ts"),
+    Omit<typeof import("../../../engine/io/bun/tcp.ts"), "BunTcpStream">
+  >,
+  Replaces<
+    typeof import("../../../engine/io/nodejs/tls_stream.ts"),
+    typeof import("../../../engine/io/bun/tls_stream.ts")
+  >,
   Replaces<typeof import("../../../engine/io/nodejs/web.ts"), typeof import("../../../engine/io/bun/web.ts")>,
 ];
 
@@ -34,7 +51,8 @@ test("it holds nothing of Bun's, nothing that Node.js 22 lacks, and no path of t
   const text = readFileSync(outFile, "utf8");
   rmSync(folder, { recursive: true });
   expect(text).toContain("process.dlopen");
-  const lacking = /\bBun\.\w+|"bun:\w+|import\.meta|\.(to|from|setFrom)(Hex|Base64)\(|DisposableStack|Promise\.try|RegExp\.escape|Error\.isError|\.getOrInsert|sumPrecise/g;
+  const lacking =
+    /\bBun\.\w+|"bun:\w+|import\.meta|\.(to|from|setFrom)(Hex|Base64)\(|DisposableStack|Promise\.try|RegExp\.escape|Error\.isError|\.getOrInsert|sumPrecise/g;
   expect(text.match(lacking)).toBeNull();
   expect(text).not.toContain(`"${ROOT}/`);
 });

@@ -19,7 +19,11 @@ function clientOf(broker: { port: number }): Kafka {
 describe("a position", () => {
   test("begins at the oldest record, and is where it was left after each open", async () => {
     const dir = newFolder();
-    for (const [from, value] of [[0, "a"], [1, "b"], [2, "c"]] as const) {
+    for (const [from, value] of [
+      [0, "a"],
+      [1, "b"],
+      [2, "c"],
+    ] as const) {
       await using log = await openLog({ dir, topic: "t" });
       const projector = await log.position("projector");
       expect(projector.offset).toBe(from);
@@ -68,7 +72,9 @@ describe("a position", () => {
     const address = ["--bootstrap-server", `127.0.0.1:${broker.port}`];
     const command = ["groups", "--describe", "--group", "projector", "--json", ...address];
     const described = await run([process.execPath, COMMANDS, ...command]);
-    expect(JSON.parse(described.stdout)).toMatchObject([{ groupId: "projector", offsets: [{ topic: "t", currentOffset: 2, lag: 1 }] }]);
+    expect(JSON.parse(described.stdout)).toMatchObject([
+      { groupId: "projector", offsets: [{ topic: "t", currentOffset: 2, lag: 1 }] },
+    ]);
     await admin.setOffsets({ groupId: "projector", topic: "t", partitions: [{ partition: 0, offset: "0" }] });
     expect((await log.position("projector")).offset).toBe(0);
     await admin.disconnect();
@@ -155,7 +161,12 @@ describe("deleteBefore", () => {
 });
 
 test("an array is one batch: more than one may hold is refused whole, with the limit and what to do", async () => {
-  await using log = await openLog({ dir: newFolder(), topic: "t", flush: "os", config: { "max.message.bytes": 5_000 } });
+  await using log = await openLog({
+    dir: newFolder(),
+    topic: "t",
+    flush: "os",
+    config: { "max.message.bytes": 5_000 },
+  });
   const records = Array.from({ length: 100 }, () => ({ value: "x".repeat(100) }));
   const refusal = await log.append(records).catch((error: Error) => error);
   expect(refusal).toMatchObject({ code: "MESSAGE_TOO_LARGE" });

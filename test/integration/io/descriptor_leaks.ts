@@ -54,7 +54,8 @@ test("opening and closing a log leaves no descriptor behind", async () => {
   const listener = () => {};
   process.on("SIGWINCH", listener).off("SIGWINCH", listener);
   // A file that was not fsynced is closed on another thread.
-  const untilClosed = () => until("the log's files are closed", () => !openDescriptors().some((name) => name.startsWith(dir)));
+  const untilClosed = () =>
+    until("the log's files are closed", () => !openDescriptors().some((name) => name.startsWith(dir)));
   await use();
   await untilClosed();
   const before = openDescriptors().length;

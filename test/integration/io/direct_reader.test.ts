@@ -23,7 +23,12 @@ test("a direct reader returns any range, and leaves the page cache as it was", a
   const before = residency();
 
   const reader = disk.directReader(file.path);
-  for (const [position, length] of [[5, 61], [4090, 300_000], [0, bytes.length], [2 * HALF + 50, 4096]] as const) {
+  for (const [position, length] of [
+    [5, 61],
+    [4090, 300_000],
+    [0, bytes.length],
+    [2 * HALF + 50, 4096],
+  ] as const) {
     expect(Buffer.compare(await reader.read(position, length), bytes.subarray(position, position + length))).toBe(0);
   }
   reader.close();
@@ -33,6 +38,9 @@ test("a direct reader returns any range, and leaves the page cache as it was", a
 
 test("its errors do not latch the disk", async () => {
   const disk = nodeDisk();
-  const error: unknown = await disk.directReader(join(root, "absent")).read(0, 1).catch((fault: unknown) => fault);
+  const error: unknown = await disk
+    .directReader(join(root, "absent"))
+    .read(0, 1)
+    .catch((fault: unknown) => fault);
   expect([error, disk.fault]).toMatchObject([{ systemCode: "ENOENT" }, null]);
 });

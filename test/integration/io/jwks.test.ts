@@ -17,10 +17,13 @@ const document = (...ids: (keyof typeof PAIRS)[]) =>
   Response.json({ keys: ids.map((kid) => ({ ...PAIRS[kid].publicKey.export({ format: "jwk" }), kid })) });
 
 function token(header: object, signer: (signed: Buffer) => Buffer, encoding: BufferEncoding = "base64url") {
-  const signed = [header, { sub: "alice" }].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  const signed = [header, { sub: "alice" }]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString("base64url"))
+    .join(".");
   return parseJwt(`${signed}.${signer(Buffer.from(signed)).toString(encoding)}`)!;
 }
-const signedBy = (kid: keyof typeof PAIRS) => token({ alg: "EdDSA", kid }, (signed) => sign(null, signed, PAIRS[kid].privateKey));
+const signedBy = (kid: keyof typeof PAIRS) =>
+  token({ alg: "EdDSA", kid }, (signed) => sign(null, signed, PAIRS[kid].privateKey));
 
 const folder = mkdtempSync(join(tmpdir(), "millrace-jwks-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -32,14 +35,22 @@ const REFRESH_MS = 60_000;
 async function world(first: (request: Request) => Response, certificate?: string, trust: Record<string, string> = {}) {
   const provider = { answer: first as (request: Request) => Response | Promise<Response>, asked: 0 };
   const server = Bun.serve({
-    hostname: "127.0.0.1", port: 0,
-    ...(certificate !== undefined && { tls: { key: certificateText(certificate), cert: certificateText(certificate) } }),
+    hostname: "127.0.0.1",
+    port: 0,
+    ...(certificate !== undefined && {
+      tls: { key: certificateText(certificate), cert: certificateText(certificate) },
+    }),
     fetch: (request) => (provider.asked++, provider.answer(request)),
   });
   servers.push(server);
   const [clock, problems] = [new ManualClock(), [] as string[]];
   const tls = readTlsSettings((name) => trust[name] ?? null, []);
-  const keys = keysAt(new URL("/keys", server.url), { clock, refreshMs: REFRESH_MS, tls, onProblem: (text) => void problems.push(text) });
+  const keys = keysAt(new URL("/keys", server.url), {
+    clock,
+    refreshMs: REFRESH_MS,
+    tls,
+    onProblem: (text) => void problems.push(text),
+  });
   return { clock, isKnown: await keys.hasSigned(signedBy("one")), keys, problems, provider };
 }
 
@@ -80,9 +91,17 @@ test("a new key is found within a second, and unknown ones cost one request a se
 
 test("a document without end is not read to its end", async () => {
   let left = 400;
-  const { problems } = await world(() => new Response(new ReadableStream({
-    pull: async (stream) => (await Bun.sleep(0), left-- > 0 ? stream.enqueue(new Uint8Array(1 << 20)) : stream.close()),
-  })));
+  const { problems } = await world(
+    () =>
+      new Response(
+        new ReadableStream({
+          pull: async (stream) => (
+            await Bun.sleep(0),
+            left-- > 0 ? stream.enqueue(new Uint8Array(1 << 20)) : stream.close()
+          ),
+        }),
+      ),
+  );
   expect(problems).toEqual([expect.stringContaining("longer than")]);
   expect(left).toBeGreaterThan(200);
 });
@@ -94,10 +113,17 @@ test("a redirect is followed, but not for ever", async () => {
   expect((await world(() => redirect("/keys"))).problems).toEqual([expect.stringContaining("status 302")]);
 });
 
-test.each([["authority", "server", true], ["issuing", "employee", true], ["stranger", "server", false], ["authority", "elsewhere", false]])(
+test.each([
+  ["authority", "server", true],
+  ["issuing", "employee", true],
+  ["stranger", "server", false],
+  ["authority", "elsewhere", false],
+])(
   "with the trust store %s, a provider with the certificate %s is believed: %p",
   async (trusted, certificate, isBelieved) => {
-    const { isKnown } = await world(() => document("one"), certificate, { "ssl.truststore.location": certificatePath(trusted) });
+    const { isKnown } = await world(() => document("one"), certificate, {
+      "ssl.truststore.location": certificatePath(trusted),
+    });
     expect(isKnown).toBe(isBelieved);
   },
 );
@@ -105,17 +131,33 @@ test.each([["authority", "server", true], ["issuing", "employee", true], ["stran
 test("what else Kafka accepts: padding, another algorithm of the only key, a shared secret from a file", async () => {
   const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const secret = Buffer.alloc(32, 7);
-  const all = { keys: [{ ...rsa.publicKey.export({ format: "jwk" }), alg: "RS256" }, { kty: "oct", k: secret.toString("base64url") }] };
+  const all = {
+    keys: [
+      { ...rsa.publicKey.export({ format: "jwk" }), alg: "RS256" },
+      { kty: "oct", k: secret.toString("base64url") },
+    ],
+  };
   writeFileSync(join(folder, "keys.json"), JSON.stringify(all));
   const inFile = keysAt(pathToFileURL(join(folder, "keys.json")));
-  const shared = (key: Buffer) => token({ alg: "HS256" }, (signed) => createHmac("sha256", key).update(signed).digest());
-  expect(await inFile.hasSigned(token({ alg: "RS512" }, (signed) => sign("sha512", signed, rsa.privateKey), "base64"))).toBe(true);
-  expect([await inFile.hasSigned(shared(secret)), await inFile.hasSigned(shared(Buffer.alloc(32)))]).toEqual([true, false]);
+  const shared = (key: Buffer) =>
+    token({ alg: "HS256" }, (signed) => createHmac("sha256", key).update(signed).digest());
+  expect(
+    await inFile.hasSigned(token({ alg: "RS512" }, (signed) => sign("sha512", signed, rsa.privateKey), "base64")),
+  ).toBe(true);
+  expect([await inFile.hasSigned(shared(secret)), await inFile.hasSigned(shared(Buffer.alloc(32)))]).toEqual([
+    true,
+    false,
+  ]);
   // Whoever can read the URL would have the secret.
   expect(await (await world(() => Response.json(all))).keys.hasSigned(shared(secret))).toBe(false);
 });
 
-test.each([{ scope: 7 }, { scope: { read: true } }, { nbf: null }, { aud: null }])("Kafka accepts the claim %j", (claim) => {
-  const rules = { issuer: null, audiences: [], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 0 };
-  expect(validateClaims({ sub: "alice", iat: 1, exp: 9, ...claim }, rules, 2_000)).toMatchObject({ subject: "alice" });
-});
+test.each([{ scope: 7 }, { scope: { read: true } }, { nbf: null }, { aud: null }])(
+  "Kafka accepts the claim %j",
+  (claim) => {
+    const rules = { issuer: null, audiences: [], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 0 };
+    expect(validateClaims({ sub: "alice", iat: 1, exp: 9, ...claim }, rules, 2_000)).toMatchObject({
+      subject: "alice",
+    });
+  },
+);

@@ -16,7 +16,10 @@ interface Holder extends AsyncDisposable {
 
 async function tryLock(path: string, build: NativeBuild): Promise<Holder> {
   const child = Bun.spawn([process.execPath, join(import.meta.dir, "lock_holder.ts"), path], {
-    env: { ...process.env, MILLRACE_NATIVE: build }, stdin: "pipe", stdout: "pipe", stderr: "inherit",
+    env: { ...process.env, MILLRACE_NATIVE: build },
+    stdin: "pipe",
+    stdout: "pipe",
+    stderr: "inherit",
   });
   const { value } = await child.stdout.getReader().read();
   const kill = async (): Promise<void> => {
@@ -29,13 +32,17 @@ async function tryLock(path: string, build: NativeBuild): Promise<Holder> {
 const builds = [...new Set<NativeBuild>([loadNative().build, "off"])];
 const pairs = builds.flatMap((first) => builds.map((second) => [first, second] as const));
 
-test.each(pairs)("a process of build %s locks out one of build %s until it is killed", async (first, second) => {
-  const path = join(root, `${first}-${second}.lock`);
-  await using owner = await tryLock(path, first);
-  expect(owner.says).toBe("held");
-  await using rival = await tryLock(path, second);
-  expect(rival.says).toBe("refused");
-  await owner.kill();
-  await using successor = await tryLock(path, second);
-  expect(successor.says).toBe("held");
-}, 180_000);
+test.each(pairs)(
+  "a process of build %s locks out one of build %s until it is killed",
+  async (first, second) => {
+    const path = join(root, `${first}-${second}.lock`);
+    await using owner = await tryLock(path, first);
+    expect(owner.says).toBe("held");
+    await using rival = await tryLock(path, second);
+    expect(rival.says).toBe("refused");
+    await owner.kill();
+    await using successor = await tryLock(path, second);
+    expect(successor.says).toBe("held");
+  },
+  180_000,
+);

@@ -1,6 +1,15 @@
 /** Encrypted connections of this machine's network: who gets in, and that every byte arrives. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -37,12 +46,7 @@ function identityOf(properties: Readonly<Record<string, string>>, checksPeers = 
   return new TlsIdentity(settings, { checksPeers });
 }
 
-const IDLE: SocketHandler = {
-  onData() {},
-  onWritable() {},
-  onEnd() {},
-  onClose() {},
-};
+const IDLE: SocketHandler = { onData() {}, onWritable() {}, onEnd() {}, onClose() {} };
 
 /** Answers each client with what it knows of him. */
 const tellSubject = (socket: Socket): SocketHandler => ({
@@ -63,9 +67,10 @@ interface Visit {
 /** Rejects when the connection ends without an answer. */
 function visit(port: number, options: ConnectionOptions = {}): Promise<Visit> {
   const { promise, reject, resolve } = Promise.withResolvers<Visit>();
-  const peer = connect({
-    host: "127.0.0.1", port, ca: certificateText("authority"), ...options,
-  }, () => void peer.write("hello"));
+  const peer = connect(
+    { host: "127.0.0.1", port, ca: certificateText("authority"), ...options },
+    () => void peer.write("hello"),
+  );
   peer.on("data", (bytes) => {
     const server = String(peer.getPeerCertificate().subject?.CN);
     resolve({ answer: bytes.toString(), server, version: peer.getProtocol(), isReused: peer.isSessionReused() });
@@ -81,7 +86,7 @@ const shown = (name: string) => ({ key: certificateText(name), cert: certificate
 const WAYS = [
   ["the runtime's TLS", "inline", HAS_FASTER_TLS ? native : loadNative("off")] as const,
   ["OpenSSL on network threads", "threads", native] as const,
-  ...HAS_FASTER_TLS ? [] : [["OpenSSL on the event loop", "inline", native] as const],
+  ...(HAS_FASTER_TLS ? [] : [["OpenSSL on the event loop", "inline", native] as const]),
 ];
 
 describe.each(WAYS)("%s", (title, mode, build) => {
@@ -101,7 +106,10 @@ describe.each(WAYS)("%s", (title, mode, build) => {
 
   test.skipIf(native.newReactorCalls()?.tls == null)("is the one that serves", async () => {
     const served = Promise.withResolvers<Socket>();
-    await visit(listen((socket) => (served.resolve(socket), tellSubject(socket))), { servername: "localhost" });
+    await visit(
+      listen((socket) => (served.resolve(socket), tellSubject(socket))),
+      { servername: "localhost" },
+    );
     expect((await served.promise) instanceof ReactorSocket).toBe(title.startsWith("OpenSSL"));
     expect((await served.promise).identity).toEqual({ subject: null, serverName: "localhost" });
   });
@@ -113,11 +121,17 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     const file = disk.file(join(folder, "records"));
     file.create("keep");
     file.write([bytes], 0);
-    const ranges = [[0, 3_000_000], [17, 70_000], [1_000_000, 7_000_000]] as const;
+    const ranges = [
+      [0, 3_000_000],
+      [17, 70_000],
+      [1_000_000, 7_000_000],
+    ] as const;
     const port = listen((socket) => {
       const sender = new Sender(socket, {
         onIdle: () => socket.end(),
-        onBroken: (error) => { throw error; },
+        onBroken: (error) => {
+          throw error;
+        },
       });
       return {
         ...IDLE,
@@ -131,8 +145,9 @@ describe.each(WAYS)("%s", (title, mode, build) => {
         onWritable: () => sender.onWritable(),
       };
     });
-    const expected = Buffer.concat(ranges.flatMap(([position, length]) =>
-      [bytes.subarray(0, 1000), bytes.subarray(position, position + length)]));
+    const expected = Buffer.concat(
+      ranges.flatMap(([position, length]) => [bytes.subarray(0, 1000), bytes.subarray(position, position + length)]),
+    );
     const received: Buffer[] = [];
     const done = Promise.withResolvers<void>();
     await Bun.connect({
@@ -172,7 +187,9 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
       await expect(visit(port)).rejects.toThrow();
       await expect(visit(port, shown("stranger"))).rejects.toThrow();
-      await expect(visit(port, { ...shown("client"), maxVersion: "TLSv1.2" })).resolves.toMatchObject({ version: "TLSv1.2" });
+      await expect(visit(port, { ...shown("client"), maxVersion: "TLSv1.2" })).resolves.toMatchObject({
+        version: "TLSv1.2",
+      });
     });
   });
 
@@ -180,7 +197,9 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     const P12 = { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "secret" };
     const trusting = (name: string) => ({ "ssl.truststore.location": certificatePath(name) });
     const dial = async (port: number, properties: Record<string, string>, checksHost = true) =>
-      (await tlsDialer(identityOf(properties), checksHost).connect("127.0.0.1", port, { onData() {}, onEnd() {} })).close();
+      (
+        await tlsDialer(identityOf(properties), checksHost).connect("127.0.0.1", port, { onData() {}, onEnd() {} })
+      ).close();
 
     test.each([
       ["PKCS12", P12],
@@ -195,16 +214,23 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       await expect(dial(open, keystore)).rejects.toThrow("not trusted");
     });
 
-    test.each(["employee.p12", "employee_aes.p12"])("the chain of the PKCS12 key store %s is still sent, in its order", async (name) => {
-      const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath(name) });
-      expect((await visit(listen(tellSubject, "none", identity))).server).toBe("employee");
-    });
+    test.each(["employee.p12", "employee_aes.p12"])(
+      "the chain of the PKCS12 key store %s is still sent, in its order",
+      async (name) => {
+        const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath(name) });
+        expect((await visit(listen(tellSubject, "none", identity))).server).toBe("employee");
+      },
+    );
 
-    test.each([["issuing", "employee"], ["client", "client"]])("%s alone is an anchor for %s, and not for its root", async (anchor, peer) => {
+    test.each([
+      ["issuing", "employee"],
+      ["client", "client"],
+    ])("%s alone is an anchor for %s, and not for its root", async (anchor, peer) => {
       const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...trusting(anchor) }));
       expect((await visit(port, shown(peer))).answer).toStartWith("CN=");
       await expect(visit(port, shown("renewed"))).rejects.toThrow();
-      const serving = (name: string) => listen(tellSubject, "none", identityOf({ "ssl.keystore.location": certificatePath(name) }));
+      const serving = (name: string) =>
+        listen(tellSubject, "none", identityOf({ "ssl.keystore.location": certificatePath(name) }));
       await dial(serving(peer), trusting(anchor));
       await expect(dial(serving("renewed"), trusting(anchor))).rejects.toThrow("not trusted");
       await expect(dial(serving("elsewhere"), trusting(anchor), false)).rejects.toThrow("not trusted");
@@ -217,7 +243,9 @@ describe.each(WAYS)("%s", (title, mode, build) => {
   });
 
   test("a cipher list without a suite of TLS 1.3 turns that version off, and skips an unknown suite", async () => {
-    const suites = { "ssl.cipher.suites": "TLS_DHE_DSS_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" };
+    const suites = {
+      "ssl.cipher.suites": "TLS_DHE_DSS_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+    };
     const port = listen(tellSubject, "none", identityOf({ ...SERVER, ...suites }));
     expect((await visit(port)).version).toBe("TLSv1.2");
     await expect(visit(port, { minVersion: "TLSv1.3" })).rejects.toThrow();
@@ -257,34 +285,43 @@ describe.each(WAYS)("%s", (title, mode, build) => {
   test.each([
     ["required", "CN=alice,OU=People,O=Example"],
     ["none", "nobody"],
-  ] as const)("a client resumes his session after a quiet time, and is still known: certificates %s", async (clientAuth, answer) => {
-    let gone = Promise.withResolvers<void>();
-    const port = listen((socket) => ({ ...tellSubject(socket), onEnd: () => socket.close(), onClose: () => gone.resolve() }), clientAuth);
-    const quiet = async () => {
-      await gone.promise;
-      gone = Promise.withResolvers<void>();
-      for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate).then(() => Bun.gc(true));
-    };
-    for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
-      const options = { ...shown("client"), maxVersion, ca: certificateText("authority") };
-      const session = await new Promise<Buffer>((resolve, reject) => {
-        const peer = connect({ host: "127.0.0.1", port, ...options }, () => void peer.write("hello"));
-        peer.on("session", (given: Buffer) => {
-          resolve(given);
-          peer.destroy();
+  ] as const)(
+    "a client resumes his session after a quiet time, and is still known: certificates %s",
+    async (clientAuth, answer) => {
+      let gone = Promise.withResolvers<void>();
+      const port = listen(
+        (socket) => ({ ...tellSubject(socket), onEnd: () => socket.close(), onClose: () => gone.resolve() }),
+        clientAuth,
+      );
+      const quiet = async () => {
+        await gone.promise;
+        gone = Promise.withResolvers<void>();
+        for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate).then(() => Bun.gc(true));
+      };
+      for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+        const options = { ...shown("client"), maxVersion, ca: certificateText("authority") };
+        const session = await new Promise<Buffer>((resolve, reject) => {
+          const peer = connect({ host: "127.0.0.1", port, ...options }, () => void peer.write("hello"));
+          peer.on("session", (given: Buffer) => {
+            resolve(given);
+            peer.destroy();
+          });
+          peer.on("error", reject);
         });
-        peer.on("error", reject);
-      });
-      await quiet();
-      const again = await visit(port, { ...options, session });
-      expect(again).toMatchObject({ answer, isReused: true });
-      await quiet();
-    }
-  }, 120_000);
+        await quiet();
+        const again = await visit(port, { ...options, session });
+        expect(again).toMatchObject({ answer, isReused: true });
+        await quiet();
+      }
+    },
+    120_000,
+  );
 
   test("nothing reaches the handler from who speaks in the clear, and the connection ends", async () => {
     let closed = 0;
-    const onData = () => { throw new Error("bytes that were not encrypted"); };
+    const onData = () => {
+      throw new Error("bytes that were not encrypted");
+    };
     const port = listen(() => ({ ...IDLE, onData, onClose: () => void closed++ }));
     const ended = Promise.withResolvers<void>();
     await Bun.connect({
@@ -332,12 +369,18 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     test.each([
       ["PEM with a locked key", { "ssl.keystore.location": certificatePath("locked"), "ssl.key.password": "secret" }],
       ["PEM texts", { "ssl.keystore.type": "PEM", "ssl.keystore.key": key, "ssl.keystore.certificate.chain": chain }],
-      ["PEM texts on one line", {
-        "ssl.keystore.type": "PEM", "ssl.keystore.key": one(key), "ssl.keystore.certificate.chain": one(chain),
-      }],
-      ["JKS, whose key has a password of its own", {
-        "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "of-the-key",
-      }],
+      [
+        "PEM texts on one line",
+        { "ssl.keystore.type": "PEM", "ssl.keystore.key": one(key), "ssl.keystore.certificate.chain": one(chain) },
+      ],
+      [
+        "JKS, whose key has a password of its own",
+        {
+          "ssl.keystore.location": certificatePath("server.jks"),
+          "ssl.keystore.password": "secret",
+          "ssl.key.password": "of-the-key",
+        },
+      ],
       ["PKCS12", { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "secret" }],
     ])("%s", async (_, properties) => {
       expect((await visit(listen(tellSubject, "none", identityOf(properties, checksPeers)))).server).toBe("server");
@@ -351,30 +394,50 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     writeFileSync(mixed, key + certificateText("renewed").replace(/^[\s\S]*?(?=-----BEGIN CERT)/, ""));
 
     test.each([
-      ["no file", { "ssl.keystore.location": join(folder, "none") }, /ssl.keystore.location=.*cannot be read \(ENOENT\)/],
+      [
+        "no file",
+        { "ssl.keystore.location": join(folder, "none") },
+        /ssl.keystore.location=.*cannot be read \(ENOENT\)/,
+      ],
       ["JCEKS", { "ssl.keystore.location": jceks }, /keytool -importkeystore/],
       ["a truncated JKS", { "ssl.keystore.location": jks }, /cannot be read as JKS/],
-      ["a wrong password of JKS", {
-        "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "other",
-      }, /password is wrong or missing/],
-      ["a wrong password of the key in a JKS", {
-        "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "other",
-      }, /password is wrong or missing/],
+      [
+        "a wrong password of JKS",
+        { "ssl.keystore.location": certificatePath("server.jks"), "ssl.keystore.password": "other" },
+        /password is wrong or missing/,
+      ],
+      [
+        "a wrong password of the key in a JKS",
+        {
+          "ssl.keystore.location": certificatePath("server.jks"),
+          "ssl.keystore.password": "secret",
+          "ssl.key.password": "other",
+        },
+        /password is wrong or missing/,
+      ],
       ["a key in the place of its path", { "ssl.keystore.location": key }, /location holds PEM text/],
       ["no key", { "ssl.keystore.location": certificatePath("authority") }, /no private key/],
       ["another key", { "ssl.keystore.location": mixed }, /does not belong/],
-      ["a wrong password", {
-        "ssl.keystore.location": certificatePath("locked"), "ssl.key.password": "other",
-      }, /password is wrong or missing/],
-      ["a wrong password of PKCS12", {
-        "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "other",
-      }, /password is wrong or missing/],
-      ["a wrong password of a trust store", {
-        ...SERVER, "ssl.truststore.location": certificatePath("trusted.p12"), "ssl.truststore.password": "other",
-      }, /password is wrong or missing/],
-      ["certificates to trust that are none", {
-        ...SERVER, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": "nonsense",
-      }, /no certificate/],
+      [
+        "a wrong password",
+        { "ssl.keystore.location": certificatePath("locked"), "ssl.key.password": "other" },
+        /password is wrong or missing/,
+      ],
+      [
+        "a wrong password of PKCS12",
+        { "ssl.keystore.location": certificatePath("server.p12"), "ssl.keystore.password": "other" },
+        /password is wrong or missing/,
+      ],
+      [
+        "a wrong password of a trust store",
+        { ...SERVER, "ssl.truststore.location": certificatePath("trusted.p12"), "ssl.truststore.password": "other" },
+        /password is wrong or missing/,
+      ],
+      [
+        "certificates to trust that are none",
+        { ...SERVER, "ssl.truststore.type": "PEM", "ssl.truststore.certificates": "nonsense" },
+        /no certificate/,
+      ],
     ])("refuses %s with one line", (_, properties, wanted) => {
       const refused = () => identityOf(properties as Record<string, string>, checksPeers);
       expect(refused).toThrow(wanted);

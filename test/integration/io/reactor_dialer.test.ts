@@ -78,7 +78,11 @@ describe("a receiver of frames", () => {
   test("hands on what no frame can begin with, for its reader to refuse", () => {
     const handedOn: Uint8Array[] = [];
     const receiver = new FrameReceiver((bytes) => handedOn.push(bytes));
-    for (const bytes of [[0xff, 0xff, 0xff, 0xfe, 1, 2], [3, 4]]) receiver.received(Uint8Array.from(bytes));
+    for (const bytes of [
+      [0xff, 0xff, 0xff, 0xfe, 1, 2],
+      [3, 4],
+    ])
+      receiver.received(Uint8Array.from(bytes));
     expect(joined(handedOn)).toEqual(Buffer.from([0xff, 0xff, 0xff, 0xfe, 1, 2, 3, 4]));
   });
 });
@@ -96,7 +100,10 @@ describe.each(["inline", "threads"] as const)("an outgoing connection, %s", (mod
       if (socket.data.length === 0 && ends) socket.end();
     };
     const server = Bun.listen<Uint8Array>({
-      hostname: "127.0.0.1", port: 0, data: sent, socket: { open: send, drain: send, data: (_, bytes) => onData(bytes) },
+      hostname: "127.0.0.1",
+      port: 0,
+      data: sent,
+      socket: { open: send, drain: send, data: (_, bytes) => onData(bytes) },
     });
     return { port: server.port, [Symbol.dispose]: () => (server.stop(true), listener.stop()) };
   }

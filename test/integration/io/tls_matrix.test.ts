@@ -16,7 +16,7 @@ import { CertificateMint, split, validIn } from "../../support/certificate_mint.
 import type { Recipe } from "../../support/certificate_mint.ts";
 
 const IS_CA = "basicConstraints=critical,CA:TRUE";
-const ca = (recipe: Recipe = {}): Recipe => ({ ...recipe, extensions: [IS_CA, ...recipe.extensions ?? []] });
+const ca = (recipe: Recipe = {}): Recipe => ({ ...recipe, extensions: [IS_CA, ...(recipe.extensions ?? [])] });
 const having = (...extensions: string[]): Recipe => ({ extensions });
 const EXPIRED = validIn(2001, 2002);
 const EXPLICIT_POLICY = "policyConstraints=requireExplicitPolicy:0";
@@ -49,28 +49,56 @@ const OTHERS: Record<string, Recipe> = {
 const issuedBy = (...names: string[]) => Object.fromEntries(names.map((by) => [`by_${by}`, { by }]));
 
 const ADMITTED: Record<string, Recipe> = {
-  rsa2048: { key: "RSA:2048" }, rsa1024: { key: "RSA:1024" }, p256: {}, p384: { key: "EC:P-384" }, p521: { key: "EC:P-521" },
+  rsa2048: { key: "RSA:2048" },
+  rsa1024: { key: "RSA:1024" },
+  p256: {},
+  p384: { key: "EC:P-384" },
+  p521: { key: "EC:P-521" },
   ed25519: { key: "ED25519" },
   sha1: { flags: ["-sha1"] },
   pss_signature: { flags: ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] },
   for_clients: having("keyUsage=digitalSignature", "extendedKeyUsage=clientAuth", "nsCertType=client"),
   with_policy: { by: "i_policy", ...having("certificatePolicies=1.2.3.4") },
-  pinned: { by: "foreign" }, pinned_self: { by: null },
+  pinned: { by: "foreign" },
+  pinned_self: { by: null },
   nosubject: { subject: "/", ...having("subjectAltName=critical,DNS:example.test") },
   ...issuedBy("i_ok", "r_md5", "r_inter"),
 };
 const REFUSED: Record<string, Recipe> = {
-  rsa768: { key: "RSA:768" }, rsa512: { key: "RSA:512" }, p224: { key: "EC:P-224" }, k256: { key: "EC:secp256k1" },
-  md5: { flags: ["-md5"] }, sha3: { flags: ["-sha3-256"] },
-  eku_server: having("extendedKeyUsage=serverAuth"), eku_any: having("extendedKeyUsage=anyExtendedKeyUsage"),
-  ku_encipher: having("keyUsage=keyEncipherment"), ku_agree: having("keyUsage=keyAgreement"),
-  critical: having("1.2.3.4=critical,ASN1:NULL"), ns_server: having("nsCertType=server"),
-  expired: EXPIRED, future: validIn(2048, 2049),
+  rsa768: { key: "RSA:768" },
+  rsa512: { key: "RSA:512" },
+  p224: { key: "EC:P-224" },
+  k256: { key: "EC:secp256k1" },
+  md5: { flags: ["-md5"] },
+  sha3: { flags: ["-sha3-256"] },
+  eku_server: having("extendedKeyUsage=serverAuth"),
+  eku_any: having("extendedKeyUsage=anyExtendedKeyUsage"),
+  ku_encipher: having("keyUsage=keyEncipherment"),
+  ku_agree: having("keyUsage=keyAgreement"),
+  critical: having("1.2.3.4=critical,ASN1:NULL"),
+  ns_server: having("nsCertType=server"),
+  expired: EXPIRED,
+  future: validIn(2048, 2049),
   other_name: { by: "i_names", ...having("subjectAltName=DNS:other.test") },
   other_policy: { by: "i_policy", ...having("certificatePolicies=1.2.3.5") },
-  self_signed: { by: null }, pinned_expired: { by: null, ...EXPIRED },
-  indefinite_length: { edit: (fields) => void (fields[5] = Buffer.concat([Buffer.of(0x30, 0x80), ...split(fields[5]!), Buffer.of(0, 0)])) },
-  ...issuedBy("foreign", "pinned", "i_notca", "i_nobc", "i_md5", "i_rsa512", "i_p112", "i_brainpool", "i_eku", "i_policy", "i_expired"),
+  self_signed: { by: null },
+  pinned_expired: { by: null, ...EXPIRED },
+  indefinite_length: {
+    edit: (fields) => void (fields[5] = Buffer.concat([Buffer.of(0x30, 0x80), ...split(fields[5]!), Buffer.of(0, 0)])),
+  },
+  ...issuedBy(
+    "foreign",
+    "pinned",
+    "i_notca",
+    "i_nobc",
+    "i_md5",
+    "i_rsa512",
+    "i_p112",
+    "i_brainpool",
+    "i_eku",
+    "i_policy",
+    "i_expired",
+  ),
   ...issuedBy("r_expired", "r_rsa512", "r_nobc", "r_kuonly"),
 };
 /** The policy allows them, but Bun's library does not implement their keys: docs/security.md. */
@@ -81,12 +109,18 @@ const cipher = (name: string) => `-tls1_2 -cipher ${name}:@SECLEVEL=0`;
 /** Without X448, Ed448, FFDHE and handshake signatures with SHA-1, for which the machine's openssl.cnf decides. */
 const HANDSHAKES: readonly (readonly [flags: string, isServed: boolean])[] = [
   ...[
-    ...["AES256-GCM-SHA384", "AES128-GCM-SHA256", "AES256-SHA", "AES128-SHA"].flatMap((name) => [name, `ECDHE-RSA-${name}`]).map(cipher),
-    cipher("ECDHE-RSA-CHACHA20-POLY1305"), "-tls1_3 -ciphersuites TLS_CHACHA20_POLY1305_SHA256", "-tls1_2 -sigalgs RSA+SHA256",
+    ...["AES256-GCM-SHA384", "AES128-GCM-SHA256", "AES256-SHA", "AES128-SHA"]
+      .flatMap((name) => [name, `ECDHE-RSA-${name}`])
+      .map(cipher),
+    cipher("ECDHE-RSA-CHACHA20-POLY1305"),
+    "-tls1_3 -ciphersuites TLS_CHACHA20_POLY1305_SHA256",
+    "-tls1_2 -sigalgs RSA+SHA256",
     ...["X25519", "P-256", "P-384", "P-521"].map((group) => `-tls1_3 -groups ${group}`),
   ].map((flags) => [flags, true] as const),
   ...[
-    "-tls1", "-tls1_1", "-tls1_3 -ciphersuites TLS_AES_128_CCM_SHA256",
+    "-tls1",
+    "-tls1_1",
+    "-tls1_3 -ciphersuites TLS_AES_128_CCM_SHA256",
     ...["ECDHE-RSA-AES256-SHA384", "ECDHE-RSA-AES128-SHA256", "AES256-SHA256", "AES128-SHA256"].map(cipher),
     ...["secp256k1", "P-224"].map((group) => `${cipher("ECDHE")} -groups ${group}`),
   ].map((flags) => [flags, false] as const),
@@ -108,21 +142,34 @@ function bundle(name: string, certificates: readonly string[]): string {
 
 function showing(name: string): string[] {
   const { by } = ALL[name]!;
-  return ["-cert", mint.path(name), ...by?.startsWith("i_") ? ["-cert_chain", mint.path(by)] : []];
+  return ["-cert", mint.path(name), ...(by?.startsWith("i_") ? ["-cert_chain", mint.path(by)] : [])];
 }
 
 /** What the client prints. */
 function visit(port: number, ...flags: string[]): Promise<string> {
-  const usual = ["-connect", `127.0.0.1:${port}`, "-ign_eof", "-no-CAfile", "-no-CApath", "-no-CAstore", "-cipher", "ALL:@SECLEVEL=0"];
+  const usual = [
+    "-connect",
+    `127.0.0.1:${port}`,
+    "-ign_eof",
+    "-no-CAfile",
+    "-no-CApath",
+    "-no-CAstore",
+    "-cipher",
+    "ALL:@SECLEVEL=0",
+  ];
   return new Promise((resolve, reject) => {
-    execFile("openssl", ["s_client", ...usual, ...flags], (_, out, errors) => (out.includes("CONNECTED") ? resolve(out) : reject(new Error(errors))))
-      .stdin!.on("error", () => {}).end("hello");
+    execFile("openssl", ["s_client", ...usual, ...flags], (_, out, errors) =>
+      out.includes("CONNECTED") ? resolve(out) : reject(new Error(errors)),
+    )
+      .stdin!.on("error", () => {})
+      .end("hello");
   });
 }
 
 const SERVED = "you are served";
 const isServed = async (port: number, ...flags: string[]) => (await visit(port, ...flags)).includes(SERVED);
-const inBothVersions = (port: number, flags: string[]) => Promise.all(["-tls1_2", "-tls1_3"].map((version) => isServed(port, version, ...flags)));
+const inBothVersions = (port: number, flags: string[]) =>
+  Promise.all(["-tls1_2", "-tls1_3"].map((version) => isServed(port, version, ...flags)));
 
 /** The versions differ in the keys that they can use, and not in how they verify a chain. */
 async function verdictsOn(port: number, name: string): Promise<boolean[]> {
@@ -134,13 +181,20 @@ const accept = (socket: Socket) => ({
     socket.write(Buffer.from(SERVED), 0, SERVED.length);
     socket.close();
   },
-  onWritable() {}, onEnd: () => socket.close(), onClose() {},
+  onWritable() {},
+  onEnd: () => socket.close(),
+  onClose() {},
 });
 
 describe.skipIf(Bun.which("openssl") === null || native.newReactorCalls()?.tls == null)("TLS clients", () => {
   beforeAll(() => {
     for (const [name, recipe] of Object.entries(ALL)) mint.make(name, recipe);
-    bundle("trust", Object.keys(ALL).filter((name) => /^(ca$|r_|pinned)/.test(name)).map((name) => mint.certificate(name)));
+    bundle(
+      "trust",
+      Object.keys(ALL)
+        .filter((name) => /^(ca$|r_|pinned)/.test(name))
+        .map((name) => mint.certificate(name)),
+    );
   }, 240_000);
 
   describe.each(["inline", "threads"] as const)("placement %s", (mode) => {
@@ -150,15 +204,23 @@ describe.skipIf(Bun.which("openssl") === null || native.newReactorCalls()?.tls =
 
     function listen(clientAuth: TlsListening["clientAuth"], truststore = mint.path("trust")): number {
       const properties: Record<string, string> = {
-        "ssl.keystore.type": "PEM", "ssl.keystore.location": mint.path("server"), "ssl.truststore.type": "PEM", "ssl.truststore.location": truststore,
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": mint.path("server"),
+        "ssl.truststore.type": "PEM",
+        "ssl.truststore.location": truststore,
       };
-      const identity = new TlsIdentity(readTlsSettings((name) => properties[name] ?? null, []), { checksPeers: clientAuth !== "none" });
+      const identity = new TlsIdentity(
+        readTlsSettings((name) => properties[name] ?? null, []),
+        { checksPeers: clientAuth !== "none" },
+      );
       const tls = { identity, clientAuth, onRefused: (_: string, reason: string) => refusals.push(reason) };
-      listeners.push(new SystemNet(native, { mode }).listen({ host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, tls, accept }));
+      listeners.push(
+        new SystemNet(native, { mode }).listen({ host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, tls, accept }),
+      );
       return listeners.at(-1)!.port;
     }
 
-    test.each(Object.keys({ ...ADMITTED, ...mode === "threads" && NEED_OPENSSL }))("admits %s", async (name) => {
+    test.each(Object.keys({ ...ADMITTED, ...(mode === "threads" && NEED_OPENSSL) }))("admits %s", async (name) => {
       expect(await verdictsOn(required, name)).not.toContain(false);
     });
 
@@ -166,22 +228,37 @@ describe.skipIf(Bun.which("openssl") === null || native.newReactorCalls()?.tls =
       expect(await verdictsOn(required, name)).not.toContain(true);
     });
 
-    test.each(["i_second i_ok ca", "i_ok i_second", "foreign i_second i_md5 i_ok", "by_i_second i_second i_ok"])("admits a chain that is sent as %s", async (names) => {
-      const chain = bundle("chain", names.split(" ").map((name) => mint.certificate(name)));
-      expect(await isServed(listen("required"), "-cert", mint.path("by_i_second"), "-cert_chain", chain)).toBe(true);
-    });
+    test.each(["i_second i_ok ca", "i_ok i_second", "foreign i_second i_md5 i_ok", "by_i_second i_second i_ok"])(
+      "admits a chain that is sent as %s",
+      async (names) => {
+        const chain = bundle(
+          "chain",
+          names.split(" ").map((name) => mint.certificate(name)),
+        );
+        expect(await isServed(listen("required"), "-cert", mint.path("by_i_second"), "-cert_chain", chain)).toBe(true);
+      },
+    );
 
     test("a strong intermediate does not cover for a weak one of the same name", async () => {
       mint.make("decoy", ca({ subject: "/CN=i_rsa512" }));
-      const chain = bundle("chain", ["decoy", "i_rsa512"].map((name) => mint.certificate(name)));
+      const chain = bundle(
+        "chain",
+        ["decoy", "i_rsa512"].map((name) => mint.certificate(name)),
+      );
       expect(await isServed(required, "-cert", mint.path("by_i_rsa512"), "-cert_chain", chain)).toBe(false);
     });
 
     test("an optional certificate is held to the same policy, and the refusal says why", async () => {
       const port = listen("requested");
       refusals.length = 0;
-      expect([await isServed(required), await isServed(port), await isServed(port, ...showing("rsa768"))]).toEqual([false, true, false]);
-      expect(refusals).toContain("its certificate is not trusted (CN=rsa768 has a key of 768 bits: at least 1024 are required)");
+      expect([await isServed(required), await isServed(port), await isServed(port, ...showing("rsa768"))]).toEqual([
+        false,
+        true,
+        false,
+      ]);
+      expect(refusals).toContain(
+        "its certificate is not trusted (CN=rsa768 has a key of 768 bits: at least 1024 are required)",
+      );
     });
 
     test("versions, ciphers and groups", async () => {
@@ -191,23 +268,28 @@ describe.skipIf(Bun.which("openssl") === null || native.newReactorCalls()?.tls =
       expect(found).toEqual([...HANDSHAKES]);
     });
 
-    test.each(["-tls1_2", "-tls1_3"])("%s: a session resumes until its certificate expires, and not after a refusal", async (version) => {
-      const [good, weak] = [join(root, `good-${mode}${version}`), join(root, `weak-${mode}${version}`)];
-      await visit(required, version, ...showing("by_i_ok"), "-sess_out", good);
-      const resumed = await visit(required, version, "-sess_in", good);
-      expect([resumed.includes("Reused,"), resumed.includes(SERVED)]).toEqual([true, true]);
-      await visit(required, version, ...showing("by_i_rsa512"), "-sess_out", weak);
-      // The reset may overtake the ticket.
-      expect(existsSync(weak) && await isServed(required, version, "-sess_in", weak)).toBe(false);
-      using now = spyOn(Date, "now");
-      now.mockReturnValue(Date.UTC(2100, 0));
-      expect(await isServed(required, version, "-sess_in", good)).toBe(false);
-    });
+    test.each(["-tls1_2", "-tls1_3"])(
+      "%s: a session resumes until its certificate expires, and not after a refusal",
+      async (version) => {
+        const [good, weak] = [join(root, `good-${mode}${version}`), join(root, `weak-${mode}${version}`)];
+        await visit(required, version, ...showing("by_i_ok"), "-sess_out", good);
+        const resumed = await visit(required, version, "-sess_in", good);
+        expect([resumed.includes("Reused,"), resumed.includes(SERVED)]).toEqual([true, true]);
+        await visit(required, version, ...showing("by_i_rsa512"), "-sess_out", weak);
+        // The reset may overtake the ticket.
+        expect(existsSync(weak) && (await isServed(required, version, "-sess_in", weak))).toBe(false);
+        using now = spyOn(Date, "now");
+        now.mockReturnValue(Date.UTC(2100, 0));
+        expect(await isServed(required, version, "-sess_in", good)).toBe(false);
+      },
+    );
 
     test("a truststore whose names do not fit into a handshake", async () => {
       mint.make("long", { by: null, subject: `${`/OU=${"u".repeat(60)}`.repeat(10)}/CN=XXXX` });
       const der = new X509Certificate(mint.certificate("long")).raw.toString("latin1");
-      const others = Array.from({ length: 100 }, (_, index) => pemBlock("CERTIFICATE", btoa(der.replaceAll("XXXX", `${1000 + index}`))));
+      const others = Array.from({ length: 100 }, (_, index) =>
+        pemBlock("CERTIFICATE", btoa(der.replaceAll("XXXX", `${1000 + index}`))),
+      );
       const port = listen("required", bundle("large", [mint.certificate("ca"), ...others]));
       expect(await inBothVersions(port, showing("p256"))).toEqual([true, true]);
       expect(await isServed(port, ...showing("by_foreign"))).toBe(false);

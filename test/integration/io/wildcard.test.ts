@@ -6,7 +6,9 @@ import { startTestBroker } from "../../support/broker/harness.ts";
 import type { TestBroker } from "../../support/broker/harness.ts";
 import { freePort } from "../../support/programs/process.ts";
 
-const HAS_IPV6 = Object.values(networkInterfaces()).flat().some((one) => one?.address === "::1");
+const HAS_IPV6 = Object.values(networkInterfaces())
+  .flat()
+  .some((one) => one?.address === "::1");
 let running: TestBroker;
 afterEach(async () => {
   mock.restore();
@@ -14,7 +16,10 @@ afterEach(async () => {
 });
 
 const reaches = (host: string) =>
-  Client.connect({ host, port: running.port, clientId: "test" }).then((client) => (client.close(), true), () => false);
+  Client.connect({ host, port: running.port, clientId: "test" }).then(
+    (client) => (client.close(), true),
+    () => false,
+  );
 
 /** Records what the broker binds, and gives it loopback for it. */
 function binding(hasIpv6: boolean): string[] {
@@ -44,6 +49,8 @@ test.each(["", "0.0.0.0"])("the host %j works on a kernel without IPv6", async (
 test.skipIf(!HAS_IPV6)("0.0.0.0 leaves the IPv6 side of its port to another listener", async () => {
   const port = freePort();
   const listeners = `FOUR://0.0.0.0:${port},SIX://[::1]:${port}`;
-  running = await startTestBroker({ properties: { listeners, "listener.security.protocol.map": "FOUR:PLAINTEXT,SIX:PLAINTEXT" } });
+  running = await startTestBroker({
+    properties: { listeners, "listener.security.protocol.map": "FOUR:PLAINTEXT,SIX:PLAINTEXT" },
+  });
   expect([await reaches("127.0.0.1"), await reaches("::1")]).toEqual([true, true]);
 });

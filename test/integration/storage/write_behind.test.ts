@@ -21,46 +21,61 @@ async function hold(node: Node): Promise<void> {
   throw new Error("nothing was held in memory");
 }
 
-test.skipIf(!native.capabilities.threads)("a fetch goes on in memory where the file ends", async () => {
-  await using node = await startNode(path(), TOPICS);
-  const client = await Client.connect({ host: "127.0.0.1", port: node.port, clientId: "test" });
-  await hold(node);
-  const { log } = node.partition("t");
-  for (const fetchOffset of [0, log.logEndOffset - 2]) {
-    const topics = [{ topic: "t", partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 50 << 20 }] }];
-    const request = { maxWaitMs: 0, minBytes: 0, topics };
-    const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
-    const expected = readBytes(log, fetchOffset, log.logEndOffset);
-    expect(Buffer.compare(responses[0]!.partitions[0]!.records!, expected)).toBe(0);
-  }
-  client.close();
-}, 60_000);
+test.skipIf(!native.capabilities.threads)(
+  "a fetch goes on in memory where the file ends",
+  async () => {
+    await using node = await startNode(path(), TOPICS);
+    const client = await Client.connect({ host: "127.0.0.1", port: node.port, clientId: "test" });
+    await hold(node);
+    const { log } = node.partition("t");
+    for (const fetchOffset of [0, log.logEndOffset - 2]) {
+      const topics = [{ topic: "t", partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 50 << 20 }] }];
+      const request = { maxWaitMs: 0, minBytes: 0, topics };
+      const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
+      const expected = readBytes(log, fetchOffset, log.logEndOffset);
+      expect(Buffer.compare(responses[0]!.partitions[0]!.records!, expected)).toBe(0);
+    }
+    client.close();
+  },
+  60_000,
+);
 
-test.skipIf(!native.capabilities.threads)("after kill -9, a backup and a read-only log have every acknowledged record", async () => {
-  const [killed, backups] = [path(), path()];
-  await using node = await startNode(path(), TOPICS);
-  await hold(node);
-  cpSync(node.dir, killed, { recursive: true });
-  const acknowledged = node.values("t");
+test.skipIf(!native.capabilities.threads)(
+  "after kill -9, a backup and a read-only log have every acknowledged record",
+  async () => {
+    const [killed, backups] = [path(), path()];
+    await using node = await startNode(path(), TOPICS);
+    await hold(node);
+    cpSync(node.dir, killed, { recursive: true });
+    const acknowledged = node.values("t");
 
-  await using reader = await openLog({ dir: killed, topic: "t", readOnly: true });
-  const read = await Array.fromAsync(reader.read(), ({ value }) => Buffer.from(value!).toString());
-  expect(Bun.deepEquals(read, acknowledged)).toBe(true);
+    await using reader = await openLog({ dir: killed, topic: "t", readOnly: true });
+    const read = await Array.fromAsync(reader.read(), ({ value }) => Buffer.from(value!).toString());
+    expect(Bun.deepEquals(read, acknowledged)).toBe(true);
 
-  await command("backup", killed, backups);
-  await using copy = await restored(backups, path());
-  expect(Bun.deepEquals(copy.values("t"), acknowledged)).toBe(true);
-}, 60_000);
+    await command("backup", killed, backups);
+    await using copy = await restored(backups, path());
+    expect(Bun.deepEquals(copy.values("t"), acknowledged)).toBe(true);
+  },
+  60_000,
+);
 
-test.skipIf(!native.capabilities.threads)("a partition that was moved away from its journal stops the start until it is back", async () => {
-  const [dirs, killed] = [[path(), path()], [path(), path()]];
-  await using node = await startNode(dirs, TOPICS);
-  await hold(node);
-  dirs.forEach((dir, at) => cpSync(dir, killed[at]!, { recursive: true }));
-  const [home, away] = (existsSync(`${killed[0]}/t-0`) ? killed : killed.toReversed()).map((dir) => `${dir}/t-0`);
-  renameSync(home!, away!);
-  await expect(startNode(killed)).rejects.toThrow("Move it back");
-  renameSync(away!, home!);
-  await using again = await startNode(killed);
-  expect(Bun.deepEquals(again.values("t"), node.values("t"))).toBe(true);
-}, 60_000);
+test.skipIf(!native.capabilities.threads)(
+  "a partition that was moved away from its journal stops the start until it is back",
+  async () => {
+    const [dirs, killed] = [
+      [path(), path()],
+      [path(), path()],
+    ];
+    await using node = await startNode(dirs, TOPICS);
+    await hold(node);
+    dirs.forEach((dir, at) => cpSync(dir, killed[at]!, { recursive: true }));
+    const [home, away] = (existsSync(`${killed[0]}/t-0`) ? killed : killed.toReversed()).map((dir) => `${dir}/t-0`);
+    renameSync(home!, away!);
+    await expect(startNode(killed)).rejects.toThrow("Move it back");
+    renameSync(away!, home!);
+    await using again = await startNode(killed);
+    expect(Bun.deepEquals(again.values("t"), node.values("t"))).toBe(true);
+  },
+  60_000,
+);

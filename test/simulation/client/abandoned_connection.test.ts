@@ -17,7 +17,9 @@ function isCreatedAfter(act: (client: Client, world: World) => void): boolean {
   node.start();
   const clock = new SimulatedClock(world.time, NOW);
   const dialer = world.network.host("client");
-  const client = world.wait(Client.connect({ host: "broker", port: PORT, clientId: "c", clock, dialer, answerMsMax: 500 }));
+  const client = world.wait(
+    Client.connect({ host: "broker", port: PORT, clientId: "c", clock, dialer, answerMsMax: 500 }),
+  );
   world.network.cut("client", "broker");
   act(client, world);
   world.network.mendAll();
@@ -26,22 +28,28 @@ function isCreatedAfter(act: (client: Client, world: World) => void): boolean {
 }
 
 test("a request that timed out is not delivered", () => {
-  expect(isCreatedAfter((client, world) => {
-    expect(() => world.wait(client.call(CREATE, REQUEST))).toThrow("is closed");
-  })).toBe(false);
+  expect(
+    isCreatedAfter((client, world) => {
+      expect(() => world.wait(client.call(CREATE, REQUEST))).toThrow("is closed");
+    }),
+  ).toBe(false);
 });
 
 test("a request in flight when its connection is closed is not delivered", () => {
-  expect(isCreatedAfter((client, world) => {
-    const response = client.call(CREATE, REQUEST);
-    client.close();
-    expect(() => world.wait(response)).toThrow("is closed");
-  })).toBe(false);
+  expect(
+    isCreatedAfter((client, world) => {
+      const response = client.call(CREATE, REQUEST);
+      client.close();
+      expect(() => world.wait(response)).toThrow("is closed");
+    }),
+  ).toBe(false);
 });
 
 test("a request that expects no response is still delivered after the close", () => {
-  expect(isCreatedAfter((client) => {
-    client.tell(createTopicsRequest, REQUEST);
-    client.close();
-  })).toBe(true);
+  expect(
+    isCreatedAfter((client) => {
+      client.tell(createTopicsRequest, REQUEST);
+      client.close();
+    }),
+  ).toBe(true);
 });

@@ -21,24 +21,50 @@ function active(idleMs = 0) {
   const metadata = leader.led!;
   world.wait(metadata.append([featureLevelRecord("metadata.version", 30)]));
   const controller = new Controller({
-    metadata, clock, clusterId: CLUSTER_ID, configOf: () => BrokerConfig.defaults(), random: world.random("controller"),
-    logger: SILENT_LOGGER, settings: { sessionMs: NEVER, balanceMs: null, uncleanMs: NEVER, idleMs },
+    metadata,
+    clock,
+    clusterId: CLUSTER_ID,
+    configOf: () => BrokerConfig.defaults(),
+    random: world.random("controller"),
+    logger: SILENT_LOGGER,
+    settings: { sessionMs: NEVER, balanceMs: null, uncleanMs: NEVER, idleMs },
   });
   controller.start();
-  const beat = (brokerId: number, more = {}) => world.wait(controller.heartbeat({
-    brokerId, brokerEpoch: metadata.latest.brokers.get(brokerId)!.epoch, metadataOffset: NEVER as Offset,
-    wantsFence: false, wantsShutdown: false, ...more,
-  }));
+  const beat = (brokerId: number, more = {}) =>
+    world.wait(
+      controller.heartbeat({
+        brokerId,
+        brokerEpoch: metadata.latest.brokers.get(brokerId)!.epoch,
+        metadataOffset: NEVER as Offset,
+        wantsFence: false,
+        wantsShutdown: false,
+        ...more,
+      }),
+    );
   for (const brokerId of [1, 2]) {
-    world.wait(controller.registerBroker({
-      brokerId, clusterId: CLUSTER_ID, incarnationId: directoryOf(brokerId), endpoints: [], features: KNOWN_FEATURES,
-      rack: null, logDirs: [directoryOf(brokerId)], previousEpoch: -1,
-    }));
+    world.wait(
+      controller.registerBroker({
+        brokerId,
+        clusterId: CLUSTER_ID,
+        incarnationId: directoryOf(brokerId),
+        endpoints: [],
+        features: KNOWN_FEATURES,
+        rack: null,
+        logDirs: [directoryOf(brokerId)],
+        previousEpoch: -1,
+      }),
+    );
     beat(brokerId);
   }
-  const create = (name: string) => controller
-    .change((context) => planCreateTopics(context, [{ name, numPartitions: 2, replicationFactor: 2, assignments: [], configs: [] }]))
-    .then(({ results }) => results[0]!.errorCode, (error: { errorCode: ErrorCode }) => error.errorCode);
+  const create = (name: string) =>
+    controller
+      .change((context) =>
+        planCreateTopics(context, [{ name, numPartitions: 2, replicationFactor: 2, assignments: [], configs: [] }]),
+      )
+      .then(
+        ({ results }) => results[0]!.errorCode,
+        (error: { errorCode: ErrorCode }) => error.errorCode,
+      );
   return { beat, clock, create, leader, metadata, quorum, world };
 }
 
@@ -46,7 +72,10 @@ test("a topic that never reaches a majority is not said to exist", () => {
   const { create, leader, quorum, world } = active();
   expect(world.wait(Promise.all([create("a"), create("a")]))).toEqual([ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS]);
   for (const node of quorum.nodes) if (node !== leader) node.powerOff();
-  expect(world.wait(Promise.all([create("b"), create("b")]))).toEqual([ErrorCode.NOT_CONTROLLER, ErrorCode.NOT_CONTROLLER]);
+  expect(world.wait(Promise.all([create("b"), create("b")]))).toEqual([
+    ErrorCode.NOT_CONTROLLER,
+    ErrorCode.NOT_CONTROLLER,
+  ]);
 });
 
 test("a broker gets no replicas while it stops, but afterwards", () => {
@@ -66,7 +95,10 @@ test("a broker gets no replicas while all its directories are cordoned", () => {
   expect(world.wait(create("a"))).toBe(ErrorCode.NONE);
 });
 
-test.each([[0, 0], [500, 2]])("with metadata.max.idle.interval.ms=%d a second has %d empty records", (idleMs, count) => {
+test.each([
+  [0, 0],
+  [500, 2],
+])("with metadata.max.idle.interval.ms=%d a second has %d empty records", (idleMs, count) => {
   const { clock, metadata, world } = active(idleMs);
   const before = metadata.latest.position.offset;
   void clock.advance(1_000);

@@ -22,7 +22,12 @@ const textOf = ({ bytes }: { readonly bytes: Uint8Array }) => Buffer.from(bytes)
 /** Rolls several times. Resolves when all is settled. */
 async function fill(opened: OpenedDirectory, log: Log, epoch: number): Promise<void> {
   for (let round = 0; round < 8; round++) {
-    const { settled } = appended(log, round % 2 === 0 ? makeBatch([`${epoch} ${round}`]) : batchOfSize(500 + round), "client", epoch);
+    const { settled } = appended(
+      log,
+      round % 2 === 0 ? makeBatch([`${epoch} ${round}`]) : batchOfSize(500 + round),
+      "client",
+      epoch,
+    );
     opened.clock.endTick();
     await settled;
   }
@@ -31,7 +36,12 @@ async function fill(opened: OpenedDirectory, log: Log, epoch: number): Promise<v
 type How = "anew" | "cut";
 
 /** Fills a log, takes its end or all of it off, and fills it again. `tell` hears what is there after each step. */
-async function story(disk: Disk, how: How, config: Partial<LogConfig>, tell: (step: "filled" | "settled", log: Log) => void) {
+async function story(
+  disk: Disk,
+  how: How,
+  config: Partial<LogConfig>,
+  tell: (step: "filled" | "settled", log: Log) => void,
+) {
   const opened = openDirectory({ disk });
   const old = opened.log("t", 0, config);
   await fill(opened, old, 0);
@@ -44,29 +54,42 @@ async function story(disk: Disk, how: How, config: Partial<LogConfig>, tell: (st
   await opened.directory.checkpointRecoveryPoints();
 }
 
-test.each([["cut", "os"], ["cut", "commit"], ["anew", "os"], ["anew", "commit"]] as const)("a log that is %s in mode %s", async (how, flushMode) => {
-  const config = { ...SMALL, flushMode };
-  const histories: string[][] = [];
-  await story(formattedDisk(), how, config, (_, log) => histories.push(readBatches(log, log.logEndOffset).map(textOf)));
-  const kept = how === "cut" ? histories[0]!.filter((each, index) => each === histories[1]![index]) : [];
-  const report = await enumerateCrashes<{ settled: readonly string[] }, Log>({
-    makeDisk: () => formattedDisk(),
-    makeModel: () => ({ settled: [] }),
-    copyModel: ({ settled }) => ({ settled }),
-    workload: (disk, model) => story(disk, how, config, (step) => {
-      if (step === "filled") model.settled = kept; // the recovery point says that it is on the device
-      else if (flushMode === "commit") model.settled = histories[1]!;
-    }),
-    recover: (disk: Disk) => openDirectory({ disk }).log("t", 0, config),
-    verify: (log, { settled }) => {
-      const found = readBatches(log, log.logEndOffset).map(textOf);
-      const isPrefix = (history: readonly string[]) => found.every((each, index) => each === history[index]);
-      expect(histories.some(isPrefix)).toBe(true);
-      expect(found.slice(0, settled.length)).toEqual([...settled]);
-    },
-    variants: crashVariants(7, 6),
-    variantsPerPoint: 5,
-    againEvery: 0,
-  });
-  expect(report.points).toBeGreaterThan(30);
-}, 180_000);
+test.each([
+  ["cut", "os"],
+  ["cut", "commit"],
+  ["anew", "os"],
+  ["anew", "commit"],
+] as const)(
+  "a log that is %s in mode %s",
+  async (how, flushMode) => {
+    const config = { ...SMALL, flushMode };
+    const histories: string[][] = [];
+    await story(formattedDisk(), how, config, (_, log) =>
+      histories.push(readBatches(log, log.logEndOffset).map(textOf)),
+    );
+    const kept = how === "cut" ? histories[0]!.filter((each, index) => each === histories[1]![index]) : [];
+    const report = await enumerateCrashes<{ settled: readonly string[] }, Log>({
+      makeDisk: () => formattedDisk(),
+      makeModel: () => ({ settled: [] }),
+      copyModel: ({ settled }) => ({ settled }),
+      workload: (disk, model) =>
+        story(disk, how, config, (step) => {
+          if (step === "filled")
+            model.settled = kept; // the recovery point says that it is on the device
+          else if (flushMode === "commit") model.settled = histories[1]!;
+        }),
+      recover: (disk: Disk) => openDirectory({ disk }).log("t", 0, config),
+      verify: (log, { settled }) => {
+        const found = readBatches(log, log.logEndOffset).map(textOf);
+        const isPrefix = (history: readonly string[]) => found.every((each, index) => each === history[index]);
+        expect(histories.some(isPrefix)).toBe(true);
+        expect(found.slice(0, settled.length)).toEqual([...settled]);
+      },
+      variants: crashVariants(7, 6),
+      variantsPerPoint: 5,
+      againEvery: 0,
+    });
+    expect(report.points).toBeGreaterThan(30);
+  },
+  180_000,
+);

@@ -5,7 +5,10 @@ import { heartbeatRequest, heartbeatResponse } from "../../../engine/core/wire/a
 import { leaveGroupRequest, leaveGroupResponse } from "../../../engine/core/wire/api/13_leave_group.ts";
 import { syncGroupRequest, syncGroupResponse } from "../../../engine/core/wire/api/14_sync_group.ts";
 import { decode, encode } from "../../../engine/core/wire/codec.ts";
-import { consumerProtocolAssignment, consumerProtocolSubscription } from "../../../engine/core/wire/records/consumer_protocol.ts";
+import {
+  consumerProtocolAssignment,
+  consumerProtocolSubscription,
+} from "../../../engine/core/wire/records/consumer_protocol.ts";
 import { TOPIC } from "../actors.ts";
 import { REBALANCED } from "./coordinator_client.ts";
 import type { CoordinatorClient } from "./coordinator_client.ts";
@@ -33,7 +36,7 @@ export class ClassicMember implements Member {
   }
 
   async poll(): Promise<Assignment | null> {
-    if (this.#assignment === null || !await this.#heartbeat(this.#assignment)) this.#assignment = await this.#join();
+    if (this.#assignment === null || !(await this.#heartbeat(this.#assignment))) this.#assignment = await this.#join();
     return this.#assignment;
   }
 
@@ -46,17 +49,30 @@ export class ClassicMember implements Member {
   async #heartbeat({ epoch: generationId, memberId }: Assignment): Promise<boolean> {
     const { caller, groupId } = this.#coordinator;
     const body = { groupId, generationId, memberId };
-    return (await this.#coordinator.request(REBALANCED, (host) => caller.ask(host, HEARTBEAT, body))).errorCode === ErrorCode.NONE;
+    return (
+      (await this.#coordinator.request(REBALANCED, (host) => caller.ask(host, HEARTBEAT, body))).errorCode ===
+      ErrorCode.NONE
+    );
   }
 
   async #join(): Promise<Assignment | null> {
     const { caller, groupId } = this.#coordinator;
     const body = {
-      groupId, memberId: this.#memberId, sessionTimeoutMs: SESSION_MS, rebalanceTimeoutMs: SESSION_MS,
-      protocolType: PROTOCOL.protocolType, protocols: [{ name: PROTOCOL.protocolName, metadata: SUBSCRIPTION }],
+      groupId,
+      memberId: this.#memberId,
+      sessionTimeoutMs: SESSION_MS,
+      rebalanceTimeoutMs: SESSION_MS,
+      protocolType: PROTOCOL.protocolType,
+      protocols: [{ name: PROTOCOL.protocolName, metadata: SUBSCRIPTION }],
     };
-    const joined = await this.#coordinator.request([...REBALANCED, ErrorCode.MEMBER_ID_REQUIRED], (host) => caller.ask(host, JOIN, body));
-    if (joined.errorCode === ErrorCode.NONE) return this.#sync(joined.generationId, joined.members.map(({ memberId }) => memberId));
+    const joined = await this.#coordinator.request([...REBALANCED, ErrorCode.MEMBER_ID_REQUIRED], (host) =>
+      caller.ask(host, JOIN, body),
+    );
+    if (joined.errorCode === ErrorCode.NONE)
+      return this.#sync(
+        joined.generationId,
+        joined.members.map(({ memberId }) => memberId),
+      );
     if (joined.errorCode === ErrorCode.MEMBER_ID_REQUIRED) this.#memberId = joined.memberId;
     if (joined.errorCode === ErrorCode.UNKNOWN_MEMBER_ID) this.#memberId = "";
     return null;
@@ -71,7 +87,9 @@ export class ClassicMember implements Member {
       return { memberId, assignment: Buffer.concat([VERSION_0, encoded]) };
     });
     const body = { ...PROTOCOL, groupId, generationId, memberId: this.#memberId, assignments };
-    const { assignment, errorCode } = await this.#coordinator.request(REBALANCED, (host) => caller.ask(host, SYNC, body));
+    const { assignment, errorCode } = await this.#coordinator.request(REBALANCED, (host) =>
+      caller.ask(host, SYNC, body),
+    );
     // Like the Java client, a member that gets no assignment at all joins again.
     if (errorCode !== ErrorCode.NONE || assignment.length === 0) return null;
     const { assignedPartitions } = decode(consumerProtocolAssignment, 0, assignment, VERSION_0.length);

@@ -1,7 +1,10 @@
 /** A member of a group with the consumer protocol (KIP-848). */
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
-import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
+import {
+  consumerGroupHeartbeatRequest,
+  consumerGroupHeartbeatResponse,
+} from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { TOPIC } from "../actors.ts";
 import { REBALANCED } from "./coordinator_client.ts";
 import type { CoordinatorClient } from "./coordinator_client.ts";
@@ -30,7 +33,9 @@ export class ConsumerMember implements Member {
     const { caller, groupId } = this.#coordinator;
     const { assignment, errorCode, memberEpoch } = await this.#coordinator.request(REBALANCED, (host) => {
       const body = {
-        groupId, memberId: this.#memberId, memberEpoch: this.#epoch,
+        groupId,
+        memberId: this.#memberId,
+        memberEpoch: this.#epoch,
         topicPartitions: this.#sendsAllFields || this.#hasNewAssignment ? this.#owned : null,
         ...(this.#sendsAllFields && { rebalanceTimeoutMs: SESSION_MS, subscribedTopicNames: [TOPIC] }),
       };
@@ -46,7 +51,11 @@ export class ConsumerMember implements Member {
     this.#hasNewAssignment = assignment !== null;
     this.#epoch = memberEpoch;
     this.#owned = assignment?.topicPartitions ?? this.#owned;
-    return { memberId: this.#memberId, epoch: memberEpoch, partitions: this.#owned.flatMap(({ partitions }) => partitions) };
+    return {
+      memberId: this.#memberId,
+      epoch: memberEpoch,
+      partitions: this.#owned.flatMap(({ partitions }) => partitions),
+    };
   }
 
   async leave(): Promise<void> {

@@ -10,8 +10,11 @@ const OFFSET_FETCH = { request: offsetFetchRequest, response: offsetFetchRespons
 
 /** How a coordinator refuses a member that a rebalance has left behind. */
 export const REBALANCED: readonly number[] = [
-  ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION, ErrorCode.REBALANCE_IN_PROGRESS,
-  ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.FENCED_MEMBER_EPOCH,
+  ErrorCode.UNKNOWN_MEMBER_ID,
+  ErrorCode.ILLEGAL_GENERATION,
+  ErrorCode.REBALANCE_IN_PROGRESS,
+  ErrorCode.STALE_MEMBER_EPOCH,
+  ErrorCode.FENCED_MEMBER_EPOCH,
 ];
 
 export class CoordinatorClient {
@@ -34,7 +37,8 @@ export class CoordinatorClient {
         const response = await send(await caller.coordinatorOf("group", groupId));
         const errorCode = response.errorCode as ErrorCode;
         if (errorCode === ErrorCode.NONE || expected.includes(errorCode)) return response;
-        if (!COME_AGAIN.has(errorCode)) throw new Violation(`${caller.name} of group ${groupId} gets ${errorName(errorCode)}`);
+        if (!COME_AGAIN.has(errorCode))
+          throw new Violation(`${caller.name} of group ${groupId} gets ${errorName(errorCode)}`);
       } catch (error) {
         if (!(error instanceof NoResponse)) throw error;
       }
@@ -47,7 +51,8 @@ export class CoordinatorClient {
   async stableOffset(partition: number): Promise<number | null> {
     const groups = [{ groupId: this.groupId, topics: [{ name: TOPIC, partitionIndexes: [partition] }] }];
     const { committedOffset, errorCode } = await this.request([ErrorCode.UNSTABLE_OFFSET_COMMIT], async (host) => {
-      const group = (await this.caller.ask(host, OFFSET_FETCH, { groups, requireStable: true }, OFFSETS_BY_NAME)).groups[0]!;
+      const group = (await this.caller.ask(host, OFFSET_FETCH, { groups, requireStable: true }, OFFSETS_BY_NAME))
+        .groups[0]!;
       return group.errorCode === ErrorCode.NONE ? group.topics[0]!.partitions[0]! : { ...group, committedOffset: -1 };
     });
     return errorCode === ErrorCode.NONE ? Math.max(0, committedOffset) : null;

@@ -11,7 +11,11 @@ import type { GroupProtocol } from "./story_group.ts";
 import { OUTPUT_TOPIC, TransformOutput } from "./transform_output.ts";
 
 const PARTITIONS = [0, 1, 2];
-const PROPERTIES = { ...GROUP_PROPERTIES, "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" };
+const PROPERTIES = {
+  ...GROUP_PROPERTIES,
+  "offsets.topic.num.partitions": "1",
+  "transaction.state.log.num.partitions": "1",
+};
 
 export class GroupHarness extends ClusterHarness {
   readonly group: StoryGroup;
@@ -19,13 +23,25 @@ export class GroupHarness extends ClusterHarness {
 
   constructor(protocol: GroupProtocol, commits: "plain" | "transactional") {
     super(1, 3, PROPERTIES);
-    this.createTopic(TOPIC, PARTITIONS.map(() => [1, 2, 3]));
+    this.createTopic(
+      TOPIC,
+      PARTITIONS.map(() => [1, 2, 3]),
+    );
     this.createTopic(OUTPUT_TOPIC, [[1, 2, 3]]);
     for (const partition of PARTITIONS) this.produce(TOPIC, "input", partition);
     this.group = new StoryGroup({
-      protocol, partitions: PARTITIONS, history: new History(), bumpsEpochs: true, isOver: () => true,
+      protocol,
+      partitions: PARTITIONS,
+      history: new History(),
+      bumpsEpochs: true,
+      isOver: () => true,
       output: commits === "plain" ? null : this.#output,
-      caller: (name) => new Caller(this.world, name, this.cluster.nodes.map((node) => node.name)),
+      caller: (name) =>
+        new Caller(
+          this.world,
+          name,
+          this.cluster.nodes.map((node) => node.name),
+        ),
     });
   }
 

@@ -35,7 +35,9 @@ test("a TxnOffsetCommit on an abandoned connection does not join the producer's 
   world.wait(harness.process(0, task));
   expect(harness.checkOutput()).toEqual([1, 0, 0]);
   harness.produce(TOPIC, "more");
-  world.wait(harness.process(0, { ...task, beforeEnd: () => new Promise((resolve) => world.time.after(LATE_MS, resolve)) }));
+  world.wait(
+    harness.process(0, { ...task, beforeEnd: () => new Promise((resolve) => world.time.after(LATE_MS, resolve)) }),
+  );
   expect(harness.checkOutput()).toEqual([2, 0, 0]);
 });
 

@@ -17,14 +17,18 @@ export class Ownership {
     for (const partition of partitions) {
       const owners = this.#owners.get(partition) ?? new Map<number, string>();
       const owner = owners.get(epoch) ?? memberId;
-      if (owner !== memberId) throw new Violation(`partition ${partition} has two owners in epoch ${epoch}: ${owner} and ${memberId}`);
+      if (owner !== memberId)
+        throw new Violation(`partition ${partition} has two owners in epoch ${epoch}: ${owner} and ${memberId}`);
       this.#owners.set(partition, owners.set(epoch, memberId));
     }
   }
 
   /** Another member that has received the partition in a later epoch. */
   successorOf({ epoch, memberId }: Assignment, partition: number): string | undefined {
-    return this.#owners.get(partition)?.entries().find(([since, owner]) => since > epoch && owner !== memberId)?.[1];
+    return this.#owners
+      .get(partition)
+      ?.entries()
+      .find(([since, owner]) => since > epoch && owner !== memberId)?.[1];
   }
 
   /** Runs `commit`, which resolves to whether the coordinator accepted the offset. */
@@ -33,7 +37,9 @@ export class Ownership {
     const isAccepted = await commit();
     if (isAccepted && successor !== undefined) {
       const { epoch, memberId } = assignment;
-      throw new Violation(`partition ${partition} has two owners: ${memberId} commits it in epoch ${epoch}, after ${successor} received it`);
+      throw new Violation(
+        `partition ${partition} has two owners: ${memberId} commits it in epoch ${epoch}, after ${successor} received it`,
+      );
     }
     return isAccepted;
   }

@@ -17,7 +17,11 @@ const OFFSET_COMMIT = { request: offsetCommitRequest, response: offsetCommitResp
 const TXN_OFFSET_COMMIT = { request: txnOffsetCommitRequest, response: txnOffsetCommitResponse } as const;
 /** The member has lost the partition, or the transaction has timed out. */
 const ABORTS_TRANSACTION: readonly number[] = [
-  ...REBALANCED, ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_TXN_STATE, ErrorCode.TRANSACTION_ABORTABLE,
+  ...REBALANCED,
+  ErrorCode.INVALID_PRODUCER_EPOCH,
+  ErrorCode.PRODUCER_FENCED,
+  ErrorCode.INVALID_TXN_STATE,
+  ErrorCode.TRANSACTION_ABORTABLE,
 ];
 
 export interface Task {
@@ -53,12 +57,17 @@ export class PlainConsumer implements Processor {
     const range = await consume(this.#options, partition);
     if (range === null) return;
     const body = {
-      groupId: coordinator.groupId, memberId: assignment.memberId, generationIdOrMemberEpoch: assignment.epoch,
+      groupId: coordinator.groupId,
+      memberId: assignment.memberId,
+      generationIdOrMemberEpoch: assignment.epoch,
       topics: offsetsOf(partition, range.next),
     };
     await ownership.checkCommit(assignment, partition, async () => {
-      const { errorCode } = await coordinator.request(REBALANCED, async (host) =>
-        (await coordinator.caller.ask(host, OFFSET_COMMIT, body, OFFSETS_BY_NAME)).topics[0]!.partitions[0]!);
+      const { errorCode } = await coordinator.request(
+        REBALANCED,
+        async (host) =>
+          (await coordinator.caller.ask(host, OFFSET_COMMIT, body, OFFSETS_BY_NAME)).topics[0]!.partitions[0]!,
+      );
       return errorCode === ErrorCode.NONE;
     });
   }
@@ -76,7 +85,11 @@ export class Transformer implements Processor {
   readonly #producer: TransactionalProducer;
 
   constructor(options: TransformerOptions) {
-    const { coordinator: { caller }, keepsEpoch, output } = options;
+    const {
+      coordinator: { caller },
+      keepsEpoch,
+      output,
+    } = options;
     this.#options = options;
     this.#producer = new TransactionalProducer(caller, output.history, caller.name, keepsEpoch);
     this.#producer.topic = OUTPUT_TOPIC;
@@ -87,12 +100,18 @@ export class Transformer implements Processor {
     const { coordinator, output, ownership } = this.#options;
     const range = await consume(this.#options, partition);
     if (range === null) return;
-    await this.#producer.run([{ partition: 0, value: output.valueOf({ partition, ...range }) }], !aborts, 0, async (identity) => {
-      await this.#producer.addOffsets(coordinator.groupId);
-      if (!await ownership.checkCommit(assignment, partition, () => this.#sendOffset(task, range.next, identity))) return false;
-      await beforeEnd?.();
-      return true;
-    });
+    await this.#producer.run(
+      [{ partition: 0, value: output.valueOf({ partition, ...range }) }],
+      !aborts,
+      0,
+      async (identity) => {
+        await this.#producer.addOffsets(coordinator.groupId);
+        if (!(await ownership.checkCommit(assignment, partition, () => this.#sendOffset(task, range.next, identity))))
+          return false;
+        await beforeEnd?.();
+        return true;
+      },
+    );
     await this.#producer.recover();
   }
 
@@ -100,18 +119,27 @@ export class Transformer implements Processor {
     const { coordinator, keepsEpoch } = this.#options;
     const { caller, groupId } = coordinator;
     const body = {
-      ...identity, transactionalId: caller.name, groupId, memberId: assignment.memberId, generationId: assignment.epoch,
+      ...identity,
+      transactionalId: caller.name,
+      groupId,
+      memberId: assignment.memberId,
+      generationId: assignment.epoch,
       topics: offsetsOf(partition, offset),
     };
     const version = keepsEpoch ? OLD_VERSIONS.txnOffsetCommit : undefined;
-    const { errorCode } = await coordinator.request(ABORTS_TRANSACTION, async (host) =>
-      (await caller.ask(host, TXN_OFFSET_COMMIT, body, version)).topics[0]!.partitions[0]!);
+    const { errorCode } = await coordinator.request(
+      ABORTS_TRANSACTION,
+      async (host) => (await caller.ask(host, TXN_OFFSET_COMMIT, body, version)).topics[0]!.partitions[0]!,
+    );
     return errorCode === ErrorCode.NONE;
   }
 }
 
 /** One fetch from the group's offset. Null while that offset is unstable. */
-async function consume({ coordinator, history }: ProcessorOptions, partition: number): Promise<{ from: number; next: number } | null> {
+async function consume(
+  { coordinator, history }: ProcessorOptions,
+  partition: number,
+): Promise<{ from: number; next: number } | null> {
   const from = await coordinator.stableOffset(partition);
   return from === null ? null : { from, next: await new Reader(coordinator.caller, history).readFrom(partition, from) };
 }

@@ -2,9 +2,18 @@
 import { describe, expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { listGroupsRequest, listGroupsResponse } from "../../../engine/core/wire/api/16_list_groups.ts";
-import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
-import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from "../../../engine/core/wire/api/76_share_group_heartbeat.ts";
-import { streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse } from "../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
+import {
+  consumerGroupHeartbeatRequest,
+  consumerGroupHeartbeatResponse,
+} from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
+import {
+  shareGroupHeartbeatRequest,
+  shareGroupHeartbeatResponse,
+} from "../../../engine/core/wire/api/76_share_group_heartbeat.ts";
+import {
+  streamsGroupHeartbeatRequest,
+  streamsGroupHeartbeatResponse,
+} from "../../../engine/core/wire/api/88_streams_group_heartbeat.ts";
 import { topologyOf } from "../../support/group/streams/topologies.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 
@@ -20,17 +29,37 @@ type Heartbeat = (harness: ClusterHarness, memberEpoch: number) => { errorCode: 
 
 const HEARTBEATS: Readonly<Record<string, Heartbeat>> = {
   consumer: (harness, memberEpoch) =>
-    harness.call(1, CONSUMER, { ...MEMBER, memberEpoch, rebalanceTimeoutMs: 60_000, subscribedTopicNames: ["t"], topicPartitions: [] }),
+    harness.call(1, CONSUMER, {
+      ...MEMBER,
+      memberEpoch,
+      rebalanceTimeoutMs: 60_000,
+      subscribedTopicNames: ["t"],
+      topicPartitions: [],
+    }),
   share: (harness, memberEpoch) => harness.call(1, SHARE, { ...MEMBER, memberEpoch, subscribedTopicNames: ["t"] }),
-  streams: (harness, memberEpoch) => harness.call(1, STREAMS, {
-    ...MEMBER, memberEpoch, endpointInformationEpoch: 0, rebalanceTimeoutMs: 60_000, processId: "p",
-    topology: memberEpoch === 0 ? topologyOf({ reads: ["t"] }) : null, activeTasks: [], standbyTasks: [], warmupTasks: [],
-  }),
+  streams: (harness, memberEpoch) =>
+    harness.call(1, STREAMS, {
+      ...MEMBER,
+      memberEpoch,
+      endpointInformationEpoch: 0,
+      rebalanceTimeoutMs: 60_000,
+      processId: "p",
+      topology: memberEpoch === 0 ? topologyOf({ reads: ["t"] }) : null,
+      activeTasks: [],
+      standbyTasks: [],
+      warmupTasks: [],
+    }),
 };
 
 /** Joins a group, and runs `action` during an outage of the coordinator's only follower. */
-function withOutage(heartbeat: Heartbeat, action: (harness: ClusterHarness, epoch: number) => void): { harness: ClusterHarness; epoch: number } {
-  const harness = new ClusterHarness(1, 3, { "offsets.topic.num.partitions": "1", "group.streams.initial.rebalance.delay.ms": "0" });
+function withOutage(
+  heartbeat: Heartbeat,
+  action: (harness: ClusterHarness, epoch: number) => void,
+): { harness: ClusterHarness; epoch: number } {
+  const harness = new ClusterHarness(1, 3, {
+    "offsets.topic.num.partitions": "1",
+    "group.streams.initial.rebalance.delay.ms": "0",
+  });
   harness.createTopic(OFFSETS, [[1, 2]], { "min.insync.replicas": "2" });
   harness.until(() => heartbeat(harness, 0).errorCode === ErrorCode.NONE);
   const epoch = heartbeat(harness, 0).memberEpoch;

@@ -54,12 +54,13 @@ export class StoryGroup {
   #membersCreated = 0;
 
   constructor(options: StoryGroupOptions) {
-    const { bumpsEpochs, caller, history, output, protocol } = this.#options = options;
+    const { bumpsEpochs, caller, history, output, protocol } = (this.#options = options);
     this.instances = Array.from({ length: MEMBERS }, (_, index) => {
       const coordinator = new CoordinatorClient(caller(`${protocol}${index + 1}`), protocol);
       const common = { coordinator, history, ownership: this.#ownership };
       const keepsEpoch = !bumpsEpochs || index === 0;
-      const processor = output === null ? new PlainConsumer(common) : new Transformer({ ...common, output, keepsEpoch });
+      const processor =
+        output === null ? new PlainConsumer(common) : new Transformer({ ...common, output, keepsEpoch });
       return { coordinator, processor, member: this.#newMember(coordinator), assignment: null };
     });
   }
@@ -67,12 +68,14 @@ export class StoryGroup {
   /** Resolves when the other clients have finished and the group has converged. */
   async run(chance: Chance): Promise<void> {
     let isDone = false;
-    await Promise.all(this.instances.map(async (instance) => {
-      while (!isDone) {
-        await this.#step(instance, chance);
-        isDone ||= this.#options.isOver() && this.#hasConverged();
-      }
-    }));
+    await Promise.all(
+      this.instances.map(async (instance) => {
+        while (!isDone) {
+          await this.#step(instance, chance);
+          isDone ||= this.#options.isOver() && this.#hasConverged();
+        }
+      }),
+    );
   }
 
   async poll(instance: Instance): Promise<Assignment | null> {
@@ -96,7 +99,9 @@ export class StoryGroup {
   /** All members are in one epoch, each has a partition, and no partition is left over. */
   #hasConverged(): boolean {
     const epoch = this.instances[0]!.assignment?.epoch;
-    const shares = this.instances.map(({ assignment }) => (assignment !== null && assignment.epoch === epoch ? assignment.partitions : []));
+    const shares = this.instances.map(({ assignment }) =>
+      assignment !== null && assignment.epoch === epoch ? assignment.partitions : [],
+    );
     return shares.every((share) => share.length > 0) && shares.flat().length === this.#options.partitions.length;
   }
 
@@ -106,11 +111,15 @@ export class StoryGroup {
     if (assignment === null || this.#options.isOver()) return caller.pause();
     await (chance.is(STALLS) ? this.#stall(caller, chance) : caller.pause(chance.below(POLL_MS_MAX)));
     // A member that has lost a partition without knowing it always tries to commit it: that tests the fencing.
-    const lost = assignment.partitions.find((partition) => this.#ownership.successorOf(assignment, partition) !== undefined);
+    const lost = assignment.partitions.find(
+      (partition) => this.#ownership.successorOf(assignment, partition) !== undefined,
+    );
     const hasWork = assignment.partitions.length > 0 && (this.#options.output !== null || chance.is(COMMITS));
     if (lost !== undefined || hasWork) {
       await instance.processor.process({
-        assignment, partition: lost ?? chance.one(assignment.partitions), aborts: chance.is(ABORTS),
+        assignment,
+        partition: lost ?? chance.one(assignment.partitions),
+        aborts: chance.is(ABORTS),
         ...(chance.is(STALLS_IN_TRANSACTION) && { beforeEnd: () => this.#stall(caller, chance) }),
       });
     }
@@ -119,7 +128,11 @@ export class StoryGroup {
 
   /** Long enough for the session to expire. */
   async #stall(caller: Caller, chance: Chance): Promise<void> {
-    for (let leftMs = SESSION_MS + chance.below(SESSION_MS); leftMs > 0 && !this.#options.isOver(); leftMs -= STALL_STEP_MS) {
+    for (
+      let leftMs = SESSION_MS + chance.below(SESSION_MS);
+      leftMs > 0 && !this.#options.isOver();
+      leftMs -= STALL_STEP_MS
+    ) {
       await caller.pause(STALL_STEP_MS);
     }
   }

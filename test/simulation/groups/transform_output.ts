@@ -43,7 +43,9 @@ export class TransformOutput {
       const starts = [...committed.map(({ from }) => from), offset];
       if (starts.every((start, index) => start === (committed[index - 1]?.next ?? 0))) continue;
       const list = committed.map(({ from, next }) => `${from}-${next}`).join();
-      throw new Violation(`partition ${partition} was not transformed exactly once: the output has [${list}], the group's offset is ${offset}`);
+      throw new Violation(
+        `partition ${partition} was not transformed exactly once: the output has [${list}], the group's offset is ${offset}`,
+      );
     }
   }
 }

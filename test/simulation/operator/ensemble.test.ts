@@ -6,7 +6,8 @@ import { Site } from "./site.ts";
 import type { Voter } from "./site.ts";
 
 const serverOf = (voter: Voter) => voter.node!.znodes!.service!.server;
-const withMode = (site: Site, mode: string) => site.voters.find((voter) => voter.isStarted && serverOf(voter).mode === mode)!;
+const withMode = (site: Site, mode: string) =>
+  site.voters.find((voter) => voter.isStarted && serverOf(voter).mode === mode)!;
 
 function ensemble(settings = {}): Site {
   const site = new Site(new World(1), "znodes", "z", [1, 2, 3]);
@@ -26,21 +27,24 @@ test("it shrinks to one server and grows again, one server at a time", () => {
   expect(site.at(4).names).toHaveLength(5);
 });
 
-test.each([1_250, 125])("a server behind a link of %i KB/s catches up and writes, without an election", (bytesPerMs) => {
-  const site = ensemble();
-  const [leader, slow] = [withMode(site, "leader"), withMode(site, "follower")];
-  slow.kill();
-  for (let count = 0; count < 5; count++) expect(leader.write(`z-10${count}`, "x".repeat(1_000_000))).toBe(true);
-  const { voter } = leader.node!.znodes!.service!;
-  const { epoch } = voter;
-  site.world.network.stateOf(slow.name).bytesPerMs = bytesPerMs;
-  withMode(site, "follower").kill(); // the leader's majority now depends on the slow link
-  void slow.start();
-  site.until(() => withMode(site, "follower") === slow, "it does not catch up");
-  // The value crosses the link three times: from the client, to the leader, and back in the log.
-  expect(slow.write("z-200", "x".repeat(500_000), 1_000 + 1_500_000 / bytesPerMs)).toBe(true);
-  expect([slow.names.length, voter.epoch]).toEqual([7, epoch]);
-});
+test.each([1_250, 125])(
+  "a server behind a link of %i KB/s catches up and writes, without an election",
+  (bytesPerMs) => {
+    const site = ensemble();
+    const [leader, slow] = [withMode(site, "leader"), withMode(site, "follower")];
+    slow.kill();
+    for (let count = 0; count < 5; count++) expect(leader.write(`z-10${count}`, "x".repeat(1_000_000))).toBe(true);
+    const { voter } = leader.node!.znodes!.service!;
+    const { epoch } = voter;
+    site.world.network.stateOf(slow.name).bytesPerMs = bytesPerMs;
+    withMode(site, "follower").kill(); // the leader's majority now depends on the slow link
+    void slow.start();
+    site.until(() => withMode(site, "follower") === slow, "it does not catch up");
+    // The value crosses the link three times: from the client, to the leader, and back in the log.
+    expect(slow.write("z-200", "x".repeat(500_000), 1_000 + 1_500_000 / bytesPerMs)).toBe(true);
+    expect([slow.names.length, voter.epoch]).toEqual([7, epoch]);
+  },
+);
 
 test("a server that is cut off drops its clients within syncLimit, however long their sessions are", () => {
   const site = ensemble({ maxSessionTimeout: "180000", syncLimit: "4" });
@@ -64,7 +68,8 @@ test("mntr counts the followers, on the leader only", () => {
 
 test("the log tells of expired sessions, elections and a missing majority", () => {
   const site = ensemble();
-  const logs = (text: string) => site.until(() => site.lines.some((line) => line.includes(text)), `not logged: ${text}`);
+  const logs = (text: string) =>
+    site.until(() => site.lines.some((line) => line.includes(text)), `not logged: ${text}`);
   logs("a session has expired");
   expect(site.lines.join()).not.toContain("no leader");
   for (const mode of ["leader", "follower"]) withMode(site, mode).kill();
@@ -85,7 +90,10 @@ test("with db.autocreate=false, empty servers found an ensemble only with the fi
   expect(site.at(1).disk.exists(`${DATA_DIR}/initialize`)).toBe(false);
 });
 
-test.each([[{}, { dataLogDir: "/log" }], [{ dataLogDir: "/log" }, {}]])("a server that ran with %j refuses %j", (before, after) => {
+test.each([
+  [{}, { dataLogDir: "/log" }],
+  [{ dataLogDir: "/log" }, {}],
+])("a server that ran with %j refuses %j", (before, after) => {
   const site = new Site(new World(1), "znodes", "z", [1]);
   site.settings = before;
   site.serve(1);

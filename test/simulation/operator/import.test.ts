@@ -15,16 +15,35 @@ const importedOn = (voter: Voter) => voter.names.filter((name) => /\d{4}/.test(n
 /** ZooKeeper has created so many znodes. */
 function runZooKeeper(voter: Voter, count: number, epoch = 0): void {
   const records = namesUpTo(count).flatMap((name, at) => {
-    const header = new JuteWriter().long(1).int(at).long(epoch * 2 ** 32 + at + 1).long(NOW).int(Op.CREATE);
-    const body = header.string(`/${name}`).buffer(null).acl(OPEN_ACL).bool(false).int(at + 1).take();
+    const header = new JuteWriter()
+      .long(1)
+      .int(at)
+      .long(epoch * 2 ** 32 + at + 1)
+      .long(NOW)
+      .int(Op.CREATE);
+    const body = header
+      .string(`/${name}`)
+      .buffer(null)
+      .acl(OPEN_ACL)
+      .bool(false)
+      .int(at + 1)
+      .take();
     const adler32 = deflateSync(body).subarray(-4).readUInt32BE();
     return [new JuteWriter().long(adler32).buffer(body).take(), Buffer.from("B")];
   });
-  voter.disk.install(LOG, Buffer.concat([Buffer.from("ZKLG"), new JuteWriter().int(2).long(0).take(), ...records, Buffer.alloc(100)]));
+  voter.disk.install(
+    LOG,
+    Buffer.concat([Buffer.from("ZKLG"), new JuteWriter().int(2).long(0).take(), ...records, Buffer.alloc(100)]),
+  );
 }
 
 function siteWith(...counts: number[]): Site {
-  const site = new Site(new World(1), "znodes", "z", counts.map((_, at) => at + 1));
+  const site = new Site(
+    new World(1),
+    "znodes",
+    "z",
+    counts.map((_, at) => at + 1),
+  );
   for (const [at, count] of counts.entries()) if (count > 0) runZooKeeper(site.at(at + 1), count);
   return site;
 }
@@ -92,7 +111,12 @@ test("nor on a majority of an ensemble", () => {
   expect(site.voters.some((voter) => voter.write("probe"))).toBe(false);
 });
 
-test.each([[5, 5, 6, 5], [5, 5, 500, 5], [4, 5, 3, 5], [5, 0, 5, 5]])("of %i and %i writes, and %i on a late server, all serve %i", (first, second, late, served) => {
+test.each([
+  [5, 5, 6, 5],
+  [5, 5, 500, 5],
+  [4, 5, 3, 5],
+  [5, 0, 5, 5],
+])("of %i and %i writes, and %i on a late server, all serve %i", (first, second, late, served) => {
   const site = siteWith(first, second, late);
   site.serve(1, 2);
   site.serve(1, 2, 3);

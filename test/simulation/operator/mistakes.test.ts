@@ -47,7 +47,8 @@ describe.each([...KINDS])("%s", (kind) => {
     const site = stopped(1);
     site.configure([1, 2, 3]);
     for (const id of [2, 3]) void site.at(id).start();
-    for (let count = 0; count < 30; count++) site.until(() => site.voters.some((voter) => voter.write(`theirs-${count}`)), "no leader");
+    for (let count = 0; count < 30; count++)
+      site.until(() => site.voters.some((voter) => voter.write(`theirs-${count}`)), "no leader");
     expect(refusalOf(site, site.at(1))).toContain("has a different history than its quorum");
     expect(site.at(2).names).toHaveLength(30);
     site.killAll();
@@ -58,7 +59,10 @@ describe.each([...KINDS])("%s", (kind) => {
   test.each([
     ["an empty disk", (site: Site) => site.at(2).wipe()],
     ["a flipped bit", (site: Site) => flipIn(site.at(2), site.acknowledged[1]!)],
-    ["a copy of the lagging node's folder", (site: Site) => site.at(2).replaceFiles(site.at(3).files(site.at(3).folder), site.at(2).folder)],
+    [
+      "a copy of the lagging node's folder",
+      (site: Site) => site.at(2).replaceFiles(site.at(3).files(site.at(3).folder), site.at(2).folder),
+    ],
   ])("a voter with %s elects no lagging node, and votes again when it has copied", (_, mistake) => {
     const site = stopped(1, 2, 3);
     mistake(site);
@@ -118,7 +122,11 @@ describe.each([...KINDS])("%s", (kind) => {
     const node = site.at(1);
     node.disk.install(segmentOf(node), Buffer.concat([node.disk.readAll(segmentOf(node))!, Buffer.from("torn")]));
     site.serve(1);
-    expect(Array.from(node.files(`${node.folder}/set-aside`).values(), (bytes) => Buffer.from(bytes.subarray(-4)).toString())).toEqual(["torn"]);
+    expect(
+      Array.from(node.files(`${node.folder}/set-aside`).values(), (bytes) =>
+        Buffer.from(bytes.subarray(-4)).toString(),
+      ),
+    ).toEqual(["torn"]);
     expect(site.lines.join()).toContain("a Raft log was truncated");
   });
 

@@ -15,7 +15,11 @@ import { requireNoErrors } from "../../support/check_errors.ts";
 
 const THREE = [1, 2, 3];
 const MISTAKES_A_STORY = 3;
-const SHORT_LOG = { "metadata.log.max.record.bytes.between.snapshots": "2000", "metadata.max.retention.bytes": "1", "metadata.log.segment.ms": "1000" };
+const SHORT_LOG = {
+  "metadata.log.max.record.bytes.between.snapshots": "2000",
+  "metadata.max.retention.bytes": "1",
+  "metadata.log.segment.ms": "1000",
+};
 
 export class OperatorStory {
   readonly site: Site;
@@ -39,12 +43,18 @@ export class OperatorStory {
     site.serve(...THREE);
     const mistakes: Record<string, (victim: Voter) => void> = {
       "an empty disk": (victim) => this.#afterOutage(victim, () => victim.wipe()),
-      "a deleted log folder": (victim) => this.#afterOutage(victim, () => victim.replaceFiles(new Map(), victim.folder)),
+      "a deleted log folder": (victim) =>
+        this.#afterOutage(victim, () => victim.replaceFiles(new Map(), victim.folder)),
       "a damaged log": (victim) => this.#afterOutage(victim, () => this.#damage(victim)),
-      "a cloned directory": (victim) => this.#afterOutage(victim, () => this.#copy(site.at(chance.one(othersOf(victim))), victim)),
-      "another cluster's directory": (victim) => this.#afterOutage(victim, () => this.#copy(this.#stranger(victim.id), victim)),
+      "a cloned directory": (victim) =>
+        this.#afterOutage(victim, () => this.#copy(site.at(chance.one(othersOf(victim))), victim)),
+      "another cluster's directory": (victim) =>
+        this.#afterOutage(victim, () => this.#copy(this.#stranger(victim.id), victim)),
       "edited voters": (victim) =>
-        this.#afterOutage(victim, () => (victim.voterIds = [1, 2, 3, 4].filter((id) => id === victim.id || chance.is(0.5)))),
+        this.#afterOutage(
+          victim,
+          () => (victim.voterIds = [1, 2, 3, 4].filter((id) => id === victim.id || chance.is(0.5))),
+        ),
       "an old directory": (victim) => this.#bringBackOld(victim),
       "no mistake: a resize": (victim) => this.#resize(chance.one([[1, 2, 3, 4], othersOf(victim)])),
     };
@@ -55,7 +65,9 @@ export class OperatorStory {
       site.serve(...THREE);
     }
     site.killAll();
-    const errors = THREE.map((id) => site.at(id)).flatMap((voter) => voter.checkErrors(voter.folder.replace(/\/[^/]+$/, "")));
+    const errors = THREE.map((id) => site.at(id)).flatMap((voter) =>
+      voter.checkErrors(voter.folder.replace(/\/[^/]+$/, "")),
+    );
     requireNoErrors(errors.filter((line) => !this.#damaged.some((path) => line.includes(path))));
   }
 
@@ -113,8 +125,12 @@ export class OperatorStory {
     const { site } = this;
     const hasJoined = () => victim.names.includes(site.acknowledged.at(-1)!);
     if (ids.length > 1) site.serve(...othersOf(victim));
-    site.until(() => victim.refusal !== null || hasJoined() || victim.voterIds !== site.at(4).voterIds, `${victim.name} neither joins nor refuses`);
-    if (victim.refusal !== null && !batches.isSubsetOf(batchesOf(victim))) throw new Violation(`${victim.name} has refused, and lost batches`);
+    site.until(
+      () => victim.refusal !== null || hasJoined() || victim.voterIds !== site.at(4).voterIds,
+      `${victim.name} neither joins nor refuses`,
+    );
+    if (victim.refusal !== null && !batches.isSubsetOf(batchesOf(victim)))
+      throw new Violation(`${victim.name} has refused, and lost batches`);
     if (victim.voterIds !== site.at(4).voterIds) this.#end(victim);
     else if (victim.refusal !== null) victim.replaceFiles(right);
     site.configure(ids);
@@ -155,13 +171,22 @@ export class OperatorStory {
 
   #damage(victim: Voter): void {
     const chance = this.#chance;
-    const files = [...victim.files(victim.folder)].filter(([path, { length }]) =>
-      length > 0 && /(\d\.log|\d\.checkpoint|quorum-history|committed-offset)$/.test(path) && !path.includes("set-aside"));
+    const files = [...victim.files(victim.folder)].filter(
+      ([path, { length }]) =>
+        length > 0 &&
+        /(\d\.log|\d\.checkpoint|quorum-history|committed-offset)$/.test(path) &&
+        !path.includes("set-aside"),
+    );
     const [path, bytes] = chance.one([...files, ...files.filter(([each]) => each.endsWith(".log"))]);
     const at = chance.below(bytes.findLastIndex((byte) => byte !== 0) + 1);
     const damages: Record<string, () => unknown> = {
       "a flipped bit": () => victim.disk.flip(path, at, 1 << chance.below(8)),
-      "a flipped bit in a header": () => victim.disk.flip(path, (chance.one([bytes, ...validBatchesIn(bytes)]).byteOffset + chance.below(21)) % bytes.length, 1 << chance.below(8)),
+      "a flipped bit in a header": () =>
+        victim.disk.flip(
+          path,
+          (chance.one([bytes, ...validBatchesIn(bytes)]).byteOffset + chance.below(21)) % bytes.length,
+          1 << chance.below(8),
+        ),
       "a zeroed sector": () => victim.disk.install(path, bytes.fill(0, at - (at % 512), at - (at % 512) + 512)),
       "a truncation": () => victim.disk.install(path, bytes.subarray(0, at)),
       "a deletion": () => victim.disk.remove(path),
@@ -200,5 +225,7 @@ function othersOf({ id }: Voter): number[] {
 function batchesOf(voter: Voter): Set<string> {
   const files = [...voter.files(voter.folder)].filter(([path]) => !path.endsWith(".deleted"));
   // Without offset and epoch, which recovery may repair.
-  return new Set(files.flatMap(([, bytes]) => Array.from(validBatchesIn(bytes), (batch) => batch.subarray(16, 40).toHex())));
+  return new Set(
+    files.flatMap(([, bytes]) => Array.from(validBatchesIn(bytes), (batch) => batch.subarray(16, 40).toHex())),
+  );
 }

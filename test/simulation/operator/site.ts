@@ -62,7 +62,8 @@ export class Site {
     const { names } = voter;
     const lost = this.acknowledged.filter((each) => !names.includes(each));
     const foreign = names.filter((each) => !each.startsWith(`${this.name}-`));
-    if (lost.length + foreign.length > 0) throw new Violation(`${voter.name} serves without [${lost.join()}], and with [${foreign.join()}]`);
+    if (lost.length + foreign.length > 0)
+      throw new Violation(`${voter.name} serves without [${lost.join()}], and with [${foreign.join()}]`);
     this.acknowledged.push(name);
     return true;
   }
@@ -72,7 +73,11 @@ export class Site {
     const voters = ids.map((id) => this.at(id));
     for (const voter of voters) void voter.start();
     this.until(() => this.voters.some((voter) => this.write(voter)), "no write is acknowledged");
-    this.until(() => voters.every(({ isStarted, names }) => isStarted && this.acknowledged.every((name) => names.includes(name))), "a node lags");
+    this.until(
+      () =>
+        voters.every(({ isStarted, names }) => isStarted && this.acknowledged.every((name) => names.includes(name))),
+      "a node lags",
+    );
     this.world.time.advance(100); // a node that has just caught up stores that it may vote
   }
 
@@ -117,7 +122,9 @@ export class Voter extends Machine {
 
   /** Of its Raft log. */
   get folder(): string {
-    return this.#site.kind === "znodes" ? `${DATA_DIR}/millrace/__cluster_metadata-1` : `${DATA_DIR}/__cluster_metadata-0`;
+    return this.#site.kind === "znodes"
+      ? `${DATA_DIR}/millrace/__cluster_metadata-1`
+      : `${DATA_DIR}/__cluster_metadata-0`;
   }
 
   /** The writes that it has applied. */

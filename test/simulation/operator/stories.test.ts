@@ -2,8 +2,11 @@
 import { expect, test } from "bun:test";
 import { OperatorStory } from "./operator_story.ts";
 
-test.each([...Array.from({ length: 45 }, (_, at) => at + 1), 530, 589, 650, 773])("seed %i: each node serves the one history or refuses", (seed) => {
-  const story = new OperatorStory(seed);
-  story.run();
-  expect(story.site.acknowledged.length).toBeGreaterThan(3);
-});
+test.each([...Array.from({ length: 45 }, (_, at) => at + 1), 530, 589, 650, 773])(
+  "seed %i: each node serves the one history or refuses",
+  (seed) => {
+    const story = new OperatorStory(seed);
+    story.run();
+    expect(story.site.acknowledged.length).toBeGreaterThan(3);
+  },
+);

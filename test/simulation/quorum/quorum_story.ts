@@ -44,7 +44,7 @@ export function quorumStory({ seconds, seed, size }: StoryOptions): StoryResult 
     return { failure: null, ...story.figures };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const failure = error instanceof Violation ? error.message : error.stack ?? error.message;
+    const failure = error instanceof Violation ? error.message : (error.stack ?? error.message);
     return { failure, ...story.figures };
   }
 }
@@ -90,7 +90,9 @@ class Story {
     }
     this.#mend();
     // These voters have a metadata log, but no formatted data directory around it.
-    const errors = this.#quorum.nodes.flatMap(({ disk }) => checkErrors([DATA_DIR], disk.kill())).filter((line) => !line.includes("meta.properties"));
+    const errors = this.#quorum.nodes
+      .flatMap(({ disk }) => checkErrors([DATA_DIR], disk.kill()))
+      .filter((line) => !line.includes("meta.properties"));
     if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
 
@@ -108,37 +110,69 @@ class Story {
     if (leading.length === 0) return;
     const name = `k${this.#next++}`;
     const written = this.#chance.one(leading).led!.append([setting("x".repeat(this.#chance.below(200)), name)]);
-    written.then(() => this.#acknowledged.push(name), () => {});
+    written.then(
+      () => this.#acknowledged.push(name),
+      () => {},
+    );
   }
 
   #fault(): void {
-    const { nodes, world: { network } } = this.#quorum;
+    const {
+      nodes,
+      world: { network },
+    } = this.#quorum;
     const chance = this.#chance;
-    const node = chance.is(0.5) ? nodes.find(({ led }) => led !== null) ?? chance.one(nodes) : chance.one(nodes);
+    const node = chance.is(0.5) ? (nodes.find(({ led }) => led !== null) ?? chance.one(nodes)) : chance.one(nodes);
     const other = chance.one(nodes.filter((each) => each !== node));
     if (this.#down.has(node)) return void (chance.is(0.5) && this.#restart(node));
     switch (chance.below(8)) {
-      case 0: this.#gone(node, () => node.kill()); break;
-      case 1: this.#gone(node, () => node.powerOff(this.#choice())); break;
-      case 2: this.#blackout(); break;
-      case 3: this.#gone(node, () => node.stop()); break;
-      case 4: network.cut(node.name, other.name); break;
-      case 5: for (const each of nodes) { network.cut(node.name, each.name); network.cut(each.name, node.name); } break;
-      case 6: network.resetConnections(node.name, other.name); break;
-      default: network.mendAll();
+      case 0:
+        this.#gone(node, () => node.kill());
+        break;
+      case 1:
+        this.#gone(node, () => node.powerOff(this.#choice()));
+        break;
+      case 2:
+        this.#blackout();
+        break;
+      case 3:
+        this.#gone(node, () => node.stop());
+        break;
+      case 4:
+        network.cut(node.name, other.name);
+        break;
+      case 5:
+        for (const each of nodes) {
+          network.cut(node.name, each.name);
+          network.cut(each.name, node.name);
+        }
+        break;
+      case 6:
+        network.resetConnections(node.name, other.name);
+        break;
+      default:
+        network.mendAll();
     }
   }
 
   /** Half of the stories have voters that can change; who loses its vote asks for it again. */
   #exclude(node: VoterNode): void {
-    const { nodes, options: { seed = 0 }, world } = this.#quorum;
+    const {
+      nodes,
+      options: { seed = 0 },
+      world,
+    } = this.#quorum;
     const leader = nodes.find(({ led }) => led !== null);
     if (seed % 2 === 0 || leader === undefined) return;
     const request = { clusterId: CLUSTER_ID, voterId: node.id, voterDirectoryId: node.directoryId };
-    const change = leader.voter!.kraftVersion === 0
-      ? leader.voter!.makeVotersChangeable()
-      : Promise.resolve(leader.voter!.requests.removeRaftVoter(request, 0));
-    change.then(() => this.#changes++, () => {});
+    const change =
+      leader.voter!.kraftVersion === 0
+        ? leader.voter!.makeVotersChangeable()
+        : Promise.resolve(leader.voter!.requests.removeRaftVoter(request, 0));
+    change.then(
+      () => this.#changes++,
+      () => {},
+    );
     world.time.settle();
   }
 
@@ -210,7 +244,13 @@ class Story {
   #writeLast(): number {
     for (;;) {
       const written = this.#quorum.leader(MEND_MS_MAX).led!.append([setting("", "last")]);
-      const offset = this.#quorum.world.wait(written.then(({ position }) => position.offset, () => null), MEND_MS_MAX);
+      const offset = this.#quorum.world.wait(
+        written.then(
+          ({ position }) => position.offset,
+          () => null,
+        ),
+        MEND_MS_MAX,
+      );
       if (offset !== null) return offset;
     }
   }
@@ -230,4 +270,3 @@ class Story {
     }
   }
 }
-

@@ -67,7 +67,9 @@ test("gives its snapshot to a voter that was away for too long", () => {
   }
   away.start();
   quorum.until(() => away.value() === "59", "it has everything again");
-  expect(away.disk.list("/data/__cluster_metadata-0").some((name) => name.startsWith("00000000000000000000.log"))).toBe(false);
+  expect(away.disk.list("/data/__cluster_metadata-0").some((name) => name.startsWith("00000000000000000000.log"))).toBe(
+    false,
+  );
   leader.kill();
   quorum.leader();
   quorum.world.wait(quorum.leader().led!.append([setting("60")]));
@@ -94,11 +96,19 @@ test("tells a vote when it is on the device", () => {
   world.time.advance(100); // an empty voter asks its peers first
   voter!.disk.holdSyncs = true;
   const partition = {
-    partitionIndex: 0, replicaEpoch: 5, replicaId: 2, replicaDirectoryId: numberedId(2), voterDirectoryId: ZERO_UUID,
-    lastOffsetEpoch: 0, lastOffset: 0, preVote: false,
+    partitionIndex: 0,
+    replicaEpoch: 5,
+    replicaId: 2,
+    replicaDirectoryId: numberedId(2),
+    voterDirectoryId: ZERO_UUID,
+    lastOffsetEpoch: 0,
+    lastOffset: 0,
+    preVote: false,
   };
   const topics = [{ topicName: "__cluster_metadata", partitions: [partition] }];
-  const response = Promise.resolve(voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, history: null, voterId: 1, topics }, 2));
+  const response = Promise.resolve(
+    voter!.voter!.requests.vote({ clusterId: CLUSTER_ID, history: null, voterId: 1, topics }, 2),
+  );
   expect(() => world.wait(response, 1000)).toThrow("nothing came of it");
   voter!.disk.holdSyncs = false;
   voter!.disk.releaseSyncs();

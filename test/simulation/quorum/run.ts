@@ -10,7 +10,11 @@ const { quorumStory } = await import("./quorum_story.ts");
 const first = Number(values.first ?? 1);
 const sum = { seeds: 0, acknowledged: 0, leaders: 0, changes: 0, failure: null as string | null };
 for (let seed = first; seed < first + Number(values.seeds ?? 100) && sum.failure === null; seed++) {
-  const { acknowledged, changes, failure, leaders } = quorumStory({ seed, size: Number(values.size ?? 3), seconds: 30 });
+  const { acknowledged, changes, failure, leaders } = quorumStory({
+    seed,
+    size: Number(values.size ?? 3),
+    seconds: 30,
+  });
   sum.seeds++;
   sum.acknowledged += acknowledged;
   sum.leaders += leaders;

@@ -2,12 +2,16 @@
 import { expect, test } from "bun:test";
 import { quorumStory } from "./quorum_story.ts";
 
-test.each([3, 5])("%d voters lose nothing", (size) => {
-  let count = 0;
-  for (let seed = 1; seed <= 8; seed++) {
-    const { acknowledged, failure } = quorumStory({ seed, size, seconds: 30 });
-    expect([seed, failure]).toEqual([seed, null]);
-    count += acknowledged;
-  }
-  expect(count).toBeGreaterThan(500);
-}, 120_000);
+test.each([3, 5])(
+  "%d voters lose nothing",
+  (size) => {
+    let count = 0;
+    for (let seed = 1; seed <= 8; seed++) {
+      const { acknowledged, failure } = quorumStory({ seed, size, seconds: 30 });
+      expect([seed, failure]).toEqual([seed, null]);
+      count += acknowledged;
+    }
+    expect(count).toBeGreaterThan(500);
+  },
+  120_000,
+);

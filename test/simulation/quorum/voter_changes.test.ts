@@ -27,7 +27,10 @@ describe("a quorum whose voters can change", () => {
     const next = quorum.leader();
     quorum.world.wait(next.led!.append([setting("1")]));
     leader.start();
-    quorum.until(() => quorum.nodes.every((node) => node.value() === "1" && node.voter!.kraftVersion === 1), "all know");
+    quorum.until(
+      () => quorum.nodes.every((node) => node.value() === "1" && node.voter!.kraftVersion === 1),
+      "all know",
+    );
   });
 
   test("grows from one node to three, any of which may die then", () => {
@@ -46,9 +49,17 @@ describe("a quorum whose voters can change", () => {
   test("lets a voter go, the leader itself, too", () => {
     const quorum = grown(3, 0);
     const leader = quorum.leader();
-    const remove = (node: VoterNode) => quorum.world.wait(Promise.resolve(quorum.leader().voter!.requests.removeRaftVoter({
-      clusterId: CLUSTER_ID, voterId: node.id, voterDirectoryId: node.directoryId,
-    }, 0)));
+    const remove = (node: VoterNode) =>
+      quorum.world.wait(
+        Promise.resolve(
+          quorum
+            .leader()
+            .voter!.requests.removeRaftVoter(
+              { clusterId: CLUSTER_ID, voterId: node.id, voterDirectoryId: node.directoryId },
+              0,
+            ),
+        ),
+      );
     expect(remove(leader).errorCode).toBe(ErrorCode.NONE);
     quorum.until(() => leader.led === null, "it gives up the lead");
     const next = quorum.leader();
@@ -63,10 +74,18 @@ describe("a quorum whose voters can change", () => {
 test("fixed voters stay as they are, and the answer says what to do", () => {
   const quorum = new Quorum().start();
   const leader = quorum.leader();
-  const response = quorum.world.wait(Promise.resolve(leader.voter!.requests.removeRaftVoter({
-    clusterId: CLUSTER_ID, voterId: 2, voterDirectoryId: leader.directoryId,
-  }, 0)));
-  expect(response).toMatchObject({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: expect.stringContaining("kraft.version") });
+  const response = quorum.world.wait(
+    Promise.resolve(
+      leader.voter!.requests.removeRaftVoter(
+        { clusterId: CLUSTER_ID, voterId: 2, voterDirectoryId: leader.directoryId },
+        0,
+      ),
+    ),
+  );
+  expect(response).toMatchObject({
+    errorCode: ErrorCode.UNSUPPORTED_VERSION,
+    errorMessage: expect.stringContaining("kraft.version"),
+  });
 });
 
 test("who is alone with the news that it has lost its vote leads once more, to pass them on", () => {

@@ -13,11 +13,21 @@ const { epoch } = leader;
 const wait = <Value>(response: Value | Promise<Value>) => quorum.world.wait(Promise.resolve(response), 5000);
 
 const ballot = {
-  partitionIndex: 0, replicaEpoch: epoch, replicaId: follower.id, replicaDirectoryId: follower.directoryId,
-  voterDirectoryId: ZERO_UUID, lastOffsetEpoch: 0, lastOffset: 0, preVote: false,
+  partitionIndex: 0,
+  replicaEpoch: epoch,
+  replicaId: follower.id,
+  replicaDirectoryId: follower.directoryId,
+  voterDirectoryId: ZERO_UUID,
+  lastOffsetEpoch: 0,
+  lastOffset: 0,
+  preVote: false,
 };
 
-function vote(change: Partial<typeof ballot>, clusterId: string | null = CLUSTER_ID, topicName = "__cluster_metadata"): object {
+function vote(
+  change: Partial<typeof ballot>,
+  clusterId: string | null = CLUSTER_ID,
+  topicName = "__cluster_metadata",
+): object {
   const topics = [{ topicName, partitions: [{ ...ballot, ...change }] }];
   const response = wait(leader.voter!.requests.vote({ clusterId, history: null, voterId: leader.id, topics }, 2));
   const part = response.topics[0]?.partitions[0];
@@ -46,9 +56,27 @@ describe("a fetch", () => {
   const place = { partition: 0, currentLeaderEpoch: epoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 0 };
   const fetch = (node: typeof leader, change: Partial<typeof place>, maxWaitMs = 0) => {
     const request = {
-      clusterId: CLUSTER_ID, replicaId: -1, replicaState: { replicaId: 9, replicaEpoch: -1 }, maxWaitMs, minBytes: 0, maxBytes: 1 << 20,
-      isolationLevel: 0, sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], history: null, rackId: "",
-      topics: [{ topic: "", topicId: METADATA_TOPIC_ID, partitions: [{ ...place, ...change, logStartOffset: -1, replicaDirectoryId: numberedId(9), highWatermark: 0 }] }],
+      clusterId: CLUSTER_ID,
+      replicaId: -1,
+      replicaState: { replicaId: 9, replicaEpoch: -1 },
+      maxWaitMs,
+      minBytes: 0,
+      maxBytes: 1 << 20,
+      isolationLevel: 0,
+      sessionId: 0,
+      sessionEpoch: -1,
+      forgottenTopicsData: [],
+      history: null,
+      rackId: "",
+      topics: [
+        {
+          topic: "",
+          topicId: METADATA_TOPIC_ID,
+          partitions: [
+            { ...place, ...change, logStartOffset: -1, replicaDirectoryId: numberedId(9), highWatermark: 0 },
+          ],
+        },
+      ],
     };
     const response = wait(node.voter!.requests.fetch(request as Parameters<QuorumRequests["fetch"]>[0], 18));
     return { ...response.responses[0]!.partitions[0]!, nodeEndpoints: response.nodeEndpoints };
@@ -58,7 +86,8 @@ describe("a fetch", () => {
     expect(fetch(leader, {}).errorCode).toBe(ErrorCode.NONE);
     expect(fetch(leader, {}).records!.length).toBeGreaterThan(0);
     expect(fetch(follower, {})).toMatchObject({
-      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: leader.id, leaderEpoch: epoch },
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      currentLeader: { leaderId: leader.id, leaderEpoch: epoch },
       nodeEndpoints: [{ nodeId: leader.id, host: leader.name, port: 9093 }],
     });
   });

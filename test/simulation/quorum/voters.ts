@@ -35,7 +35,12 @@ const RESPONSE_MS_MAX = 2000;
 const HEAP_BYTES_MAX = 64 * 1024 * 1024;
 
 const QUORUM: QuorumSettings = {
-  electionMs: 1000, backoffMsMax: 1000, fetchMs: 2000, retryMs: 20, fetchBytesMax: 1 << 20, snapshotBytesMax: 1 << 20,
+  electionMs: 1000,
+  backoffMsMax: 1000,
+  fetchMs: 2000,
+  retryMs: 20,
+  fetchBytesMax: 1 << 20,
+  snapshotBytesMax: 1 << 20,
 };
 
 export interface QuorumOptions {
@@ -80,14 +85,16 @@ export class Quorum {
       const leader = this.nodes.filter(({ led }) => led !== null).toSorted((one, other) => other.epoch - one.epoch)[0];
       const isLatest = leader !== undefined && this.nodes.every((node) => node.epoch <= leader.epoch);
       if (isLatest) return leader;
-      if (!this.world.time.step(untilMs)) throw new Error(`no leader within ${msMax} ms: ${this.nodes.map(String).join("; ")}`);
+      if (!this.world.time.step(untilMs))
+        throw new Error(`no leader within ${msMax} ms: ${this.nodes.map(String).join("; ")}`);
     }
   }
 
   until(isSo: () => boolean, what: string, msMax = 30_000): void {
     const untilMs = this.world.time.nowMs + msMax;
     while (!isSo()) {
-      if (!this.world.time.step(untilMs)) throw new Error(`not within ${msMax} ms: ${what}; ${this.nodes.map(String).join("; ")}`);
+      if (!this.world.time.step(untilMs))
+        throw new Error(`not within ${msMax} ms: ${what}; ${this.nodes.map(String).join("; ")}`);
     }
   }
 }
@@ -109,7 +116,10 @@ export class VoterNode {
     this.#quorum = quorum;
     this.id = id;
     this.name = `c${id}`;
-    const { options: { syncMsMax = 0, seed }, world } = quorum;
+    const {
+      options: { syncMsMax = 0, seed },
+      world,
+    } = quorum;
     const chance = world.random(`disk ${id} ${seed}`);
     const whileSyncing = () => {
       const clock = this.#clock;
@@ -144,14 +154,16 @@ export class VoterNode {
 
   start(): void {
     const { options, size, world } = this.#quorum;
-    const clock = this.#clock = new SimulatedClock(world.time, NOW);
+    const clock = (this.#clock = new SimulatedClock(world.time, NOW));
     const random = world.random(`${this.name} ${this.#starts++}`);
     const environment = createLogEnvironment({ disk: this.disk, clock, random, codecs: new SimulatedCodecs() });
     const addressOf = (id: number) => ({ host: `c${id}`, port: PORT });
     const isJoining = this.id > size;
     const addresses = Array.from({ length: isJoining ? 0 : size }, (_, at) => [at + 1, addressOf(at + 1)] as const);
-    const voter = this.voter = new QuorumVoter({
-      environment, clock, random,
+    const voter = (this.voter = new QuorumVoter({
+      environment,
+      clock,
+      random,
       logger: options.logger?.(this.id) ?? SILENT_LOGGER,
       dir: DATA_DIR,
       cleanStop: false,
@@ -176,7 +188,7 @@ export class VoterNode {
         };
         return Client.connect({ host, port, clientId: this.name, clock, dialer, answerMsMax: RESPONSE_MS_MAX });
       },
-    });
+    }));
     voter.onLeadership({
       begin: (epoch, log) => {
         if (this.#clock !== clock) return;
@@ -187,10 +199,14 @@ export class VoterNode {
         if (this.#clock === clock) this.led = null;
       },
     });
-    world.network.host(this.name).listen({
-      host: this.name, port: PORT, buffers: SYSTEM_BUFFERS,
-      accept: (socket) => new Connection(socket, voter.requests),
-    });
+    world.network
+      .host(this.name)
+      .listen({
+        host: this.name,
+        port: PORT,
+        buffers: SYSTEM_BUFFERS,
+        accept: (socket) => new Connection(socket, voter.requests),
+      });
     voter.start();
     world.time.settle();
   }
@@ -250,7 +266,9 @@ class Connection implements SocketHandler {
     this.#splitter.push(bytes.slice());
     for (let frame = this.#splitter.next(); frame !== null; frame = this.#splitter.next()) {
       const joined = joinFrame(frame);
-      this.#last = this.#last.then(() => this.#answer(new Reader(joined.bytes, joined.start, joined.end, HEAP_BYTES_MAX)));
+      this.#last = this.#last.then(() =>
+        this.#answer(new Reader(joined.bytes, joined.start, joined.end, HEAP_BYTES_MAX)),
+      );
     }
   }
 
@@ -284,17 +302,36 @@ class Connection implements SocketHandler {
 
   #respond(key: number, request: never, version: number): object | Promise<object> {
     switch (key) {
-      case 1: return this.#requests.fetch(request, version);
-      case 18: return { errorCode: 0, apiKeys: APIS.map(({ key: apiKey, versions }) => ({ apiKey, minVersion: versions.first, maxVersion: versions.last })), supportedFeatures: [{ name: "kraft.version", minVersion: 0, maxVersion: 1 }] };
-      case 52: return this.#requests.vote(request, version);
-      case 53: return this.#requests.beginQuorumEpoch(request, version);
-      case 54: return this.#requests.endQuorumEpoch(request, version);
-      case 55: return this.#requests.describeQuorum(request, version);
-      case 59: return this.#requests.fetchSnapshot(request, version);
-      case 80: return this.#requests.addRaftVoter(request, version);
-      case 81: return this.#requests.removeRaftVoter(request, version);
-      case 82: return this.#requests.updateRaftVoter(request, version);
-      default: throw new Error(`no answer to ${key}`);
+      case 1:
+        return this.#requests.fetch(request, version);
+      case 18:
+        return {
+          errorCode: 0,
+          apiKeys: APIS.map(({ key: apiKey, versions }) => ({
+            apiKey,
+            minVersion: versions.first,
+            maxVersion: versions.last,
+          })),
+          supportedFeatures: [{ name: "kraft.version", minVersion: 0, maxVersion: 1 }],
+        };
+      case 52:
+        return this.#requests.vote(request, version);
+      case 53:
+        return this.#requests.beginQuorumEpoch(request, version);
+      case 54:
+        return this.#requests.endQuorumEpoch(request, version);
+      case 55:
+        return this.#requests.describeQuorum(request, version);
+      case 59:
+        return this.#requests.fetchSnapshot(request, version);
+      case 80:
+        return this.#requests.addRaftVoter(request, version);
+      case 81:
+        return this.#requests.removeRaftVoter(request, version);
+      case 82:
+        return this.#requests.updateRaftVoter(request, version);
+      default:
+        throw new Error(`no answer to ${key}`);
     }
   }
 

@@ -31,7 +31,9 @@ class Scrubbed {
   constructor(properties: Readonly<Record<string, string>> = {}) {
     this.node = this.world.node("n", properties, this.logger);
     this.node.start();
-    this.world.wait(createTopics(this.node.store!, topic("t", 1, { "internal.segment.bytes": String(5 * BATCH_BYTES) })));
+    this.world.wait(
+      createTopics(this.node.store!, topic("t", 1, { "internal.segment.bytes": String(5 * BATCH_BYTES) })),
+    );
     for (let count = 0; count < BATCHES; count++) this.world.wait(append(this.partition, VALUE));
   }
 
@@ -61,20 +63,34 @@ test("damage is reported in health, metrics and log, is not served, and is known
   scrubbed.until(() => scrubbed.figures.completedMs > 0, 2 * MINUTE_MS);
 
   const where = `${FILE} is damaged at offsets 2 to 2 (bytes ${2 * BATCH_BYTES} to ${3 * BATCH_BYTES})`;
-  const problem = { kind: "log_damaged", level: "error", topic: "t", partition: 0, path: FILE, reason: expect.stringContaining(where) as string };
+  const problem = {
+    kind: "log_damaged",
+    level: "error",
+    topic: "t",
+    partition: 0,
+    path: FILE,
+    reason: expect.stringContaining(where) as string,
+  };
   expect(node.broker!.health().details["problems"]).toEqual([problem]);
   expect(logger.lines.filter((line) => line.startsWith("error"))).toEqual([expect.stringContaining(where)]);
   const page = new Exposition();
   addUpkeep(page, node.store!.directoryFigures());
   const series = seriesOf(Buffer.concat(page.pieces()).toString());
   expect(series.get('millrace_damaged_ranges{dir="/data"}')).toBe(1);
-  expect(series.get('millrace_damaged_range_bytes{first_offset="2",last_offset="2",partition="0",topic="t"}')).toBe(BATCH_BYTES);
+  expect(series.get('millrace_damaged_range_bytes{first_offset="2",last_offset="2",partition="0",topic="t"}')).toBe(
+    BATCH_BYTES,
+  );
 
-  const reads = (): number[][] => [0, 2, 3].map((offset) => {
-    const { byteCount, errorCode } = scrubbed.partition.planRead(offset as Offset, 1 << 30, "uncommitted", true);
-    return [errorCode, byteCount / BATCH_BYTES];
-  });
-  const around = [[ErrorCode.NONE, 2], [ErrorCode.CORRUPT_MESSAGE, 0], [ErrorCode.NONE, BATCHES - 3]];
+  const reads = (): number[][] =>
+    [0, 2, 3].map((offset) => {
+      const { byteCount, errorCode } = scrubbed.partition.planRead(offset as Offset, 1 << 30, "uncommitted", true);
+      return [errorCode, byteCount / BATCH_BYTES];
+    });
+  const around = [
+    [ErrorCode.NONE, 2],
+    [ErrorCode.CORRUPT_MESSAGE, 0],
+    [ErrorCode.NONE, BATCHES - 3],
+  ];
   expect(reads()).toEqual(around);
   scrubbed.restart();
   scrubbed.until(() => scrubbed.partition.log.damage.known.length > 0, 1_000);
@@ -106,10 +122,13 @@ test("the torn write of a disk that has failed is not reported as damage", () =>
 
 test("a pass keeps to the rate, goes on after a restart, and comes once per interval", () => {
   const rate = 50_000;
-  const scrubbed = new Scrubbed({ "log.scrub.max.bytes.per.second": String(rate), "log.scrub.interval.ms": String(10 * MINUTE_MS) });
+  const scrubbed = new Scrubbed({
+    "log.scrub.max.bytes.per.second": String(rate),
+    "log.scrub.interval.ms": String(10 * MINUTE_MS),
+  });
   const { time } = scrubbed.world;
   scrubbed.until(() => scrubbed.figures.readBytes > 11 * BATCH_BYTES, 2 * MINUTE_MS);
-  expect(time.nowMs - MINUTE_MS).toBeGreaterThanOrEqual(11 * BATCH_BYTES * 1000 / rate);
+  expect(time.nowMs - MINUTE_MS).toBeGreaterThanOrEqual((11 * BATCH_BYTES * 1000) / rate);
   scrubbed.restart();
   scrubbed.until(() => scrubbed.figures.completedMs > 0, 2 * MINUTE_MS);
   const { completedMs, readBytes } = scrubbed.figures;
@@ -121,11 +140,18 @@ test("a pass keeps to the rate, goes on after a restart, and comes once per inte
 
 test("the scrub can be off, be started while running, and says when its rate is too low for its interval", () => {
   const scrubbed = new Scrubbed({ "log.scrub.interval.ms": "-1", "log.scrub.max.bytes.per.second": "100000" });
-  const { node: { store }, world } = scrubbed;
+  const {
+    node: { store },
+    world,
+  } = scrubbed;
   world.time.advance(5 * MINUTE_MS);
   expect(scrubbed.figures.readBytes).toBe(0);
   const configs = [{ name: "log.scrub.interval.ms", configOperation: 0, value: "10000" }];
-  world.wait(incrementalAlterConfigs(store!, [{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }], { validateOnly: false }));
+  world.wait(
+    incrementalAlterConfigs(store!, [{ resourceType: ConfigResourceType.BROKER, resourceName: "", configs }], {
+      validateOnly: false,
+    }),
+  );
   scrubbed.until(() => scrubbed.figures.completedMs > 0, MINUTE_MS);
   expect(store!.problems.list(5).problems).toMatchObject([{ kind: "config_not_in_force" }]);
 });

@@ -26,9 +26,17 @@ const UNASSIGNED = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
 const TOPIC = numberedId(1);
 
 const led = (): PartitionImage => ({
-  replicas: [NODE_ID], directories: [UNASSIGNED], isr: [NODE_ID], removingReplicas: [], addingReplicas: [],
-  leader: NODE_ID, leaderRecoveryState: 0, leaderEpoch: 0 as never, partitionEpoch: 0,
-  eligibleLeaderReplicas: [], lastKnownElr: [],
+  replicas: [NODE_ID],
+  directories: [UNASSIGNED],
+  isr: [NODE_ID],
+  removingReplicas: [],
+  addingReplicas: [],
+  leader: NODE_ID,
+  leaderRecoveryState: 0,
+  leaderEpoch: 0 as never,
+  partitionEpoch: 0,
+  eligibleLeaderReplicas: [],
+  lastKnownElr: [],
 });
 
 function broker(disks: readonly SimulatedDisk[]) {
@@ -41,8 +49,15 @@ function broker(disks: readonly SimulatedDisk[]) {
     ...[0, 1, 2, 3].map((index) => partitionRecord(TOPIC, index, led(), 30)),
   ]);
   const member = new ClusterMember({
-    nodeId: NODE_ID, clusterId: CLUSTER_ID, endpoints: [], features: [], rack: null, clock, random,
-    logger: SILENT_LOGGER, settings: MEMBER_SETTINGS,
+    nodeId: NODE_ID,
+    clusterId: CLUSTER_ID,
+    endpoints: [],
+    features: [],
+    rack: null,
+    clock,
+    random,
+    logger: SILENT_LOGGER,
+    settings: MEMBER_SETTINGS,
     controller: {
       registerBroker(registration) {
         registrations.push(registration);
@@ -50,7 +65,12 @@ function broker(disks: readonly SimulatedDisk[]) {
       },
       heartbeat(heartbeat) {
         heartbeats.push(heartbeat);
-        return Promise.resolve({ isCaughtUp: true, isFenced: heartbeat.wantsFence, shouldShutDown: false, handsOver: true });
+        return Promise.resolve({
+          isCaughtUp: true,
+          isFenced: heartbeat.wantsFence,
+          shouldShutDown: false,
+          handsOver: true,
+        });
       },
       alterPartitions: () => Promise.resolve([]),
     },
@@ -59,13 +79,22 @@ function broker(disks: readonly SimulatedDisk[]) {
   });
   const [first, ...others] = disks.map((disk, at) => ({ dir: `/${"abc"[at]}`, disk }));
   let directories: BrokerDirectories | null = null;
-  const opened = openMember({
-    ...first!, others, clock, random, codecs, clusterId: CLUSTER_ID, logger: SILENT_LOGGER,
-    config: BrokerConfig.defaults().withStatic("node.id", String(NODE_ID)),
-  }, (joining) => {
-    directories = joining.directories;
-    return member.join(joining);
-  });
+  const opened = openMember(
+    {
+      ...first!,
+      others,
+      clock,
+      random,
+      codecs,
+      clusterId: CLUSTER_ID,
+      logger: SILENT_LOGGER,
+      config: BrokerConfig.defaults().withStatic("node.id", String(NODE_ID)),
+    },
+    (joining) => {
+      directories = joining.directories;
+      return member.join(joining);
+    },
+  );
   return { clock, heartbeats, member, opened, registrations, directories: () => directories! };
 }
 

@@ -55,11 +55,12 @@ export class StoryTier {
   constructor(options: StoryTierOptions) {
     const { bucket, seed } = options.cluster.world;
     [this.#options, this.#cluster, this.#caller] = [options, options.cluster, options.caller];
-    const chance = this.#chance = new Chance(Bun.hash.xxHash32(`${seed} tier`));
+    const chance = (this.#chance = new Chance(Bun.hash.xxHash32(`${seed} tier`)));
     this.#keeper = new Housekeeper({ ...options, policy: "delete", isTiered: true });
     this.client = { name: "tiered keeper", act: (each) => this.#keeper.act(each) };
     bucket.onStep = ({ isDone, key, operation }) => {
-      if (this.#isCloneRunning && (operation === "put" || operation === "remove")) options.failed(new Violation(`a clone calls ${operation} ${key}`));
+      if (this.#isCloneRunning && (operation === "put" || operation === "remove"))
+        options.failed(new Violation(`a clone calls ${operation} ${key}`));
       if (operation === "remove" && !isDone) this.#checkDeletion(key);
       return this.#isCalm ? 1 : chance.is(0.01) ? "fail" : chance.is(0.01) ? 1_000 : chance.one([1, 1, 10]);
     };
@@ -68,16 +69,19 @@ export class StoryTier {
   /** When the rest of the story is over. */
   end(): void {
     this.#isCalm = true;
-    if (this.#cluster.image.topic(TIERED_TOPIC) === undefined) this.#wait("a tiered topic", this.#keeper.act(this.#chance));
+    if (this.#cluster.image.topic(TIERED_TOPIC) === undefined)
+      this.#wait("a tiered topic", this.#keeper.act(this.#chance));
     if (this.#options.endsInDamage) this.#takeOverIfOwnerIsLost();
     this.#offload();
-    const [name, make] = this.#chance.one(Object.entries({
-      "a partition's directory is lost": () => this.#loseDirectory(),
-      "the catalog is an old one": () => this.#rewindCatalog(),
-      "the catalog is deleted, or gets more partitions": () => this.#alterCatalog(),
-      "the leader gets a wrong store": () => this.#mistypeStore(),
-      "a clone runs": () => this.#runClone(),
-    }));
+    const [name, make] = this.#chance.one(
+      Object.entries({
+        "a partition's directory is lost": () => this.#loseDirectory(),
+        "the catalog is an old one": () => this.#rewindCatalog(),
+        "the catalog is deleted, or gets more partitions": () => this.#alterCatalog(),
+        "the leader gets a wrong store": () => this.#mistypeStore(),
+        "a clone runs": () => this.#runClone(),
+      }),
+    );
     this.#options.tell(name);
     make();
     this.#offload();
@@ -101,10 +105,18 @@ export class StoryTier {
     const rangeOf = (name: string) => JSON.parse(Buffer.from(objects.get(name)!).toString()).remoteLogSegmentMetadata;
     const manifest = key.replace(/\.[^.]+$/, ".rsm-manifest");
     if (!isOfSegment(key) || !objects.has(manifest)) return;
-    const others = [...objects.keys()].filter((each) => each !== manifest && each.endsWith(".rsm-manifest")).map(rangeOf);
-    const localStarts = this.#cluster.nodes.map(({ store }) => store?.partitions.openedAt(TIERED_TOPIC, 0)?.log.localStartOffset ?? 0);
+    const others = [...objects.keys()]
+      .filter((each) => each !== manifest && each.endsWith(".rsm-manifest"))
+      .map(rangeOf);
+    const localStarts = this.#cluster.nodes.map(
+      ({ store }) => store?.partitions.openedAt(TIERED_TOPIC, 0)?.log.localStartOffset ?? 0,
+    );
     const { endOffset, startOffset } = rangeOf(manifest);
-    for (let offset = Math.max(startOffset, this.#keeper.deletableBelow); offset <= endOffset && offset < Math.max(...localStarts); offset++) {
+    for (
+      let offset = Math.max(startOffset, this.#keeper.deletableBelow);
+      offset <= endOffset && offset < Math.max(...localStarts);
+      offset++
+    ) {
       if (others.some((other) => other.startOffset <= offset && offset <= other.endOffset)) continue;
       return this.#options.failed(new Violation(`${key} is deleted with the only copy of offset ${offset}`));
     }
@@ -113,7 +125,10 @@ export class StoryTier {
   /** A story may replace the first owner's disk before that has confirmed any other node. The others then ask for --take-over. */
   #takeOverIfOwnerIsLost(): void {
     const { nodes } = this.#cluster;
-    const allAsk = () => nodes.every(({ store }) => store?.problems.list(10).problems.some(({ reason }) => reason.startsWith("this data directory is new")));
+    const allAsk = () =>
+      nodes.every(({ store }) =>
+        store?.problems.list(10).problems.some(({ reason }) => reason.startsWith("this data directory is new")),
+      );
     this.#produce();
     this.#until("an owner", () => this.#log?.sealedSegments.length === 0 || allAsk());
     if (!allAsk()) return;
@@ -163,8 +178,13 @@ export class StoryTier {
   #alterCatalog(): void {
     const { image } = this.#cluster;
     const { id: topicId, partitions } = image.topic(REMOTE_METADATA_TOPIC)!;
-    const added = [0, 1, 2].map((more) => partitionRecord(topicId, partitions.length + more, newPartition(image, [1, 2, 3]), image.metadataVersion));
-    this.#wait("the controller", commit(this.#cluster, this.#chance.is(0.5) ? added : [{ kind: "removeTopic", version: 0, value: { topicId } }]));
+    const added = [0, 1, 2].map((more) =>
+      partitionRecord(topicId, partitions.length + more, newPartition(image, [1, 2, 3]), image.metadataVersion),
+    );
+    this.#wait(
+      "the controller",
+      commit(this.#cluster, this.#chance.is(0.5) ? added : [{ kind: "removeTopic", version: 0, value: { topicId } }]),
+    );
   }
 
   #mistypeStore(): void {
@@ -184,12 +204,16 @@ export class StoryTier {
     if (kind === "snapshot") {
       // Nothing tells a snapshot from its original until that has changed something.
       this.#wait("a config", configure(this.#caller, TIERED_TOPIC, "segment.ms", "123456"));
-      this.#until("the topic's note", () => Buffer.from(objects.get(`millrace/topics/${topicId}.json`) ?? []).includes("123456"));
+      this.#until("the topic's note", () =>
+        Buffer.from(objects.get(`millrace/topics/${topicId}.json`) ?? []).includes("123456"),
+      );
     }
     this.#isCloneRunning = true;
     clone.startAll();
     const expire = topicConfigRecord(TIERED_TOPIC, topicId, "retention.ms", "1");
-    clone.world.wait(commit(clone, [this.#chance.is(0.5) ? expire : { kind: "removeTopic", version: 0, value: { topicId } }]));
+    clone.world.wait(
+      commit(clone, [this.#chance.is(0.5) ? expire : { kind: "removeTopic", version: 0, value: { topicId } }]),
+    );
     clone.world.time.advance(MISTAKE_MS);
     this.#isCloneRunning = false;
   }
@@ -213,7 +237,9 @@ export class StoryTier {
     for (const endMs = time.nowMs + WAIT_MS_MAX; !isSo();) {
       for (const lookMs = time.nowMs + 20; time.nowMs < lookMs;) this.#options.step();
       if (time.nowMs < endMs) continue;
-      const problems = this.#cluster.nodes.flatMap(({ name, store }) => store?.problems.list(3).problems.map(({ reason }) => `${name}: ${reason}`) ?? []);
+      const problems = this.#cluster.nodes.flatMap(
+        ({ name, store }) => store?.problems.list(3).problems.map(({ reason }) => `${name}: ${reason}`) ?? [],
+      );
       throw new Violation(`waited in vain for ${what}; ${problems.join("; ")}`);
     }
   }

@@ -21,7 +21,13 @@ export class TierHarness extends ClusterHarness {
   /** What `write` was acknowledged for. */
   readonly written: string[] = [];
 
-  constructor(seed: number, replicas: number[], configs: Texts = {}, properties: Texts = {}, more: Partial<ClusterOptions> = {}) {
+  constructor(
+    seed: number,
+    replicas: number[],
+    configs: Texts = {},
+    properties: Texts = {},
+    more: Partial<ClusterOptions> = {},
+  ) {
     super(seed, 3, { ...TIERING, ...properties }, more);
     this.createTopic("t", [replicas], { ...TIERED, ...configs });
   }
@@ -51,11 +57,16 @@ export class TierHarness extends ClusterHarness {
 
   /** Until these replicas keep no more than local retention asks for. */
   untilOffloaded(ids = [this.leader]): void {
-    this.until(() => ids.every((id) => this.logAt(id, "t").sizeBytes < 1500) && this.log.tiering.copiedUpTo >= this.log.activeBaseOffset);
+    this.until(
+      () =>
+        ids.every((id) => this.logAt(id, "t").sizeBytes < 1500) &&
+        this.log.tiering.copiedUpTo >= this.log.activeBaseOffset,
+    );
   }
 
   transaction(id: string): TransactionSteps {
-    if (this.cluster.image.topic(STATE_TOPIC) === undefined) this.createTopic(STATE_TOPIC, [[3]], { "cleanup.policy": "compact" });
+    if (this.cluster.image.topic(STATE_TOPIC) === undefined)
+      this.createTopic(STATE_TOPIC, [[3]], { "cleanup.policy": "compact" });
     return new TransactionSteps(this, id);
   }
 
@@ -63,19 +74,27 @@ export class TierHarness extends ClusterHarness {
   configure(configs: Texts): string | null {
     const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: changes }];
-    return this.world.wait(this.cluster.controller.change((context) => planIncrementalAlterConfigs(context, resources))).results[0]!.errorMessage;
+    return this.world.wait(this.cluster.controller.change((context) => planIncrementalAlterConfigs(context, resources)))
+      .results[0]!.errorMessage;
   }
 
   fetch(fetchOffset: number, { at = this.leader, committed = false, maxWaitMs = 100, maxBytes = 700 } = {}) {
     const topics = [{ topic: "t", partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: maxBytes }] }];
-    const request = { maxWaitMs, minBytes: 1, maxBytes, isolationLevel: Number(committed), topics, forgottenTopicsData: [] };
+    const request = {
+      maxWaitMs,
+      minBytes: 1,
+      maxBytes,
+      isolationLevel: Number(committed),
+      topics,
+      forgottenTopicsData: [],
+    };
     return this.call(at, { request: fetchRequest, response: fetchResponse }, request, 12).responses[0]!.partitions[0]!;
   }
 
   /** As a consumer does. No response may have an error. */
   read(from = 0, how: { at?: number; committed?: boolean } = {}): string[] {
     const values: string[] = [];
-    for (let [next, empty] = [from, 0]; ; ) {
+    for (let [next, empty] = [from, 0]; ;) {
       const { abortedTransactions, errorCode, highWatermark, lastStableOffset, records } = this.fetch(next, how);
       expect(errorCode, `at offset ${next}`).toBe(0);
       if (next >= (how.committed === true ? lastStableOffset : highWatermark)) return values;
@@ -83,7 +102,9 @@ export class TierHarness extends ClusterHarness {
       expect(empty, `offset ${next} is never served`).toBeLessThan(100);
       const aborted = new AbortedProducers(abortedTransactions ?? []);
       for (const span of batchesIn(records!, 0, records!.length)) {
-        const shown = aborted.covers(records!, span) ? [] : recordsOfBatch(records!, span, next as Offset, new SimulatedCodecs());
+        const shown = aborted.covers(records!, span)
+          ? []
+          : recordsOfBatch(records!, span, next as Offset, new SimulatedCodecs());
         for (const { value } of shown) values.push(Buffer.from(value!).toString());
         next = nextOffsetOf(records!, span.start);
       }
@@ -102,7 +123,11 @@ export class TierHarness extends ClusterHarness {
 
   /** The first offsets of the segments that have any object. */
   storedSegments(): number[] {
-    const stems = new Set([...this.bucket.objects.keys(), ...this.bucket.unfinished].filter(isOfSegment).map((key) => key.split("/").at(-1)!.split(".")[0]!));
+    const stems = new Set(
+      [...this.bucket.objects.keys(), ...this.bucket.unfinished]
+        .filter(isOfSegment)
+        .map((key) => key.split("/").at(-1)!.split(".")[0]!),
+    );
     return Array.from(stems, (stem) => Number(stem.slice(0, 20))).sort((one, other) => one - other);
   }
 

@@ -40,9 +40,7 @@ function fillMany(harness: TierHarness, count: number, batches: number): number[
   }
   const change = { name: "local.retention.bytes", value: "0", configOperation: 0 };
   const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "many", configs: [change] }];
-  harness.world.wait(
-    harness.cluster.controller.change((context) => planIncrementalAlterConfigs(context, resources)),
-  );
+  harness.world.wait(harness.cluster.controller.change((context) => planIncrementalAlterConfigs(context, resources)));
   harness.until(() =>
     indexes.every(
       (index) => harness.node(1).store!.partitions.find("many", index)!.log.localStartOffset === 2 * batches,
@@ -97,11 +95,7 @@ test("a cache directory that somebody has removed is made again", () => {
 test.each<[string, string, (disk: SimulatedDisk) => unknown]>([
   ["has no parent", "/gone/cache", () => {}],
   ["is a file", "/cache", (disk) => disk.install("/cache", new Uint8Array(0))],
-  [
-    "is in a data directory",
-    "/logs/cache",
-    (disk) => disk.install("/logs/meta.properties", new Uint8Array(0)),
-  ],
+  ["is in a data directory", "/logs/cache", (disk) => disk.install("/logs/meta.properties", new Uint8Array(0))],
   ["fails writes", "/cache", (disk) => (disk.plan = ({ kind }) => (kind === "write" ? "EIO" : "go"))],
   ["fails reads", "/cache", (disk) => (disk.planRead = () => "EIO")],
   ["is full", "/cache", (disk) => (disk.capacityBytes = 0)],
@@ -135,10 +129,7 @@ test("a hanging cache disk is reported, and holds up neither copies, nor indexes
   harness.untilOffloaded();
   harness.until(() => harness.problemsAt().length > 0);
   for (const problem of harness.problemsAt()) {
-    expect(problem).toMatchObject({
-      kind: "remote_read_failed",
-      reason: expect.stringContaining("does not respond"),
-    });
+    expect(problem).toMatchObject({ kind: "remote_read_failed", reason: expect.stringContaining("does not respond") });
   }
   hang.resolve();
   expect(harness.read(30)).toEqual(harness.written.slice(30));
@@ -196,10 +187,7 @@ test("lookups by time run side by side, and are answered in the order of the req
     most = Math.max(most, (running += isDone ? -1 : 1));
     return 500;
   };
-  const partitions = indexes.map((partitionIndex) => ({
-    partitionIndex,
-    timestamp: partitionIndex === 5 ? -1 : 0,
-  }));
+  const partitions = indexes.map((partitionIndex) => ({ partitionIndex, timestamp: partitionIndex === 5 ? -1 : 0 }));
   const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: "many", partitions }] };
   const { topics } = harness.call(1, { request: listOffsetsRequest, response: listOffsetsResponse }, request);
   expect(topics[0]!.partitions).toMatchObject(

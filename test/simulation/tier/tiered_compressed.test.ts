@@ -14,11 +14,7 @@ function compressed(frameBytes: number): TierHarness {
       zstdCompressSync(log.subarray(position, position + length)),
     );
     const baseAndWidth = frames.length === 1 ? [] : [int32(0), Buffer.of(4)];
-    const sizes = Buffer.concat([
-      int32(frames.length),
-      ...baseAndWidth,
-      ...frames.map(({ length }) => int32(length)),
-    ]);
+    const sizes = Buffer.concat([int32(frames.length), ...baseAndWidth, ...frames.map(({ length }) => int32(length))]);
     const transformedChunks = zstdCompressSync(sizes).toString("base64");
     const chunkIndex = {
       type: "variable",
@@ -40,19 +36,16 @@ function int32(value: number): Buffer {
   return bytes;
 }
 
-test.each([50, 400, 4096])(
-  "frames of %d bytes serve consumers, lookups by time and a new replica",
-  (frameBytes) => {
-    const harness = compressed(frameBytes);
-    expect(harness.offsetAt(0)).toMatchObject({ errorCode: 0, offset: 0 });
-    for (const from of [17, 0]) expect(harness.read(from)).toEqual(harness.written.slice(from));
-    harness.reassign("t", [1, 3]);
-    harness.untilIsr("t", [1, 3]);
-    expect(harness.logAt(3, "t").localStartOffset).toBeGreaterThan(40);
-    expect(harness.read(0, { at: 3 })).toEqual(harness.written);
-    expect(harness.problemsAt()).toEqual([]);
-  },
-);
+test.each([50, 400, 4096])("frames of %d bytes serve consumers, lookups by time and a new replica", (frameBytes) => {
+  const harness = compressed(frameBytes);
+  expect(harness.offsetAt(0)).toMatchObject({ errorCode: 0, offset: 0 });
+  for (const from of [17, 0]) expect(harness.read(from)).toEqual(harness.written.slice(from));
+  harness.reassign("t", [1, 3]);
+  harness.untilIsr("t", [1, 3]);
+  expect(harness.logAt(3, "t").localStartOffset).toBeGreaterThan(40);
+  expect(harness.read(0, { at: 3 })).toEqual(harness.written);
+  expect(harness.problemsAt()).toEqual([]);
+});
 
 test("a damaged frame is not served until it is right", () => {
   const harness = compressed(400);

@@ -16,10 +16,16 @@ function revive(harness: TierHarness): void {
 
 function expectWhole(harness: TierHarness, start: number): void {
   harness.untilOffloaded([1, 2, 3]);
-  harness.until(() => [1, 2, 3].every((id) => harness.node(id).store!.partitions.find("t", 0)!.highWatermark === harness.written.length));
+  harness.until(() =>
+    [1, 2, 3].every((id) => harness.node(id).store!.partitions.find("t", 0)!.highWatermark === harness.written.length),
+  );
   for (const at of [1, 2, 3]) expect(harness.read(start, { at })).toEqual(harness.written.slice(start));
   // What is left of a failed copy goes while the topic lives.
-  harness.until(() => ![...harness.bucket.unfinished].some(isOfSegment) && [...harness.bucket.objects.keys()].filter(isOfSegment).length === 3 * harness.storedSegments().length);
+  harness.until(
+    () =>
+      ![...harness.bucket.unfinished].some(isOfSegment) &&
+      [...harness.bucket.objects.keys()].filter(isOfSegment).length === 3 * harness.storedSegments().length,
+  );
   harness.deleteTopic("t");
   harness.untilBucketEmpty();
 }
@@ -35,66 +41,104 @@ function leaderInSecondDirectory(seed: number): TierHarness {
   return harness;
 }
 
-test("segments are copied from the second log directory", () => {
-  const harness = leaderInSecondDirectory(300);
-  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
-  expectWhole(harness, 0);
-}, TIMEOUT_MS);
+test(
+  "segments are copied from the second log directory",
+  () => {
+    const harness = leaderInSecondDirectory(300);
+    harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+    expectWhole(harness, 0);
+  },
+  TIMEOUT_MS,
+);
 
-test("a read error during a copy fails the segment's log directory, and no other", () => {
-  const harness = leaderInSecondDirectory(301);
-  const { disk, secondDisk } = harness.node(1);
-  secondDisk!.planRead = (path) => (path.endsWith(`t-0/${"0".repeat(20)}.log`) ? "EIO" : null);
-  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
-  harness.until(() => secondDisk!.fault !== null && harness.leader !== 1);
-  harness.untilOffloaded();
-  expect(disk.fault).toBeNull();
-  expect(harness.read()).toEqual(harness.written);
-}, TIMEOUT_MS);
+test(
+  "a read error during a copy fails the segment's log directory, and no other",
+  () => {
+    const harness = leaderInSecondDirectory(301);
+    const { disk, secondDisk } = harness.node(1);
+    secondDisk!.planRead = (path) => (path.endsWith(`t-0/${"0".repeat(20)}.log`) ? "EIO" : null);
+    harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+    harness.until(() => secondDisk!.fault !== null && harness.leader !== 1);
+    harness.untilOffloaded();
+    expect(disk.fault).toBeNull();
+    expect(harness.read()).toEqual(harness.written);
+  },
+  TIMEOUT_MS,
+);
 
 // A copy has nine steps at the store. The next one is hit too, after the first has been published and deleted locally.
-test.each(Array.from({ length: 11 }, (_, step) => step))("the leader loses power at step %d of a copy", (step) => {
-  const harness = new TierHarness(100 + step, [1, 2, 3], { "remote.log.copy.disable": "true", "local.retention.bytes": "-2" });
-  harness.write(40);
-  let left = step;
-  harness.bucket.onStep = ({ key, operation }) => (operation === "put" && isOfSegment(key) && left-- === 0 && harness.world.time.after(0, () => harness.node(1).powerOff(new Chance(step))), 1);
-  harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
-  harness.until(() => !harness.node(1).isUp);
-  revive(harness);
-  expectWhole(harness, 0);
-}, TIMEOUT_MS);
-
-test.each(Array.from({ length: 6 }, (_, step) => step))("the leader is killed at step %d of a deletion", (step) => {
-  const harness = new TierHarness(200 + step, [1, 2, 3]);
-  harness.write(40);
-  harness.untilOffloaded([1, 2, 3]);
-  let left = step;
-  harness.bucket.onStep = ({ key, operation }) => (operation === "remove" && isOfSegment(key) && left-- === 0 && harness.world.time.after(0, () => harness.node(1).kill()), 1);
-  harness.node(1).store!.partitions.find("t", 0)!.deleteRecordsBefore(12 as never);
-  harness.until(() => !harness.node(1).isUp);
-  revive(harness);
-  harness.until(() => harness.storedSegments()[0] !== 0);
-  expectWhole(harness, 12);
-}, TIMEOUT_MS);
-
-test.each(Array.from({ length: SEEDS }, (_, seed) => seed))("faults of the store and of nodes, seed %d", (seed) => {
-  const harness = new TierHarness(seed, [1, 2, 3], { "min.insync.replicas": "2" }, {}, { syncMsMax: 5 });
-  const [chance, { time }] = [new Chance(seed), harness.world];
-  harness.bucket.onStep = () => (chance.is(0.04) ? "fail" : chance.one([1, 1, 1, 20, 20, 300]));
-  for (let round = 0; round < 8; round++) {
-    harness.write(chance.one([5, 15, 30]));
-    time.advance(chance.one([0, 100, 300, 1000]) + chance.one([0, 3, 7, 11, 40]));
-    const node = harness.node(chance.is(0.6) ? harness.leader : chance.one([1, 2, 3]));
-    const fault = chance.one(["kill", "power", "freeze", "stop", "disk", "all"]);
-    if (fault === "freeze") node.freeze(3_000);
-    else if (fault === "stop") harness.world.wait(node.stop());
-    else if (fault === "power") node.powerOff(chance);
-    else for (const each of fault === "all" ? harness.cluster.nodes : [node]) each.kill();
-    if (fault === "disk") node.disk.removeTree("/data/t-0");
-    time.advance(3_500);
-    if (fault !== "all" && chance.is(0.5)) harness.write(25);
+test.each(Array.from({ length: 11 }, (_, step) => step))(
+  "the leader loses power at step %d of a copy",
+  (step) => {
+    const harness = new TierHarness(100 + step, [1, 2, 3], {
+      "remote.log.copy.disable": "true",
+      "local.retention.bytes": "-2",
+    });
+    harness.write(40);
+    let left = step;
+    harness.bucket.onStep = ({ key, operation }) => (
+      operation === "put" &&
+        isOfSegment(key) &&
+        left-- === 0 &&
+        harness.world.time.after(0, () => harness.node(1).powerOff(new Chance(step))),
+      1
+    );
+    harness.configure({ "remote.log.copy.disable": "false", "local.retention.bytes": "500" });
+    harness.until(() => !harness.node(1).isUp);
     revive(harness);
-    time.advance(1_000);
-  }
-  expectWhole(harness, 0);
-}, TIMEOUT_MS);
+    expectWhole(harness, 0);
+  },
+  TIMEOUT_MS,
+);
+
+test.each(Array.from({ length: 6 }, (_, step) => step))(
+  "the leader is killed at step %d of a deletion",
+  (step) => {
+    const harness = new TierHarness(200 + step, [1, 2, 3]);
+    harness.write(40);
+    harness.untilOffloaded([1, 2, 3]);
+    let left = step;
+    harness.bucket.onStep = ({ key, operation }) => (
+      operation === "remove" &&
+        isOfSegment(key) &&
+        left-- === 0 &&
+        harness.world.time.after(0, () => harness.node(1).kill()),
+      1
+    );
+    harness
+      .node(1)
+      .store!.partitions.find("t", 0)!
+      .deleteRecordsBefore(12 as never);
+    harness.until(() => !harness.node(1).isUp);
+    revive(harness);
+    harness.until(() => harness.storedSegments()[0] !== 0);
+    expectWhole(harness, 12);
+  },
+  TIMEOUT_MS,
+);
+
+test.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+  "faults of the store and of nodes, seed %d",
+  (seed) => {
+    const harness = new TierHarness(seed, [1, 2, 3], { "min.insync.replicas": "2" }, {}, { syncMsMax: 5 });
+    const [chance, { time }] = [new Chance(seed), harness.world];
+    harness.bucket.onStep = () => (chance.is(0.04) ? "fail" : chance.one([1, 1, 1, 20, 20, 300]));
+    for (let round = 0; round < 8; round++) {
+      harness.write(chance.one([5, 15, 30]));
+      time.advance(chance.one([0, 100, 300, 1000]) + chance.one([0, 3, 7, 11, 40]));
+      const node = harness.node(chance.is(0.6) ? harness.leader : chance.one([1, 2, 3]));
+      const fault = chance.one(["kill", "power", "freeze", "stop", "disk", "all"]);
+      if (fault === "freeze") node.freeze(3_000);
+      else if (fault === "stop") harness.world.wait(node.stop());
+      else if (fault === "power") node.powerOff(chance);
+      else for (const each of fault === "all" ? harness.cluster.nodes : [node]) each.kill();
+      if (fault === "disk") node.disk.removeTree("/data/t-0");
+      time.advance(3_500);
+      if (fault !== "all" && chance.is(0.5)) harness.write(25);
+      revive(harness);
+      time.advance(1_000);
+    }
+    expectWhole(harness, 0);
+  },
+  TIMEOUT_MS,
+);

@@ -31,7 +31,11 @@ test("retention.bytes counts local and remote bytes once, and deletes the object
 });
 
 test("local.retention.ms rolls the active segment, and retention.ms empties the store", () => {
-  const harness = new TierHarness(2, [1], { "local.retention.bytes": "-2", "local.retention.ms": "1000", "retention.ms": "30000" });
+  const harness = new TierHarness(2, [1], {
+    "local.retention.bytes": "-2",
+    "local.retention.ms": "1000",
+    "retention.ms": "30000",
+  });
   harness.write(3);
   harness.until(() => harness.log.localStartOffset === 3);
   expect(harness.read()).toEqual(harness.written);
@@ -42,7 +46,11 @@ test("local.retention.ms rolls the active segment, and retention.ms empties the 
 test("DeleteRecords inside the remote part holds after restarts, and frees the objects below it", () => {
   const harness = offloaded(3);
   const topics = [{ name: "t", partitions: [{ partitionIndex: 0, offset: 20 }] }];
-  const deleted = harness.call(1, { request: deleteRecordsRequest, response: deleteRecordsResponse }, { topics, timeoutMs: 5_000 });
+  const deleted = harness.call(
+    1,
+    { request: deleteRecordsRequest, response: deleteRecordsResponse },
+    { topics, timeoutMs: 5_000 },
+  );
   expect(deleted.topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, lowWatermark: 20 });
   untilStoredFromStart(harness);
   for (const id of [1, 2]) harness.restart(id);
@@ -52,7 +60,12 @@ test("DeleteRecords inside the remote part holds after restarts, and frees the o
 });
 
 test("a topic that has lost its front to retention becomes tiered, and starts where it did", () => {
-  const harness = new TierHarness(4, [1], { "remote.storage.enable": "false", "retention.bytes": "2000" }, { "log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "100" });
+  const harness = new TierHarness(
+    4,
+    [1],
+    { "remote.storage.enable": "false", "retention.bytes": "2000" },
+    { "log.initial.task.delay.ms": "100", "log.retention.check.interval.ms": "100" },
+  );
   harness.write(60);
   harness.until(() => harness.log.sizeBytes < 3000);
   const start = harness.log.logStartOffset;
@@ -101,38 +114,51 @@ test("remote.log.copy.disable keeps what is there readable, and copies no more",
   expect(harness.read()).toEqual(harness.written);
 });
 
-test.each([false, true])("a new replica starts from the store with epochs and producers (last tiered offset: %p)", (skips) => {
-  const properties = { "follower.fetch.last.tiered.offset.enable": String(skips) };
-  const harness = new TierHarness(8, [1, 2], { "local.retention.bytes": "2500" }, properties);
-  harness.write(20);
-  harness.restart(1);
-  harness.untilIsr("t", [1, 2]);
-  const transaction = harness.transaction("spanning");
-  transaction.write("t", "aborted");
-  harness.write(60);
-  transaction.end(false);
-  harness.until(() => harness.log.sizeBytes < 3500 && harness.log.tiering.copiedUpTo === harness.log.activeBaseOffset);
-  const { activeBaseOffset, epochs, localStartOffset } = harness.log;
-  const leader = harness.leader;
-  harness.configure({ "local.retention.bytes": "-1" });
-  harness.reassign("t", [leader, 3]);
-  harness.untilIsr("t", [leader, 3].sort());
-  const copy = harness.logAt(3, "t");
-  expect([copy.logStartOffset, copy.localStartOffset] as number[]).toEqual([0, skips ? activeBaseOffset : localStartOffset]);
-  expect(copy.epochs.entries).toEqual(epochs.entries);
-  harness.restart(3);
-  harness.untilIsr("t", [leader, 3].sort());
-  harness.node(leader).kill();
-  harness.until(() => harness.partition("t").leader === 3);
-  expect(harness.read(0, { committed: true })).toEqual(harness.written);
-  harness.configure({ "local.retention.bytes": "500" });
-  harness.write(20);
-  harness.untilOffloaded();
-  expect(harness.read(0, { committed: true })).toEqual(harness.written);
-});
+test.each([false, true])(
+  "a new replica starts from the store with epochs and producers (last tiered offset: %p)",
+  (skips) => {
+    const properties = { "follower.fetch.last.tiered.offset.enable": String(skips) };
+    const harness = new TierHarness(8, [1, 2], { "local.retention.bytes": "2500" }, properties);
+    harness.write(20);
+    harness.restart(1);
+    harness.untilIsr("t", [1, 2]);
+    const transaction = harness.transaction("spanning");
+    transaction.write("t", "aborted");
+    harness.write(60);
+    transaction.end(false);
+    harness.until(
+      () => harness.log.sizeBytes < 3500 && harness.log.tiering.copiedUpTo === harness.log.activeBaseOffset,
+    );
+    const { activeBaseOffset, epochs, localStartOffset } = harness.log;
+    const leader = harness.leader;
+    harness.configure({ "local.retention.bytes": "-1" });
+    harness.reassign("t", [leader, 3]);
+    harness.untilIsr("t", [leader, 3].sort());
+    const copy = harness.logAt(3, "t");
+    expect([copy.logStartOffset, copy.localStartOffset] as number[]).toEqual([
+      0,
+      skips ? activeBaseOffset : localStartOffset,
+    ]);
+    expect(copy.epochs.entries).toEqual(epochs.entries);
+    harness.restart(3);
+    harness.untilIsr("t", [leader, 3].sort());
+    harness.node(leader).kill();
+    harness.until(() => harness.partition("t").leader === 3);
+    expect(harness.read(0, { committed: true })).toEqual(harness.written);
+    harness.configure({ "local.retention.bytes": "500" });
+    harness.write(20);
+    harness.untilOffloaded();
+    expect(harness.read(0, { committed: true })).toEqual(harness.written);
+  },
+);
 
 test("after an unclean election only the new leader's records are served, and the others' objects go in time", () => {
-  const harness = new TierHarness(9, [1, 2], { "unclean.leader.election.enable": "true" }, { "rlmm.config.remote.log.metadata.topic.min.isr": "1" });
+  const harness = new TierHarness(
+    9,
+    [1, 2],
+    { "unclean.leader.election.enable": "true" },
+    { "rlmm.config.remote.log.metadata.topic.min.isr": "1" },
+  );
   harness.write(22);
   harness.untilOffloaded([1, 2]);
   harness.node(2).kill();
@@ -161,7 +187,11 @@ test("a log that has lost its epoch file gets its past back from the catalog", (
   harness.untilOffloaded();
   const { entries } = harness.log.epochs;
   harness.world.wait(harness.node(1).stop());
-  for (const name of harness.node(1).disk.list("/data/t-0").filter((each) => /epoch|index/.test(each))) harness.node(1).disk.remove(`/data/t-0/${name}`);
+  for (const name of harness
+    .node(1)
+    .disk.list("/data/t-0")
+    .filter((each) => /epoch|index/.test(each)))
+    harness.node(1).disk.remove(`/data/t-0/${name}`);
   harness.world.wait(harness.node(1).start());
   expect(harness.read()).toEqual(harness.written);
   expect(entries).toHaveLength(2);
@@ -180,8 +210,12 @@ test("a new cluster recovers a topic from the store, and aborts the transaction 
   harness.deleteTopic("t");
   for (const [key, bytes] of lost.bucket.objects) harness.bucket.objects.set(key, bytes);
   const { clock } = harness.node(1).store!;
-  const [topic] = harness.world.wait(storedTopics(new StoreNotes(new DirectTransfers(harness.bucket.clientOf("tool", clock), clock), "")));
-  harness.world.wait(harness.cluster.controller.change((context) => planCreateTopics(context, [recoveryRequest(topic!, 3)])));
+  const [topic] = harness.world.wait(
+    storedTopics(new StoreNotes(new DirectTransfers(harness.bucket.clientOf("tool", clock), clock), "")),
+  );
+  harness.world.wait(
+    harness.cluster.controller.change((context) => planCreateTopics(context, [recoveryRequest(topic!, 3)])),
+  );
   harness.written.push(...lost.written.slice(0, lost.log.tiering.copiedUpTo - 1));
   harness.write(1, "new");
   harness.untilIsr("t", [1, 2, 3]);

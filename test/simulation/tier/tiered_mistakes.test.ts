@@ -59,20 +59,23 @@ test("a local segment whose copy has vanished is copied again", () => {
   expect(node.offload().read()).toEqual(node.written);
 });
 
-test.each(["files", "snapshot"] as const)("a copy (%s) only reads, until it takes over and the original does", (kind) => {
-  const original = offloaded();
-  const [keys, copy] = [original.segmentKeys, original.copy(kind)];
-  if (kind === "snapshot") original.world.time.advance(10_000);
-  copy.start();
-  expect(copy.write(20, "new").read()).toEqual(copy.written);
-  copy.partition.deleteRecordsBefore(20 as never);
-  copy.until(() => /remote_read_only.*--take-over/.test(copy.problems));
-  expect([original.segmentKeys, original.problems]).toEqual([keys, ""]);
-  copy.stop();
-  copy.start(TAKE_OVER);
-  expect(copy.offload().read()).toEqual(copy.written.slice(20));
-  original.until(() => original.problems.includes("remote_read_only"));
-});
+test.each(["files", "snapshot"] as const)(
+  "a copy (%s) only reads, until it takes over and the original does",
+  (kind) => {
+    const original = offloaded();
+    const [keys, copy] = [original.segmentKeys, original.copy(kind)];
+    if (kind === "snapshot") original.world.time.advance(10_000);
+    copy.start();
+    expect(copy.write(20, "new").read()).toEqual(copy.written);
+    copy.partition.deleteRecordsBefore(20 as never);
+    copy.until(() => /remote_read_only.*--take-over/.test(copy.problems));
+    expect([original.segmentKeys, original.problems]).toEqual([keys, ""]);
+    copy.stop();
+    copy.start(TAKE_OVER);
+    expect(copy.offload().read()).toEqual(copy.written.slice(20));
+    original.until(() => original.problems.includes("remote_read_only"));
+  },
+);
 
 test("an old copy that takes over never serves what the original wrote later in the same epoch", () => {
   const original = offloaded();
@@ -111,13 +114,16 @@ test.each([{}, TAKE_OVER])("a mistyped prefix gets nothing, and costs no local s
   expect(node.offload().read()).toEqual(node.written);
 });
 
-test.each(["put", "get", "list", "remove"])("a store that refuses %s is reported before any topic needs it", (refused) => {
-  const node = new TieredNode();
-  node.world.bucket.onStep = ({ operation }) => (operation === refused ? "fail" : 1);
-  node.start();
-  node.until(() => node.problems !== "");
-  expect(node.problems).toContain(`checking the store: ${refused}`);
-});
+test.each(["put", "get", "list", "remove"])(
+  "a store that refuses %s is reported before any topic needs it",
+  (refused) => {
+    const node = new TieredNode();
+    node.world.bucket.onStep = ({ operation }) => (operation === refused ? "fail" : 1);
+    node.start();
+    node.until(() => node.problems !== "");
+    expect(node.problems).toContain(`checking the store: ${refused}`);
+  },
+);
 
 test("metadata from before a topic existed deletes none of its objects", () => {
   const node = offloaded();
@@ -126,7 +132,11 @@ test("metadata from before a topic existed deletes none of its objects", () => {
   const old = node.disk.kill();
   node.start();
   const configs = Object.entries({ "remote.storage.enable": "true" }).map(([name, value]) => ({ name, value }));
-  const [later] = node.world.wait(node.store!.createTopics([{ name: "later", numPartitions: 1, replicationFactor: 1, assignments: [], configs }], { validateOnly: false }));
+  const [later] = node.world.wait(
+    node.store!.createTopics([{ name: "later", numPartitions: 1, replicationFactor: 1, assignments: [], configs }], {
+      validateOnly: false,
+    }),
+  );
   const note = `millrace/topics/${later!.topicId}.json`;
   node.until(() => node.world.bucket.objects.has(note));
   node.stop();
@@ -140,7 +150,8 @@ test("metadata from before a topic existed deletes none of its objects", () => {
 test("refused deletions do not hold up copying", () => {
   const node = offloaded();
   const { bucket } = node.world;
-  bucket.onStep = ({ key, operation }) => (operation === "remove" || (operation === "put" && isOfSegment(key)) ? "fail" : 1);
+  bucket.onStep = ({ key, operation }) =>
+    operation === "remove" || (operation === "put" && isOfSegment(key)) ? "fail" : 1;
   node.write(20).until(() => node.problems.includes("remote_copy_failed"));
   bucket.onStep = ({ operation }) => (operation === "remove" ? "fail" : 1);
   expect(node.offload().read()).toEqual(node.written);
@@ -162,7 +173,11 @@ test("a timestamp in the future keeps no copied segment on the disk", () => {
 });
 
 test("segments that compaction has emptied are covered by the next copy", () => {
-  const node = TieredNode.withTopic({ "remote.storage.enable": "false", "cleanup.policy": "compact", "min.compaction.lag.ms": "9999999" });
+  const node = TieredNode.withTopic({
+    "remote.storage.enable": "false",
+    "cleanup.policy": "compact",
+    "min.compaction.lag.ms": "9999999",
+  });
   for (let at = 0; at < 60; at++) node.write(1, "old", { key: Buffer.from(at < 5 || at > 40 ? `k${at}` : "same") });
   node.configure({ "min.compaction.lag.ms": "0" });
   node.until(() => node.partition.log.sizeBytes < 3000);
@@ -199,7 +214,10 @@ test("after the original has taken the store back, a lost log continues its hist
   expect(original.read()).toEqual(original.written.slice(0, copiedUpTo));
 });
 
-test.each([[0, "lacks the latest remote segments"], [20_000, "is an old copy"]])("an old copy of the store gets no upload (%i ms old)", (ms, reason) => {
+test.each([
+  [0, "lacks the latest remote segments"],
+  [20_000, "is an old copy"],
+])("an old copy of the store gets no upload (%i ms old)", (ms, reason) => {
   const node = offloaded();
   const { objects } = node.world.bucket;
   for (const [key, bytes] of [...objects]) objects.set(`old/${key}`, bytes);
@@ -216,7 +234,8 @@ test("segments that reach a half-copied store after a recovery are not taken for
   const [keys, { objects }] = [node.segmentKeys, node.world.bucket];
   const late = keys.slice(0, 6).map((key) => [key, objects.get(key)!] as const);
   node.stop();
-  for (const key of [...objects.keys()]) if (key.includes("partitions/") || keys.slice(0, 6).includes(key)) objects.delete(key);
+  for (const key of [...objects.keys()])
+    if (key.includes("partitions/") || keys.slice(0, 6).includes(key)) objects.delete(key);
   for (const name of ["t-0", "__remote_log"]) node.removeFolders(name);
   node.start();
   expect(node.read()).toEqual(node.written.slice(18, 36));
@@ -268,14 +287,17 @@ test.each(["before", "during"])("a leader epoch that is damaged %s an upload doe
     return 1;
   };
   node.until(() => node.problems !== "" || node.partition.log.localStartOffset > 0);
-  const stored = node.segmentKeys.filter((key) => key.endsWith("manifest")).map((key) => node.world.bucket.objects.get(key.replace("rsm-manifest", "log"))![14]);
+  const stored = node.segmentKeys
+    .filter((key) => key.endsWith("manifest"))
+    .map((key) => node.world.bucket.objects.get(key.replace("rsm-manifest", "log"))![14]);
   expect(stored).not.toContain(1);
 });
 
 test("a node becomes the first owner only once it can remember that", () => {
   const node = TieredNode.withTopic().write(40);
   const replace = node.disk.replaceFileLater.bind(node.disk);
-  node.disk.replaceFileLater = (path, bytes) => (path.endsWith("millrace.remote") ? Promise.reject(new DiskFault("write", path, "ENOSPC")) : replace(path, bytes));
+  node.disk.replaceFileLater = (path, bytes) =>
+    path.endsWith("millrace.remote") ? Promise.reject(new DiskFault("write", path, "ENOSPC")) : replace(path, bytes);
   node.until(() => node.problems !== "" || node.segmentKeys.length > 0);
   node.kill();
   node.start();

@@ -26,7 +26,11 @@ export class TieredNode extends SimulatedNode {
     const node = new TieredNode();
     node.start();
     const all = Object.entries({ ...TIERED, ...configs }).map(([name, value]) => ({ name, value }));
-    node.world.wait(node.store!.createTopics([{ name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs: all }], { validateOnly: false }));
+    node.world.wait(
+      node.store!.createTopics([{ name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs: all }], {
+        validateOnly: false,
+      }),
+    );
     return node;
   }
 
@@ -49,14 +53,16 @@ export class TieredNode extends SimulatedNode {
   }
 
   get problems(): string {
-    return this.store!.problems.list(100).problems.map(({ kind, reason }) => `${kind}: ${reason}`).join("\n");
+    return this.store!.problems.list(100)
+      .problems.map(({ kind, reason }) => `${kind}: ${reason}`)
+      .join("\n");
   }
 
   write(count: number, name = "old", fields: { timestamp?: number; key?: Uint8Array } = {}): this {
     for (let left = count; left > 0; left--) {
       const { partition } = this;
       const offset = partition.log.logEndOffset;
-      const value = this.written[offset] = `${name} ${offset}`.padEnd(40, ".");
+      const value = (this.written[offset] = `${name} ${offset}`.padEnd(40, "."));
       const appended = partition.append([makeBatch([{ value: Buffer.from(value), ...fields }])], "client");
       if (!appended.ok) throw new Error(appended.message);
       this.world.wait(appended.settled);
@@ -73,11 +79,15 @@ export class TieredNode extends SimulatedNode {
   configure(configs: Texts): void {
     const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: changes }];
-    expect(this.world.wait(this.store!.change((context) => planIncrementalAlterConfigs(context, resources)))[0]!.errorMessage).toBeNull();
+    expect(
+      this.world.wait(this.store!.change((context) => planIncrementalAlterConfigs(context, resources)))[0]!
+        .errorMessage,
+    ).toBeNull();
   }
 
   removeFolders(start: string): void {
-    for (const name of this.disk.list("/data").filter((each) => each.startsWith(start))) this.disk.removeTree(`/data/${name}`);
+    for (const name of this.disk.list("/data").filter((each) => each.startsWith(start)))
+      this.disk.removeTree(`/data/${name}`);
   }
 
   /** From the log start, as far as it is served. */
@@ -85,10 +95,15 @@ export class TieredNode extends SimulatedNode {
     const [client, values, { log }] = [this.world.connect(this.name), [] as string[], this.partition];
     for (let [next, empty] = [log.logStartOffset, 0]; next < log.logEndOffset && empty < 20; empty++) {
       const topics = [{ topic: "t", partitions: [{ partition: 0, fetchOffset: next, partitionMaxBytes: 10_000 }] }];
-      const call = client.call({ request: fetchRequest, response: fetchResponse }, { maxWaitMs: 500, minBytes: 1, topics }, 12);
+      const call = client.call(
+        { request: fetchRequest, response: fetchResponse },
+        { maxWaitMs: 500, minBytes: 1, topics },
+        12,
+      );
       const records = this.world.wait(call).responses[0]!.partitions[0]!.records!;
       for (const span of batchesIn(records, 0, records.length)) {
-        for (const { value } of recordsOfBatch(records, span, next, new SimulatedCodecs())) values.push(Buffer.from(value!).toString());
+        for (const { value } of recordsOfBatch(records, span, next, new SimulatedCodecs()))
+          values.push(Buffer.from(value!).toString());
         [next, empty] = [nextOffsetOf(records, span.start), 0];
       }
     }

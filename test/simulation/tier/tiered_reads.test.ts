@@ -15,7 +15,8 @@ test("old records leave every replica's disk, and are read from any offset and a
   const harness = offloaded(1);
   const { localStartOffset } = harness.log;
   expect(localStartOffset).toBeGreaterThan(40);
-  for (const from of [0, 1, 8, 9, 17, localStartOffset - 1]) expect(harness.read(from)).toEqual(harness.written.slice(from));
+  for (const from of [0, 1, 8, 9, 17, localStartOffset - 1])
+    expect(harness.read(from)).toEqual(harness.written.slice(from));
   expect(harness.read(0, { at: 2 })).toEqual(harness.written);
   const marks = [-2, -4, -5, -6].map((mark) => harness.offsetAt(mark).offset);
   expect(marks).toEqual([0, localStartOffset, harness.log.activeBaseOffset - 1, harness.log.activeBaseOffset]);
@@ -49,8 +50,11 @@ test("while the cache's disk is full consumers wait, and the log directory stays
   const harness = offloaded(40);
   const { disk } = harness.node(harness.leader);
   disk.plan = ({ kind, path }) => (kind === "write" && path.includes(REMOTE_INDEX_DIRECTORY) ? "ENOSPC" : "go");
-  for (let round = 0; round < 30; round++) expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
-  expect(harness.problemsAt()).toContainEqual(expect.objectContaining({ kind: "remote_read_failed", reason: expect.stringContaining("ENOSPC") }));
+  for (let round = 0; round < 30; round++)
+    expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
+  expect(harness.problemsAt()).toContainEqual(
+    expect.objectContaining({ kind: "remote_read_failed", reason: expect.stringContaining("ENOSPC") }),
+  );
   disk.plan = null;
   expect(harness.read()).toEqual(harness.written);
   expect(disk.fault).toBeNull();
@@ -61,9 +65,14 @@ test("a search by time finds remote records, and the largest timestamp", () => {
   const timeOf = (at: number) => NOW - 1000 + (at === 13 ? 900 : 2 * at);
   for (let at = 0; at < 60; at++) harness.produce("t", { value: new Uint8Array(40), timestamp: timeOf(at) as never });
   harness.untilOffloaded();
-  const found = [0, timeOf(5), timeOf(11) + 1, timeOf(13), timeOf(13) + 1, -3].map((time) => harness.offsetAt(time).offset);
+  const found = [0, timeOf(5), timeOf(11) + 1, timeOf(13), timeOf(13) + 1, -3].map(
+    (time) => harness.offsetAt(time).offset,
+  );
   expect(found).toEqual([0, 5, 12, 13, -1, 13]);
-  harness.node(1).store!.partitions.find("t", 0)!.deleteRecordsBefore(15 as never);
+  harness
+    .node(1)
+    .store!.partitions.find("t", 0)!
+    .deleteRecordsBefore(15 as never);
   expect([0, timeOf(33), timeOf(59), -3].map((time) => harness.offsetAt(time).offset)).toEqual([15, 33, 59, 59]);
 });
 
@@ -92,7 +101,8 @@ test("while the store is away producers go on, nothing local is deleted, and con
   const { localStartOffset } = harness.log;
   harness.bucket.onStep = () => "fail";
   harness.write(40);
-  for (let round = 0; round < 30; round++) expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
+  for (let round = 0; round < 30; round++)
+    expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
   expect(harness.offsetAt(0).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
   expect(harness.log.localStartOffset).toBeLessThanOrEqual(harness.log.tiering.copiedUpTo);
   expect(harness.log.tiering.copiedUpTo).toBeLessThan(localStartOffset + 20);
@@ -110,7 +120,8 @@ test("while the store is away producers go on, nothing local is deleted, and con
 });
 
 const flipped = (at: number) => (bytes: Uint8Array) => bytes.map((byte, index) => (index === at ? byte ^ 0x10 : byte));
-const edited = (from: string, to: string) => (bytes: Uint8Array) => Buffer.from(Buffer.from(bytes).toString().replace(from, to));
+const edited = (from: string, to: string) => (bytes: Uint8Array) =>
+  Buffer.from(Buffer.from(bytes).toString().replace(from, to));
 
 test.each([
   ["a record", ".log", flipped(90), "is damaged"],
@@ -125,8 +136,12 @@ test.each([
   const harness = offloaded(7);
   const [key, bytes] = [...harness.bucket.objects].find(([each]) => each.endsWith(suffix))!;
   harness.bucket.objects.set(key, change(bytes));
-  for (let round = 0; round < 5; round++) expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
-  expect(harness.problemsAt()[0]).toMatchObject({ kind: "remote_read_failed", reason: expect.stringContaining(reason) });
+  for (let round = 0; round < 5; round++)
+    expect(harness.fetch(0)).toMatchObject({ errorCode: 0, records: { length: 0 } });
+  expect(harness.problemsAt()[0]).toMatchObject({
+    kind: "remote_read_failed",
+    reason: expect.stringContaining(reason),
+  });
   expect(harness.read(20)).toEqual(harness.written.slice(20));
   harness.bucket.objects.set(key, bytes);
   expect(harness.read()).toEqual(harness.written);

@@ -58,16 +58,27 @@ export class ZooActor {
     while (!this.isOver) {
       const client = await this.#connect();
       if (client === null) await this.#pause(50);
-      else await this.#use(client).catch(({ message }: Error) => this.#findings.require(message === "connection lost", message));
+      else
+        await this.#use(client).catch(({ message }: Error) =>
+          this.#findings.require(message === "connection lost", message),
+        );
     }
   }
 
   async #connect(): Promise<ZooClient | null> {
     const net = this.#world.network.host(this.name);
-    const server = this.server = SERVERS[this.#random.below(SERVERS.length)]!;
+    const server = (this.server = SERVERS[this.#random.below(SERVERS.length)]!);
     const dialer: Dialer = { connect: (_, port, events) => net.connect(server, port, events) };
-    const options = { dialer, timeoutMs: TIMEOUT_MS, lastZxid: this.#lastZxid, ...this.#session && { session: this.#session } };
-    const client = await Promise.race([ZooClient.connect(CLIENT_PORT, options).catch(() => null), this.#pause(TIMEOUT_MS / 3)]);
+    const options = {
+      dialer,
+      timeoutMs: TIMEOUT_MS,
+      lastZxid: this.#lastZxid,
+      ...(this.#session && { session: this.#session }),
+    };
+    const client = await Promise.race([
+      ZooClient.connect(CLIENT_PORT, options).catch(() => null),
+      this.#pause(TIMEOUT_MS / 3),
+    ]);
     if (client == null) return null;
     const hasExpired = client.session.timeoutMs === 0;
     this.#session = hasExpired ? undefined : client.session;
@@ -82,13 +93,14 @@ export class ZooActor {
       this.#release();
       client.drop();
     };
-    let cancelWait = time.after(TIMEOUT_MS * 2 / 3, leave);
+    let cancelWait = time.after((TIMEOUT_MS * 2) / 3, leave);
     let cancelPing = () => {};
-    const pingLater = () => (cancelPing = time.after(TIMEOUT_MS / 3, () => (client.call(Op.PING).catch(() => {}), pingLater())));
+    const pingLater = () =>
+      (cancelPing = time.after(TIMEOUT_MS / 3, () => (client.call(Op.PING).catch(() => {}), pingLater())));
     pingLater();
     client.onFrame = () => {
       cancelWait();
-      cancelWait = time.after(TIMEOUT_MS * 2 / 3, leave);
+      cancelWait = time.after((TIMEOUT_MS * 2) / 3, leave);
     };
     try {
       await this.#checked(client.create("/register"));
@@ -96,7 +108,13 @@ export class ZooActor {
       if (owned.length > 0) await this.#unlock(client);
       while (!this.isOver) {
         const step = this.#random.below(4);
-        await (step === 0 ? this.#write(client) : step === 1 ? this.#read(client) : step === 2 ? this.#watch(client) : this.#lock(client));
+        await (step === 0
+          ? this.#write(client)
+          : step === 1
+            ? this.#read(client)
+            : step === 2
+              ? this.#watch(client)
+              : this.#lock(client));
         await this.#pause(this.#random.below(150));
       }
     } finally {
@@ -112,7 +130,10 @@ export class ZooActor {
     const values = Array.from({ length: 1 + this.#random.below(3) }, () => `${this.name} ${this.#count++}`);
     const replies = await Promise.all(values.map((value) => this.#checked(client.set("/register", value))));
     const versions = replies.map(versionOf);
-    findings.require(versions.every((version, at) => version > (versions[at - 1] ?? floor)), "a write is ordered before an earlier one");
+    findings.require(
+      versions.every((version, at) => version > (versions[at - 1] ?? floor)),
+      "a write is ordered before an earlier one",
+    );
     versions.forEach((version, at) => findings.saw(version, values[at]!));
     findings.version = Math.max(findings.version, ...versions);
     findings.writes++;
@@ -129,7 +150,10 @@ export class ZooActor {
     const first = await this.#get(client, true);
     await this.#pause(this.#random.below(300));
     const second = await this.#get(client, false);
-    this.#findings.require((second.version > first.version) === (second.eventCount > first.eventCount), "an event is not before its change");
+    this.#findings.require(
+      second.version > first.version === second.eventCount > first.eventCount,
+      "an event is not before its change",
+    );
   }
 
   async #get(client: ZooClient, watches: boolean) {
@@ -143,7 +167,10 @@ export class ZooActor {
   async #lock(client: ZooClient): Promise<void> {
     const findings = this.#findings;
     if ((await this.#checked(client.create("/lock", this.name, EPHEMERAL))).error !== ZkError.OK) return;
-    findings.require(findings.holder === null, `${this.name} and ${findings.holder} hold the lock at ${this.#world.time.nowMs}`);
+    findings.require(
+      findings.holder === null,
+      `${this.name} and ${findings.holder} hold the lock at ${this.#world.time.nowMs}`,
+    );
     findings.holder = this.name;
     findings.locks++;
     await Promise.race([this.#pause(this.#random.below(15_000)), client.closed]);

@@ -19,11 +19,16 @@ class ZooMachine extends Machine {
     const { at, isAlive, parts } = this.begin();
     const [{ disk }, net] = [this, at(this.name)];
     const settings = new Map([
-      ["dataDir", DATA_DIR], ["clientPort", String(CLIENT_PORT)], ["tickTime", "2000"],
+      ["dataDir", DATA_DIR],
+      ["clientPort", String(CLIENT_PORT)],
+      ["tickTime", "2000"],
       ...SERVERS.map((name, index) => [`server.${index + 1}`, `${name}:2888:3888`] as const),
     ]);
     const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
-    const node = await startNode(platform, { zookeeper: readZooConfig(settings, () => String(this.id)), logger: parts.logger });
+    const node = await startNode(platform, {
+      zookeeper: readZooConfig(settings, () => String(this.id)),
+      logger: parts.logger,
+    });
     this.node = node;
     void node.ended.then((end) => assert(!isAlive(), `${this.name} has failed: ${Bun.inspect(end)}`));
   }
@@ -45,14 +50,18 @@ export function zooStory(seed: number): Findings {
       world.wait(machine.start());
     }
   };
-  const part = (one: string, others: readonly string[]) => others.forEach((other) => (network.cut(one, other), network.cut(other, one)));
+  const part = (one: string, others: readonly string[]) =>
+    others.forEach((other) => (network.cut(one, other), network.cut(other, one)));
   startAll();
   const actors = Array.from({ length: CLIENTS }, (_, at) => new ZooActor(world, `client${at}`, findings));
   const working = Promise.all(actors.map((actor) => actor.work()));
   // Its server loses the others, and then it does not even hear that its connection is closed.
   const strandHolder = () => {
     const holder = actors.find(({ name }) => name === findings.holder) ?? actors[0]!;
-    part(holder.server, SERVERS.filter((name) => name !== holder.server));
+    part(
+      holder.server,
+      SERVERS.filter((name) => name !== holder.server),
+    );
     time.advance(chance.below(4_000));
     part(holder.name, SERVERS);
   };
@@ -60,19 +69,20 @@ export function zooStory(seed: number): Findings {
     const machine = chance.one(machines);
     const [others, ms] = [SERVERS.filter((name) => name !== machine.name), 100 + chance.below(8_000)];
     if (chance.is(0.25)) strandHolder();
-    else chance.one([
-      () => machine.kill(),
-      () => machine.powerOff(chance),
-      () => machines.forEach((each) => each.powerOff(chance)),
-      () => world.wait(machine.stop()),
-      () => machine.freeze(ms),
-      () => machine.stallDisk(ms, chance.one(["syncs", "everything"] as const)),
-      () => machine.jumpClock(chance.below(2_000_000) - 1_000_000),
-      () => network.cut(machine.name, chance.one(others)),
-      () => network.resetConnections(machine.name, chance.one(others)),
-      () => network.holdConnections(machine.name, chance.one(others), ms),
-      () => part(machine.name, others),
-    ])();
+    else
+      chance.one([
+        () => machine.kill(),
+        () => machine.powerOff(chance),
+        () => machines.forEach((each) => each.powerOff(chance)),
+        () => world.wait(machine.stop()),
+        () => machine.freeze(ms),
+        () => machine.stallDisk(ms, chance.one(["syncs", "everything"] as const)),
+        () => machine.jumpClock(chance.below(2_000_000) - 1_000_000),
+        () => network.cut(machine.name, chance.one(others)),
+        () => network.resetConnections(machine.name, chance.one(others)),
+        () => network.holdConnections(machine.name, chance.one(others), ms),
+        () => part(machine.name, others),
+      ])();
     time.advance(ms);
     network.mendAll();
     startAll();
@@ -85,8 +95,14 @@ export function zooStory(seed: number): Findings {
   for (const actor of actors) actor.isOver = true;
   world.wait(working);
   time.advance(30_000);
-  const [first, ...others] = machines.map(({ node }) => [node!.znodes!.service!.state.sessions, [...node!.znodes!.service!.state.tree.frozen()]]);
-  findings.require(others.every((other) => Bun.deepEquals(other, first)), "the servers' trees differ");
+  const [first, ...others] = machines.map(({ node }) => [
+    node!.znodes!.service!.state.sessions,
+    [...node!.znodes!.service!.state.tree.frozen()],
+  ]);
+  findings.require(
+    others.every((other) => Bun.deepEquals(other, first)),
+    "the servers' trees differ",
+  );
   findings.require(machines[0]!.node!.znodes!.service!.state.sessions.size === 0, "a session outlives its client");
   const errors = machines.flatMap((machine) => machine.checkErrors(`${DATA_DIR}/millrace`));
   findings.require(errors.length === 0, `millrace check reports: ${errors.join("\n")}`);

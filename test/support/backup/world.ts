@@ -45,7 +45,10 @@ export async function command(name: keyof typeof COMMANDS, ...args: (string | nu
 }
 
 export function refusal(promise: Promise<unknown>): Promise<string> {
-  return promise.then(() => "no refusal", (error: Error) => error.message);
+  return promise.then(
+    () => "no refusal",
+    (error: Error) => error.message,
+  );
 }
 
 export type Node = Awaited<ReturnType<typeof startNode>>;
@@ -54,24 +57,40 @@ export async function startNode(dirs: string | string[], topics: TestTopics = {}
   const machine = systemMachine(undefined);
   const [first, ...others] = [dirs].flat().map((dir) => ({ dir, disk: scratchDisk(() => endOfTick(machine.clock)) }));
   const config = configOf(first!, {
-    "listeners": "PLAINTEXT://127.0.0.1:0", "log.retention.ms": -1, "offsets.topic.num.partitions": 2,
-    "transaction.state.log.num.partitions": 2, "share.coordinator.state.topic.num.partitions": 1, ...properties,
+    listeners: "PLAINTEXT://127.0.0.1:0",
+    "log.retention.ms": -1,
+    "offsets.topic.num.partitions": 2,
+    "transaction.state.log.num.partitions": 2,
+    "share.coordinator.state.topic.num.partitions": 1,
+    ...properties,
   });
   const store = await openAlone({ ...machine, ...first!, others, config });
   const broker = Broker.start(store, { ...machine, net: new SystemNet(loadNative()) });
   const create = (wanted: TestTopics) => store.createTopics(wantedTopics(wanted, 1), { validateOnly: false });
   await create(topics);
   const partition = (topic: string, index = 0) => store.partitions.find(topic, index)!;
-  const records = (topic: string) => store.image.topic(topic)!.partitions.flatMap((_, index) =>
-    [...recordsIn(partition(topic, index), machine.codecs, { isolation: "committed", encoding: "utf8" })]);
+  const records = (topic: string) =>
+    store.image
+      .topic(topic)!
+      .partitions.flatMap((_, index) => [
+        ...recordsIn(partition(topic, index), machine.codecs, { isolation: "committed", encoding: "utf8" }),
+      ]);
   const { port } = broker.addresses[0]!;
   return {
-    store, create, partition, records, port,
+    store,
+    create,
+    partition,
+    records,
+    port,
     dir: first!.dir,
     brokers: [`127.0.0.1:${port}`],
     values: (topic: string) => records(topic).map(({ value }) => value),
     async append(topic: string, values: readonly string[], key: string | null = null) {
-      const batch = values.map((value) => ({ key: key === null ? null : Buffer.from(key), value: Buffer.from(value), timestamp: Date.now() }));
+      const batch = values.map((value) => ({
+        key: key === null ? null : Buffer.from(key),
+        value: Buffer.from(value),
+        timestamp: Date.now(),
+      }));
       const result = partition(topic).append([batchOf(batch)], "client");
       if (!result.ok) throw new Error(result.message);
       await result.settled;

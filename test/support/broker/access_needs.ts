@@ -15,8 +15,16 @@ export interface Need {
 
 const TYPES = { topic: 2, group: 3, cluster: 4, id: 5 } as const;
 const OPERATIONS = {
-  READ: 3, WRITE: 4, CREATE: 5, DELETE: 6, ALTER: 7, DESCRIBE: 8, CLUSTER_ACTION: 9, DESCRIBE_CONFIGS: 10,
-  ALTER_CONFIGS: 11, IDEMPOTENT_WRITE: 12,
+  READ: 3,
+  WRITE: 4,
+  CREATE: 5,
+  DELETE: 6,
+  ALTER: 7,
+  DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
+  DESCRIBE_CONFIGS: 10,
+  ALTER_CONFIGS: 11,
+  IDEMPOTENT_WRITE: 12,
 } as const;
 const CODES = {
   topic: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
@@ -60,7 +68,7 @@ export const NEEDS: Readonly<Record<string, readonly Need[] | ((version: number)
   DeleteRecords: [topic("DELETE")],
   InitProducerId: [either(CODES.cluster, ["cluster", "IDEMPOTENT_WRITE"], ["topic", "WRITE"])],
   OffsetForLeaderEpoch: [either(CODES.topic, ["cluster", "CLUSTER_ACTION"], ["topic", "DESCRIBE"])],
-  AddPartitionsToTxn: (version) => version < 4 ? [id("WRITE"), topic("WRITE")] : [cluster("CLUSTER_ACTION")],
+  AddPartitionsToTxn: (version) => (version < 4 ? [id("WRITE"), topic("WRITE")] : [cluster("CLUSTER_ACTION")]),
   AddOffsetsToTxn: [id("WRITE"), group("READ")],
   EndTxn: [id("WRITE")],
   WriteTxnMarkers: [either(CODES.cluster, ["cluster", "ALTER"], ["cluster", "CLUSTER_ACTION"])],
@@ -71,7 +79,7 @@ export const NEEDS: Readonly<Record<string, readonly Need[] | ((version: number)
   DescribeConfigs: [topic("DESCRIBE_CONFIGS"), cluster("DESCRIBE_CONFIGS")],
   AlterConfigs: [topic("ALTER_CONFIGS")],
   AlterReplicaLogDirs: [cluster("ALTER")],
-  DescribeLogDirs: (version) => version < 3 ? [either(null, ["cluster", "DESCRIBE"])] : [cluster("DESCRIBE")],
+  DescribeLogDirs: (version) => (version < 3 ? [either(null, ["cluster", "DESCRIBE"])] : [cluster("DESCRIBE")]),
   SaslAuthenticate: [],
   CreatePartitions: [topic("ALTER")],
   CreateDelegationToken: [],

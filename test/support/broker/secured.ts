@@ -11,7 +11,7 @@ export const USERS = `org.apache.kafka.common.security.plain.PlainLoginModule re
   username="node" password="n" user_node="n" user_alice="wonder land" user_bob='b"ob';`;
 
 export const SECURED = {
-  "listeners": "OPEN://127.0.0.1:0,TLS://127.0.0.1:0,LOGIN://127.0.0.1:0,BOTH://127.0.0.1:0",
+  listeners: "OPEN://127.0.0.1:0,TLS://127.0.0.1:0,LOGIN://127.0.0.1:0,BOTH://127.0.0.1:0",
   "listener.security.protocol.map": "OPEN:PLAINTEXT,TLS:SSL,LOGIN:SASL_PLAINTEXT,BOTH:SASL_SSL",
   "inter.broker.listener.name": "OPEN",
   "ssl.keystore.type": "PEM",
@@ -26,10 +26,7 @@ export const SECURED = {
   "connection.failed.authentication.delay.ms": "20",
 } as const;
 
-export const TRUST = {
-  "ssl.truststore.type": "PEM",
-  "ssl.truststore.location": certificatePath("authority"),
-};
+export const TRUST = { "ssl.truststore.type": "PEM", "ssl.truststore.location": certificatePath("authority") };
 
 export function startSecured(
   properties: Readonly<Record<string, string>> = {},
@@ -61,13 +58,17 @@ export function connectAt(
   return Client.connect({ host: "127.0.0.1", port, ...security, clientId: "test", clock });
 }
 
-export function credentials(mechanism: string, user: string, password: string, isToken = false): Record<string, string> {
+export function credentials(
+  mechanism: string,
+  user: string,
+  password: string,
+  isToken = false,
+): Record<string, string> {
   const module = mechanism === "PLAIN" ? "plain.PlainLoginModule" : "scram.ScramLoginModule";
   const more = isToken ? ' tokenauth="true"' : "";
   const quoted = [user, password].map((text) => `"${text.replace(/["\\]/g, "\\$&")}"`);
   return {
     "sasl.mechanism": mechanism,
-    "sasl.jaas.config":
-      `org.apache.kafka.common.security.${module} required username=${quoted[0]} password=${quoted[1]}${more};`,
+    "sasl.jaas.config": `org.apache.kafka.common.security.${module} required username=${quoted[0]} password=${quoted[1]}${more};`,
   };
 }

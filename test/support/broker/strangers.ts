@@ -33,10 +33,13 @@ export function login(mechanism: string, ...messages: readonly string[]): Buffer
 
 function once<Kind extends Socket>(socket: Kind, event: string, act: (socket: Kind) => unknown): Promise<Socket> {
   return new Promise((resolve) => {
-    socket.on("error", () => socket.destroy()).on("close", () => resolve(socket)).once(event, () => {
-      act(socket);
-      resolve(socket);
-    });
+    socket
+      .on("error", () => socket.destroy())
+      .on("close", () => resolve(socket))
+      .once(event, () => {
+        act(socket);
+        resolve(socket);
+      });
   });
 }
 
@@ -55,7 +58,8 @@ export function sending(bytes: Uint8Array): Stranger {
 /** A ClientHello of 16,000 bytes, in a record that lacks its end. */
 const HALF_HELLO = Buffer.concat([Buffer.from([22, 3, 1, 0x3e, 0x84, 1, 0, 0x3e, 0x80]), Buffer.alloc(15_000)]);
 const FORGED = [JSON.stringify({ alg: "RS256" }), JSON.stringify({ sub: "admin" }), "x".repeat(256)]
-  .map((part) => Buffer.from(part).toString("base64url")).join(".");
+  .map((part) => Buffer.from(part).toString("base64url"))
+  .join(".");
 const QUESTIONS = Buffer.concat(Array.from({ length: 4_000 }, () => frame(18, 0)));
 
 export const STRANGERS = {

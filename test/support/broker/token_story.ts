@@ -11,11 +11,15 @@ import * as description from "../../../engine/core/wire/api/41_describe_delegati
 import { eventually } from "../node/nodes.ts";
 import { TRUST, connectAt, credentials } from "./secured.ts";
 
-export const CREATE = { request: creation.createDelegationTokenRequest, response: creation.createDelegationTokenResponse };
+export const CREATE = {
+  request: creation.createDelegationTokenRequest,
+  response: creation.createDelegationTokenResponse,
+};
 export const RENEW = { request: renewal.renewDelegationTokenRequest, response: renewal.renewDelegationTokenResponse };
 const EXPIRE = { request: expiry.expireDelegationTokenRequest, response: expiry.expireDelegationTokenResponse };
 export const DESCRIBE = {
-  request: description.describeDelegationTokenRequest, response: description.describeDelegationTokenResponse,
+  request: description.describeDelegationTokenRequest,
+  response: description.describeDelegationTokenResponse,
 };
 export const DAY_MS = 86_400_000;
 export const OWN_TOKEN = { ownerPrincipalType: "", ownerPrincipalName: "", renewers: [], maxLifetimeMs: -1 };
@@ -50,12 +54,25 @@ async function sees(client: Client, { tokenId }: Token, owners: readonly string[
   return tokens.some((token) => token.tokenId === tokenId);
 }
 
-async function allowBob(client: Client, operation: number, resourceType: number, resourceName: string): Promise<number> {
+async function allowBob(
+  client: Client,
+  operation: number,
+  resourceType: number,
+  resourceName: string,
+): Promise<number> {
   const acl = {
-    resourceType, resourceName, operation, resourcePatternType: PatternType.LITERAL, principal: "User:bob", host: "*",
+    resourceType,
+    resourceName,
+    operation,
+    resourcePatternType: PatternType.LITERAL,
+    principal: "User:bob",
+    host: "*",
     permissionType: Permission.ALLOW,
   };
-  const { results } = await client.call({ request: createAclsRequest, response: createAclsResponse }, { creations: [acl] });
+  const { results } = await client.call(
+    { request: createAclsRequest, response: createAclsResponse },
+    { creations: [acl] },
+  );
   return results[0]!.errorCode;
 }
 
@@ -77,8 +94,11 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
 
   const own = await create(alice, { maxLifetimeMs: 30 * DAY_MS });
   expect(own).toMatchObject({
-    errorCode: ErrorCode.NONE, ...user("alice"), tokenRequesterPrincipalName: "alice",
-    expiryTimestampMs: own.issueTimestampMs + DAY_MS, maxTimestampMs: own.issueTimestampMs + 7 * DAY_MS,
+    errorCode: ErrorCode.NONE,
+    ...user("alice"),
+    tokenRequesterPrincipalName: "alice",
+    expiryTimestampMs: own.issueTimestampMs + DAY_MS,
+    maxTimestampMs: own.issueTimestampMs + 7 * DAY_MS,
   });
   const ofGroup = await create(alice, { renewers: [{ principalType: "Group", principalName: "g" }] });
   expect(ofGroup.errorCode).toBe(ErrorCode.INVALID_PRINCIPAL_TYPE);
@@ -97,7 +117,13 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   await expect(elsewhere(asPassword)).rejects.toThrow("invalid credentials");
 
   // Others see it by an ACL alone, and not even a super user changes it.
-  const seen = [sees(alice, own), sees(alice, own, ["alice"]), sees(alice, own, ["bob"]), sees(alice, own, []), sees(bob, own)];
+  const seen = [
+    sees(alice, own),
+    sees(alice, own, ["alice"]),
+    sees(alice, own, ["bob"]),
+    sees(alice, own, []),
+    sees(bob, own),
+  ];
   expect(await Promise.all(seen)).toEqual([true, true, false, false, false]);
   await allowBob(admin, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, own.tokenId);
   await eventually(() => sees(bob, own), Boolean);
@@ -108,7 +134,10 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   const other = `User:${forOther.ownerPrincipalName}`;
   expect((await create(bob, forOther)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED);
   await allowBob(admin, Operation.CREATE_TOKENS, ResourceType.USER, other);
-  const ordered = await eventually(() => create(bob, forOther), ({ errorCode }) => errorCode === ErrorCode.NONE);
+  const ordered = await eventually(
+    () => create(bob, forOther),
+    ({ errorCode }) => errorCode === ErrorCode.NONE,
+  );
   expect(ordered).toMatchObject({ ...user(forOther.ownerPrincipalName), tokenRequesterPrincipalName: "bob" });
   expect((await renew(bob, ordered)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_OWNER_MISMATCH);
   const foreign = await create(admin, forOther);
@@ -119,16 +148,25 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   // A renewer moves the end, never beyond the last one.
   const short = await create(alice, { renewers: [user("bob")], maxLifetimeMs: DAY_MS / 2 });
   expect(await sees(bob, short, ["bob"])).toBe(true);
-  expect((await renew(bob, short, DAY_MS / 4)).expiryTimestampMs).toBeWithin(short.issueTimestampMs, short.maxTimestampMs);
+  expect((await renew(bob, short, DAY_MS / 4)).expiryTimestampMs).toBeWithin(
+    short.issueTimestampMs,
+    short.maxTimestampMs,
+  );
   expect((await renew(bob, short)).expiryTimestampMs).toBe(short.maxTimestampMs);
   expect((await expire(bob, short, DAY_MS)).expiryTimestampMs).toBe(short.maxTimestampMs);
   const over = await create(alice, { maxLifetimeMs: 1 });
-  await eventually(() => renew(alice, over), ({ errorCode }) => errorCode === ErrorCode.DELEGATION_TOKEN_EXPIRED);
+  await eventually(
+    () => renew(alice, over),
+    ({ errorCode }) => errorCode === ErrorCode.DELEGATION_TOKEN_EXPIRED,
+  );
   expect((await expire(alice, over, DAY_MS)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_EXPIRED);
   expect((await expire(alice, over)).errorCode).toBe(ErrorCode.NONE);
 
   expect((await expire(alice, own)).expiryTimestampMs).toBeWithin(own.issueTimestampMs, own.expiryTimestampMs);
   await eventually(() => elsewhere(withToken(own)).then((client) => client.close(), String), Boolean);
-  await eventually(() => expire(alice, own), (response) => !isFound(response));
+  await eventually(
+    () => expire(alice, own),
+    (response) => !isFound(response),
+  );
   for (const client of [admin, alice, bob, worker, deputy]) client.close();
 }

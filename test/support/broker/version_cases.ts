@@ -30,10 +30,13 @@ export interface VersionWorld {
 export async function startVersionWorld(properties: Readonly<Record<string, string>> = {}): Promise<VersionWorld> {
   const running = await startTestBroker({ properties: { "group.initial.rebalance.delay.ms": "0", ...properties } });
   const options = { replicationFactor: 1, assignments: [], configs: [] };
-  const [created] = await running.store.createTopics([
-    { name: TOPIC, numPartitions: 2, ...options },
-    { name: "grown", numPartitions: 1, ...options },
-  ], { validateOnly: false });
+  const [created] = await running.store.createTopics(
+    [
+      { name: TOPIC, numPartitions: 2, ...options },
+      { name: "grown", numPartitions: 1, ...options },
+    ],
+    { validateOnly: false },
+  );
   const { topicId } = created!;
   await running.broker.groups.ensureTopic();
   await running.broker.transactions.ensureTopic();
@@ -43,10 +46,7 @@ export async function startVersionWorld(properties: Readonly<Record<string, stri
 
 /** Asks in one version; the client refuses an answer that does not decode. */
 export function ask(client: Client, api: Api, version: number, request: Value): Promise<Value> {
-  const call = {
-    request: api.request as Message<Fields>,
-    response: api.response as Message<Fields>,
-  };
+  const call = { request: api.request as Message<Fields>, response: api.response as Message<Fields> };
   return client.call(call, request as never, version) as Promise<Value>;
 }
 
@@ -60,8 +60,8 @@ export function servedVersions(): [name: string, version: number, api: Api][] {
 }
 
 /** By version, because fields that a version cannot express are refused by the encoder. */
-const since = (version: number, first: number, value: Value): Value => version >= first ? value : {};
-const upTo = (version: number, last: number, value: Value): Value => version <= last ? value : {};
+const since = (version: number, first: number, value: Value): Value => (version >= first ? value : {});
+const upTo = (version: number, last: number, value: Value): Value => (version <= last ? value : {});
 
 export interface VersionCase {
   readonly request: (version: number) => Value;
@@ -87,10 +87,12 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
       request: (version) => ({
         acks: -1,
         timeoutMs: 120_000,
-        topicData: [{
-          ...(version >= 13 ? { topicId } : { name: TOPIC }),
-          partitionData: [{ index: 0, records: batchOf([`v${version}`]) }],
-        }],
+        topicData: [
+          {
+            ...(version >= 13 ? { topicId } : { name: TOPIC }),
+            partitionData: [{ index: 0, records: batchOf([`v${version}`]) }],
+          },
+        ],
       }),
       check(response) {
         expect(path(response, "responses", 0, "partitionResponses", 0)).toMatchObject({
@@ -105,19 +107,24 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
       request: (version) => ({
         maxWaitMs: 0,
         minBytes: 1,
-        topics: [{
-          ...(version >= 13 ? { topicId } : { topic: TOPIC }),
-          partitions: [
-            { partition: 0, fetchOffset: 0, partitionMaxBytes: 100_000 },
-            { partition: 1, fetchOffset: 0, partitionMaxBytes: 100_000 },
-            { partition: 7, fetchOffset: 0, partitionMaxBytes: 100_000 },
-          ],
-        }],
+        topics: [
+          {
+            ...(version >= 13 ? { topicId } : { topic: TOPIC }),
+            partitions: [
+              { partition: 0, fetchOffset: 0, partitionMaxBytes: 100_000 },
+              { partition: 1, fetchOffset: 0, partitionMaxBytes: 100_000 },
+              { partition: 7, fetchOffset: 0, partitionMaxBytes: 100_000 },
+            ],
+          },
+        ],
       }),
       check(response) {
         const partitions = path(response, "responses", 0, "partitions") as Value[];
-        expect(partitions.map(({ errorCode }) => errorCode))
-          .toEqual([NO_ERROR, NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
+        expect(partitions.map(({ errorCode }) => errorCode)).toEqual([
+          NO_ERROR,
+          NO_ERROR,
+          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        ]);
         expect((partitions[0]!["records"] as Uint8Array).length).toBeGreaterThan(61);
         expect((partitions[1]!["records"] as Uint8Array).length).toBe(0);
       },
@@ -125,14 +132,16 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     ListOffsets: {
       request: (version) => ({
         replicaId: -1,
-        topics: [{
-          name: TOPIC,
-          partitions: [
-            { partitionIndex: 0, timestamp: -1 },
-            { partitionIndex: 1, timestamp: -2 },
-            { partitionIndex: 3, timestamp: -1 },
-          ],
-        }],
+        topics: [
+          {
+            name: TOPIC,
+            partitions: [
+              { partitionIndex: 0, timestamp: -1 },
+              { partitionIndex: 1, timestamp: -2 },
+              { partitionIndex: 3, timestamp: -1 },
+            ],
+          },
+        ],
         ...since(version, 10, { timeoutMs: 120_000 }),
       }),
       check(response) {
@@ -164,8 +173,11 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
       check(response) {
         expect(response["errorCode"]).toBe(NO_ERROR);
         const keys = response["apiKeys"] as Value[];
-        expect(keys.map(({ apiKey }) => apiKey as number).sort((a, b) => a - b))
-          .toEqual(SERVED_APIS.filter(({ isAdvertised }) => isAdvertised !== false).map(({ api }) => api.key).sort((a, b) => a - b));
+        expect(keys.map(({ apiKey }) => apiKey as number).sort((a, b) => a - b)).toEqual(
+          SERVED_APIS.filter(({ isAdvertised }) => isAdvertised !== false)
+            .map(({ api }) => api.key)
+            .sort((a, b) => a - b),
+        );
         expect(keys.find(({ apiKey }) => apiKey === 0)).toMatchObject({ minVersion: 0, maxVersion: 13 });
         expect(keys.find(({ apiKey }) => apiKey === 22)).toMatchObject({ minVersion: 0, maxVersion: 5 });
       },
@@ -183,15 +195,18 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
           errorCode: NO_ERROR,
           ...since(version, 5, { numPartitions: 3, replicationFactor: 1 }),
         });
-        expect(topics.find(({ name }) => name === TOPIC)).toMatchObject({
-          errorCode: ErrorCode.TOPIC_ALREADY_EXISTS,
-        });
+        expect(topics.find(({ name }) => name === TOPIC)).toMatchObject({ errorCode: ErrorCode.TOPIC_ALREADY_EXISTS });
       },
     },
     DeleteTopics: {
       request: (version) => ({
         ...upTo(version, 5, { topicNames: [`made-${version + 1}`, "absent"] }),
-        ...since(version, 6, { topics: [{ name: `made-${version + 1}`, topicId: ZERO_UUID }, { name: "absent", topicId: ZERO_UUID }] }),
+        ...since(version, 6, {
+          topics: [
+            { name: `made-${version + 1}`, topicId: ZERO_UUID },
+            { name: "absent", topicId: ZERO_UUID },
+          ],
+        }),
         timeoutMs: 120_000,
       }),
       check(response, version) {
@@ -204,7 +219,15 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     DeleteRecords: {
       request: () => ({
-        topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, offset: 1 }, { partitionIndex: 1, offset: 9999 }] }],
+        topics: [
+          {
+            name: TOPIC,
+            partitions: [
+              { partitionIndex: 0, offset: 1 },
+              { partitionIndex: 1, offset: 9999 },
+            ],
+          },
+        ],
         timeoutMs: 120_000,
       }),
       check(response) {
@@ -223,13 +246,15 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     OffsetForLeaderEpoch: {
       request: () => ({
-        topics: [{
-          topic: TOPIC,
-          partitions: [
-            { partition: 0, leaderEpoch: 0 },
-            { partition: 1, leaderEpoch: 0, currentLeaderEpoch: 99 },
-          ],
-        }],
+        topics: [
+          {
+            topic: TOPIC,
+            partitions: [
+              { partition: 0, leaderEpoch: 0 },
+              { partition: 1, leaderEpoch: 0, currentLeaderEpoch: 99 },
+            ],
+          },
+        ],
       }),
       check(response) {
         expect(path(response, "topics", 0, "partitions")).toMatchObject([
@@ -240,25 +265,35 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     DescribeAcls: {
       request: () => ({
-        resourceTypeFilter: 1, resourceNameFilter: null, principalFilter: null, hostFilter: null,
-        operation: 1, permissionType: 1,
+        resourceTypeFilter: 1,
+        resourceNameFilter: null,
+        principalFilter: null,
+        hostFilter: null,
+        operation: 1,
+        permissionType: 1,
       }),
       check: (response) => expect(response["errorCode"]).toBe(ErrorCode.SECURITY_DISABLED),
     },
     CreateAcls: {
       request: () => ({
-        creations: [{
-          resourceType: 2, resourceName: "x", principal: "User:x", host: "*", operation: 3, permissionType: 3,
-        }],
+        creations: [
+          { resourceType: 2, resourceName: "x", principal: "User:x", host: "*", operation: 3, permissionType: 3 },
+        ],
       }),
       check: (response) => expect(path(response, "results", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
     },
     DeleteAcls: {
       request: () => ({
-        filters: [{
-          resourceTypeFilter: 1, resourceNameFilter: null, principalFilter: null, hostFilter: null,
-          operation: 1, permissionType: 1,
-        }],
+        filters: [
+          {
+            resourceTypeFilter: 1,
+            resourceNameFilter: null,
+            principalFilter: null,
+            hostFilter: null,
+            operation: 1,
+            permissionType: 1,
+          },
+        ],
       }),
       check: (response) => expect(path(response, "filterResults", 0, "errorCode")).toBe(ErrorCode.SECURITY_DISABLED),
     },
@@ -274,8 +309,11 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
       }),
       check(response, version) {
         const results = response["results"] as Value[];
-        expect(results.map(({ errorCode }) => errorCode))
-          .toEqual([NO_ERROR, NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
+        expect(results.map(({ errorCode }) => errorCode)).toEqual([
+          NO_ERROR,
+          NO_ERROR,
+          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        ]);
         const retention = path(results, 0, "configs", 0) as Value;
         expect(retention).toMatchObject({ name: "retention.ms", value: "604800000", isSensitive: false });
         if (version >= 3) expect((retention["documentation"] as string).length).toBeGreaterThan(10);
@@ -293,20 +331,25 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     },
     IncrementalAlterConfigs: {
       request: () => ({
-        resources: [{
-          resourceType: 2,
-          resourceName: TOPIC,
-          configs: [{ name: "max.message.bytes", configOperation: 0, value: "3000000" }],
-        }, {
-          resourceType: 2,
-          resourceName: "absent",
-          configs: [{ name: "max.message.bytes", configOperation: 0, value: "3000000" }],
-        }],
+        resources: [
+          {
+            resourceType: 2,
+            resourceName: TOPIC,
+            configs: [{ name: "max.message.bytes", configOperation: 0, value: "3000000" }],
+          },
+          {
+            resourceType: 2,
+            resourceName: "absent",
+            configs: [{ name: "max.message.bytes", configOperation: 0, value: "3000000" }],
+          },
+        ],
         validateOnly: false,
       }),
       check(response) {
-        expect((response["responses"] as Value[]).map(({ errorCode }) => errorCode).sort())
-          .toEqual([NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
+        expect((response["responses"] as Value[]).map(({ errorCode }) => errorCode).sort()).toEqual([
+          NO_ERROR,
+          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        ]);
       },
     },
     DescribeLogDirs: {
@@ -348,8 +391,10 @@ export function versionCases(running: TestBroker, topicId: Uuid): Record<string,
     DescribeProducers: {
       request: () => ({ topics: [{ name: TOPIC, partitionIndexes: [0, 5] }] }),
       check(response) {
-        expect((path(response, "topics", 0, "partitions") as Value[]).map(({ errorCode }) => errorCode))
-          .toEqual([NO_ERROR, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]);
+        expect((path(response, "topics", 0, "partitions") as Value[]).map(({ errorCode }) => errorCode)).toEqual([
+          NO_ERROR,
+          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        ]);
       },
     },
     DescribeTopicPartitions: {

@@ -27,7 +27,10 @@ function some(chance: Chance, from: readonly number[]): number[] {
 }
 
 function shuffled(chance: Chance, from: readonly number[]): number[] {
-  return from.map((id) => ({ id, at: chance.next() })).sort((one, other) => one.at - other.at).map(({ id }) => id);
+  return from
+    .map((id) => ({ id, at: chance.next() }))
+    .sort((one, other) => one.at - other.at)
+    .map(({ id }) => id);
 }
 
 /** A partition as decisions could have left it. */
@@ -36,7 +39,10 @@ function randomPartition(chance: Chance, hasElr: boolean): PartitionImage {
   const isReassigned = replicas.length > 1 && chance.is(0.3);
   const addingReplicas = isReassigned ? some(chance, replicas).slice(0, replicas.length - 1) : [];
   const removingReplicas = isReassigned
-    ? some(chance, replicas.filter((id) => !addingReplicas.includes(id))).slice(0, replicas.length - 1)
+    ? some(
+        chance,
+        replicas.filter((id) => !addingReplicas.includes(id)),
+      ).slice(0, replicas.length - 1)
     : [];
   const isr = some(chance, replicas);
   if (isr.length === 0 && !hasElr) isr.push(replicas[0]!);
@@ -80,12 +86,5 @@ export function randomCase(chance: Chance): RandomCase {
 }
 
 export function rulesOf({ alive, election, hasElr, minIsr }: RandomCase): PartitionRules {
-  return {
-    canLead: (id) => alive.includes(id),
-    minIsr,
-    hasElr,
-    election,
-    epochRisesOnShrink: false,
-    directoryOf,
-  };
+  return { canLead: (id) => alive.includes(id), minIsr, hasElr, election, epochRisesOnShrink: false, directoryOf };
 }

@@ -63,7 +63,7 @@ export async function runPage(path: string, folder: string): Promise<ReadonlyMap
   let port = "";
   for (const { text, isAfterStop } of blocksOf(readPage(path), "sh")) {
     if (isAfterStop && broker !== null) {
-      if (await broker.stop() !== 0) throw new Error(`the broker did not stop cleanly:\n${broker.output}`);
+      if ((await broker.stop()) !== 0) throw new Error(`the broker did not stop cleanly:\n${broker.output}`);
       broker = null;
     }
     if (text.startsWith("npm start")) {
@@ -80,7 +80,9 @@ export async function runPage(path: string, folder: string): Promise<ReadonlyMap
     }
     const result = await run([...SHELL, onPort(text, port)], { cwd: folder, env });
     if (result.code !== 0 || result.stderr.includes("millrace:")) {
-      throw new Error(`${path}: exit code ${result.code}\n${text}\n${result.stdout}\n${result.stderr}\n${broker?.output}`);
+      throw new Error(
+        `${path}: exit code ${result.code}\n${text}\n${result.stdout}\n${result.stderr}\n${broker?.output}`,
+      );
     }
     outputs.set(text.trim().split("\n").at(-1)!, result.stdout);
   }

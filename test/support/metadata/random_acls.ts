@@ -40,29 +40,50 @@ const IMPLIED: Readonly<Record<number, readonly number[]>> = { 8: [8, 3, 4, 6, 7
 
 /** One ACL after the other, for one operation. */
 export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl = false): boolean {
-  const about = acls.filter(({ patternType, resourceName, resourceType }) => resourceType === asked.resourceType &&
-    (patternType === 4 ? asked.name.startsWith(resourceName) : resourceName === asked.name || resourceName === "*"));
+  const about = acls.filter(
+    ({ patternType, resourceName, resourceType }) =>
+      resourceType === asked.resourceType &&
+      (patternType === 4 ? asked.name.startsWith(resourceName) : resourceName === asked.name || resourceName === "*"),
+  );
   if (about.length === 0) return isAllowedWithoutAcl;
-  const ofAsker = about.filter(({ host, principal }) =>
-    (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host));
-  const isDenied = ofAsker.some(({ operation, permissionType }) =>
-    permissionType === 2 && (operation === 2 || operation === asked.operation));
+  const ofAsker = about.filter(
+    ({ host, principal }) =>
+      (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host),
+  );
+  const isDenied = ofAsker.some(
+    ({ operation, permissionType }) => permissionType === 2 && (operation === 2 || operation === asked.operation),
+  );
   const enough = IMPLIED[asked.operation] ?? [asked.operation];
-  return !isDenied && ofAsker.some(({ operation, permissionType }) =>
-    permissionType === 3 && (operation === 2 || enough.includes(operation)));
+  return (
+    !isDenied &&
+    ofAsker.some(
+      ({ operation, permissionType }) => permissionType === 3 && (operation === 2 || enough.includes(operation)),
+    )
+  );
 }
 
 /** Whether there is a resource, be it of any name, with which the asker may do it (KIP-679), as Kafka finds it. */
 export function judgeAny(acls: readonly Acl[], asked: Question): boolean {
   if (judge(acls, { ...asked, name: "hardcode" })) return true;
-  const own = acls.filter(({ host, operation, principal, resourceType }) => resourceType === asked.resourceType &&
-    (principal === "User:*" || principal === asked.principal) && (host === "*" || host === asked.host) &&
-    (operation === 2 || operation === asked.operation));
-  const [denied, allowed] = [2, 3].map((permission) => own.filter(({ permissionType }) => permissionType === permission));
+  const own = acls.filter(
+    ({ host, operation, principal, resourceType }) =>
+      resourceType === asked.resourceType &&
+      (principal === "User:*" || principal === asked.principal) &&
+      (host === "*" || host === asked.host) &&
+      (operation === 2 || operation === asked.operation),
+  );
+  const [denied, allowed] = [2, 3].map((permission) =>
+    own.filter(({ permissionType }) => permissionType === permission),
+  );
   const isEvery = ({ patternType, resourceName }: Acl) => patternType === 3 && resourceName === "*";
   if (denied!.some(isEvery)) return false;
   if (allowed!.some(isEvery)) return true;
-  return allowed!.some((acl) => !denied!.some((other) => other.patternType === 4
-    ? acl.resourceName.startsWith(other.resourceName)
-    : acl.patternType === 3 && acl.resourceName === other.resourceName));
+  return allowed!.some(
+    (acl) =>
+      !denied!.some((other) =>
+        other.patternType === 4
+          ? acl.resourceName.startsWith(other.resourceName)
+          : acl.patternType === 3 && acl.resourceName === other.resourceName,
+      ),
+  );
 }

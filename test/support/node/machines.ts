@@ -19,8 +19,11 @@ import { eventually } from "./nodes.ts";
 export const TIMEOUT_MS = 300_000;
 
 /** A broker goes when it has said so, and heard that it may. */
-const SOON = ["broker.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
-  .flatMap((property) => ["--set", property]);
+const SOON = [
+  "broker.heartbeat.interval.ms=500",
+  "group.initial.rebalance.delay.ms=0",
+  "offsets.topic.num.partitions=3",
+].flatMap((property) => ["--set", property]);
 
 /** Asked again and again: a process for each time would starve the nodes. */
 const IN_PROCESS = [aclsCommand, clusterCommand, configsCommand, featuresCommand, quorumCommand, topicsCommand];
@@ -79,7 +82,7 @@ export class Machine {
   #serve(flags: readonly string[]): string[] {
     const sets = (name: string) => flags.some((flag) => flag.startsWith(`${name}=`));
     const dir = sets("log.dirs") ? [] : ["--dir", this.dir];
-    return ["serve", ...dir, ...sets("listeners") ? [] : ["--port", String(this.port)], ...SOON, ...flags];
+    return ["serve", ...dir, ...(sets("listeners") ? [] : ["--port", String(this.port)]), ...SOON, ...flags];
   }
 
   async loseDisk(): Promise<void> {
@@ -99,7 +102,12 @@ export class Machine {
 
   /** Resolves to what the command prints, when that fits. */
   async until(line: string, wanted: RegExp): Promise<string> {
-    return (await eventually(() => this.run(line), ({ out }) => wanted.test(out))).out;
+    return (
+      await eventually(
+        () => this.run(line),
+        ({ out }) => wanted.test(out),
+      )
+    ).out;
   }
 
   untilWell(): Promise<string> {
@@ -110,7 +118,8 @@ export class Machine {
   untilVoters(...ids: number[]): Promise<DescribedQuorum> {
     return eventually(
       async () => JSON.parse(await this.says("quorum describe --status --json")) as DescribedQuorum,
-      ({ highWatermark, voters }) => voters.every(({ logEndOffset }) => logEndOffset >= highWatermark) &&
+      ({ highWatermark, voters }) =>
+        voters.every(({ logEndOffset }) => logEndOffset >= highWatermark) &&
         Bun.deepEquals(voters.map(({ id }) => id).toSorted(), ids.toSorted()),
     );
   }

@@ -39,11 +39,19 @@ export class Nodes {
   /** One node for each role; their ids count from 1. */
   constructor(roles: readonly Role[], properties: Properties = {}) {
     const places = roles.map((role, index) => ({ id: index + 1, role, port: freePort(), controllerPort: freePort() }));
-    const voters = places.filter(({ role }) => role.includes("controller"))
-      .map(({ controllerPort, id }) => `${id}@127.0.0.1:${controllerPort}`).join(",");
-    this.all = places.map((place) => new WholeNode(this.root, place, {
-      "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER", ...SOON, ...properties,
-    }));
+    const voters = places
+      .filter(({ role }) => role.includes("controller"))
+      .map(({ controllerPort, id }) => `${id}@127.0.0.1:${controllerPort}`)
+      .join(",");
+    this.all = places.map(
+      (place) =>
+        new WholeNode(this.root, place, {
+          "controller.quorum.voters": voters,
+          "controller.listener.names": "CONTROLLER",
+          ...SOON,
+          ...properties,
+        }),
+    );
   }
 
   node(id: number): WholeNode {
@@ -88,14 +96,18 @@ export class WholeNode {
     this.dir = join(root, `node-${id}`);
     this.config = join(root, `node-${id}.properties`);
     const listeners = [
-      ...role.includes("broker") ? [`PLAINTEXT://127.0.0.1:${port}`] : [],
-      ...role.includes("controller") ? [`CONTROLLER://127.0.0.1:${controllerPort}`] : [],
+      ...(role.includes("broker") ? [`PLAINTEXT://127.0.0.1:${port}`] : []),
+      ...(role.includes("controller") ? [`CONTROLLER://127.0.0.1:${controllerPort}`] : []),
     ];
-    const own = { "process.roles": role, "node.id": String(id), "listeners": listeners.join(","), "log.dirs": this.dir };
+    const own = { "process.roles": role, "node.id": String(id), listeners: listeners.join(","), "log.dirs": this.dir };
     writeFileSync(this.config, formatProperties(Object.entries({ ...shared, ...own })));
     mkdirSync(this.dir);
     formatDirectory({
-      disk: systemDisk({ readOnly: false }), clock: new SystemClock(), random: new SystemRandom(), dir: this.dir, nodeId: id,
+      disk: systemDisk({ readOnly: false }),
+      clock: new SystemClock(),
+      random: new SystemRandom(),
+      dir: this.dir,
+      nodeId: id,
       clusterId: CLUSTER_ID,
     });
   }

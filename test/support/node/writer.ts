@@ -58,13 +58,25 @@ export class Writer {
     const end = Math.max(-1, ...this.acknowledged.map(({ offset }) => offset)) + 1;
     for (let offset = 0; offset < end;) {
       const { client, topicId } = await this.#leader();
-      const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, {
-        maxWaitMs: 500, minBytes: 1, maxBytes: 1 << 20, forgottenTopicsData: [],
-        topics: [{ topic: this.#topic, topicId, partitions: [{ partition: this.#partition, fetchOffset: offset, partitionMaxBytes: 1 << 20 }] }],
-      });
+      const { responses } = await client.call(
+        { request: fetchRequest, response: fetchResponse },
+        {
+          maxWaitMs: 500,
+          minBytes: 1,
+          maxBytes: 1 << 20,
+          forgottenTopicsData: [],
+          topics: [
+            {
+              topic: this.#topic,
+              topicId,
+              partitions: [{ partition: this.#partition, fetchOffset: offset, partitionMaxBytes: 1 << 20 }],
+            },
+          ],
+        },
+      );
       const { errorCode, records } = responses[0]!.partitions[0]!;
       if (errorCode !== ErrorCode.NONE) this.#forget();
-      const bytes = records as Uint8Array | null ?? new Uint8Array();
+      const bytes = (records as Uint8Array | null) ?? new Uint8Array();
       for (const span of batchesIn(bytes, 0, bytes.length)) {
         for (const record of recordsOfBatch(bytes, span, offset as Offset, codecs)) {
           found.set(record.offset, new TextDecoder().decode(record.value!));
@@ -87,10 +99,16 @@ export class Writer {
   async #write(value: string): Promise<number | null> {
     try {
       const { client, topicId } = await this.#leader();
-      const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
-        acks: -1, timeoutMs: RESPONSE_MS_MAX,
-        topicData: [{ name: this.#topic, topicId, partitionData: [{ index: this.#partition, records: batchOf([value]) }] }],
-      });
+      const { responses } = await client.call(
+        { request: produceRequest, response: produceResponse },
+        {
+          acks: -1,
+          timeoutMs: RESPONSE_MS_MAX,
+          topicData: [
+            { name: this.#topic, topicId, partitionData: [{ index: this.#partition, records: batchOf([value]) }] },
+          ],
+        },
+      );
       const { baseOffset, errorCode } = responses[0]!.partitionResponses[0]!;
       if (errorCode === ErrorCode.NONE) return baseOffset;
     } catch {
@@ -116,7 +134,13 @@ export class Writer {
         const found = topic!.partitions.find(({ partitionIndex }) => partitionIndex === this.#partition);
         const leader = response.brokers.find(({ nodeId }) => nodeId === found?.leaderId);
         if (leader !== undefined) {
-          const client = await Client.connect({ host: leader.host, port: leader.port, clientId: "writer", clock, answerMsMax: RESPONSE_MS_MAX });
+          const client = await Client.connect({
+            host: leader.host,
+            port: leader.port,
+            clientId: "writer",
+            clock,
+            answerMsMax: RESPONSE_MS_MAX,
+          });
           this.#connection = { client, topicId: topic!.topicId };
         }
       } catch {

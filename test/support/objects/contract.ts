@@ -4,20 +4,29 @@ import { randomBytes } from "node:crypto";
 import { bytesSource } from "../../../engine/io/object_store.ts";
 import type { ByteSource, ObjectStore } from "../../../engine/io/object_store.ts";
 
-export const failureOf = (call: Promise<unknown>) => call.then(() => null, (error: Error) => error);
+export const failureOf = (call: Promise<unknown>) =>
+  call.then(
+    () => null,
+    (error: Error) => error,
+  );
 
 export function objectContract(open: () => ObjectStore): void {
   const listed = async (store: ObjectStore, folder: string) =>
     (await Array.fromAsync(store.list(folder))).map(({ key, sizeBytes }) => `${key} ${sizeBytes}`).sort();
 
-  test.each([0, 1, 70_000, 17 * 1024 * 1024])("keeps an object of %d bytes, and gives any range of it", async (size) => {
-    const [store, bytes, key] = [open(), randomBytes(size), `sizes/${size}`];
-    await store.put(key, bytesSource(bytes));
-    expect(bytes.equals(await store.get(key))).toBe(true);
-    const position = size >> 1;
-    if (size > 0) expect(bytes.subarray(position).equals(await store.get(key, { position, length: size - position }))).toBe(true);
-    expect(await failureOf(store.get(key, { position, length: size + 1 }))).toMatchObject({ isMissing: false });
-  }, 120_000);
+  test.each([0, 1, 70_000, 17 * 1024 * 1024])(
+    "keeps an object of %d bytes, and gives any range of it",
+    async (size) => {
+      const [store, bytes, key] = [open(), randomBytes(size), `sizes/${size}`];
+      await store.put(key, bytesSource(bytes));
+      expect(bytes.equals(await store.get(key))).toBe(true);
+      const position = size >> 1;
+      if (size > 0)
+        expect(bytes.subarray(position).equals(await store.get(key, { position, length: size - position }))).toBe(true);
+      expect(await failureOf(store.get(key, { position, length: size + 1 }))).toMatchObject({ isMissing: false });
+    },
+    120_000,
+  );
 
   test("hands a source only arrays that are sent, to overwrite", async () => {
     const [store, bytes] = [open(), randomBytes(41 * 1024 * 1024)];
@@ -38,7 +47,8 @@ export function objectContract(open: () => ObjectStore): void {
 
   test("leaves no object of a source that fails", async () => {
     const [store, broken] = [open(), new Error("the source is gone")];
-    const read: ByteSource["read"] = ({ length, position }) => (position > 0 ? Promise.reject(broken) : Promise.resolve(new Uint8Array(length)));
+    const read: ByteSource["read"] = ({ length, position }) =>
+      position > 0 ? Promise.reject(broken) : Promise.resolve(new Uint8Array(length));
     expect(await failureOf(store.put("failed/x", { sizeBytes: 20 * 1024 * 1024, read }))).toBe(broken);
     await store.removeUnfinished("failed/x");
     expect(await listed(store, "failed/")).toEqual([]);

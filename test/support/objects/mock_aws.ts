@@ -7,8 +7,7 @@ import type { AddressInfo } from "node:net";
 import { NO_CLOUD } from "../no_cloud.ts";
 
 const PIECE_BYTES = 64 * 1024;
-export const etagOf = (bytes: string | Uint8Array): string =>
-  `"${createHash("md5").update(bytes).digest("hex")}"`;
+export const etagOf = (bytes: string | Uint8Array): string => `"${createHash("md5").update(bytes).digest("hex")}"`;
 
 export class MockAws {
   /** Key ID and session token of each accepted S3 request. */
@@ -78,8 +77,7 @@ export class MockAws {
     if (url === "/latest/api/token") return "ticket";
     if (headers["x-aws-ec2-metadata-token"] === "ticket")
       return url!.endsWith("/") ? "role" : JSON.stringify(this.#issue("instance"));
-    if (url === "/container" && headers.authorization === "proof")
-      return JSON.stringify(this.#issue("container"));
+    if (url === "/container" && headers.authorization === "proof") return JSON.stringify(this.#issue("container"));
     const action = form.get("Action");
     if (action !== "AssumeRole" && form.get("WebIdentityToken") !== "proof") return null;
     const fields = Object.entries(this.#issue("sts")).map(([name, value]) => `<${name}>${value}</${name}>`);

@@ -16,10 +16,7 @@ const WITH_INSTANCE = { AWS_EC2_METADATA_DISABLED: "false" };
 export function s3ClientContract(command: readonly string[]): void {
   const dir = mkdtempSync(join(tmpdir(), "millrace-aws-"));
   afterAll(() => rmSync(dir, { recursive: true }));
-  const file = (name: string, text: string): string => (
-    writeFileSync(join(dir, name), text),
-    join(dir, name)
-  );
+  const file = (name: string, text: string): string => (writeFileSync(join(dir, name), text), join(dir, name));
   const profile = (keyId: string): string =>
     file("shared", `[default]\naws_access_key_id=${keyId}\naws_secret_access_key=s\n`);
   const client = async (aws: MockAws, env: object, settings: object = {}, size = 10): Promise<string> => {
@@ -30,11 +27,7 @@ export function s3ClientContract(command: readonly string[]): void {
   };
 
   test.each<[string, string, (url: string) => object]>([
-    [
-      "a web identity",
-      "sts",
-      () => ({ AWS_ROLE_ARN: ROLE, AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "proof\n") }),
-    ],
+    ["a web identity", "sts", () => ({ AWS_ROLE_ARN: ROLE, AWS_WEB_IDENTITY_TOKEN_FILE: file("token", "proof\n") })],
     [
       "a container",
       "container",
@@ -99,19 +92,11 @@ export function s3ClientContract(command: readonly string[]): void {
 
   test("trims variables, and refuses bad characters within them without repeating the value", async () => {
     using aws = await new MockAws().start();
-    const env = {
-      ...KEYS,
-      AWS_SESSION_TOKEN: "t",
-      AWS_REGION: "eu-west-1",
-      AWS_ENDPOINT_URL_S3: `${aws.url}/`,
-    };
+    const env = { ...KEYS, AWS_SESSION_TOKEN: "t", AWS_REGION: "eu-west-1", AWS_ENDPOINT_URL_S3: `${aws.url}/` };
     const entries = Object.entries(env);
-    expect(
-      await client(aws, Object.fromEntries(entries.map(([name, value]) => [name, `${value}\r\n`]))),
-    ).toBe("same");
+    expect(await client(aws, Object.fromEntries(entries.map(([name, value]) => [name, `${value}\r\n`])))).toBe("same");
     const refusal = /^the S3 [\w ]+ has a line break or another character that is not allowed$/;
-    for (const [name, value] of entries)
-      expect(await client(aws, { ...env, [name]: `${value}\nx` })).toMatch(refusal);
+    for (const [name, value] of entries) expect(await client(aws, { ...env, [name]: `${value}\nx` })).toMatch(refusal);
     expect(await client(aws, { ...env, AWS_ACCESS_KEY_ID: "“key”" })).toMatch(refusal);
     expect(aws.signers).toEqual(["key t", "key t"]);
   });

@@ -16,7 +16,16 @@ import { freePorts, hasProgram, mustFetch } from "../programs/process.ts";
 import type { Program } from "../programs/process.ts";
 
 const FOLDER = "seaweedfs-4.18";
-const PORTS = ["master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc", "s3.port.grpc", "s3.port"];
+const PORTS = [
+  "master.port",
+  "master.port.grpc",
+  "volume.port",
+  "volume.port.grpc",
+  "filer.port",
+  "filer.port.grpc",
+  "s3.port.grpc",
+  "s3.port",
+];
 export const CREDENTIALS = { accessKeyId: "test-key-id", secretAccessKey: "test-secret-key", sessionToken: null };
 
 export function whyNoSeaweed(): string | null {
@@ -43,23 +52,41 @@ export class Seaweed {
   /** Resolves when the bucket "logs" takes objects. */
   async start(): Promise<this> {
     const folder = await keepInCache(FOLDER, async (into) => {
-      await mustFetch(["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge", "seaweedfs=4.18"], { timeoutMs: 600_000 });
+      await mustFetch(
+        ["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge", "seaweedfs=4.18"],
+        { timeoutMs: 600_000 },
+      );
     });
     const credentials = [{ accessKey: CREDENTIALS.accessKeyId, secretKey: CREDENTIALS.secretAccessKey }];
     const identities = [{ name: "test", credentials, actions: ["Admin", "Read", "Write", "List"] }];
     writeFileSync(join(this.root, "s3.json"), JSON.stringify({ identities }));
-    this.program = await startPeer("SeaweedFS", [
-      join(folder, "env/bin/weed"), "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
-      "-s3", "-s3.port.iceberg=0", "-s3.config=s3.json", "-master.volumeSizeLimitMB=1024", "-volume.max=40",
-      ...PORTS.map((name, at) => `-${name}=${this.#ports[at]}`),
-    ], { cwd: this.root, untilReady: (program) => this.#untilWritable(program) });
+    this.program = await startPeer(
+      "SeaweedFS",
+      [
+        join(folder, "env/bin/weed"),
+        "server",
+        "-dir=.",
+        "-ip=127.0.0.1",
+        "-ip.bind=127.0.0.1",
+        "-master.telemetry=false",
+        "-s3",
+        "-s3.port.iceberg=0",
+        "-s3.config=s3.json",
+        "-master.volumeSizeLimitMB=1024",
+        "-volume.max=40",
+        ...PORTS.map((name, at) => `-${name}=${this.#ports[at]}`),
+      ],
+      { cwd: this.root, untilReady: (program) => this.#untilWritable(program) },
+    );
     return this;
   }
 
   async #untilWritable(program: Program): Promise<void> {
     await eventually(async () => {
       if (program.hasExited) return;
-      await this.requests().send({ method: "PUT", key: "" }).catch(() => null); // it may exist
+      await this.requests()
+        .send({ method: "PUT", key: "" })
+        .catch(() => null); // it may exist
       await this.requests().send({ method: "PUT", key: "ready", body: new Uint8Array(100_000) });
     });
     if (program.hasExited) throw new Error(`SeaweedFS has exited:\n${program.output}`);

@@ -2,9 +2,13 @@
 import { millrace, printed } from "../cli/harness.ts";
 import { eventually } from "../node/nodes.ts";
 
-export const SOON = ["remote.log.manager.task.interval.ms=200", "rlmm.config.remote.log.metadata.topic.num.partitions=5"].flatMap((each) => ["--set", each]);
+export const SOON = [
+  "remote.log.manager.task.interval.ms=200",
+  "rlmm.config.remote.log.metadata.topic.num.partitions=5",
+].flatMap((each) => ["--set", each]);
 
-export const linesOf = (from: number, count: number) => Array.from({ length: count }, (_, at) => `${from + at} `.padEnd(1000, "x"));
+export const linesOf = (from: number, count: number) =>
+  Array.from({ length: count }, (_, at) => `${from + at} `.padEnd(1000, "x"));
 
 export class TieredTopic {
   readonly #at: string[];
@@ -14,7 +18,12 @@ export class TieredTopic {
   }
 
   async create(): Promise<this> {
-    const configs = ["remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=1", "file.delete.delay.ms=0"];
+    const configs = [
+      "remote.storage.enable=true",
+      "segment.bytes=1048576",
+      "local.retention.bytes=1",
+      "file.delete.delay.ms=0",
+    ];
     await printed(["topics", ...this.#at, "--create", ...configs.flatMap((each) => ["--config", each])]);
     return this;
   }
@@ -34,7 +43,10 @@ export class TieredTopic {
   }
 
   untilLocalFrom(offset: number): Promise<number> {
-    return eventually(() => this.offset("earliest-local"), (start) => start >= offset);
+    return eventually(
+      () => this.offset("earliest-local"),
+      (start) => start >= offset,
+    );
   }
 
   async delete(): Promise<void> {

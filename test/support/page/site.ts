@@ -9,11 +9,23 @@ import type { ApiResponse, Api, ApiRequest, MessageQuery, MessageRow } from "../
 import { Program } from "../programs/process.ts";
 
 export const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../engine/cli/main.ts")];
-export const LAUNCHED = [Bun.which("node") ?? process.execPath, join(import.meta.dir, "../../../engine/cli/launcher.mjs")];
+export const LAUNCHED = [
+  Bun.which("node") ?? process.execPath,
+  join(import.meta.dir, "../../../engine/cli/launcher.mjs"),
+];
 /** Only against hanging. */
 export const WAIT_MS = 300_000;
 export const LIST = { filter: "", sort: "name", descending: false, skip: 0, internal: false, topic: null };
-export const QUERY = { partition: null, start: "newest", at: 0, text: "", committed: false, rowsMax: 50, rest: null, after: null } as const;
+export const QUERY = {
+  partition: null,
+  start: "newest",
+  at: 0,
+  text: "",
+  committed: false,
+  rowsMax: 50,
+  rest: null,
+  after: null,
+} as const;
 export const QUICK_GROUPS = { "offsets.topic.num.partitions": "3", "group.initial.rebalance.delay.ms": "0" };
 
 export function settings(properties: Readonly<Record<string, string>>): string[] {
@@ -48,7 +60,7 @@ export class Site {
   }
 
   post(name: string, body: string, headers: Record<string, string> = {}): Promise<Response> {
-    const usual = { "Content-Type": "application/json", "Authorization": `Bearer ${this.token}` };
+    const usual = { "Content-Type": "application/json", Authorization: `Bearer ${this.token}` };
     const tls = { rejectUnauthorized: false };
     return fetch(`${this.url}api/${name}`, { method: "POST", body, headers: { ...usual, ...headers }, tls });
   }
@@ -56,12 +68,15 @@ export class Site {
   async call<Name extends keyof Api>(name: Name, ask: ApiRequest<Name>): Promise<ApiResponse<Name>> {
     const response = await this.post(name, JSON.stringify(ask));
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
-    return await response.json() as ApiResponse<Name>;
+    return (await response.json()) as ApiResponse<Name>;
   }
 
   /** The status and the reason. */
   refusal<Name extends keyof Api>(name: Name, ask: ApiRequest<Name>): Promise<string> {
-    return this.call(name, ask).then(() => `${name} was not refused`, (error: Error) => error.message);
+    return this.call(name, ask).then(
+      () => `${name} was not refused`,
+      (error: Error) => error.message,
+    );
   }
 
   async create(topic: string, partitions = 1, replicas = 1): Promise<void> {
@@ -80,7 +95,11 @@ export class Site {
   }
 
   kafka(config: Partial<KafkaConfig> = {}): Kafka {
-    const patience = { connectionTimeout: WAIT_MS, requestTimeout: WAIT_MS, retry: { initialRetryTime: 20, retries: 15 } };
+    const patience = {
+      connectionTimeout: WAIT_MS,
+      requestTimeout: WAIT_MS,
+      retry: { initialRetryTime: 20, retries: 15 },
+    };
     return new Kafka({ brokers: [this.broker], logLevel: logLevel.NOTHING, ...patience, ...config });
   }
 

@@ -27,7 +27,7 @@ export async function startController(dir: string, properties: Properties = {}):
     ...quorum,
     "process.roles": "controller",
     "node.id": String(CONTROLLER_ID),
-    "listeners": `CONTROLLER://127.0.0.1:${port}`,
+    listeners: `CONTROLLER://127.0.0.1:${port}`,
     ...properties,
   };
   return { kafka: await startNode(`${dir}/controller`, all), port: port!, properties: quorum };
@@ -39,7 +39,7 @@ export function brokerProperties(controller: Controller, id: number, port: numbe
     ...controller.properties,
     "process.roles": "broker",
     "node.id": String(id),
-    "listeners": `PLAINTEXT://127.0.0.1:${port}`,
+    listeners: `PLAINTEXT://127.0.0.1:${port}`,
     "advertised.listeners": `PLAINTEXT://127.0.0.1:${port}`,
     "inter.broker.listener.name": "PLAINTEXT",
     ...rest,
@@ -82,7 +82,11 @@ export class Member {
 
   /** Formats its directory in `dir`, which need not be there. */
   static async create(
-    dir: string, controller: Controller, id: number, rest: Properties = {}, clusterId = KAFKA_CLUSTER_ID,
+    dir: string,
+    controller: Controller,
+    id: number,
+    rest: Properties = {},
+    clusterId = KAFKA_CLUSTER_ID,
   ): Promise<Member> {
     const [port] = freePorts(1);
     mkdirSync(dir, { recursive: true });

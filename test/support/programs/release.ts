@@ -12,7 +12,19 @@ export function hasRelease(commit: string): boolean {
 /** Resolves to the file that Bun runs. `dir` must not exist. */
 export async function unpackRelease(commit: string, dir: string): Promise<string> {
   mkdirSync(dir);
-  await mustRun(["git", "-C", ROOT, "archive", "-o", `${dir}.tar`, commit, "engine", "native", "package.json", "tsconfig.json"]);
+  await mustRun([
+    "git",
+    "-C",
+    ROOT,
+    "archive",
+    "-o",
+    `${dir}.tar`,
+    commit,
+    "engine",
+    "native",
+    "package.json",
+    "tsconfig.json",
+  ]);
   await mustRun(["tar", "-C", dir, "-xf", `${dir}.tar`]);
   symlinkSync(join(ROOT, "node_modules"), join(dir, "node_modules"));
   return join(dir, "engine/cli/main.ts");

@@ -11,7 +11,11 @@ export const DOWNLOAD: RetryPolicy = { attempts: 4, backoffMs: 5_000 };
 export const PEER_START: RetryPolicy = { attempts: 2, backoffMs: 1_000 };
 
 /** `attempt` must leave nothing running when it fails. `.ci/run` lists the "retried:" lines in its summary. */
-export async function retry<Result>(what: string, policy: RetryPolicy, attempt: () => Promise<Result>): Promise<Result> {
+export async function retry<Result>(
+  what: string,
+  policy: RetryPolicy,
+  attempt: () => Promise<Result>,
+): Promise<Result> {
   for (let count = 1; ; count++) {
     try {
       return await attempt();

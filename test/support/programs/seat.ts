@@ -27,7 +27,10 @@ export class Seat {
 
   /** Formats its directory below `root`. */
   static async create(
-    root: string, controller: Controller, id: number, rest: Readonly<Record<string, string>>,
+    root: string,
+    controller: Controller,
+    id: number,
+    rest: Readonly<Record<string, string>>,
   ): Promise<Seat> {
     const seat = new Seat(root, controller, id, rest);
     const { code, stderr } = await millrace(["format", "--cluster-id", KAFKA_CLUSTER_ID, "--config", seat.#config]);
@@ -76,8 +79,12 @@ export class Seat {
     const program = Program.start([process.execPath, MAIN, "serve", "--config", this.#config]);
     await program.waitFor(/^millrace ready/m, READY_MS_MAX);
     return {
-      get pid() { return program.pid; },
-      get log() { return program.output; },
+      get pid() {
+        return program.pid;
+      },
+      get log() {
+        return program.output;
+      },
       stop: async () => {
         const code = await program.stop();
         if (code !== 0) throw new Error(`millrace serve ended with ${code}\n${program.output.slice(-3_000)}`);

@@ -19,7 +19,15 @@ export class SteadyLoad {
     const to = ["--bootstrap-server", servers, "--topic", topic];
     return new SteadyLoad(
       await startKafkaTool(TOOLS.verifiableProducer, [
-        ...to, "--acks", "-1", "--throughput", "200", "--max-messages", "1000000", "--command-config", retrying,
+        ...to,
+        "--acks",
+        "-1",
+        "--throughput",
+        "200",
+        "--max-messages",
+        "1000000",
+        "--command-config",
+        retrying,
       ]),
       await startKafkaTool(TOOLS.consoleConsumer, [...to, "--group", "g", "--from-beginning"]),
     );

@@ -34,7 +34,10 @@ export const DENO: Runtime = { name: "Deno", binary: deno, command: [deno, "run"
 export const OTHER_RUNTIMES = [NODE_22, NODE_24, DENO];
 
 export async function installRuntimes(): Promise<void> {
-  const [lock, installed] = [readFileSync(join(import.meta.dir, "package-lock.json"), "utf8"), join(PACKAGES, ".installed")];
+  const [lock, installed] = [
+    readFileSync(join(import.meta.dir, "package-lock.json"), "utf8"),
+    join(PACKAGES, ".installed"),
+  ];
   if (existsSync(installed) && readFileSync(installed, "utf8") === lock) return;
   const flags = ["--ignore-scripts", "--no-bin-links", "--no-audit", "--no-fund", "--prefer-offline"];
   await mustFetch(["npm", "ci", ...flags], { cwd: import.meta.dir, timeoutMs: NPM_MS_MAX });
@@ -46,7 +49,10 @@ export async function installProject(folder: string, source: string): Promise<vo
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }');
   const packages = [source, `kafkajs@${devDependencies.kafkajs}`, "@types/node@24"];
-  await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], { cwd: folder, timeoutMs: NPM_MS_MAX });
+  await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], {
+    cwd: folder,
+    timeoutMs: NPM_MS_MAX,
+  });
 }
 
 /** Resolves to the path of the archive that `npm pack` makes of this checkout. */

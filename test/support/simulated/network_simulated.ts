@@ -168,7 +168,7 @@ export class SimulatedNetwork {
   latencyMs(): number {
     const { latencyMsMax, latencyMsMin } = this.settings;
     const steps = 1000;
-    return latencyMsMin + (latencyMsMax - latencyMsMin) * this.random.below(steps) / steps;
+    return latencyMsMin + ((latencyMsMax - latencyMsMin) * this.random.below(steps)) / steps;
   }
 
   closed(connection: Connection): void {
@@ -259,7 +259,10 @@ class Lane {
   send(item: Item): void {
     if (this.#isOver) return;
     this.#network.messages++;
-    const { random, settings: { splitOneIn } } = this.#network;
+    const {
+      random,
+      settings: { splitOneIn },
+    } = this.#network;
     const mayBeSplit = item instanceof Uint8Array && item.length > 1 && splitOneIn > 0;
     const bytesPerMs = this.#from.bytesPerMs ?? this.#to.bytesPerMs;
     if (bytesPerMs !== undefined && item instanceof Uint8Array) this.#trickle(item, bytesPerMs);
@@ -369,7 +372,7 @@ class Connection {
 
   isBetween(one: string, other: string): boolean {
     const { client, server } = this.#ends;
-    return client === one && server === other || client === other && server === one;
+    return (client === one && server === other) || (client === other && server === one);
   }
 
   goOn(): void {

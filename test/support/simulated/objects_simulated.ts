@@ -30,8 +30,7 @@ export class SimulatedBucket {
       if (isClosed) resolve();
       else clock.after(outcome === "fail" ? 1 : outcome, resolve);
       await promise.finally(() => waits.delete(resolve));
-      if (outcome === "fail" || isClosed)
-        throw new ObjectStoreError(`${call.operation} ${call.key}: status 503`);
+      if (outcome === "fail" || isClosed) throw new ObjectStoreError(`${call.operation} ${call.key}: status 503`);
     };
     const call = async <Result>(
       operation: ObjectCall["operation"],

@@ -82,7 +82,10 @@ export class SimulatedTime {
   /** Until `promise` has settled; throws what it rejects with, or when it takes longer than `msMax`. */
   wait<Value>(promise: Promise<Value>, msMax: number): Value {
     let outcome: { readonly value: Value } | { readonly error: unknown } | null = null;
-    promise.then((value) => (outcome = { value }), (error: unknown) => (outcome = { error }));
+    promise.then(
+      (value) => (outcome = { value }),
+      (error: unknown) => (outcome = { error }),
+    );
     const untilMs = this.#nowMs + msMax;
     this.settle();
     while (outcome === null && this.step(untilMs));
@@ -123,7 +126,7 @@ export class SimulatedTime {
 }
 
 function isBefore(one: Event, other: Event): boolean {
-  return one.atMs < other.atMs || one.atMs === other.atMs && one.order < other.order;
+  return one.atMs < other.atMs || (one.atMs === other.atMs && one.order < other.order);
 }
 
 /**

@@ -49,16 +49,31 @@ export class ZooClient {
   #xid = 0;
   #isClosed = false;
 
-  static async connect(port: number, { dialer, lastZxid = 0, session, timeoutMs = 30_000 }: ConnectOptions = {}): Promise<ZooClient> {
+  static async connect(
+    port: number,
+    { dialer, lastZxid = 0, session, timeoutMs = 30_000 }: ConnectOptions = {},
+  ): Promise<ZooClient> {
     const client = new ZooClient();
     const events = { onData: (bytes: Uint8Array) => client.#received(bytes), onEnd: () => client.#ended() };
     client.#stream = await (dialer?.connect ?? connectTcp)("127.0.0.1", port, events);
     const greeted = new Promise<JuteReader>((resolve) => (client.#greeted = resolve));
-    out.int(0).long(lastZxid).int(timeoutMs).raw(session?.id ?? new Uint8Array(8)).buffer(session?.password ?? new Uint8Array(16));
+    out
+      .int(0)
+      .long(lastZxid)
+      .int(timeoutMs)
+      .raw(session?.id ?? new Uint8Array(8))
+      .buffer(session?.password ?? new Uint8Array(16));
     client.sendFrame(out.bool(false).take());
-    const reader = await Promise.race([greeted, client.closed.then(() => Promise.reject(new Error("connection lost")))]);
+    const reader = await Promise.race([
+      greeted,
+      client.closed.then(() => Promise.reject(new Error("connection lost"))),
+    ]);
     const [, granted] = [reader.int(), reader.int()];
-    client.session = { timeoutMs: granted, id: reader.source.slice(reader.at, (reader.at += 8)), password: reader.buffer()! };
+    client.session = {
+      timeoutMs: granted,
+      id: reader.source.slice(reader.at, (reader.at += 8)),
+      password: reader.buffer()!,
+    };
     return client;
   }
 
@@ -126,7 +141,8 @@ export class ZooClient {
       }
       this.onFrame();
       const [xid, zxid, error, eventCount] = [body.int(), body.long(), body.int(), this.events.length];
-      if (xid !== EVENT_XID) (xid === PING_XID ? this.#pings : this.#waiting).shift()?.resolve({ error, zxid, body, eventCount });
+      if (xid !== EVENT_XID)
+        (xid === PING_XID ? this.#pings : this.#waiting).shift()?.resolve({ error, zxid, body, eventCount });
       else {
         const [type] = [body.int(), body.int()];
         this.events.push(`${type} ${body.string()}`);
@@ -138,7 +154,8 @@ export class ZooClient {
   #ended(): void {
     this.#isClosed = true;
     this.#closed.resolve();
-    for (const { reject } of [...this.#waiting.splice(0), ...this.#pings.splice(0)]) reject(new Error("connection lost"));
+    for (const { reject } of [...this.#waiting.splice(0), ...this.#pings.splice(0)])
+      reject(new Error("connection lost"));
   }
 }
 

@@ -30,15 +30,30 @@ export class Ensemble {
     const ports = freePorts(3 * count);
     this.kind = kind;
     this.ports = ports.slice(0, count);
-    const servers = count === 1 ? [] : this.ports.map((_, at) => `server.${at + 1}=127.0.0.1:${ports[count + at]}:${ports[2 * count + at]}`);
+    const servers =
+      count === 1
+        ? []
+        : this.ports.map((_, at) => `server.${at + 1}=127.0.0.1:${ports[count + at]}:${ports[2 * count + at]}`);
     for (const [at, clientPort] of this.ports.entries()) {
       const all = {
-        "dataDir": this.dir(at), clientPort, "clientPortAddress": "127.0.0.1", "tickTime": 2000, "initLimit": 30, "syncLimit": 10,
-        "maxClientCnxns": 0, "admin.enableServer": false, "4lw.commands.whitelist": "*", "extendedTypesEnabled": true, ...settings,
+        dataDir: this.dir(at),
+        clientPort,
+        clientPortAddress: "127.0.0.1",
+        tickTime: 2000,
+        initLimit: 30,
+        syncLimit: 10,
+        maxClientCnxns: 0,
+        "admin.enableServer": false,
+        "4lw.commands.whitelist": "*",
+        extendedTypesEnabled: true,
+        ...settings,
       };
       mkdirSync(this.dir(at));
       writeFileSync(join(this.dir(at), "myid"), `${at + 1}\n`);
-      writeFileSync(join(this.dir(at), "zoo.cfg"), [...Object.entries(all).map((pair) => pair.join("=")), ...servers, ""].join("\n"));
+      writeFileSync(
+        join(this.dir(at), "zoo.cfg"),
+        [...Object.entries(all).map((pair) => pair.join("=")), ...servers, ""].join("\n"),
+      );
     }
   }
 
@@ -49,13 +64,17 @@ export class Ensemble {
   /** Resolves when those servers, by default all, serve. */
   async start(...which: number[]): Promise<this> {
     const started = which.length === 0 ? [...this.ports.keys()] : which;
-    const command = this.kind === "apache" ? await apacheCommand("server.quorum.QuorumPeerMain") : [process.execPath, this.entry, "zookeeper"];
+    const command =
+      this.kind === "apache"
+        ? await apacheCommand("server.quorum.QuorumPeerMain")
+        : [process.execPath, this.entry, "zookeeper"];
     for (const at of started) this.programs[at] = Program.start([...command, join(this.dir(at), "zoo.cfg")]);
     const deadline = performance.now() + WAIT_MS_MAX;
     for (const at of started) {
-      while (await this.mode(at) === null) {
+      while ((await this.mode(at)) === null) {
         const program = this.programs[at]!;
-        if (program.hasExited || performance.now() > deadline) throw new Error(`server ${at + 1} does not serve:\n${program.output}`);
+        if (program.hasExited || performance.now() > deadline)
+          throw new Error(`server ${at + 1} does not serve:\n${program.output}`);
         await Bun.sleep(10);
       }
     }
@@ -71,7 +90,9 @@ export class Ensemble {
     for (const deadline = performance.now() + WAIT_MS_MAX; performance.now() < deadline; await Bun.sleep(10)) {
       const running = [...this.ports.keys()].filter((at) => !this.programs[at]!.hasExited);
       const modes = await Promise.all(running.map((at) => this.mode(at)));
-      const [leaders, followers] = ["leader", "follower"].map((mode) => running.filter((_, index) => modes[index] === mode));
+      const [leaders, followers] = ["leader", "follower"].map((mode) =>
+        running.filter((_, index) => modes[index] === mode),
+      );
       if (leaders!.length === 1 && followers!.length === running.length - 1) return [...leaders!, ...followers!];
     }
     throw new Error("the servers have no leader");

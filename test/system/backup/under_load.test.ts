@@ -36,8 +36,9 @@ async function churn(node: Node, acknowledged: number[], isOver: () => boolean) 
     await producer.sendBatch({ topicMessages: ["plain", "table", "short"].map((topic) => ({ topic, messages })) });
     acknowledged.push(Date.now());
     if (number % 20 !== 0) continue;
-    for (const topic of ["table", "short", ...number % 100 === 0 ? ["plain", "ledger"] : []]) await node.partition(topic).log.roll();
-    node.store.moves.request(node.partition("plain"), node.store.directories[number / 20 % 2]!.dir);
+    for (const topic of ["table", "short", ...(number % 100 === 0 ? ["plain", "ledger"] : [])])
+      await node.partition(topic).log.roll();
+    node.store.moves.request(node.partition("plain"), node.store.directories[(number / 20) % 2]!.dir);
     await deleteTopics(node.store, [{ name: "passing", topicId: ZERO_UUID }]);
     await node.create({ passing: 1 });
     await node.append("passing", [node.store.image.topic("passing")!.id]);
@@ -71,11 +72,22 @@ async function expectWhole(node: Node, acknowledged: Record<string, number[]>, t
 test("each has every acknowledged record, whole transactions, and the offsets that go with them", async () => {
   const backups = path();
   const dirs = [path(), path()];
-  await using node = await startNode(dirs, {
-    plain: 1, input: 1, ledger: 3,
-    table: { config: { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01 } },
-    short: { config: { "retention.bytes": 2000 } },
-  }, { "log.cleaner.backoff.ms": 20, "log.retention.check.interval.ms": 20, "log.initial.task.delay.ms": 0, "log.segment.delete.delay.ms": 0 });
+  await using node = await startNode(
+    dirs,
+    {
+      plain: 1,
+      input: 1,
+      ledger: 3,
+      table: { config: { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01 } },
+      short: { config: { "retention.bytes": 2000 } },
+    },
+    {
+      "log.cleaner.backoff.ms": 20,
+      "log.retention.check.interval.ms": 20,
+      "log.initial.task.delay.ms": 0,
+      "log.segment.delete.delay.ms": 0,
+    },
+  );
   const acknowledged = Object.fromEntries([...WRITERS, "plain"].map((name) => [name, [] as number[]]));
   let isOver = false;
   const load = Promise.all([
@@ -84,8 +96,13 @@ test("each has every acknowledged record, whole transactions, and the offsets th
   ]);
   const starts: number[] = [];
   try {
-    await until(() => Object.values(acknowledged).every((times) => times.length > KEYS) &&
-      node.partition("short").log.logStartOffset > 0 && node.records("table")[0]!.offset > 0, "retention and compaction");
+    await until(
+      () =>
+        Object.values(acknowledged).every((times) => times.length > KEYS) &&
+        node.partition("short").log.logStartOffset > 0 &&
+        node.records("table")[0]!.offset > 0,
+      "retention and compaction",
+    );
     while (starts.length < ROUNDS) {
       starts.push(Date.now());
       await printed(["backup", ...dirs, backups]);
@@ -100,9 +117,16 @@ test("each has every acknowledged record, whole transactions, and the offsets th
     const table = new Map(whole.records("table").map(({ key, value }) => [key, Number(value)]));
     expect([...table.values()].filter((value) => value >= count - KEYS)).toHaveLength(KEYS);
     await using past = await restored(backups, path(), "--to-time", startMs, "--force");
-    const { time } = JSON.parse(await command("restore", backups, path(), "--to-time", startMs, "--dry-run", "--json")) as { time: string };
+    const { time } = JSON.parse(
+      await command("restore", backups, path(), "--to-time", startMs, "--dry-run", "--json"),
+    ) as { time: string };
     await expectWhole(past, acknowledged, Date.parse(time));
     expect(past.records("plain").at(-1)!.timestamp).toBeLessThanOrEqual(startMs);
   }
-  console.log(`${ROUNDS} backups during`, Object.entries(acknowledged).map(([name, times]) => `${name}: ${times.length}`).join(", "));
+  console.log(
+    `${ROUNDS} backups during`,
+    Object.entries(acknowledged)
+      .map(([name, times]) => `${name}: ${times.length}`)
+      .join(", "),
+  );
 }, 600_000);

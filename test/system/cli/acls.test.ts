@@ -43,19 +43,39 @@ describe("acls", () => {
     const who = ["--allow-principal", "User:alice"];
     await acls("--add", ...who, "--producer", "--idempotent", "--topic", "x", "--transactional-id", "x");
     expect(await told()).toEqual([
-      "TOPIC x CREATE", "TOPIC x DESCRIBE", "TOPIC x WRITE", "CLUSTER kafka-cluster IDEMPOTENT_WRITE",
-      "TRANSACTIONAL_ID x DESCRIBE", "TRANSACTIONAL_ID x WRITE",
+      "TOPIC x CREATE",
+      "TOPIC x DESCRIBE",
+      "TOPIC x WRITE",
+      "CLUSTER kafka-cluster IDEMPOTENT_WRITE",
+      "TRANSACTIONAL_ID x DESCRIBE",
+      "TRANSACTIONAL_ID x WRITE",
     ]);
     await acls("--add", ...who, "--consumer", "--topic", "events", "--group", "x");
-    expect(await told("--topic", "events", "--group", "x"))
-      .toEqual(["TOPIC events DESCRIBE", "TOPIC events READ", "GROUP x READ"]);
+    expect(await told("--topic", "events", "--group", "x")).toEqual([
+      "TOPIC events DESCRIBE",
+      "TOPIC events READ",
+      "GROUP x READ",
+    ]);
   });
 
   test("finds what affects a name", async () => {
     await acls("--add", "--allow-principal", "User:*", "--topic", "logs-", "--resource-pattern-type", "prefixed");
-    await acls("--add", "--deny-principal", "User:eve", "--deny-host", "10.0.0.1", "--topic", "*", "--operation", "write");
+    await acls(
+      "--add",
+      "--deny-principal",
+      "User:eve",
+      "--deny-host",
+      "10.0.0.1",
+      "--topic",
+      "*",
+      "--operation",
+      "write",
+    );
     expect(await told("--topic", "logs-1")).toEqual([]);
-    expect(await told("--topic", "logs-1", "--resource-pattern-type", "match")).toEqual(["TOPIC * WRITE", "TOPIC logs- ALL"]);
+    expect(await told("--topic", "logs-1", "--resource-pattern-type", "match")).toEqual([
+      "TOPIC * WRITE",
+      "TOPIC logs- ALL",
+    ]);
   });
 
   test("refuses what makes no rule, and says what to do", async () => {
@@ -63,7 +83,10 @@ describe("acls", () => {
       [["--add", "--topic", "x"], "--allow-principal"],
       [["--add", "--allow-principal", "alice", "--topic", "x"], "User:alice"],
       [["--add", "--allow-principal", "User:alice"], "--topic"],
-      [["--add", "--allow-principal", "User:a", "--topic", "x", "--operation", "ClusterAction"], "means nothing for a topic"],
+      [
+        ["--add", "--allow-principal", "User:a", "--topic", "x", "--operation", "ClusterAction"],
+        "means nothing for a topic",
+      ],
       [["--add", "--allow-principal", "User:a", "--topic", "x", "--operation", "Eat"], "DescribeConfigs"],
       [["--add", "--allow-principal", "User:a", "--topic", "x", "--resource-pattern-type", "match"], "prefixed"],
       [["--add", "--allow-principal", "User:a", "--consumer", "--topic", "x"], "--group"],

@@ -56,11 +56,17 @@ describe("a client file", () => {
     ["a byte-order mark", "BOTH", `\ufeffsecurity.protocol=SASL_SSL\r\n${LOGIN}${TRUST}`],
     ["a mark where two files were joined", "BOTH", `\ufeff# login\n${LOGIN}\ufeffsecurity.protocol=SASL_SSL\n${TRUST}`],
     ["librdkafka's login", "BOTH", `security.protocol=sasl_ssl\n${KCAT_LOGIN}ssl.ca.location=${CA}\n`],
-    ["a password as librdkafka reads it", "BOTH",
-      `security.protocol=sasl_ssl\nsasl.mechanism=PLAIN\nsasl.username=odd\nsasl.password=${ODD_PASSWORD}\r\n${TRUST}`],
+    [
+      "a password as librdkafka reads it",
+      "BOTH",
+      `security.protocol=sasl_ssl\nsasl.mechanism=PLAIN\nsasl.username=odd\nsasl.password=${ODD_PASSWORD}\r\n${TRUST}`,
+    ],
     ["librdkafka's key files", "TLS", `security.protocol=ssl\nssl.ca.location=${CA}\n${KCAT_KEY}`],
-    ["properties about other things", "OPEN",
-      "acks=all\nqueue.buffering.max.ms=5\nschema.registry.url=https://registry\nkey.serializer=a.B\n"],
+    [
+      "properties about other things",
+      "OPEN",
+      "acks=all\nqueue.buffering.max.ms=5\nschema.registry.url=https://registry\nkey.serializer=a.B\n",
+    ],
   ])("works with %s", async (_what, listener, text) => {
     expect(await list(listener, text)).toEqual(WORKS);
   });
@@ -79,10 +85,21 @@ describe("a client file", () => {
     ["a login without a protocol", LOGIN, "security.protocol is missing"],
     ["librdkafka's trust without a protocol", `ssl.ca.location=${CA}\n`, "add security.protocol=SSL"],
     ["no client property", "listeners=SSL://:9093\n", "nothing in it is a client property"],
-    ["a broken escape in a password", `security.protocol=SASL_SSL\n${LOGIN.replace(" land", "\\uland")}`, "write a backslash as"],
-    ["a missing CA file", "security.protocol=ssl\nssl.ca.location=/none.pem\n", "ssl.ca.location=/none.pem: no such file"],
-    ["a key that is none", `security.protocol=ssl\nssl.key.location=${CA}\nssl.certificate.location=${CA}\n`,
-      "ssl.key.location"],
+    [
+      "a broken escape in a password",
+      `security.protocol=SASL_SSL\n${LOGIN.replace(" land", "\\uland")}`,
+      "write a backslash as",
+    ],
+    [
+      "a missing CA file",
+      "security.protocol=ssl\nssl.ca.location=/none.pem\n",
+      "ssl.ca.location=/none.pem: no such file",
+    ],
+    [
+      "a key that is none",
+      `security.protocol=ssl\nssl.key.location=${CA}\nssl.certificate.location=${CA}\n`,
+      "ssl.key.location",
+    ],
   ])("is refused with %s", async (_what, text, reason) => {
     expectRefusal(await list("OPEN", text), reason);
   });
@@ -121,7 +138,9 @@ describe("a scheme before the address", () => {
 });
 
 test("cluster does not take controllers that the user may not see for dead", async () => {
-  const guarded = await startSecured({ "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" });
+  const guarded = await startSecured({
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  });
   const { code, error, out } = await millrace(["cluster", "-b", `127.0.0.1:${portOf(guarded, "OPEN")}`]);
   await guarded.stop();
   expect(out).not.toContain("no active controller");
@@ -145,11 +164,20 @@ describe("the advice after a failed connection", () => {
 
   test("is about the broker that answered, not about the last in the list", async () => {
     const servers = `127.0.0.1:${portOf(running, "BOTH")},127.0.0.1:${freePort()}`;
-    const outcome = await millrace(["topics", "--list", "-b", servers, ...configFlag(`security.protocol=SASL_SSL\n${LOGIN}`)]);
+    const outcome = await millrace([
+      "topics",
+      "--list",
+      "-b",
+      servers,
+      ...configFlag(`security.protocol=SASL_SSL\n${LOGIN}`),
+    ]);
     expectRefusal(outcome, "ssl.truststore.location");
   });
 
   test("is to start a broker where the port is closed", async () => {
-    expectRefusal(await millrace(["topics", "--list", "-b", `127.0.0.1:${freePort()}`]), "start one with `millrace serve`");
+    expectRefusal(
+      await millrace(["topics", "--list", "-b", `127.0.0.1:${freePort()}`]),
+      "start one with `millrace serve`",
+    );
   });
 });

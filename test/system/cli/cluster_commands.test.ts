@@ -16,8 +16,12 @@ function file(name: string, value: unknown): string {
   return path;
 }
 
-const partition = (partition: number, replicas: readonly number[], more = {}) =>
-  ({ topic: "moved", partition, replicas, ...more });
+const partition = (partition: number, replicas: readonly number[], more = {}) => ({
+  topic: "moved",
+  partition,
+  replicas,
+  ...more,
+});
 
 describe("reassign", () => {
   const reassign = (...args: string[]) => printed(["reassign", ...world.at, ...args]);
@@ -69,7 +73,9 @@ describe("reassign", () => {
       return (JSON.parse(out) as { partitions: { wanted: number[] }[] }).partitions.map(({ wanted }) => wanted);
     };
     const current = `Current partition replica assignment\r\n${plan([2])}\r\n\r\n`;
-    expect(await wantedBy(`${current}Proposed partition reassignment configuration\r\n${plan([3])}\r\n`)).toEqual([[3]]);
+    expect(await wantedBy(`${current}Proposed partition reassignment configuration\r\n${plan([3])}\r\n`)).toEqual([
+      [3],
+    ]);
     await expect(wantedBy(current)).rejects.toThrow("only the current assignment");
     const topics = file("topics.json", { version: 1, topics: [{ topic: "moved" }] });
     const generated = await reassign("--generate", "--topics-to-move-json-file", topics, "--broker-list", "1");
@@ -87,14 +93,22 @@ describe("reassign", () => {
       expect(error).toContain("there is no partition moved-7");
       expect(code).toBe(1);
     }
-    for (const entity of [["--topic", "moved"], ["--broker", "1"]]) {
-      expect(await printed(["configs", ...world.at, "--describe", ...entity])).toContain("leader.replication.throttled");
+    for (const entity of [
+      ["--topic", "moved"],
+      ["--broker", "1"],
+    ]) {
+      expect(await printed(["configs", ...world.at, "--describe", ...entity])).toContain(
+        "leader.replication.throttled",
+      );
     }
     await reassign("--verify", ...plan(partition(0, [1])));
   });
 
   const execute = (value: unknown) => ["--execute", "--reassignment-json-file", file("bad.json", value)];
-  const partitions = (...list: unknown[]) => () => execute({ version: 1, partitions: list });
+  const partitions =
+    (...list: unknown[]) =>
+    () =>
+      execute({ version: 1, partitions: list });
   test.each([
     ["two actions", () => ["--list", "--execute"], "exactly one of"],
     ["another action's flag", () => ["--list", "--throttle", "5"], "--throttle goes with --execute"],
@@ -134,7 +148,12 @@ describe("elect-leaders", () => {
       code: 0,
       out: "No partition needs this election.\n",
     });
-    const plan = file("elect.json", { partitions: [{ topic: "moved", partition: 0 }, { topic: "moved", partition: 1 }] });
+    const plan = file("elect.json", {
+      partitions: [
+        { topic: "moved", partition: 0 },
+        { topic: "moved", partition: 1 },
+      ],
+    });
     expect(await elect(...preferred, "--path-to-json-file", plan)).toMatchObject({
       code: 0,
       out: "Valid replica already elected for partitions moved-0, moved-1\n",

@@ -15,16 +15,20 @@ afterAll(async () => {
 });
 
 test("names are made as Kafka's image makes them", () => {
-  expect(Object.fromEntries(environmentProperties({
-    KAFKA_LOG_DIRS: "/data",
-    KAFKA_SSL_KEYSTORE_LOCATION: "/key",
-    KAFKA_LISTENER_NAME_CLIENTS__TLS_SSL_CLIENT_AUTH: "required",
-    KAFKA_A___B: "hyphen",
-    KAFKA_HEAP_OPTS: "-Xmx1G",
-    KAFKA_LOG4J_ROOT_LOGLEVEL: "WARN",
-    KAFKA_JMX_PORT: "9101",
-    PATH: "/bin",
-  }))).toEqual({
+  expect(
+    Object.fromEntries(
+      environmentProperties({
+        KAFKA_LOG_DIRS: "/data",
+        KAFKA_SSL_KEYSTORE_LOCATION: "/key",
+        KAFKA_LISTENER_NAME_CLIENTS__TLS_SSL_CLIENT_AUTH: "required",
+        KAFKA_A___B: "hyphen",
+        KAFKA_HEAP_OPTS: "-Xmx1G",
+        KAFKA_LOG4J_ROOT_LOGLEVEL: "WARN",
+        KAFKA_JMX_PORT: "9101",
+        PATH: "/bin",
+      }),
+    ),
+  ).toEqual({
     "log.dirs": "/data",
     "ssl.keystore.location": "/key",
     "listener.name.clients_tls.ssl.client.auth": "required",
@@ -35,33 +39,41 @@ test("names are made as Kafka's image makes them", () => {
 test("listeners and secrets are found as Kafka's image finds them", () => {
   writeFileSync(join(root, "password"), "open sesame\n");
   const image = { MILLRACE_DEFAULT_LISTENERS: "PLAINTEXT://localhost:9092" };
-  expect(Object.fromEntries(environmentProperties({
-    ...image,
-    KAFKA_ADVERTISED_LISTENERS: "SSL://broker:9093,PLAINTEXT://[::1]:9092",
-    KAFKA_SSL_KEYSTORE_FILENAME: "broker.p12",
-    KAFKA_SSL_KEYSTORE_CREDENTIALS: join(root, "password"),
-  }))).toEqual({
+  expect(
+    Object.fromEntries(
+      environmentProperties({
+        ...image,
+        KAFKA_ADVERTISED_LISTENERS: "SSL://broker:9093,PLAINTEXT://[::1]:9092",
+        KAFKA_SSL_KEYSTORE_FILENAME: "broker.p12",
+        KAFKA_SSL_KEYSTORE_CREDENTIALS: join(root, "password"),
+      }),
+    ),
+  ).toEqual({
     "advertised.listeners": "SSL://broker:9093,PLAINTEXT://[::1]:9092",
-    "listeners": "SSL://0.0.0.0:9093,PLAINTEXT://0.0.0.0:9092",
+    listeners: "SSL://0.0.0.0:9093,PLAINTEXT://0.0.0.0:9092",
     "ssl.keystore.location": "/etc/kafka/secrets/broker.p12",
     "ssl.keystore.password": "open sesame",
   });
   expect(environmentProperties(image).get("listeners")).toBe("PLAINTEXT://0.0.0.0:9092");
   const file = new Map([["listeners", "SSL://:1"]]);
   expect(environmentProperties(image, file)).toEqual(file);
-  expect(() => environmentProperties({ KAFKA_SSL_KEY_CREDENTIALS: join(root, "sesame") })).toThrow(/^KAFKA_SSL_KEY_CREDENTIALS(?!.*sesame)/);
+  expect(() => environmentProperties({ KAFKA_SSL_KEY_CREDENTIALS: join(root, "sesame") })).toThrow(
+    /^KAFKA_SSL_KEY_CREDENTIALS(?!.*sesame)/,
+  );
 });
 
 /** The CMD of the Dockerfile, with ports of this test. */
 function containerCommand(healthPort: number): string[] {
   const command = /^CMD (\[.*\])$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!;
-  return (JSON.parse(command) as string[]).map((word) => word.replace("0.0.0.0:9644", `127.0.0.1:${healthPort}`)
-    .replace("0.0.0.0:9480", `127.0.0.1:${freePort()}`));
+  return (JSON.parse(command) as string[]).map((word) =>
+    word.replace("0.0.0.0:9644", `127.0.0.1:${healthPort}`).replace("0.0.0.0:9480", `127.0.0.1:${freePort()}`),
+  );
 }
 
 test("the nodes of compose.yaml find each other", async () => {
-  const { services } = Bun.YAML.parse(readFileSync(join(ROOT, "compose.yaml"), "utf8")) as
-    { services: Record<string, { environment: Record<string, string | number> }> };
+  const { services } = Bun.YAML.parse(readFileSync(join(ROOT, "compose.yaml"), "utf8")) as {
+    services: Record<string, { environment: Record<string, string | number> }>;
+  };
   const ports = new Map<string, number>();
   const portOf = (place: string): number => {
     const known = ports.get(place) ?? freePort();
@@ -71,10 +83,15 @@ test("the nodes of compose.yaml find each other", async () => {
   const nodes: Program[] = [];
   for (const [name, { environment }] of Object.entries(services)) {
     // Names of containers are ports of this machine here.
-    const env = Object.fromEntries(Object.entries(environment).map(([variable, value]) => [variable, String(value)
-      .replaceAll(/:\/\/:(\d+)/g, (_, port: string) => `://127.0.0.1:${portOf(`${name}:${port}`)}`)
-      .replaceAll(/(millrace-\d):(\d+)/g, (place) => `127.0.0.1:${portOf(place)}`)
-      .replaceAll(/localhost:\d+/g, `127.0.0.1:${portOf(`${name}:19092`)}`)]));
+    const env = Object.fromEntries(
+      Object.entries(environment).map(([variable, value]) => [
+        variable,
+        String(value)
+          .replaceAll(/:\/\/:(\d+)/g, (_, port: string) => `://127.0.0.1:${portOf(`${name}:${port}`)}`)
+          .replaceAll(/(millrace-\d):(\d+)/g, (place) => `127.0.0.1:${portOf(place)}`)
+          .replaceAll(/localhost:\d+/g, `127.0.0.1:${portOf(`${name}:19092`)}`),
+      ]),
+    );
     const command = [process.execPath, MAIN, ...containerCommand(freePort())];
     nodes.push(Program.start(command, { cwd: root, env: { ...env, KAFKA_LOG_DIRS: join(root, name) } }));
   }
@@ -88,21 +105,45 @@ test("the nodes of compose.yaml find each other", async () => {
 test.each([
   ["KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://127.0.0.1:0", "KAFKA_CFG_LISTENERS to KAFKA_LISTENERS"],
   ["KAFKA_ZOOKEEPER_CONNECT", "127.0.0.1:1", "ZooKeeper mode is not supported"],
-])("%s is refused before anything is written", async (name, value, message) => {
-  const env = { [name]: value, KAFKA_LOG_DIRS: join(root, name), CLUSTER_ID: "MkU3OEVBNTcwNTJENDM2Qg" };
-  const node = Program.start([process.execPath, MAIN, "serve", "--from-environment", "--port", "0"], { env });
-  expect((await node.waitFor(/^millrace(:| ready).*/m, 120_000))[0]).toContain(message);
-  expect(existsSync(env.KAFKA_LOG_DIRS)).toBe(false);
-}, 300_000);
+])(
+  "%s is refused before anything is written",
+  async (name, value, message) => {
+    const env = { [name]: value, KAFKA_LOG_DIRS: join(root, name), CLUSTER_ID: "MkU3OEVBNTcwNTJENDM2Qg" };
+    const node = Program.start([process.execPath, MAIN, "serve", "--from-environment", "--port", "0"], { env });
+    expect((await node.waitFor(/^millrace(:| ready).*/m, 120_000))[0]).toContain(message);
+    expect(existsSync(env.KAFKA_LOG_DIRS)).toBe(false);
+  },
+  300_000,
+);
 
 test("with the image's variables, a JAAS file and the log.dirs of --config are used", async () => {
-  const [jaas, config, client, dir] = [join(root, "jaas"), join(root, "config"), join(root, "client"), join(root, "configured")];
-  const [plain, address] = ["org.apache.kafka.common.security.plain.PlainLoginModule required", `127.0.0.1:${freePort()}`];
+  const [jaas, config, client, dir] = [
+    join(root, "jaas"),
+    join(root, "config"),
+    join(root, "client"),
+    join(root, "configured"),
+  ];
+  const [plain, address] = [
+    "org.apache.kafka.common.security.plain.PlainLoginModule required",
+    `127.0.0.1:${freePort()}`,
+  ];
   writeFileSync(jaas, `KafkaServer { ${plain} user_app="secret"; };`);
   writeFileSync(config, `log.dirs=${dir}\nlisteners=SASL_PLAINTEXT://${address}\nsasl.enabled.mechanisms=PLAIN`);
-  writeFileSync(client, `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=${plain} username="app" password="secret";`);
+  writeFileSync(
+    client,
+    `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=${plain} username="app" password="secret";`,
+  );
   const image = /^ENV (.*)$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!.replace("/var/lib", root);
-  const command = ["env", ...image.split(" "), process.execPath, MAIN, "serve", "--from-environment", "--config", config];
+  const command = [
+    "env",
+    ...image.split(" "),
+    process.execPath,
+    MAIN,
+    "serve",
+    "--from-environment",
+    "--config",
+    config,
+  ];
   const node = Program.start(command, { env: { KAFKA_OPTS: `-Djava.security.auth.login.config=${jaas}` } });
   await node.waitFor(/^millrace ready/m, 120_000);
   await printed(["produce", "-b", address, "--command-config", client, "--topic", "t"], "record\n");
@@ -119,23 +160,40 @@ while True: print(heard.recv(4096).decode(), flush=True)`;
 
 const CAN_NOTIFY = hasProgram("systemd-notify") && hasProgram("python3");
 
-test.skipIf(!CAN_NOTIFY).each(["broker", "controller"])("systemd is told when a %s is ready", async (role) => {
-  const [socket, address] = [join(root, `${role}.socket`), `127.0.0.1:${freePort()}`];
-  const systemd = Program.start(["python3", "-c", HEARS, socket]);
-  await systemd.waitFor(/listens/, 120_000);
-  const ofRole = role === "broker" ? { KAFKA_LISTENERS: `PLAINTEXT://${address}` } : {
-    KAFKA_LISTENERS: `CONTROLLER://${address}`, KAFKA_PROCESS_ROLES: role, KAFKA_NODE_ID: "1",
-    KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER", KAFKA_CONTROLLER_QUORUM_VOTERS: `1@${address}`,
-  };
-  const env = { NOTIFY_SOCKET: socket, KAFKA_LOG_DIRS: join(root, role), ...ofRole };
-  const node = Program.start([process.execPath, MAIN, "serve", "--from-environment"], { env });
-  await node.waitFor(/^millrace ready/m, 120_000);
-  await systemd.waitFor(new RegExp(`READY=1\nSTATUS=${role} 1`), 120_000);
-  expect(await node.stop()).toBe(0);
-}, 300_000);
+test.skipIf(!CAN_NOTIFY).each(["broker", "controller"])(
+  "systemd is told when a %s is ready",
+  async (role) => {
+    const [socket, address] = [join(root, `${role}.socket`), `127.0.0.1:${freePort()}`];
+    const systemd = Program.start(["python3", "-c", HEARS, socket]);
+    await systemd.waitFor(/listens/, 120_000);
+    const ofRole =
+      role === "broker"
+        ? { KAFKA_LISTENERS: `PLAINTEXT://${address}` }
+        : {
+            KAFKA_LISTENERS: `CONTROLLER://${address}`,
+            KAFKA_PROCESS_ROLES: role,
+            KAFKA_NODE_ID: "1",
+            KAFKA_CONTROLLER_LISTENER_NAMES: "CONTROLLER",
+            KAFKA_CONTROLLER_QUORUM_VOTERS: `1@${address}`,
+          };
+    const env = { NOTIFY_SOCKET: socket, KAFKA_LOG_DIRS: join(root, role), ...ofRole };
+    const node = Program.start([process.execPath, MAIN, "serve", "--from-environment"], { env });
+    await node.waitFor(/^millrace ready/m, 120_000);
+    await systemd.waitFor(new RegExp(`READY=1\nSTATUS=${role} 1`), 120_000);
+    expect(await node.stop()).toBe(0);
+  },
+  300_000,
+);
 
-test.skipIf(!hasProgram("systemd-analyze"))("systemd has no complaint about the unit", async () => {
-  const unit = join(root, "millrace.service");
-  writeFileSync(unit, readFileSync(join(ROOT, "docs/millrace.service"), "utf8").replace("/usr/local/bin/millrace", process.execPath));
-  expect((await run(["systemd-analyze", "verify", unit])).stderr).not.toContain("millrace.service");
-}, 300_000);
+test.skipIf(!hasProgram("systemd-analyze"))(
+  "systemd has no complaint about the unit",
+  async () => {
+    const unit = join(root, "millrace.service");
+    writeFileSync(
+      unit,
+      readFileSync(join(ROOT, "docs/millrace.service"), "utf8").replace("/usr/local/bin/millrace", process.execPath),
+    );
+    expect((await run(["systemd-analyze", "verify", unit])).stderr).not.toContain("millrace.service");
+  },
+  300_000,
+);

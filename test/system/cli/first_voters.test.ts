@@ -18,18 +18,29 @@ let count = 0;
 function config(texts: Readonly<Record<string, string>> = {}) {
   const dir = join(root, `node-${count++}`);
   const file = `${dir}.properties`;
-  writeFileSync(file, formatProperties(Object.entries({
-    "process.roles": "controller", "node.id": "1", "listeners": "CONTROLLER://:9093", "log.dirs": dir,
-    "advertised.listeners": "CONTROLLER://one:9093", "controller.listener.names": "CONTROLLER",
-    "controller.quorum.bootstrap.servers": "one:9093", ...texts,
-  })));
+  writeFileSync(
+    file,
+    formatProperties(
+      Object.entries({
+        "process.roles": "controller",
+        "node.id": "1",
+        listeners: "CONTROLLER://:9093",
+        "log.dirs": dir,
+        "advertised.listeners": "CONTROLLER://one:9093",
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.bootstrap.servers": "one:9093",
+        ...texts,
+      }),
+    ),
+  );
   return { dir, file };
 }
 
 function voters(dir: string) {
   const { controls } = loadMetadata(systemDisk({ readOnly: true }), join(dir, "__cluster_metadata-0"), null);
-  return votersOf(controls, fixedVoters(new Map(), "")).voters
-    .map(({ key, listeners: [at] }) => `${key.id}@${at!.host}:${at!.port}:${key.directoryId}`);
+  return votersOf(controls, fixedVoters(new Map(), "")).voters.map(
+    ({ key, listeners: [at] }) => `${key.id}@${at!.host}:${at!.port}:${key.directoryId}`,
+  );
 }
 
 const directoryId = (dir: string) => /directory\.id=(.*)/.exec(readFileSync(join(dir, "meta.properties"), "utf8"))![1]!;
@@ -51,7 +62,12 @@ test("--initial-controllers: each knows all, and has the directory id that it wa
 test.each<[string, string[], Record<string, string>, string]>([
   ["two of the flags", ["-s", "-N"], {}, "give one of them"],
   ["fixed voters", ["-s"], { "controller.quorum.voters": "1@one:9093" }, "leave out controller.quorum.voters"],
-  ["a broker", ["-s"], { "process.roles": "broker", "listeners": "PLAINTEXT://one:9092", "advertised.listeners": "PLAINTEXT://one:9092" }, "not a controller"],
+  [
+    "a broker",
+    ["-s"],
+    { "process.roles": "broker", listeners: "PLAINTEXT://one:9092", "advertised.listeners": "PLAINTEXT://one:9092" },
+    "not a controller",
+  ],
   ["a list without directories", ["-I", "1@one:9093"], {}, "ID@HOST:PORT:DIRECTORY-ID"],
   ["a list without this node", ["-I", `2@two:9093:${ID}`], {}, "--no-initial-controllers"],
   ["a list that names one twice", ["-I", `1@one:9093:${ID},1@two:9093:${ID}`], {}, "node.id of its own"],

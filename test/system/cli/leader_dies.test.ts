@@ -41,7 +41,9 @@ test("records go in and out while each of three nodes is killed in turn", async 
     write(`without-${node.id}`);
     await allHave(`without-${node.id}`);
     // At once, while the cluster may still take the dead one for alive.
-    expect((await printed(["consume", "--from-beginning", "--exit-at-end", ...topic])).split("\n")).toHaveLength(wanted.length + 1);
+    expect((await printed(["consume", "--from-beginning", "--exit-at-end", ...topic])).split("\n")).toHaveLength(
+      wanted.length + 1,
+    );
     await node.start();
   }
   producer.signal("SIGINT");

@@ -41,7 +41,10 @@ test("restore refuses such names on both sides, and in log.dirs", async () => {
 });
 
 test("flags that name a file refuse them", async () => {
-  await expectRefusal(["topics", ...world.at, "--list", "--command-config=~/c"], "--command-config ~/c: ~ was not expanded");
+  await expectRefusal(
+    ["topics", ...world.at, "--list", "--command-config=~/c"],
+    "--command-config ~/c: ~ was not expanded",
+  );
   await expectRefusal(["reassign", ...world.at, "--verify", "--reassignment-json-file", "s3://b/p.json"], "is a URL");
 });
 

@@ -7,8 +7,14 @@ import { produceRequest, produceResponse } from "../../../engine/core/wire/api/0
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../engine/core/wire/api/20_delete_topics.ts";
-import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
-import { consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse } from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import {
+  consumerGroupHeartbeatRequest,
+  consumerGroupHeartbeatResponse,
+} from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
 import { Program, freePort } from "../../support/programs/process.ts";
 import { ask, eventually } from "../../support/node/nodes.ts";
 import { makeBatch } from "../../support/log_harness.ts";
@@ -52,7 +58,9 @@ test("the life of a topic, with what was refused", async () => {
   }
   await logged(/records were refused with MESSAGE_TOO_LARGE topic=orders partition=0 reason=".+" client=test/);
   await configure(2, "orders", "retention.ms", "1");
-  await logged(/old segments deleted topic=orders partition=0 reason="retention.ms is \d+" bytes=[1-9]\d+ logStartOffset=1/);
+  await logged(
+    /old segments deleted topic=orders partition=0 reason="retention.ms is \d+" bytes=[1-9]\d+ logStartOffset=1/,
+  );
   await ask(port, deleteTopicsRequest, deleteTopicsResponse, { topics: [{ name: null, topicId }], timeoutMs: 60_000 });
   await logged(/topic deleted topic=orders/);
 });
@@ -70,9 +78,16 @@ test("no secret is told", async () => {
 
 test("members of a consumer group come and go", async () => {
   await ask(port, findCoordinatorRequest, findCoordinatorResponse, { coordinatorKeys: ["g"] });
-  const member = { groupId: "g", memberId: "m", rebalanceTimeoutMs: 60_000, subscribedTopicNames: ["t"], topicPartitions: [] };
+  const member = {
+    groupId: "g",
+    memberId: "m",
+    rebalanceTimeoutMs: 60_000,
+    subscribedTopicNames: ["t"],
+    topicPartitions: [],
+  };
   for (const memberEpoch of [0, -1]) {
-    const beat = () => ask(port, consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse, { ...member, memberEpoch });
+    const beat = () =>
+      ask(port, consumerGroupHeartbeatRequest, consumerGroupHeartbeatResponse, { ...member, memberEpoch });
     await eventually(beat, ({ errorCode }) => errorCode === 0);
   }
   await logged(/g: member m joins, client test at .+\n.+g: epoch \d is assigned to 1 members\n[^]*g: member m is gone/);

@@ -22,7 +22,15 @@ async function scrape(port: number): Promise<string> {
 test("records, offsets and lag are on the page", async () => {
   const [port, healthPort] = [freePort(), freePort()];
   const broker = Program.start([
-    process.execPath, MAIN, "serve", "--dir", join(root, "data"), "--port", String(port), "--health-port", String(healthPort),
+    process.execPath,
+    MAIN,
+    "serve",
+    "--dir",
+    join(root, "data"),
+    "--port",
+    String(port),
+    "--health-port",
+    String(healthPort),
   ]);
   await broker.waitFor(/^millrace ready/m, 60_000);
   expect(await scrape(healthPort)).toContain("\nkafka_brokers 1\n");
@@ -49,8 +57,10 @@ test("records, offsets and lag are on the page", async () => {
     "kafka_server_replicamanager_underreplicatedpartitions 0",
     "millrace_disk_failed 0",
     'kafka_network_requestmetrics_requests_total{request="Produce"} 2',
-  ]) expect(lines).toContain(line);
-  const bytes = (name: string) => Number(lines.find((line) => line.startsWith(`${name}{topic="orders"} `))!.split(" ")[1]);
+  ])
+    expect(lines).toContain(line);
+  const bytes = (name: string) =>
+    Number(lines.find((line) => line.startsWith(`${name}{topic="orders"} `))!.split(" ")[1]);
   expect(bytes("kafka_server_brokertopicmetrics_bytesin_total")).toBeGreaterThan(100);
   expect(bytes("kafka_server_brokertopicmetrics_bytesout_total")).toBeGreaterThan(60);
   // Each metric stands in one place, and is declared once.

@@ -4,7 +4,9 @@ import { rmSync } from "node:fs";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 
-const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], { "default.replication.factor": "3" });
+const nodes = new Nodes(["broker,controller", "broker,controller", "broker,controller"], {
+  "default.replication.factor": "3",
+});
 afterAll(() => nodes.remove());
 
 test("what was acknowledged is there, and new topics can be made", async () => {
@@ -19,15 +21,20 @@ test("what was acknowledged is there, and new topics can be made", async () => {
   const rescue = ["quorum", "rescue", "--config", left.config];
   const told = await millrace(rescue);
   expect([told.code, told.out]).toEqual([1, expect.stringContaining("Never start the other controllers again")]);
-  expect(await printed([...rescue, "--force"])).toBe("node 2 is the only controller: 1, 3 are no longer voters. Start it as before.\n");
+  expect(await printed([...rescue, "--force"])).toBe(
+    "node 2 is the only controller: 1, 3 are no longer voters. Start it as before.\n",
+  );
   await left.start();
   // The others may have died after it, so that it was out of sync for a moment.
   const elect = ["elect-leaders", ...at, "--election-type", "unclean", "--all-topic-partitions"];
   const read = ["consume", ...at, "--topic", "t", "--from-beginning", "--exit-at-end"];
-  await eventually(async () => {
-    await millrace(elect);
-    return millrace(["topics", ...at, "--describe", "--topic", "t"]);
-  }, ({ out }) => out.match(/Leader: 2\t/g)?.length === 3);
+  await eventually(
+    async () => {
+      await millrace(elect);
+      return millrace(["topics", ...at, "--describe", "--topic", "t"]);
+    },
+    ({ out }) => out.match(/Leader: 2\t/g)?.length === 3,
+  );
   expect((await printed(read)).trim().split("\n").toSorted()).toEqual(["a", "b", "c"]);
   await printed(["topics", ...at, "--create", "--topic", "new", "--replication-factor", "1"]);
   expect(await printed(["topics", ...at, "--list"])).toContain("new");

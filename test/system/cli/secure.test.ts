@@ -18,7 +18,18 @@ const certificateOf = (text: string) => new X509Certificate(text.slice(text.inde
 test("the files that it makes fit together, also after --renew while the broker runs", async () => {
   const dir = join(root, "secure");
   const port = String(freePort());
-  await printed(["secure", dir, "--port", port, "--dir", join(root, "data"), "--host", "broker.example", "--host", "2001:db8::7"]);
+  await printed([
+    "secure",
+    dir,
+    "--port",
+    port,
+    "--dir",
+    join(root, "data"),
+    "--host",
+    "broker.example",
+    "--host",
+    "2001:db8::7",
+  ]);
   const file = (name: string) => join(dir, name);
   for (const name of ["ca-key.pem", "server.pem", "server.properties", "client.properties"]) {
     expect(statSync(file(name)).mode & 0o777).toBe(0o600);
@@ -31,16 +42,43 @@ test("the files that it makes fit together, also after --renew while the broker 
   expect((await millrace(["topics", "--list", ...at])).code).toBe(1);
 
   // A user who may only read, and logs in with another mechanism.
-  await printed(["configs", ...admin, "--alter", "--entity-type", "users", "--entity-name", "bob", "--add-config", "SCRAM-SHA-512=[password=b]"]);
-  await printed(["acls", ...admin, "--add", "--allow-principal", "User:bob", "--consumer", "--topic", "t", "--group", "*"]);
+  await printed([
+    "configs",
+    ...admin,
+    "--alter",
+    "--entity-type",
+    "users",
+    "--entity-name",
+    "bob",
+    "--add-config",
+    "SCRAM-SHA-512=[password=b]",
+  ]);
+  await printed([
+    "acls",
+    ...admin,
+    "--add",
+    "--allow-principal",
+    "User:bob",
+    "--consumer",
+    "--topic",
+    "t",
+    "--group",
+    "*",
+  ]);
   const bob = join(root, "bob.properties");
   const login = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="b";';
-  await Bun.write(bob, readFileSync(file("client.properties"), "utf8")
-    .replace(/^sasl\.mechanism=.*$/m, "sasl.mechanism=SCRAM-SHA-512").replace(/^sasl\.jaas\.config=.*$/m, `sasl.jaas.config=${login}`));
+  await Bun.write(
+    bob,
+    readFileSync(file("client.properties"), "utf8")
+      .replace(/^sasl\.mechanism=.*$/m, "sasl.mechanism=SCRAM-SHA-512")
+      .replace(/^sasl\.jaas\.config=.*$/m, `sasl.jaas.config=${login}`),
+  );
   await printed(["produce", "--topic", "t", ...admin], "hello\n");
   const asBob = [...at, "--command-config", bob];
   expect(await printed(["consume", "--topic", "t", "--from-beginning", "--exit-at-end", ...asBob])).toBe("hello\n");
-  expect((await millrace(["produce", "--topic", "t", ...asBob], "no\n")).error).toContain("this user is not authorized");
+  expect((await millrace(["produce", "--topic", "t", ...asBob], "no\n")).error).toContain(
+    "this user is not authorized",
+  );
 
   const before = certificateOf(readFileSync(file("server.pem"), "utf8"));
   await printed(["secure", dir, "--renew"]);

@@ -22,14 +22,20 @@ const client = (user: string, password: string) =>
 test("users of --add-scram are there before anybody else, and make others", async () => {
   const dir = world.newFolder();
   const config = properties("server", {
-    "listeners": "CLIENTS://127.0.0.1:0",
+    listeners: "CLIENTS://127.0.0.1:0",
     "listener.security.protocol.map": "CLIENTS:SASL_SSL",
     "log.dirs": dir,
     "ssl.keystore.type": "PEM",
     "ssl.keystore.location": certificatePath("server"),
     "sasl.enabled.mechanisms": "SCRAM-SHA-512",
   });
-  await printed(["format", "--config", config, "--add-scram", "SCRAM-SHA-512=[name=admin,password=first,iterations=5000]"]);
+  await printed([
+    "format",
+    "--config",
+    config,
+    "--add-scram",
+    "SCRAM-SHA-512=[name=admin,password=first,iterations=5000]",
+  ]);
   const serving = world.serve("--config", config);
   const at = ["--bootstrap-server", `127.0.0.1:${await serving.ready()}`];
   const admin = [...at, "--command-config", client("admin", "first")];
@@ -74,8 +80,14 @@ test.each([
 });
 
 test("a listener whose key cannot be read starts nothing, and makes nothing", async () => {
-  const serving = world.serve("--dir", world.newFolder(), "--set", "listeners=SSL://127.0.0.1:0",
-    "--set", "ssl.keystore.location=/none.pem");
+  const serving = world.serve(
+    "--dir",
+    world.newFolder(),
+    "--set",
+    "listeners=SSL://127.0.0.1:0",
+    "--set",
+    "ssl.keystore.location=/none.pem",
+  );
   expect(await serving.end()).toBe(1);
   expect(serving.error).toMatch(/^[^\n]*ssl.keystore.location=\/none.pem: it cannot be read \(ENOENT\)\n$/);
 });

@@ -23,7 +23,8 @@ function file(...lines: string[]): string {
   writeFileSync(path, `${lines.join("\n")}\n`);
   return path;
 }
-const server = (...lines: string[]) => file(`log.dirs=${world.newFolder()}`, "listeners=PLAINTEXT://127.0.0.1:0", ...lines);
+const server = (...lines: string[]) =>
+  file(`log.dirs=${world.newFolder()}`, "listeners=PLAINTEXT://127.0.0.1:0", ...lines);
 
 async function advertisedHost(port: number, host = "127.0.0.1"): Promise<string> {
   const client = await Client.connect({ host, port, clientId: "test" });
@@ -44,20 +45,40 @@ describe("config.providers", () => {
   writeFileSync(join(secrets, "all.properties"), "alice=from-file\n");
   writeFileSync(join(secrets, "bob"), "from-directory");
   const providers = [
-    "config.providers=f,d,e", `config.providers.f.class=${PROVIDER}.FileConfigProvider`,
-    `config.providers.d.class=${PROVIDER}.DirectoryConfigProvider`, `config.providers.e.class=${PROVIDER}.EnvVarConfigProvider`,
+    "config.providers=f,d,e",
+    `config.providers.f.class=${PROVIDER}.FileConfigProvider`,
+    `config.providers.d.class=${PROVIDER}.DirectoryConfigProvider`,
+    `config.providers.e.class=${PROVIDER}.EnvVarConfigProvider`,
   ];
 
   test("give values from a file, a directory and the environment, also to a client", async () => {
     const users = `user_alice="\${f:${secrets}/all.properties:alice}" user_bob="\${d:${secrets}:bob}" user_carol="\${e:HOME}"`;
-    const serving = world.serve("--config", server(...providers, "listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
-      `listener.name.sasl_plaintext.plain.sasl.jaas.config=${PLAIN} ${users};`), ...OFF);
+    const serving = world.serve(
+      "--config",
+      server(
+        ...providers,
+        "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl.enabled.mechanisms=PLAIN",
+        `listener.name.sasl_plaintext.plain.sasl.jaas.config=${PLAIN} ${users};`,
+      ),
+      ...OFF,
+    );
     const port = await serving.ready();
-    for (const [user, password] of [["alice", "from-file"], ["bob", "from-directory"], ["carol", process.env["HOME"]!]] as const) {
-      (await connectAt(port, { "security.protocol": "SASL_PLAINTEXT", ...credentials("PLAIN", user, password) })).close();
+    for (const [user, password] of [
+      ["alice", "from-file"],
+      ["bob", "from-directory"],
+      ["carol", process.env["HOME"]!],
+    ] as const) {
+      (
+        await connectAt(port, { "security.protocol": "SASL_PLAINTEXT", ...credentials("PLAIN", user, password) })
+      ).close();
     }
-    const client = file(...providers, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
-      `sasl.jaas.config=${PLAIN} username="bob" password="\${d:${secrets}:bob}";`);
+    const client = file(
+      ...providers,
+      "security.protocol=SASL_PLAINTEXT",
+      "sasl.mechanism=PLAIN",
+      `sasl.jaas.config=${PLAIN} username="bob" password="\${d:${secrets}:bob}";`,
+    );
     expect(await printed(["topics", "--list", "-b", `127.0.0.1:${port}`, "--command-config", client])).toBe("");
     expect(serving.error).not.toMatch(/ warn |from-file|from-directory/);
   }, 60_000);
@@ -65,8 +86,16 @@ describe("config.providers", () => {
   test.each([
     [[`broker.rack=\${f:${secrets}/all.properties:eve}`], "broker.rack: config provider f: ", "has no property eve"],
     [[`broker.rack=\${d:${secrets}:eve}`], "config provider d", "cannot be read (ENOENT)"],
-    [[`broker.rack=\${d:${secrets}/..:bob}`, `config.providers.d.param.allowed.paths=${secrets}`], "config provider d", "outside its allowed.paths"],
-    [["broker.rack=${e:HOME}", "config.providers.e.param.allowlist.pattern=KAFKA_.*"], "config provider e", "does not match its allowlist.pattern"],
+    [
+      [`broker.rack=\${d:${secrets}/..:bob}`, `config.providers.d.param.allowed.paths=${secrets}`],
+      "config provider d",
+      "outside its allowed.paths",
+    ],
+    [
+      ["broker.rack=${e:HOME}", "config.providers.e.param.allowlist.pattern=KAFKA_.*"],
+      "config provider e",
+      "does not match its allowlist.pattern",
+    ],
     [["config.providers.f.class=com.example.Vault"], "config.providers.f.class", "set it to one of"],
   ])("refuse %j", async (lines, who, what) => {
     const { code, error } = await millrace(["format", "--config", server(...providers, ...lines)]);
@@ -79,7 +108,9 @@ test("--add-scram takes the quotes of Kafka's manual off", async () => {
   const config = server("listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-256");
   await printed(["format", "--config", config, "--add-scram", 'SCRAM-SHA-256=[name="boss",password="le"mon"]']);
   const port = await world.serve("--config", config, ...OFF).ready();
-  (await connectAt(port, { "security.protocol": "SASL_PLAINTEXT", ...credentials("SCRAM-SHA-256", "boss", 'le"mon') })).close();
+  (
+    await connectAt(port, { "security.protocol": "SASL_PLAINTEXT", ...credentials("SCRAM-SHA-256", "boss", 'le"mon') })
+  ).close();
 }, 60_000);
 
 test("the top of a new volume is served, checked and restored into, and lost+found stays", async () => {
@@ -91,7 +122,11 @@ test("the top of a new volume is served, checked and restored into, and lost+fou
     serving.process.kill("SIGTERM");
     expect(await serving.end()).toBe(0);
   }
-  for (const command of [["check", dir], ["backup", dir, backup], ["restore", backup, restored]]) {
+  for (const command of [
+    ["check", dir],
+    ["backup", dir, backup],
+    ["restore", backup, restored],
+  ]) {
     expect(await millrace(command)).toMatchObject({ code: 0 });
   }
   expect(readdirSync(restored)).toEqual(expect.arrayContaining(["lost+found", "meta.properties"]));
@@ -103,7 +138,10 @@ test.each(["~/kafka-data", "./mydata # fast disk", "$HOME/data", '"data"', "good
     const cwd = world.newFolder();
     mkdirSync(cwd);
     for (const command of ["format", "serve"]) {
-      const { code, stderr } = await run([process.execPath, MAIN, command, "--config", server(`log.dirs=${dirs}`)], { cwd, timeoutMs: 20_000 });
+      const { code, stderr } = await run([process.execPath, MAIN, command, "--config", server(`log.dirs=${dirs}`)], {
+        cwd,
+        timeoutMs: 20_000,
+      });
       expect({ code, made: readdirSync(cwd) }).toEqual({ code: 1, made: [] });
       expect(stderr).toContain("data directory");
     }
@@ -122,8 +160,17 @@ test("a directory that has such a name already is served, with a warning", async
 
 test("a misspelt property gets a suggestion, and a pasted key stays out of the log", async () => {
   const key = certificateText("server").replace(/-----BEGIN CERT[\s\S]*/, "");
-  const serving = world.serve("--config", server("num.partitons=3", "listeners=SSL://127.0.0.1:0", "ssl.keystore.type=PEM",
-    `ssl.keystore.key=${key}`, "ssl.keystore.certificate.chain=none"), ...OFF);
+  const serving = world.serve(
+    "--config",
+    server(
+      "num.partitons=3",
+      "listeners=SSL://127.0.0.1:0",
+      "ssl.keystore.type=PEM",
+      `ssl.keystore.key=${key}`,
+      "ssl.keystore.certificate.chain=none",
+    ),
+    ...OFF,
+  );
   expect(await serving.end()).toBe(1);
   expect(serving.error).toContain("unknown property; did you mean num.partitions?");
   expect(serving.error).toContain("end all its lines but the last with a backslash");
@@ -135,14 +182,27 @@ test("a misspelt property gets a suggestion, and a pasted key stays out of the l
 
 test("/metrics has the expiry of each certificate, and answers no foreign Host", async () => {
   const port = freePort();
-  await world.serve("--config", server("listeners=SSL://127.0.0.1:0", `ssl.keystore.location=${certificatePath("expired")}`),
-    "--health-port", String(port), "--page-name", "proxy.example", ...OFF).ready();
+  await world
+    .serve(
+      "--config",
+      server("listeners=SSL://127.0.0.1:0", `ssl.keystore.location=${certificatePath("expired")}`),
+      "--health-port",
+      String(port),
+      "--page-name",
+      "proxy.example",
+      ...OFF,
+    )
+    .ready();
   const get = (path: string, headers: Record<string, string>) => fetch(`http://127.0.0.1:${port}${path}`, { headers });
-  expect(await (await get("/metrics", {})).text())
-    .toContain('millrace_certificate_expiry_timestamp_seconds{listener="SSL",subject="CN=expired"} 1609459200\n');
+  expect(await (await get("/metrics", {})).text()).toContain(
+    'millrace_certificate_expiry_timestamp_seconds{listener="SSL",subject="CN=expired"} 1609459200\n',
+  );
   const statuses = await Promise.all([
-    get("/metrics", { host: "other.example" }), get("/health", { "host": "other.example", "accept-language": "en" }),
-    get("/metrics", { host: "proxy.example:80" }), get("/metrics", { host: hostname() }), get("/health", { host: "balancer.example" }),
+    get("/metrics", { host: "other.example" }),
+    get("/health", { host: "other.example", "accept-language": "en" }),
+    get("/metrics", { host: "proxy.example:80" }),
+    get("/metrics", { host: hostname() }),
+    get("/health", { host: "balancer.example" }),
   ]);
   expect(statuses.map(({ status }) => status)).toEqual([403, 403, 200, 200, 200]);
 }, 60_000);
@@ -150,17 +210,34 @@ test("/metrics has the expiry of each certificate, and answers no foreign Host",
 test("the web UI shows the certificate that its listener was given at run time", async () => {
   const pagePort = freePort();
   // An address of loopback that does not count as one, so that the web UI speaks HTTPS.
-  const port = await world.serve("--config", server("listeners=SSL://127.0.0.1:0", `ssl.keystore.location=${certificatePath("server")}`),
-    "--page-port", `[::ffff:127.0.0.1]:${pagePort}`).ready();
-  const shown = () => new Promise((resolve, reject) => {
-    const peer = connect({ host: "127.0.0.1", port: pagePort, rejectUnauthorized: false }, () => {
-      resolve(peer.getPeerCertificate().subject.CN);
-      peer.destroy();
-    }).on("error", reject);
-  });
+  const port = await world
+    .serve(
+      "--config",
+      server("listeners=SSL://127.0.0.1:0", `ssl.keystore.location=${certificatePath("server")}`),
+      "--page-port",
+      `[::ffff:127.0.0.1]:${pagePort}`,
+    )
+    .ready();
+  const shown = () =>
+    new Promise((resolve, reject) => {
+      const peer = connect({ host: "127.0.0.1", port: pagePort, rejectUnauthorized: false }, () => {
+        resolve(peer.getPeerCertificate().subject.CN);
+        peer.destroy();
+      }).on("error", reject);
+    });
   expect(await shown()).toBe("server");
   const client = file("security.protocol=SSL", ...Object.entries(TRUST).map((entry) => entry.join("=")));
-  await printed(["configs", "-b", `127.0.0.1:${port}`, "--command-config", client, "--broker", "1", "--alter",
-    "--add-config", `listener.name.ssl.ssl.keystore.location=${certificatePath("renewed")}`]);
+  await printed([
+    "configs",
+    "-b",
+    `127.0.0.1:${port}`,
+    "--command-config",
+    client,
+    "--broker",
+    "1",
+    "--alter",
+    "--add-config",
+    `listener.name.ssl.ssl.keystore.location=${certificatePath("renewed")}`,
+  ]);
   expect(await shown()).toBe("renewed");
 }, 60_000);

@@ -21,9 +21,10 @@ test("a streams group is listed, described, reset and deleted", async () => {
   const client = await Client.connect({ host: "127.0.0.1", port: world.broker.port, clientId: "streamer" });
   await findGroup(client, "flow");
   const beat = (memberEpoch: number, fields = {}) =>
-    client.call({ request: streamsGroupHeartbeatRequest, response: streamsGroupHeartbeatResponse }, {
-      groupId: "flow", memberId: "m1", memberEpoch, endpointInformationEpoch: 0, ...fields,
-    });
+    client.call(
+      { request: streamsGroupHeartbeatRequest, response: streamsGroupHeartbeatResponse },
+      { groupId: "flow", memberId: "m1", memberEpoch, endpointInformationEpoch: 0, ...fields },
+    );
   const topology = topologyOf({ reads: ["large", "small"] });
   const { memberEpoch } = await beat(0, { topology, rebalanceTimeoutMs: 60_000, processId: "p" });
   expect(await commit(client, "flow", "small", { 0: 1 }, { memberId: "m1", epoch: memberEpoch })).toEqual([0]);
@@ -45,8 +46,11 @@ test("a streams group is listed, described, reset and deleted", async () => {
 
 test("a classic group is described where the cluster has no groups of newer protocols", async () => {
   const client = await Client.connect({ host: "127.0.0.1", port: world.broker.port, clientId: "old" });
-  const featureUpdates = ["group.version", "share.version", "streams.version"].map((feature) =>
-    ({ feature, maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE }));
+  const featureUpdates = ["group.version", "share.version", "streams.version"].map((feature) => ({
+    feature,
+    maxVersionLevel: 0,
+    upgradeType: SAFE_DOWNGRADE,
+  }));
   const update = { request: updateFeaturesRequest, response: updateFeaturesResponse };
   expect((await client.call(update, { timeoutMs: 1000, featureUpdates, validateOnly: false })).errorCode).toBe(0);
   expect(await commit(client, "classics", "small", { 0: 2 })).toEqual([0]);

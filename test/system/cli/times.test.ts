@@ -8,7 +8,10 @@ const world = cliWorld({ "offsets.topic.num.partitions": "1", "group.initial.reb
 const SECONDS = 1_700_000_000;
 
 beforeAll(async () => {
-  for (const [topic, unit] of [["in-ms", 1000], ["in-seconds", 1]] as const) {
+  for (const [topic, unit] of [
+    ["in-ms", 1000],
+    ["in-seconds", 1],
+  ] as const) {
     await using log = await openLog({ dir: world.dataDir, topic });
     for (const at of [0, 1, 2, 3]) await log.append({ value: `${at}`, timestamp: (SECONDS + at) * unit });
   }
@@ -19,9 +22,21 @@ async function consume(topic: string, ...flags: string[]): Promise<[out: string,
   return [out.replaceAll("\n", ""), error];
 }
 
-const offsetAt = (topic: string, time: string) => millrace(["get-offsets", ...world.at, "--topic", topic, "--time", time]);
+const offsetAt = (topic: string, time: string) =>
+  millrace(["get-offsets", ...world.at, "--topic", topic, "--time", time]);
 const resetTo = (time: string) =>
-  millrace(["groups", ...world.at, "--reset-offsets", "--group", "g", "--topic", "in-ms", "--export", "--to-datetime", time]);
+  millrace([
+    "groups",
+    ...world.at,
+    "--reset-offsets",
+    "--group",
+    "g",
+    "--topic",
+    "in-ms",
+    "--export",
+    "--to-datetime",
+    time,
+  ]);
 
 describe("Unix seconds", () => {
   const told = expect.stringContaining("read as Unix seconds, 2023-11-14T22:13:22.000Z") as string;
@@ -45,7 +60,10 @@ describe("Unix seconds", () => {
 
   test("do not move the clock of a test broker, which warns", async () => {
     const { code, error } = await millrace(["test-broker", "--until-eof", "--now", `${SECONDS}`]);
-    expect([code, error]).toEqual([0, expect.stringMatching(/read as milliseconds, 1970-01-20.*1700000000s/) as string]);
+    expect([code, error]).toEqual([
+      0,
+      expect.stringMatching(/read as milliseconds, 1970-01-20.*1700000000s/) as string,
+    ]);
   });
 });
 
@@ -70,7 +88,10 @@ test("the machine's zone decides what IST means, and is not assumed silently", a
   };
   expect(await inIndia("Wed Nov 15 03:43:22 IST 2023")).toEqual(["in-ms:0:2\n", ""]);
   expect((await inIndia("Wed Nov 15 06:13:22 CST 2023"))[1]).toContain("CST names several zones");
-  expect(await inIndia("2023-11-14 22:13:22")).toEqual(["in-ms:0:2\n", expect.stringMatching(/read as UTC.*\+05:30/) as string]);
+  expect(await inIndia("2023-11-14 22:13:22")).toEqual([
+    "in-ms:0:2\n",
+    expect.stringMatching(/read as UTC.*\+05:30/) as string,
+  ]);
 });
 
 describe("kcat's offsets", () => {

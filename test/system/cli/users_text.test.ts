@@ -15,14 +15,31 @@ const world = cliWorld({
 });
 const ODD = "a\nFAKE\r\u001b[31m\u009b\u202e";
 const SHOWN = "a\\nFAKE\\r\\u001b[31m\\u009b\\u202e";
-const GROUPS = [ODD, SHOWN, '=HYPERLINK("http://x","y")', "'=1", "=1", "+1", "-1", "@x", " =1", "\t1", "team, east", "n\0l", "", "plain"];
+const GROUPS = [
+  ODD,
+  SHOWN,
+  '=HYPERLINK("http://x","y")',
+  "'=1",
+  "=1",
+  "+1",
+  "-1",
+  "@x",
+  " =1",
+  "\t1",
+  "team, east",
+  "n\0l",
+  "",
+  "plain",
+];
 const groups = (...args: string[]) => printed(["groups", ...world.at, ...args]);
 const VALUE = "red\u001b[31m\r\u009b\tgrün";
 
 async function commitAll(offsetOf: (index: number) => number): Promise<void> {
   const cluster = await Cluster.connect(world.at[1]!, "test");
   for (const [index, group] of GROUPS.entries()) {
-    await commit({ clock: new SystemClock(), cluster }, group, [{ topic: "-odd", partition: 0, offset: offsetOf(index) }]);
+    await commit({ clock: new SystemClock(), cluster }, group, [
+      { topic: "-odd", partition: 0, offset: offsetOf(index) },
+    ]);
   }
   cluster.close();
 }
@@ -63,7 +80,19 @@ test("transactions", async () => {
 });
 
 test("acls", async () => {
-  expectText(await printed(["acls", ...world.at, "--add", "--allow-principal", `User:${ODD}`, "--operation", "Read", "--group", ODD]));
+  expectText(
+    await printed([
+      "acls",
+      ...world.at,
+      "--add",
+      "--allow-principal",
+      `User:${ODD}`,
+      "--operation",
+      "Read",
+      "--group",
+      ODD,
+    ]),
+  );
   expectText(await printed(["acls", ...world.at, "--list"]));
 });
 
@@ -106,7 +135,16 @@ test("an export has no formula, and --from-file takes it back for all groups or 
   await commitAll(() => 0);
   await groups("--reset-offsets", "--all-groups", "--from-file", file, "--execute");
   expect(await groups(...current)).toBe(exported);
-  const one = await millrace(["groups", ...world.at, "--reset-offsets", "--group", "=1", "--from-file", file, "--json"]);
+  const one = await millrace([
+    "groups",
+    ...world.at,
+    "--reset-offsets",
+    "--group",
+    "=1",
+    "--from-file",
+    file,
+    "--json",
+  ]);
   expect(one.error).toContain("lines of groups that are not reset are left out");
   expect(JSON.parse(one.out)).toEqual([{ group: "=1", topic: "-odd", partition: 0, offset: GROUPS.indexOf("=1") }]);
 });

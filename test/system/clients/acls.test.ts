@@ -1,7 +1,12 @@
 /** KafkaJS with an authorizer: an administrator gives rights, and a user has these and no others. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
-  AclOperationTypes, AclPermissionTypes, AclResourceTypes, Kafka, ResourcePatternTypes, logLevel,
+  AclOperationTypes,
+  AclPermissionTypes,
+  AclResourceTypes,
+  Kafka,
+  ResourcePatternTypes,
+  logLevel,
 } from "kafkajs";
 import type { Consumer, EachMessageHandler, Producer } from "kafkajs";
 import { USERS } from "../../support/broker/secured.ts";
@@ -10,27 +15,38 @@ import type { TestBroker } from "../../support/broker/harness.ts";
 
 let broker: TestBroker;
 beforeAll(async () => {
-  broker = await startTestBroker({ properties: {
-    "listeners": "LOGIN://127.0.0.1:0",
-    "listener.security.protocol.map": "LOGIN:SASL_PLAINTEXT",
-    "inter.broker.listener.name": "LOGIN",
-    "sasl.enabled.mechanisms": "PLAIN",
-    "listener.name.login.plain.sasl.jaas.config": USERS,
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "super.users": "User:node",
-    "group.initial.rebalance.delay.ms": "0",
-  } });
+  broker = await startTestBroker({
+    properties: {
+      listeners: "LOGIN://127.0.0.1:0",
+      "listener.security.protocol.map": "LOGIN:SASL_PLAINTEXT",
+      "inter.broker.listener.name": "LOGIN",
+      "sasl.enabled.mechanisms": "PLAIN",
+      "listener.name.login.plain.sasl.jaas.config": USERS,
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "super.users": "User:node",
+      "group.initial.rebalance.delay.ms": "0",
+    },
+  });
 });
 afterAll(() => broker.stop());
 
-const as = (username: string, password: string): Kafka => new Kafka({
-  clientId: username, brokers: [`127.0.0.1:${broker.port}`], logLevel: logLevel.NOTHING,
-  sasl: { mechanism: "plain", username, password }, retry: { retries: 2, initialRetryTime: 10 },
-});
+const as = (username: string, password: string): Kafka =>
+  new Kafka({
+    clientId: username,
+    brokers: [`127.0.0.1:${broker.port}`],
+    logLevel: logLevel.NOTHING,
+    sasl: { mechanism: "plain", username, password },
+    retry: { retries: 2, initialRetryTime: 10 },
+  });
 
 const rule = (resourceType: AclResourceTypes, resourceName: string, operation: AclOperationTypes) => ({
-  resourceType, resourceName, resourcePatternType: ResourcePatternTypes.LITERAL, principal: "User:alice", host: "*",
-  operation, permissionType: AclPermissionTypes.ALLOW,
+  resourceType,
+  resourceName,
+  resourcePatternType: ResourcePatternTypes.LITERAL,
+  principal: "User:alice",
+  host: "*",
+  operation,
+  permissionType: AclPermissionTypes.ALLOW,
 });
 
 async function sent(producer: Producer, topic: string, value: string): Promise<string> {
@@ -61,7 +77,9 @@ test("rights are given, used and taken away", async () => {
   const producer = alice.producer({ idempotent: true, maxInFlightRequests: 1 });
   const { ALL, READ, WRITE } = AclOperationTypes;
   const { GROUP, TOPIC } = AclResourceTypes;
-  await admin.createAcls({ acl: [rule(TOPIC, "orders", WRITE), rule(TOPIC, "orders", READ), rule(GROUP, "billing", READ)] });
+  await admin.createAcls({
+    acl: [rule(TOPIC, "orders", WRITE), rule(TOPIC, "orders", READ), rule(GROUP, "billing", READ)],
+  });
   await producer.connect();
   expect(await sent(producer, "orders", "tea")).toBe("sent");
   expect(await sent(producer, "salaries", "much")).toContain("Topic authorization failed");
@@ -80,7 +98,9 @@ test("rights are given, used and taken away", async () => {
   const seen = alice.admin();
   await seen.connect();
   expect(await seen.listTopics()).toEqual(["orders"]);
-  await expect(seen.createAcls({ acl: [rule(TOPIC, "salaries", ALL)] })).rejects.toThrow("Cluster authorization failed");
+  await expect(seen.createAcls({ acl: [rule(TOPIC, "salaries", ALL)] })).rejects.toThrow(
+    "Cluster authorization failed",
+  );
   await seen.disconnect();
 
   const filter = { ...rule(TOPIC, "orders", WRITE) };

@@ -20,10 +20,12 @@ test("an idle KafkaJS logs no error when its connection is closed, and connects 
     clientId: "idle",
     brokers: [`127.0.0.1:${running.port}`],
     logLevel: logLevel.DEBUG,
-    logCreator: () => ({ level, log }) => {
-      if (level <= logLevel.WARN) complaints.push(log.message);
-      if (/closed connection|Connection error/.test(log.message)) hasHeard = true;
-    },
+    logCreator:
+      () =>
+      ({ level, log }) => {
+        if (level <= logLevel.WARN) complaints.push(log.message);
+        if (/closed connection|Connection error/.test(log.message)) hasHeard = true;
+      },
   });
   const admin = kafka.admin();
   await admin.connect();

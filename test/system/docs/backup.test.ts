@@ -13,10 +13,14 @@ describe.skipIf(WHY_NOT !== null)("docs/backup.md", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("backs up a running broker, and goes back to before a mistake", async () => {
-    const outputs = await runPage("docs/backup.md", folder);
-    expect(outputs.get("npx millrace backup --verify backups")).toMatch(/^1 .* sound\n2 .* sound$/m);
-    expect(outputs.get("npx millrace check --strict restored")).toEndWith("restored: no problems\n");
-    expect(outputs.get("npx millrace consume --topic orders --from-beginning --exit-at-end")).toBe("paid\nshipped\n");
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "backs up a running broker, and goes back to before a mistake",
+    async () => {
+      const outputs = await runPage("docs/backup.md", folder);
+      expect(outputs.get("npx millrace backup --verify backups")).toMatch(/^1 .* sound\n2 .* sound$/m);
+      expect(outputs.get("npx millrace check --strict restored")).toEndWith("restored: no problems\n");
+      expect(outputs.get("npx millrace consume --topic orders --from-beginning --exit-at-end")).toBe("paid\nshipped\n");
+    },
+    PAGE_TIMEOUT_MS,
+  );
 });

@@ -22,13 +22,17 @@ describe("the programs of docs/embedding.md", () => {
   });
 
   for (const [index, { name, said }] of cases.entries()) {
-    test(name, async () => {
-      const cwd = join(folder, "program");
-      const file = join(cwd, `${index}.ts`);
-      writeFileSync(file, blocks[index]!.text);
-      const result = await run([process.execPath, "--no-install", file], { cwd });
-      expect(result.code, result.stderr).toBe(0);
-      expect(result.stdout).toMatch(said);
-    }, PAGE_TIMEOUT_MS);
+    test(
+      name,
+      async () => {
+        const cwd = join(folder, "program");
+        const file = join(cwd, `${index}.ts`);
+        writeFileSync(file, blocks[index]!.text);
+        const result = await run([process.execPath, "--no-install", file], { cwd });
+        expect(result.code, result.stderr).toBe(0);
+        expect(result.stdout).toMatch(said);
+      },
+      PAGE_TIMEOUT_MS,
+    );
   }
 });

@@ -20,38 +20,55 @@ afterAll(async () => {
 });
 
 describe.skipIf(WHY_NOT !== null)("the README", () => {
-  test("starts a broker, writes a record and reads it back", async () => {
-    const folder = newClone();
-    const outputs = await runPage("README.md", folder);
-    expect([...outputs.keys()][0]).toBe("npm start");
-    expect(outputs.get("npm start")).toContain(`data in ${join(folder, "data")},`);
-    expect(outputs.get("npx millrace consume --topic first --from-beginning --exit-at-end")).toBe("hello\n");
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "starts a broker, writes a record and reads it back",
+    async () => {
+      const folder = newClone();
+      const outputs = await runPage("README.md", folder);
+      expect([...outputs.keys()][0]).toBe("npm start");
+      expect(outputs.get("npm start")).toContain(`data in ${join(folder, "data")},`);
+      expect(outputs.get("npx millrace consume --topic first --from-beginning --exit-at-end")).toBe("hello\n");
+    },
+    PAGE_TIMEOUT_MS,
+  );
 
-  test("embeds a log", async () => {
-    const cwd = join(newClone(), "program");
-    writeFileSync(join(cwd, "app.ts"), blocksOf(readPage("README.md"), "ts")[0]!.text);
-    const result = await run([process.execPath, "--no-install", "app.ts"], { cwd });
-    expect(result, result.stderr).toMatchObject({ code: 0, stdout: "0 signed up\n" });
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "embeds a log",
+    async () => {
+      const cwd = join(newClone(), "program");
+      writeFileSync(join(cwd, "app.ts"), blocksOf(readPage("README.md"), "ts")[0]!.text);
+      const result = await run([process.execPath, "--no-install", "app.ts"], { cwd });
+      expect(result, result.stderr).toMatchObject({ code: 0, stdout: "0 signed up\n" });
+    },
+    PAGE_TIMEOUT_MS,
+  );
 
-  test("makes a cluster of three nodes in three lines", async () => {
-    const folder = newClone();
-    const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("--join"))!.text;
-    const ports = new Map(["9092", "9192", "9292"].map((port) => [port, String(freePair())]));
-    const lines = `npm start -- --port 9092${block.slice("npm start".length)}`.replaceAll(/\b9\d92\b/g, (port) => ports.get(port)!);
-    const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
-    const nodes: Program[] = [];
-    for (const line of lines.trim().split("\n")) {
-      const node = Program.start(line.split(" "), { cwd: folder, env });
-      nodes.push(node);
-      await node.waitFor(/^millrace ready/m, PAGE_TIMEOUT_MS);
-    }
-    expect(nodes).toHaveLength(3);
-    const told = await run(["npx", "millrace", "cluster", "--bootstrap-server", `127.0.0.1:${ports.get("9292")}`], { cwd: folder, env });
-    expect(told.stdout.match(/ in service /g)).toHaveLength(3);
-    for (const node of nodes.reverse()) expect(await node.stop()).toBe(0);
-  }, PAGE_TIMEOUT_MS);
+  test(
+    "makes a cluster of three nodes in three lines",
+    async () => {
+      const folder = newClone();
+      const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("--join"))!.text;
+      const ports = new Map(["9092", "9192", "9292"].map((port) => [port, String(freePair())]));
+      const lines = `npm start -- --port 9092${block.slice("npm start".length)}`.replaceAll(/\b9\d92\b/g, (port) =>
+        ports.get(port)!,
+      );
+      const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };
+      const nodes: Program[] = [];
+      for (const line of lines.trim().split("\n")) {
+        const node = Program.start(line.split(" "), { cwd: folder, env });
+        nodes.push(node);
+        await node.waitFor(/^millrace ready/m, PAGE_TIMEOUT_MS);
+      }
+      expect(nodes).toHaveLength(3);
+      const told = await run(["npx", "millrace", "cluster", "--bootstrap-server", `127.0.0.1:${ports.get("9292")}`], {
+        cwd: folder,
+        env,
+      });
+      expect(told.stdout.match(/ in service /g)).toHaveLength(3);
+      for (const node of nodes.reverse()) expect(await node.stop()).toBe(0);
+    },
+    PAGE_TIMEOUT_MS,
+  );
 });
 
 describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
@@ -76,7 +93,9 @@ describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
     const count = readFileSync(join(folder, "files.txt")).filter((byte) => byte === 10).length;
     expect(count).toBeGreaterThan(100);
     expect(outputOf("wc -l < files.txt").trim()).toBe(String(count));
-    const codecs = readPage("docs/tutorial.md").match(/^for codec in (.*); do$/m)![1]!.split(" ");
+    const codecs = readPage("docs/tutorial.md")
+      .match(/^for codec in (.*); do$/m)![1]!
+      .split(" ");
     expect(codecs).toHaveLength(5);
     expect(outputOf("done").trim().split(/\s+/)).toEqual(codecs.map(() => String(count)));
   });
@@ -91,8 +110,9 @@ describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
     expect(dumps).toContain("compresscodec: zstd");
     expect(dumps).toContain("payload: hello");
     const sizes = new Map(
-      [...outputOf("wc -c data/files-*-0/*.log").matchAll(/^ *(\d+) data\/files-(\w+)-0/gm)]
-        .map((match) => [match[2]!, Number(match[1])] as const),
+      [...outputOf("wc -c data/files-*-0/*.log").matchAll(/^ *(\d+) data\/files-(\w+)-0/gm)].map(
+        (match) => [match[2]!, Number(match[1])] as const,
+      ),
     );
     for (const codec of ["gzip", "snappy", "lz4", "zstd"]) {
       expect(sizes.get(codec), codec).toBeLessThan(sizes.get("none")! / 2);

@@ -32,16 +32,23 @@ function withoutCode(page: string): string {
 function linksOf(page: string): Link[] {
   const text = withoutCode(readPage(page));
   const found = [...text.matchAll(/\]\(([^)\s]+)\)/g), ...text.matchAll(/ src="([^"]+)"/g)].map((match) => match[1]!);
-  return found.filter((link) => !/^[a-z]+:/.test(link)).map((link) => {
-    const [path, anchor] = link.split("#") as [string, string?];
-    return { page, target: path === "" ? page : normalize(join(dirname(page), path)), anchor: anchor ?? null };
-  });
+  return found
+    .filter((link) => !/^[a-z]+:/.test(link))
+    .map((link) => {
+      const [path, anchor] = link.split("#") as [string, string?];
+      return { page, target: path === "" ? page : normalize(join(dirname(page), path)), anchor: anchor ?? null };
+    });
 }
 
 /** Names of a page's headings as GitHub makes them. */
 function anchorsOf(page: string): string[] {
-  return [...withoutCode(readPage(page)).matchAll(/^#+ (.*)$/gm)].map((match) => match[1]!.toLowerCase()
-    .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, "$1").replaceAll(/[^\w\- ]/g, "").replaceAll(" ", "-"));
+  return [...withoutCode(readPage(page)).matchAll(/^#+ (.*)$/gm)].map((match) =>
+    match[1]!
+      .toLowerCase()
+      .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, "$1")
+      .replaceAll(/[^\w\- ]/g, "")
+      .replaceAll(" ", "-"),
+  );
 }
 
 const LINKS = PAGES.flatMap(linksOf);
@@ -49,8 +56,10 @@ const LINKS = PAGES.flatMap(linksOf);
 describe("the docs", () => {
   test("link to what is there", () => {
     expect(LINKS.length).toBeGreaterThan(50);
-    const broken = LINKS.filter(({ target, anchor }) => !existsSync(join(ROOT, target)) ||
-      (anchor !== null && !anchorsOf(target).includes(anchor)));
+    const broken = LINKS.filter(
+      ({ target, anchor }) =>
+        !existsSync(join(ROOT, target)) || (anchor !== null && !anchorsOf(target).includes(anchor)),
+    );
     expect(broken).toEqual([]);
   });
 
@@ -65,24 +74,33 @@ describe("the docs", () => {
   test("name source files that exist", () => {
     const sources = ["engine", "native", "bench", "test"].flatMap(filesUnder);
     const isThere = (name: string): boolean => sources.some((path) => path === name || path.endsWith(`/${name}`));
-    const missing = PAGES.flatMap((page) => [...withoutCode(readPage(page)).matchAll(/`([\w./]+\.(?:ts|mjs|c|h))`/g)]
-      .filter((match) => !match[1]!.startsWith(".") && !isThere(match[1]!.replace(/^\.\//, "")))
-      .map((match) => `${page}: ${match[1]}`));
+    const missing = PAGES.flatMap((page) =>
+      [...withoutCode(readPage(page)).matchAll(/`([\w./]+\.(?:ts|mjs|c|h))`/g)]
+        .filter((match) => !match[1]!.startsWith(".") && !isThere(match[1]!.replace(/^\.\//, "")))
+        .map((match) => `${page}: ${match[1]}`),
+    );
     expect(missing).toEqual([]);
   });
 
   test("have a line for each floor", () => {
     const folders = readdirSync(join(ROOT, "engine"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
-    const table = readPage("docs/internals/README.md").match(/^\| `.* \|.*\|$/gm)!.map((row) => row.split("|")[1]).join();
+    const table = readPage("docs/internals/README.md")
+      .match(/^\| `.* \|.*\|$/gm)!
+      .map((row) => row.split("|")[1])
+      .join();
     expect(folders.map(({ name }) => name).filter((name) => !table.includes(`\`${name}\``))).toEqual([]);
   });
 
-  test.skipIf(!hasProgram("npm"))("link to nothing that the package lacks", async () => {
-    const packed = await run(["npm", "pack", "--dry-run", "--json", "--ignore-scripts"], { cwd: ROOT });
-    expect(packed.code, packed.stderr).toBe(0);
-    const [{ files }] = JSON.parse(packed.stdout) as [{ files: { path: string }[] }];
-    const carried = new Set(files.map(({ path }) => path));
-    const missing = LINKS.filter(({ page, target }) => carried.has(page) && !carried.has(target));
-    expect(missing).toEqual([]);
-  }, PAGE_TIMEOUT_MS);
+  test.skipIf(!hasProgram("npm"))(
+    "link to nothing that the package lacks",
+    async () => {
+      const packed = await run(["npm", "pack", "--dry-run", "--json", "--ignore-scripts"], { cwd: ROOT });
+      expect(packed.code, packed.stderr).toBe(0);
+      const [{ files }] = JSON.parse(packed.stdout) as [{ files: { path: string }[] }];
+      const carried = new Set(files.map(({ path }) => path));
+      const missing = LINKS.filter(({ page, target }) => carried.has(page) && !carried.has(target));
+      expect(missing).toEqual([]);
+    },
+    PAGE_TIMEOUT_MS,
+  );
 });

@@ -31,26 +31,31 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
   });
 
   test("writes any number of pieces to more files than it has descriptors or places in its rings", async () => {
-    await Promise.all(Array.from({ length: 200 }, async (_, index) => {
-      const file = disk.file(`${dir}/${index}`);
-      const pieces = Array.from({ length: index }, (_, at) => random(at % 7));
-      await file.createSoon();
-      await file.writeSoon(pieces, 0);
-      await file.writeSoon([random(5), random(5)], 2_000);
-      await file.truncateSoon(Buffer.concat(pieces).length);
-      expect(readFileSync(file.path).equals(Buffer.concat(pieces))).toBe(true);
-    }));
+    await Promise.all(
+      Array.from({ length: 200 }, async (_, index) => {
+        const file = disk.file(`${dir}/${index}`);
+        const pieces = Array.from({ length: index }, (_, at) => random(at % 7));
+        await file.createSoon();
+        await file.writeSoon(pieces, 0);
+        await file.writeSoon([random(5), random(5)], 2_000);
+        await file.truncateSoon(Buffer.concat(pieces).length);
+        expect(readFileSync(file.path).equals(Buffer.concat(pieces))).toBe(true);
+      }),
+    );
     expect(descriptors.count).toBeLessThanOrEqual(3);
   });
 
-  test.skipIf(!native.capabilities.threads)("a long queue of calls is no stall, but a call that is under way is watched", async () => {
-    using begun = spyOn(disk.pendingSyncs, "begin");
-    const calls = Array.from({ length: 1_000 }, async () => disk.statSoon(dir));
-    expect(begun.mock.calls.length).toBe(2 * 64);
-    expect([disk.pendingSyncs.check(), disk.pendingSyncs.check()]).toEqual([0, 1]);
-    await Promise.all(calls);
-    expect(disk.pendingSyncs.check()).toBe(0);
-  });
+  test.skipIf(!native.capabilities.threads)(
+    "a long queue of calls is no stall, but a call that is under way is watched",
+    async () => {
+      using begun = spyOn(disk.pendingSyncs, "begin");
+      const calls = Array.from({ length: 1_000 }, async () => disk.statSoon(dir));
+      expect(begun.mock.calls.length).toBe(2 * 64);
+      expect([disk.pendingSyncs.check(), disk.pendingSyncs.check()]).toEqual([0, 1]);
+      await Promise.all(calls);
+      expect(disk.pendingSyncs.check()).toBe(0);
+    },
+  );
 
   test("makes, describes, renames and removes names", async () => {
     await disk.makeDirectorySoon(`${dir}/ä`);
@@ -68,12 +73,18 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
     expect(readFileSync(`${dir}/b/note`, "utf8")).toBe("text");
     await file.removeSoon();
     expect(readdirSync(dir, { recursive: true }).sort()).toEqual(["b", "b/note"]);
-    expect(await disk.freeBytesSoon(dir) / disk.freeBytes(dir)).toBeCloseTo(1, 0);
+    expect((await disk.freeBytesSoon(dir)) / disk.freeBytes(dir)).toBeCloseTo(1, 0);
   });
 
   test("names its faults", async () => {
     writeFileSync(`${dir}/there`, "");
-    const codeOf = async (call: () => unknown) => Promise.resolve().then(call).then(() => "none", (fault) => fault.systemCode);
+    const codeOf = async (call: () => unknown) =>
+      Promise.resolve()
+        .then(call)
+        .then(
+          () => "none",
+          (fault) => fault.systemCode,
+        );
     expect(await codeOf(() => disk.file(`${dir}/there`).createSoon())).toBe("EEXIST");
     expect(await codeOf(() => disk.makeDirectorySoon(`${dir}/there`))).toBe("EEXIST");
     expect(await codeOf(() => disk.file(`${dir}/absent`).writeSoon([random(1)], 0))).toBe("ENOENT");
@@ -99,14 +110,17 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
     expect(readFileSync(file.path).equals(Buffer.concat([Buffer.alloc(4096), pages, Buffer.alloc(4096)]))).toBe(true);
   });
 
-  test.skipIf(!native.capabilities.threads).each([false, true])("checks a large batch; damaged: %p", async (isDamaged) => {
-    await disk.statSoon(dir);
-    const batch = batchOf(Array.from({ length: 100 }, () => ({ value: random(1_000) })));
-    if (isDamaged) batch[50_000]! ^= 1;
-    const pieces = [batch.subarray(0, 70), batch.subarray(70)];
-    const scan = new BatchScan();
-    const reason = native.scanBatch(pieces, scan);
-    expect(reason === 0).toBe(!isDamaged);
-    expect(await disk.scanBeside(pieces, batch.length)).toEqual({ reason, scan });
-  });
+  test.skipIf(!native.capabilities.threads).each([false, true])(
+    "checks a large batch; damaged: %p",
+    async (isDamaged) => {
+      await disk.statSoon(dir);
+      const batch = batchOf(Array.from({ length: 100 }, () => ({ value: random(1_000) })));
+      if (isDamaged) batch[50_000]! ^= 1;
+      const pieces = [batch.subarray(0, 70), batch.subarray(70)];
+      const scan = new BatchScan();
+      const reason = native.scanBatch(pieces, scan);
+      expect(reason === 0).toBe(!isDamaged);
+      expect(await disk.scanBeside(pieces, batch.length)).toEqual({ reason, scan });
+    },
+  );
 });

@@ -24,10 +24,22 @@ describe.each(NETS)("%s", (_, net) => {
       if (here === place) throw new Error("a bug");
     };
     const listener = net.listen({
-      host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, logger: { ...SILENT_LOGGER, warn: (line) => lines.push(line) },
-      accept: () => (throwIn("accept")(), { onData: throwIn("onData"), onEnd: throwIn("onEnd"), onWritable() {}, onClose() {} }),
+      host: "127.0.0.1",
+      port: 0,
+      buffers: SYSTEM_BUFFERS,
+      logger: { ...SILENT_LOGGER, warn: (line) => lines.push(line) },
+      accept: () => (
+        throwIn("accept")(),
+        { onData: throwIn("onData"), onEnd: throwIn("onEnd"), onWritable() {}, onClose() {} }
+      ),
     });
-    await new Promise((closed) => connect(listener.port, "127.0.0.1").on("error", () => {}).on("close", closed).end("x").resume());
+    await new Promise((closed) =>
+      connect(listener.port, "127.0.0.1")
+        .on("error", () => {})
+        .on("close", closed)
+        .end("x")
+        .resume(),
+    );
     listener.stop();
     expect(lines).toContain("resetting a connection: Error: a bug");
   });
@@ -45,11 +57,14 @@ const PRELUDE = `
   const echo = (socket, bytes) => socket.write(bytes, 0, bytes.length);
 `;
 
-test.skipIf(!hasProgram("strace") || !loadNative().capabilities.threads)("files are served where sendfile, preadv2 and statx are refused", async () => {
-  const path = join(root, "file");
-  writeFileSync(path, crypto.getRandomValues(new Uint8Array(3_000_000)));
-  const calls = "sendfile,preadv2,statx";
-  const output = await outputOf(`${PRELUDE}
+test.skipIf(!hasProgram("strace") || !loadNative().capabilities.threads)(
+  "files are served where sendfile, preadv2 and statx are refused",
+  async () => {
+    const path = join(root, "file");
+    writeFileSync(path, crypto.getRandomValues(new Uint8Array(3_000_000)));
+    const calls = "sendfile,preadv2,statx";
+    const output = await outputOf(
+      `${PRELUDE}
     ${importing("systemDisk", "engine/io/system/disk_system.ts")}
     const disk = systemDisk({ readOnly: false });
     const file = disk.file(${JSON.stringify(path)});
@@ -63,9 +78,27 @@ test.skipIf(!hasProgram("strace") || !loadNative().capabilities.threads)("files 
     const [pieces] = await Promise.all([Array.fromAsync(require("node:net").connect(port, "127.0.0.1").end("x")), once(process, "reported")]);
     console.log(Buffer.concat(pieces).equals(fs.readFileSync(file.path)));
     process.exit();
-  `, ["strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-P", path, "-e", `trace=${calls}`, "-e", `inject=${calls}:error=EPERM`]);
-  expect(output.split("\n")).toEqual([...["statx", "preadv2", "sendfile"].map((call) => `the system refuses ${call} (EPERM)`), "true"]);
-});
+  `,
+      [
+        "strace",
+        "-f",
+        "--seccomp-bpf",
+        "-o",
+        "/dev/null",
+        "-P",
+        path,
+        "-e",
+        `trace=${calls}`,
+        "-e",
+        `inject=${calls}:error=EPERM`,
+      ],
+    );
+    expect(output.split("\n")).toEqual([
+      ...["statx", "preadv2", "sendfile"].map((call) => `the system refuses ${call} (EPERM)`),
+      "true",
+    ]);
+  },
+);
 
 /** A client that has been served by OpenSSL. In mode "load" its connection then belongs to the event loop. */
 const tlsClient = (mode: string) => `${PRELUDE}
@@ -87,17 +120,22 @@ const tlsClient = (mode: string) => `${PRELUDE}
 `;
 
 test.skipIf(!hasOpenSsl)("an error that the host leaves in OpenSSL's queue ends no connection", async () => {
-  expect(await outputOf(`${tlsClient("load")}
+  expect(
+    await outputOf(`${tlsClient("load")}
     const { SSL_CTX_new } = require("bun:ffi").dlopen("libssl.so.3", { SSL_CTX_new: { args: ["ptr"] } }).symbols;
     SSL_CTX_new(null);
     client.write("y"), await once(client, "data");
     console.log("served");
     process.exit();
-  `)).toBe("served");
+  `),
+  ).toBe("served");
 });
 
-test.skipIf(!hasOpenSsl)("network threads have stopped serving before the process runs OpenSSL's exit handler", async () => {
-  expect(await outputOf(`${tlsClient("threads")}
+test.skipIf(!hasOpenSsl)(
+  "network threads have stopped serving before the process runs OpenSSL's exit handler",
+  async () => {
+    expect(
+      await outputOf(`${tlsClient("threads")}
     ${importing("threadsNamed", "test/support/native/threads.ts")}
     process.on("exit", () => {
       const sleepsIn = () => fs.readFileSync("/proc/self/task/" + threadsNamed("network")[0] + "/wchan", "utf8");
@@ -106,5 +144,7 @@ test.skipIf(!hasOpenSsl)("network threads have stopped serving before the proces
       console.log(place[0]);
     });
     process.exit();
-  `)).toBe("futex");
-});
+  `),
+    ).toBe("futex");
+  },
+);

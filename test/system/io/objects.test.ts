@@ -32,7 +32,9 @@ test("a folder is written and listed while other keys in it come and go", async 
 describe("an S3 server that misbehaves", () => {
   const credentials = { accessKeyId: "the-id", secretAccessKey: "the-secret", sessionToken: "the-token" };
   const refusal = (status: number, code: string) =>
-    new Response(`<Error><Code>${code}</Code><Message>no &amp; no</Message><Token>the-token</Token></Error>`, { status });
+    new Response(`<Error><Code>${code}</Code><Message>no &amp; no</Message><Token>the-token</Token></Error>`, {
+      status,
+    });
 
   /** Gives these responses in turn, and never one where it has null. */
   function scripted(responses: (Response | ((body: Uint8Array) => Response) | null)[], settings = {}) {
@@ -43,26 +45,49 @@ describe("an S3 server that misbehaves", () => {
       async fetch(request) {
         const [{ pathname, search }, body] = [new URL(request.url), await request.bytes()];
         asked.push(`${request.method} ${pathname}${search}`);
-        if (body.length > 0) expect(request.headers.get("content-md5")).toBe(createHash("md5").update(body).digest("base64"));
+        if (body.length > 0)
+          expect(request.headers.get("content-md5")).toBe(createHash("md5").update(body).digest("base64"));
         const next = responses.shift();
-        return typeof next === "function" ? next(body) : next ?? new Promise<never>(() => {});
+        return typeof next === "function" ? next(body) : (next ?? new Promise<never>(() => {}));
       },
     });
-    const bucket = { ...defaultBucket("b"), endpoint: `http://127.0.0.1:${server.port}`, credentials, partBytes: 4, ...settings };
-    const store = new S3Store(bucket, new S3Requests(bucket, {}, new SystemClock(), { below: () => 0, uuid: () => new SystemRandom().uuid() }));
+    const bucket = {
+      ...defaultBucket("b"),
+      endpoint: `http://127.0.0.1:${server.port}`,
+      credentials,
+      partBytes: 4,
+      ...settings,
+    };
+    const store = new S3Store(
+      bucket,
+      new S3Requests(bucket, {}, new SystemClock(), { below: () => 0, uuid: () => new SystemRandom().uuid() }),
+    );
     return { asked, store, [Symbol.dispose]: () => void server.stop(true) };
   }
 
   test("is asked again after throttling and errors of its own, but not for ever", async () => {
-    using s3 = scripted([refusal(503, "SlowDown"), refusal(429, ""), refusal(400, "RequestTimeout"), new Response("here"), ...Array.from({ length: 6 }, () => refusal(500, "InternalError"))]);
+    using s3 = scripted([
+      refusal(503, "SlowDown"),
+      refusal(429, ""),
+      refusal(400, "RequestTimeout"),
+      new Response("here"),
+      ...Array.from({ length: 6 }, () => refusal(500, "InternalError")),
+    ]);
     expect(Buffer.from(await s3.store.get("k")).toString()).toBe("here");
     expect((await failureOf(s3.store.get("k")))!.message).toBe("GET s3://b/k: status 500, InternalError, no & no");
     expect(s3.asked).toHaveLength(10);
   });
 
-  test.each([[403, "AccessDenied"], [404, "NoSuchBucket"], [301, "PermanentRedirect"]])("is believed at once when it says %d %s", async (status, code) => {
+  test.each([
+    [403, "AccessDenied"],
+    [404, "NoSuchBucket"],
+    [301, "PermanentRedirect"],
+  ])("is believed at once when it says %d %s", async (status, code) => {
     using s3 = scripted([refusal(status, code)]);
-    expect(await failureOf(s3.store.remove("k"))).toMatchObject({ message: `DELETE s3://b/k: status ${status}, ${code}, no & no`, isMissing: false });
+    expect(await failureOf(s3.store.remove("k"))).toMatchObject({
+      message: `DELETE s3://b/k: status ${status}, ${code}, no & no`,
+      isMissing: false,
+    });
   });
 
   test("is given up when it does not respond", async () => {
@@ -70,20 +95,36 @@ describe("an S3 server that misbehaves", () => {
     expect((await failureOf(s3.store.get("k")))!.message).toContain("no response in 20 ms");
   });
 
-  const begun = () => new Response("<InitiateMultipartUploadResult><UploadId>u&amp;1</UploadId></InitiateMultipartUploadResult>");
+  const begun = () =>
+    new Response("<InitiateMultipartUploadResult><UploadId>u&amp;1</UploadId></InitiateMultipartUploadResult>");
   const accepted = (body: Uint8Array) => new Response("", { headers: { etag: etagOf(body) } });
   const parts = () => [begun(), accepted, accepted];
   const completed = () => new Response("<CompleteMultipartUploadResult></CompleteMultipartUploadResult>\n");
 
   test("may fail inside a response with status 200, or break it off", async () => {
-    using s3 = scripted([...parts(), refusal(200, "InternalError"), new Response("<?xml?>  "), completed(), new Response("sixsix")]);
+    using s3 = scripted([
+      ...parts(),
+      refusal(200, "InternalError"),
+      new Response("<?xml?>  "),
+      completed(),
+      new Response("sixsix"),
+    ]);
     await s3.store.put("k", bytesSource(Buffer.from("sixsix")));
     expect(s3.asked.slice(3)).toEqual([...Array<string>(3).fill("POST /b/k?uploadId=u%261"), "HEAD /b/k"]);
   });
 
   test("has not stored an object whose size differs, and loses the parts of an upload that fails", async () => {
-    using s3 = scripted([...parts(), completed(), new Response("four"), ...parts(), refusal(400, "InvalidPart"), new Response(null, { status: 204 })]);
-    expect((await failureOf(s3.store.put("k", bytesSource(Buffer.from("sixsix")))))!.message).toContain("has 4 bytes instead of 6");
+    using s3 = scripted([
+      ...parts(),
+      completed(),
+      new Response("four"),
+      ...parts(),
+      refusal(400, "InvalidPart"),
+      new Response(null, { status: 204 }),
+    ]);
+    expect((await failureOf(s3.store.put("k", bytesSource(Buffer.from("sixsix")))))!.message).toContain(
+      "has 4 bytes instead of 6",
+    );
     expect((await failureOf(s3.store.put("k", bytesSource(Buffer.from("sixsix")))))!.message).toContain("InvalidPart");
     expect(s3.asked.at(-1)).toBe("DELETE /b/k?uploadId=u%261");
   });
@@ -93,14 +134,25 @@ describe("an S3 server that misbehaves", () => {
 
   test.each([
     ["a maintenance page", () => new Response("<hr>", { headers: { "content-type": "text/html" } })],
-    ["a maintenance page that has an ETag", () => new Response("<hr>", { headers: { "content-type": "text/html", etag: '"5f-4"' } })],
+    [
+      "a maintenance page that has an ETag",
+      () => new Response("<hr>", { headers: { "content-type": "text/html", etag: '"5f-4"' } }),
+    ],
     ["a gateway's 404", () => new Response("<html>Not found</html>", { status: 404 })],
     ["NoSuchBucket", () => refusal(404, "NoSuchBucket")],
     ["NoSuchKey in a 503", () => refusal(503, "NoSuchKey")],
   ])("has done nothing, and misses nothing, if it sends %s", async (_, response) => {
     using s3 = scripted(always(response));
     const { store } = s3;
-    const calls = [store.put("k", four), store.put("k", six), store.get("k"), store.get("k", { position: 0, length: 2 }), store.remove("k"), store.removeUnfinished("k"), Array.fromAsync(store.list(""))];
+    const calls = [
+      store.put("k", four),
+      store.put("k", six),
+      store.get("k"),
+      store.get("k", { position: 0, length: 2 }),
+      store.remove("k"),
+      store.removeUnfinished("k"),
+      Array.fromAsync(store.list("")),
+    ];
     expect(await Promise.all(calls.map(failureOf))).toMatchObject(calls.map(() => ({ isMissing: false })));
   });
 
@@ -138,7 +190,9 @@ describe("an S3 server that misbehaves", () => {
     expect((await failureOf(s3.store.get("k")))!.message).toContain("no response in 20 ms");
     using deaf = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
     using other = scripted([], { attemptMsMax: 20, partBytes: 1 << 20, endpoint: `http://127.0.0.1:${deaf.port}` });
-    expect((await failureOf(other.store.put("k", bytesSource(new Uint8Array(1 << 20)))))!.message).toContain("no response in");
+    expect((await failureOf(other.store.put("k", bytesSource(new Uint8Array(1 << 20)))))!.message).toContain(
+      "no response in",
+    );
   });
 
   test("may turn slow after it was fast, which costs a download one attempt at most", async () => {
@@ -154,7 +208,9 @@ describe("an S3 server that misbehaves", () => {
 
   test("lists in pages, of which one may be empty", async () => {
     const page = (entries: string, token = "") =>
-      new Response(`<ListBucketResult xmlns="x">${entries}<IsTruncated>${token !== ""}</IsTruncated><NextContinuationToken>${token}</NextContinuationToken></ListBucketResult>`);
+      new Response(
+        `<ListBucketResult xmlns="x">${entries}<IsTruncated>${token !== ""}</IsTruncated><NextContinuationToken>${token}</NextContinuationToken></ListBucketResult>`,
+      );
     const entry = (key: string) => `<Contents><Key>${key}</Key><Size>7</Size></Contents>`;
     using s3 = scripted([page(entry("p/a") + entry("p/&#x62;"), "t+1"), page("", "t2"), page(entry("p/c"))]);
     expect((await Array.fromAsync(s3.store.list("p/"))).map(({ key }) => key)).toEqual(["p/a", "p/b", "p/c"]);
@@ -174,7 +230,10 @@ describe("an S3 server that misbehaves", () => {
       },
     });
     const bucket = { ...defaultBucket("b"), endpoint: `http://127.0.0.1:${server.port}`, credentials };
-    await new S3Store(bucket, new S3Requests(bucket, {}, new SystemClock(), new SystemRandom())).put("k", bytesSource(body));
+    await new S3Store(bucket, new S3Requests(bucket, {}, new SystemClock(), new SystemRandom())).put(
+      "k",
+      bytesSource(body),
+    );
     expect(new Set(lengths)).toEqual(new Set([String(body.length)]));
     expect(stored.equals(body)).toBe(true);
   });

@@ -23,8 +23,12 @@ const prelude = (dir: string) => `
   const written = (file, bytes) => (file.create(), file.write([new Uint8Array(bytes)], 0), file.syncNow(), file);
 `;
 
-test.each([true, false])("a burst of file work stays within the files' share of descriptors; threads: %p", async (hasThreads) => {
-  expect(await outputOf(`${prelude(newDir())}
+test.each([true, false])(
+  "a burst of file work stays within the files' share of descriptors; threads: %p",
+  async (hasThreads) => {
+    expect(
+      await outputOf(
+        `${prelude(newDir())}
     for (let socket = 0; socket < 48; socket++) fs.openSync("/dev/null");
     if (${hasThreads}) disk.useThreads(() => 2);
     const files = Array.from({ length: 200 }, (_, index) => disk.file(dir + "/" + index));
@@ -33,14 +37,23 @@ test.each([true, false])("a burst of file work stays within the files' share of 
       () => disk.syncDirectoryLater(dir), (file) => disk.replaceFileLater(file.path + ".note", new Uint8Array(1)),
     ]) await Promise.all(files.map(work));
     console.log(fs.readdirSync(dir).length);
-  `, ["sh", "-c", 'ulimit -n 160 && exec "$@"', "sh"])).toBe("400");
-});
+  `,
+        ["sh", "-c", 'ulimit -n 160 && exec "$@"', "sh"],
+      ),
+    ).toBe("400");
+  },
+);
 
 test.skipIf(cannotMount)("cached reads go on while the device hangs in a commit of its journal", async () => {
   using cleanUp = new DisposableStack();
   const below = cleanUp.adopt(LoopFileSystem.make("64M"), (made) => made.remove());
-  const { mountPoint } = cleanUp.adopt(LoopFileSystem.make("32M", ",strictatime", below.mountPoint), (made) => made.remove());
-  const reader = Program.start([process.execPath, "-e", `${prelude(mountPoint)}
+  const { mountPoint } = cleanUp.adopt(LoopFileSystem.make("32M", ",strictatime", below.mountPoint), (made) =>
+    made.remove(),
+  );
+  const reader = Program.start([
+    process.execPath,
+    "-e",
+    `${prelude(mountPoint)}
     ${importing("alignedBytes", "native/builtins.ts")}
     disk.useThreads(() => 2);
     const files = ["reopened", "reopened by a thread", "created", "created by a thread"].map((name) => disk.file(dir + "/" + name));
@@ -56,7 +69,8 @@ test.skipIf(cannotMount)("cached reads go on while the device hangs in a commit 
     const times = () => files.map(({ path }) => fs.statSync(path).atimeMs).join();
     const before = times();
     console.log("read", files.map((file) => file.readCached(new Uint8Array(9), 0, 9, 0) + file.map(1).length).join(), times() === before);
-  `]);
+  `,
+  ]);
   try {
     await reader.waitFor(/ready/, 100_000);
     using _ = below.freeze();
@@ -67,21 +81,30 @@ test.skipIf(cannotMount)("cached reads go on while the device hangs in a commit 
   }
 });
 
-test.skipIf(cannotMount || !hasProgram("setpriv"))("files of another user are opened without O_NOATIME, which is reported once", async () => {
-  const dir = newDir();
-  writeFileSync(join(dir, "file"), "abc");
-  chownSync(join(dir, "file"), 12345, 12345);
-  expect(await outputOf(`${prelude(dir)}
+test.skipIf(cannotMount || !hasProgram("setpriv"))(
+  "files of another user are opened without O_NOATIME, which is reported once",
+  async () => {
+    const dir = newDir();
+    writeFileSync(join(dir, "file"), "abc");
+    chownSync(join(dir, "file"), 12345, 12345);
+    expect(
+      await outputOf(
+        `${prelude(dir)}
     ${importing("onRefusal", "native/refusals.ts")}
     onRefusal((message) => console.log(message.split(":")[0]));
     disk.useThreads(() => 1);
     await disk.file(dir + "/file").warm(0, 3);
     console.log(disk.file(dir + "/file").size());
-  `, ["setpriv", "--bounding-set=-fowner", "--inh-caps=-fowner"])).toBe("the system refuses O_NOATIME (EPERM)\n3");
-});
+  `,
+        ["setpriv", "--bounding-set=-fowner", "--inh-caps=-fowner"],
+      ),
+    ).toBe("the system refuses O_NOATIME (EPERM)\n3");
+  },
+);
 
 /** Prints how each kind of lookup ends after `damage`, and the disk's fault. */
-const lookups = (dir: string, damage: string) => outputOf(`${prelude(dir)}
+const lookups = (dir: string, damage: string) =>
+  outputOf(`${prelude(dir)}
   ${importing("IndexCache", "engine/storage/segment/index_cache.ts")}
   ${importing("SealedSegment", "engine/storage/segment/sealed_segment.ts")}
   ${importing("SegmentFiles", "engine/storage/segment/segment_files.ts")}
@@ -95,31 +118,46 @@ const lookups = (dir: string, damage: string) => outputOf(`${prelude(dir)}
   console.log(...new Set(codes), disk.fault?.systemCode);
 `);
 
-test.skipIf(loadNative().build === "off")("an index that is truncated while it is mapped fails its lookups", async () => {
-  const damage = "segment.positionBefore(5), segment.offsetBefore(5); for (const { path } of indexes) fs.truncateSync(path, 200_000);";
-  expect(await lookups(newDir(), damage)).toBe("ENODATA undefined");
-});
+test.skipIf(loadNative().build === "off")(
+  "an index that is truncated while it is mapped fails its lookups",
+  async () => {
+    const damage =
+      "segment.positionBefore(5), segment.offsetBefore(5); for (const { path } of indexes) fs.truncateSync(path, 200_000);";
+    expect(await lookups(newDir(), damage)).toBe("ENODATA undefined");
+  },
+);
 
 test.skipIf(cannotMount)("an index page that the device cannot read is a disk fault", async () => {
   using cleanUp = new DisposableStack();
   const { mountPoint } = cleanUp.adopt(LoopFileSystem.make("16M", ",noatime"), (made) => made.remove());
-  expect(await lookups(mountPoint, `
+  expect(
+    await lookups(
+      mountPoint,
+      `
     for (const file of indexes) dropCache(file, 0, 0);
     const device = Bun.spawnSync(["findmnt", "-no", "SOURCE", dir]).stdout.toString().trim();
     fs.truncateSync(dir + "/../image", 0);
     Bun.spawnSync(["losetup", "--set-capacity", device]);
-  `)).toBe("EIO EIO");
+  `,
+    ),
+  ).toBe("EIO EIO");
 });
 
 test.skipIf(cannotMount)("on overlayfs, cached ranges are told from cold ones", async () => {
   using cleanUp = new DisposableStack();
   const { mountPoint } = cleanUp.adopt(LoopFileSystem.make("32M"), (made) => made.remove());
   for (const name of ["lower", "upper", "work", "overlay"]) mkdirSync(join(mountPoint, name));
-  const mount = 'mount -t overlay overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" "$0/overlay" && exec "$@"';
-  expect(await outputOf(`${prelude(join(mountPoint, "overlay"))}
+  const mount =
+    'mount -t overlay overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" "$0/overlay" && exec "$@"';
+  expect(
+    await outputOf(
+      `${prelude(join(mountPoint, "overlay"))}
     const file = written(disk.file(dir + "/file"), 8 << 20);
     console.log(file.isResident(70_001, 8_000_000));
     while (file.isResident(70_001, 8_000_000)) dropCache(file, 6 << 20, 0), await Bun.sleep(1);
     console.log(file.isResident(70_001, 5_000_000));
-  `, ["unshare", "-m", "sh", "-c", mount, mountPoint])).toBe("true\ntrue");
+  `,
+      ["unshare", "-m", "sh", "-c", mount, mountPoint],
+    ),
+  ).toBe("true\ntrue");
 });

@@ -31,8 +31,11 @@ function run(script: string): string {
 
 const withThreads = test.skipIf(!loadNative().capabilities.threads);
 
-withThreads("threads end with the last connection, descriptors with the last listener, and the process by itself", () => {
-  expect(run(`
+withThreads(
+  "threads end with the last connection, descriptors with the last listener, and the process by itself",
+  () => {
+    expect(
+      run(`
     const counts = [];
     for (let life = 0; life < 4; life++) {
       const listener = listen();
@@ -46,22 +49,27 @@ withThreads("threads end with the last connection, descriptors with the last lis
     }
     await until(() => descriptors() <= counts[0]);
     console.log("nothing left");
-  `)).toBe("nothing left");
-});
+  `),
+    ).toBe("nothing left");
+  },
+);
 
 withThreads("a port is free as soon as its listener has stopped", () => {
-  expect(run(`
+  expect(
+    run(`
     const first = listen();
     first.stop();
     const second = listen(first.port);
     await echo(second);
     second.stop();
     console.log("served");
-  `)).toBe("served");
+  `),
+  ).toBe("served");
 });
 
 withThreads("a Worker that is terminated while it listens leaves its port free", () => {
-  expect(run(`
+  expect(
+    run(`
     const source = ${JSON.stringify(`${PRELUDE} postMessage(listen().port);`)};
     const worker = new Worker(URL.createObjectURL(new Blob([source])));
     const port = await new Promise((resolve) => (worker.onmessage = ({ data }) => resolve(data)));
@@ -69,5 +77,6 @@ withThreads("a Worker that is terminated while it listens leaves its port free",
     worker.terminate();
     await until(() => { try { return listen(port).stop() ?? true; } catch { return false; } });
     console.log("free");
-  `)).toBe("free");
+  `),
+  ).toBe("free");
 });

@@ -15,7 +15,8 @@ import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
 setDefaultTimeout(240_000);
 
 /** All that can wait for a disk. Cached reads are made with preadv2, which refuses to wait, and sendfile. */
-const CALLS = "%file,%fstat,fstatfs,getdents64,pread64,pwrite64,pwritev,ftruncate,fallocate,fsync,fdatasync,syncfs,sync_file_range";
+const CALLS =
+  "%file,%fstat,fstatfs,getdents64,pread64,pwrite64,pwritev,ftruncate,fallocate,fsync,fdatasync,syncfs,sync_file_range";
 const MIB = 1 << 20;
 const BUSY = {
   "log.retention.check.interval.ms": 100,
@@ -53,9 +54,15 @@ describe.skipIf(!canRun)("the event loop", () => {
 
   /** A log is opened on the loop, by its first request. */
   async function create(name: string, numPartitions: number, configs: object = {}) {
-    const listed = Object.entries({ "segment.bytes": MIB, ...configs }).map(([name, value]) => ({ name, value: `${value}` }));
+    const listed = Object.entries({ "segment.bytes": MIB, ...configs }).map(([name, value]) => ({
+      name,
+      value: `${value}`,
+    }));
     const topics = [{ name, numPartitions, replicationFactor: 1, assignments: [], configs: listed }];
-    const created = await producer.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics, timeoutMs: 60_000 });
+    const created = await producer.call(
+      { request: createTopicsRequest, response: createTopicsResponse },
+      { topics, timeoutMs: 60_000 },
+    );
     expect(created.topics[0]!.errorCode).toBe(0);
     for (let partition = 0; partition < numPartitions; partition++) await fetched(name, partition);
   }
@@ -71,7 +78,8 @@ describe.skipIf(!canRun)("the event loop", () => {
   async function fetched(topic: string, partition = 0) {
     const partitions = [{ partition, fetchOffset: 0, partitionMaxBytes: MIB }];
     const request = { maxWaitMs: 0, minBytes: 0, topics: [{ topic, partitions }], forgottenTopicsData: [] };
-    return (await reader.call({ request: fetchRequest, response: fetchResponse }, request, 12)).responses[0]!.partitions[0]!;
+    return (await reader.call({ request: fetchRequest, response: fetchResponse }, request, 12)).responses[0]!
+      .partitions[0]!;
   }
 
   const has = (partition: string, name: string) => readdirSync(join(broker.dataDir, partition)).includes(name);
@@ -80,7 +88,20 @@ describe.skipIf(!canRun)("the event loop", () => {
   /** The calls on the data directory during `work`, each as "thread call(arguments". */
   async function traced(options: string[], work: () => Promise<void>) {
     const output = join(root, "trace");
-    const command = ["strace", "-f", "-y", "-s", "200", "-o", output, "-e", `trace=${CALLS}`, ...options, "-p", `${broker.pid}`];
+    const command = [
+      "strace",
+      "-f",
+      "-y",
+      "-s",
+      "200",
+      "-o",
+      output,
+      "-e",
+      `trace=${CALLS}`,
+      ...options,
+      "-p",
+      `${broker.pid}`,
+    ];
     const strace = Bun.spawn(command, { stderr: "pipe" });
     try {
       expect(Buffer.from((await strace.stderr.getReader().read()).value!).toString()).toContain("attached");
@@ -89,8 +110,13 @@ describe.skipIf(!canRun)("the event loop", () => {
       strace.kill("SIGINT");
       await strace.exited;
     }
-    const calls = readFileSync(output, "utf8").split("\n").filter((line) => line.includes(broker.dataDir));
-    return { calls, ofLoop: calls.filter((line) => line.startsWith(`${broker.pid} `)).map((line) => line.slice(0, 200)) };
+    const calls = readFileSync(output, "utf8")
+      .split("\n")
+      .filter((line) => line.includes(broker.dataDir));
+    return {
+      calls,
+      ofLoop: calls.filter((line) => line.startsWith(`${broker.pid} `)).map((line) => line.slice(0, 200)),
+    };
   }
 
   test.each(["commit", "os"])("with num.io.threads makes no call on the data directory, in mode %s", async (mode) => {
@@ -107,14 +133,28 @@ describe.skipIf(!canRun)("the event loop", () => {
       expect((await fetched("kept")).records!.length).toBe(MIB);
       expect(await deleteTopic(producer, "doomed")).toBe(0);
       await until(() => !has("short-0", FIRST_LOG) && !has("short-0", `${FIRST_LOG}.deleted`), "retention has deleted");
-      await until(async () => Buffer.from((await fetched("compacted")).records as Uint8Array).readBigInt64BE() > 0n, "compaction has run");
+      await until(
+        async () => Buffer.from((await fetched("compacted")).records as Uint8Array).readBigInt64BE() > 0n,
+        "compaction has run",
+      );
       await until(() => !readdirSync(broker.dataDir).some((name) => name.startsWith("doomed")), "the topic is gone");
     });
     expect(ofLoop).toEqual([]);
-    for (const seen of [/mkdirat/, /rename.*\.deleted/, /\.cleaned/, /\.snapshot/, /recovery-point-offset-checkpoint/]) {
-      expect(calls.some((line) => seen.test(line)), `${seen}`).toBe(true);
+    for (const seen of [
+      /mkdirat/,
+      /rename.*\.deleted/,
+      /\.cleaned/,
+      /\.snapshot/,
+      /recovery-point-offset-checkpoint/,
+    ]) {
+      expect(
+        calls.some((line) => seen.test(line)),
+        `${seen}`,
+      ).toBe(true);
     }
-    const names = readdirSync(`/proc/${broker.pid}/task`).map((id) => readFileSync(`/proc/${broker.pid}/task/${id}/comm`, "utf8"));
+    const names = readdirSync(`/proc/${broker.pid}/task`).map((id) =>
+      readFileSync(`/proc/${broker.pid}/task/${id}/comm`, "utf8"),
+    );
     expect(names.filter((name) => name === "io\n").length).toBe(3);
   });
 
@@ -126,8 +166,13 @@ describe.skipIf(!canRun)("the event loop", () => {
     await produce("short", 700_000);
     // By name, because the runtime's collector reads /proc on the loop.
     const ofSegments = [0, 1, 2].flatMap((offset) =>
-      ["log", "index", "timeindex", "snapshot"].map((suffix) => `short-0/${`${offset}`.padStart(20, "0")}.${suffix}`));
-    const names = [...readdirSync(broker.dataDir, { recursive: true }), ...ofSegments, "recovery-point-offset-checkpoint"];
+      ["log", "index", "timeindex", "snapshot"].map((suffix) => `short-0/${`${offset}`.padStart(20, "0")}.${suffix}`),
+    );
+    const names = [
+      ...readdirSync(broker.dataDir, { recursive: true }),
+      ...ofSegments,
+      "recovery-point-offset-checkpoint",
+    ];
     const paths = ["", ...names.flatMap((name) => [`/${name}`, `/${name}.tmp`, `/${name}.deleted`])];
     const delay = ["-e", `inject=${CALLS}:delay_enter=1s`, ...paths.flatMap((path) => ["-P", broker.dataDir + path])];
     let answers = 0;

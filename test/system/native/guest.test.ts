@@ -40,7 +40,8 @@ describe.skipIf(!loadNative().capabilities.threads)("the native library", () => 
   });
 
   test("ends its threads and closes their channels with the last log, and starts them again", async () => {
-    expect(await outputOf(`${PRELUDE}
+    expect(
+      await outputOf(`${PRELUDE}
       ${importing("openDescriptors", "test/support/native/descriptors.ts")}
       const sockets = () => openDescriptors().filter((name) => name.startsWith("socket")).length;
       const before = sockets();
@@ -51,16 +52,22 @@ describe.skipIf(!loadNative().capabilities.threads)("the native library", () => 
         await other.close();
         await until(() => threads() === "" && sockets() === before);
       }
-    `)).toBe("io,sync\nio,sync");
+    `),
+    ).toBe("io,sync\nio,sync");
   });
 
   test("leaves no thread behind a Worker that is terminated", async () => {
-    writeFileSync(join(root, "worker.ts"), `${PRELUDE} await use(); require("node:worker_threads").parentPort.postMessage(0);`);
-    expect(await outputOf(`${PRELUDE}
+    writeFileSync(
+      join(root, "worker.ts"),
+      `${PRELUDE} await use(); require("node:worker_threads").parentPort.postMessage(0);`,
+    );
+    expect(
+      await outputOf(`${PRELUDE}
       const worker = new (require("node:worker_threads").Worker)(${JSON.stringify(join(root, "worker.ts"))});
       await new Promise((resolve) => worker.on("message", resolve));
       await worker.terminate();
       console.log(threads());
-    `)).toBe("");
+    `),
+    ).toBe("");
   });
 });

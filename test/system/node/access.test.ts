@@ -6,8 +6,14 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { createAclsRequest, createAclsResponse } from "../../../engine/core/wire/api/30_create_acls.ts";
-import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../engine/core/wire/api/49_alter_client_quotas.ts";
-import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../engine/core/wire/api/67_allocate_producer_ids.ts";
+import {
+  alterClientQuotasRequest,
+  alterClientQuotasResponse,
+} from "../../../engine/core/wire/api/49_alter_client_quotas.ts";
+import {
+  allocateProducerIdsRequest,
+  allocateProducerIdsResponse,
+} from "../../../engine/core/wire/api/67_allocate_producer_ids.ts";
 import { USERS, credentials } from "../../support/broker/secured.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 
@@ -23,11 +29,17 @@ const GUARDED = {
 };
 
 const nodes = new Nodes(["controller", "broker", "broker"], GUARDED);
-beforeAll(() => Promise.all(nodes.all.map((node) => node.start(node.id === 1 ? ["--zookeeper-port", "0"] : []))), 180_000);
+beforeAll(
+  () => Promise.all(nodes.all.map((node) => node.start(node.id === 1 ? ["--zookeeper-port", "0"] : []))),
+  180_000,
+);
 afterAll(() => nodes.remove());
 
 function connect(port: number, user: string, password: string): Promise<Client> {
-  const properties: Record<string, string> = { "security.protocol": "SASL_PLAINTEXT", ...credentials("PLAIN", user, password) };
+  const properties: Record<string, string> = {
+    "security.protocol": "SASL_PLAINTEXT",
+    ...credentials("PLAIN", user, password),
+  };
   const security = readClientSecurity((name) => properties[name] ?? null);
   return Client.connect({ host: "127.0.0.1", port, clientId: "test", ...security });
 }
@@ -40,18 +52,27 @@ async function create(client: Client, name: string): Promise<number> {
 
 test("rights hold whichever node is asked", async () => {
   const [alice, node] = await Promise.all([
-    connect(nodes.node(2).port, "alice", "wonder land"), connect(nodes.node(3).port, "node", "n"),
+    connect(nodes.node(2).port, "alice", "wonder land"),
+    connect(nodes.node(3).port, "node", "n"),
   ]);
   expect(await create(alice, "hers")).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED);
   const acl = {
-    resourceType: 2, resourceName: "hers", resourcePatternType: 3, principal: "User:alice", host: "127.0.0.1",
-    operation: 5, permissionType: 3,
+    resourceType: 2,
+    resourceName: "hers",
+    resourcePatternType: 3,
+    principal: "User:alice",
+    host: "127.0.0.1",
+    operation: 5,
+    permissionType: 3,
   };
   const createAcls = { request: createAclsRequest, response: createAclsResponse };
   const add = async (client: Client) => (await client.call(createAcls, { creations: [acl] })).results[0]!.errorCode;
   expect(await add(alice)).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
   expect(await add(node)).toBe(ErrorCode.NONE);
-  await eventually(() => create(alice, "hers"), (code) => code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED);
+  await eventually(
+    () => create(alice, "hers"),
+    (code) => code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  );
   expect(await create(alice, "others")).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED);
   // At the controller itself she is no node, either.
   const direct = await connect(nodes.node(1).controllerPort, "alice", "wonder land");
@@ -69,13 +90,17 @@ test("only nodes may submit entries of the znodes, which name their clients' ide
     client.close();
     return responses.length;
   };
-  await eventually(() => submit("node", "n"), (count) => count === 1);
+  await eventually(
+    () => submit("node", "n"),
+    (count) => count === 1,
+  );
   expect(await submit("alice", "wonder land")).toBe(0);
 }, 180_000);
 
 test("changes of topics over their quota are refused by the controller, and the broker does the waiting", async () => {
   const [alice, node] = await Promise.all([
-    connect(nodes.node(2).port, "alice", "wonder land"), connect(nodes.node(3).port, "node", "n"),
+    connect(nodes.node(2).port, "alice", "wonder land"),
+    connect(nodes.node(3).port, "node", "n"),
   ]);
   const entity = [{ entityType: "user", entityName: "node" }];
   const ops = [{ key: "controller_mutation_rate", value: 0.1, remove: false }];
@@ -90,7 +115,10 @@ test("changes of topics over their quota are refused by the controller, and the 
   }
   expect(codes.at(-1)).toBe(ErrorCode.THROTTLING_QUOTA_EXCEEDED);
   let isAnswered = false;
-  void create(node, "q4").then(() => (isAnswered = true), () => {});
+  void create(node, "q4").then(
+    () => (isAnswered = true),
+    () => {},
+  );
   for (let turn = 0; turn < 5; turn++) await create(alice, "hers too");
   expect(isAnswered).toBe(false);
   for (const client of [alice, node]) client.close();

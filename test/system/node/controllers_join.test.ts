@@ -9,13 +9,17 @@ import { CLUSTER_ID, WholeNode, Nodes, eventually } from "../../support/node/nod
 
 const nodes = new Nodes(["controller", "controller", "controller"]);
 const port = freePort();
-const newcomer = new WholeNode(nodes.root, { id: 4, role: "controller", port, controllerPort: port }, {
-  "controller.quorum.bootstrap.servers": nodes.all.map((node) => `127.0.0.1:${node.port}`).join(","),
-  "controller.listener.names": "CONTROLLER",
-  "controller.quorum.auto.join.enable": "true",
-  "controller.quorum.fetch.timeout.ms": "1000",
-  "controller.quorum.election.timeout.ms": "300",
-});
+const newcomer = new WholeNode(
+  nodes.root,
+  { id: 4, role: "controller", port, controllerPort: port },
+  {
+    "controller.quorum.bootstrap.servers": nodes.all.map((node) => `127.0.0.1:${node.port}`).join(","),
+    "controller.listener.names": "CONTROLLER",
+    "controller.quorum.auto.join.enable": "true",
+    "controller.quorum.fetch.timeout.ms": "1000",
+    "controller.quorum.election.timeout.ms": "300",
+  },
+);
 afterAll(async () => {
   await newcomer.kill();
   await nodes.remove();
@@ -36,10 +40,13 @@ async function quorum() {
 test("a fourth controller gets a vote by itself, and gives it back", async () => {
   await nodes.startAll();
   const featureUpdates = [{ feature: "kraft.version", maxVersionLevel: 1, upgradeType: 1 }];
-  await eventually(async () => {
-    const { leader } = await quorum();
-    return leader.ask(updateFeaturesRequest, updateFeaturesResponse, { featureUpdates, timeoutMs: 5_000 });
-  }, ({ errorCode }) => errorCode === ErrorCode.NONE);
+  await eventually(
+    async () => {
+      const { leader } = await quorum();
+      return leader.ask(updateFeaturesRequest, updateFeaturesResponse, { featureUpdates, timeoutMs: 5_000 });
+    },
+    ({ errorCode }) => errorCode === ErrorCode.NONE,
+  );
   await newcomer.start();
   const { voters } = await eventually(quorum, (now) => now.voters.length === 4);
   expect(voters.map(({ replicaId }) => replicaId).toSorted()).toEqual([1, 2, 3, 4]);
@@ -50,7 +57,9 @@ test("a fourth controller gets a vote by itself, and gives it back", async () =>
   const voter = { clusterId: CLUSTER_ID, voterId: gone.replicaId, voterDirectoryId: gone.replicaDirectoryId };
   // The new voter is listed before its addition is committed, and until then another change is refused.
   const remove = () => leader.ask(removeRaftVoterRequest, removeRaftVoterResponse, voter);
-  expect(await eventually(remove, ({ errorCode }) => errorCode !== ErrorCode.REQUEST_TIMED_OUT)).toMatchObject({ errorCode: ErrorCode.NONE });
+  expect(await eventually(remove, ({ errorCode }) => errorCode !== ErrorCode.REQUEST_TIMED_OUT)).toMatchObject({
+    errorCode: ErrorCode.NONE,
+  });
   await leader.kill();
   const after = await eventually(quorum);
   expect(after.voters).toHaveLength(3);

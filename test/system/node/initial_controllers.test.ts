@@ -22,25 +22,42 @@ const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ part
 test("elect a leader, and another one when that is killed", async () => {
   const ports = freePorts(3);
   const list = ports.map((port, index) => `${index + 1}@127.0.0.1:${port}:${numberedId(index + 1)}`).join(",");
-  const programs = await Promise.all(ports.map(async (port, index) => {
-    const dir = join(root, `node-${index + 1}`);
-    writeFileSync(`${dir}.properties`, formatProperties(Object.entries({
-      "process.roles": "controller", "node.id": String(index + 1), "listeners": `CONTROLLER://127.0.0.1:${port}`, "log.dirs": dir,
-      "controller.quorum.bootstrap.servers": ports.map((each) => `127.0.0.1:${each}`).join(","), "controller.listener.names": "CONTROLLER",
-      "controller.quorum.election.timeout.ms": "300", "controller.quorum.fetch.timeout.ms": "1000",
-    })));
-    const { code, stderr } = await millrace(["format", "-I", list, "-t", CLUSTER_ID, "-c", `${dir}.properties`]);
-    expect([code, stderr]).toEqual([0, ""]);
-    const program = Program.start([process.execPath, MAIN, "serve", "--config", `${dir}.properties`]);
-    await program.waitFor(/^millrace ready/m, 300_000);
-    return program;
-  }));
-  const leader = () => eventually(async () => {
-    const responses = await Promise.all(ports.map((port) => ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null)));
-    const told = responses.map((response) => response?.topics[0]?.partitions[0]).find((part) => part?.errorCode === ErrorCode.NONE);
-    if (told === undefined) throw new Error("nobody leads");
-    return told;
-  });
+  const programs = await Promise.all(
+    ports.map(async (port, index) => {
+      const dir = join(root, `node-${index + 1}`);
+      writeFileSync(
+        `${dir}.properties`,
+        formatProperties(
+          Object.entries({
+            "process.roles": "controller",
+            "node.id": String(index + 1),
+            listeners: `CONTROLLER://127.0.0.1:${port}`,
+            "log.dirs": dir,
+            "controller.quorum.bootstrap.servers": ports.map((each) => `127.0.0.1:${each}`).join(","),
+            "controller.listener.names": "CONTROLLER",
+            "controller.quorum.election.timeout.ms": "300",
+            "controller.quorum.fetch.timeout.ms": "1000",
+          }),
+        ),
+      );
+      const { code, stderr } = await millrace(["format", "-I", list, "-t", CLUSTER_ID, "-c", `${dir}.properties`]);
+      expect([code, stderr]).toEqual([0, ""]);
+      const program = Program.start([process.execPath, MAIN, "serve", "--config", `${dir}.properties`]);
+      await program.waitFor(/^millrace ready/m, 300_000);
+      return program;
+    }),
+  );
+  const leader = () =>
+    eventually(async () => {
+      const responses = await Promise.all(
+        ports.map((port) => ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null)),
+      );
+      const told = responses
+        .map((response) => response?.topics[0]?.partitions[0])
+        .find((part) => part?.errorCode === ErrorCode.NONE);
+      if (told === undefined) throw new Error("nobody leads");
+      return told;
+    });
   const first = await leader();
   expect(first.currentVoters.map(({ replicaId }) => replicaId).toSorted()).toEqual([1, 2, 3]);
   await programs[first.leaderId - 1]!.kill();

@@ -39,19 +39,22 @@ test("nodes find each other, and replicate", async () => {
   const cluster = await Cluster.connect(`127.0.0.1:${nodes.node(1).port}`, "test", new SystemClock(), security);
   const create = { request: createTopicsRequest, response: createTopicsResponse };
   const { topics } = await cluster.any(create, {
-    topics: [{ name: "copied", numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] }], timeoutMs: 30_000,
+    topics: [{ name: "copied", numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] }],
+    timeoutMs: 30_000,
   });
   expect(topics.map(({ errorCode }) => errorCode)).toEqual([0]);
   const metadata = { request: metadataRequest, response: metadataResponse };
   const isWhole = (response: { topics: readonly { partitions: readonly { isrNodes: readonly number[] }[] }[] }) =>
-    response.topics[0]!.partitions.length === 3 && response.topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3);
+    response.topics[0]!.partitions.length === 3 &&
+    response.topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3);
   await eventually(() => cluster.any(metadata, { topics: [{ name: "copied" }] }), isWhole);
   cluster.close();
   for (const port of [nodes.node(2).port, nodes.node(2).controllerPort]) {
     const plain = Client.connect({ host: "127.0.0.1", port, clientId: "test" });
     await expect(plain).rejects.toThrow("is closed");
-    const stranger = readClientSecurity((name) =>
-      ({ ...properties, ...credentials("PLAIN", "eve", "x") } as Record<string, string>)[name] ?? null);
+    const stranger = readClientSecurity(
+      (name) => (({ ...properties, ...credentials("PLAIN", "eve", "x") }) as Record<string, string>)[name] ?? null,
+    );
     const refused = Client.connect({ host: "127.0.0.1", port, clientId: "test", ...stranger });
     await expect(refused).rejects.toThrow("Invalid username or password");
   }

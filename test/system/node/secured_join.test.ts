@@ -15,44 +15,64 @@ const CONFIG = ["--config", `${files}/server.properties`];
 function asAlice(password: string): string[] {
   const login = `org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="${password}";`;
   return [
-    ...CONFIG, ...first.join, "--set", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512",
-    "--set", `listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=${login}`,
+    ...CONFIG,
+    ...first.join,
+    "--set",
+    "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512",
+    "--set",
+    `listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=${login}`,
   ];
 }
 
-test("joining needs a login and rights on both sides", async () => {
-  await printed(["secure", files, "--host", "localhost"]);
-  first.login = second.login = ["--command-config", `${files}/client.properties`];
-  await first.start(...CONFIG, "--set", "sasl.mechanism.inter.broker.protocol=GSSAPI");
-  await first.says("configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=right]");
-  expect(await second.refusal(...first.join)).toContain("it may require TLS or SASL");
-  expect(await second.refusal(...asAlice("wrong"))).toMatch(/^1: .*(credentials|password)/);
-  expect(await second.refusal(...asAlice("right"))).toContain("needs Describe and ClusterAction on the cluster");
-  await first.says("acls --add --allow-principal User:alice --cluster --operation Describe --operation ClusterAction");
-  expect(await second.refusal(...asAlice("right"))).toContain("needs Alter on the cluster");
-  expect(await second.refusal(...CONFIG, ...first.join)).toContain("that node cannot accept other nodes: connections to other nodes");
-  expect([second.dir, `${first.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
+test(
+  "joining needs a login and rights on both sides",
+  async () => {
+    await printed(["secure", files, "--host", "localhost"]);
+    first.login = second.login = ["--command-config", `${files}/client.properties`];
+    await first.start(...CONFIG, "--set", "sasl.mechanism.inter.broker.protocol=GSSAPI");
+    await first.says(
+      "configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=right]",
+    );
+    expect(await second.refusal(...first.join)).toContain("it may require TLS or SASL");
+    expect(await second.refusal(...asAlice("wrong"))).toMatch(/^1: .*(credentials|password)/);
+    expect(await second.refusal(...asAlice("right"))).toContain("needs Describe and ClusterAction on the cluster");
+    await first.says(
+      "acls --add --allow-principal User:alice --cluster --operation Describe --operation ClusterAction",
+    );
+    expect(await second.refusal(...asAlice("right"))).toContain("needs Alter on the cluster");
+    expect(await second.refusal(...CONFIG, ...first.join)).toContain(
+      "that node cannot accept other nodes: connections to other nodes",
+    );
+    expect([second.dir, `${first.dir}/cluster.properties`].filter(existsSync)).toEqual([]);
 
-  await killAll(first);
-  await first.start(...CONFIG);
-  expect(await second.refusal(...CONFIG, ...first.join, "--set", "super.users=")).toContain("add User:admin to super.users");
-  await second.start(...CONFIG, ...first.join);
-  await second.says("topics --create --topic copied --replication-factor 2");
-  await second.says("produce --topic copied", "one\n");
-  // Two brokers are too few for the three replicas that groups have by default.
-  expect(await first.says("consume --topic copied --group g --from-beginning --max-messages 1")).toBe("one\n");
-  for (const port of [first.port, first.port + 1, second.port, second.port + 1]) {
-    await expect(Client.connect({ host: "127.0.0.1", port, clientId: "test" })).rejects.toThrow("is closed");
-  }
-}, TIMEOUT_MS);
+    await killAll(first);
+    await first.start(...CONFIG);
+    expect(await second.refusal(...CONFIG, ...first.join, "--set", "super.users=")).toContain(
+      "add User:admin to super.users",
+    );
+    await second.start(...CONFIG, ...first.join);
+    await second.says("topics --create --topic copied --replication-factor 2");
+    await second.says("produce --topic copied", "one\n");
+    // Two brokers are too few for the three replicas that groups have by default.
+    expect(await first.says("consume --topic copied --group g --from-beginning --max-messages 1")).toBe("one\n");
+    for (const port of [first.port, first.port + 1, second.port, second.port + 1]) {
+      await expect(Client.connect({ host: "127.0.0.1", port, clientId: "test" })).rejects.toThrow("is closed");
+    }
+  },
+  TIMEOUT_MS,
+);
 
-test("a connection that closes during the TLS handshake is tried again, but not for long", async () => {
-  const [joining, keys] = [machine(), `${first.dir}-closing`];
-  await printed(["secure", keys, "--host", "localhost"]);
-  let connections = 0;
-  await using server = createServer((socket) => socket.once("data", () => (connections++, socket.destroy())));
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  expect(await joining.refusal("--config", `${keys}/server.properties`, "--join", address)).toMatch(/^1: .*TLS/);
-  expect(connections).toBe(5);
-}, TIMEOUT_MS);
+test(
+  "a connection that closes during the TLS handshake is tried again, but not for long",
+  async () => {
+    const [joining, keys] = [machine(), `${first.dir}-closing`];
+    await printed(["secure", keys, "--host", "localhost"]);
+    let connections = 0;
+    await using server = createServer((socket) => socket.once("data", () => (connections++, socket.destroy())));
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    expect(await joining.refusal("--config", `${keys}/server.properties`, "--join", address)).toMatch(/^1: .*TLS/);
+    expect(connections).toBe(5);
+  },
+  TIMEOUT_MS,
+);

@@ -33,8 +33,10 @@ async function activeController(): Promise<WholeNode> {
 function create(name: string): Promise<unknown> {
   const topic = { name, numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] };
   return eventually(
-    () => nodes.all.find(({ isRunning }) => isRunning)!
-      .ask(createTopicsRequest, createTopicsResponse, { topics: [topic], timeoutMs: 9_000 }),
+    () =>
+      nodes.all
+        .find(({ isRunning }) => isRunning)!
+        .ask(createTopicsRequest, createTopicsResponse, { topics: [topic], timeoutMs: 9_000 }),
     ({ topics }) => topics[0]!.errorCode === ErrorCode.NONE || topics[0]!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
   );
 }
@@ -42,28 +44,33 @@ function create(name: string): Promise<unknown> {
 function allInSync(name: string) {
   return eventually(
     () => nodes.node(1).ask(metadataRequest, metadataResponse, { topics: [{ name }], allowAutoTopicCreation: false }),
-    ({ topics }) => topics[0]!.partitions.length === 3 && topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3),
+    ({ topics }) =>
+      topics[0]!.partitions.length === 3 && topics[0]!.partitions.every(({ isrNodes }) => isrNodes.length === 3),
   );
 }
 
-test("lose nothing while the active controller dies, and then another one", async () => {
-  await nodes.startAll();
-  await create("first");
-  await allInSync("first");
-  const ports = nodes.all.map(({ port }) => port);
-  const writers = [0, 1, 2].map((partition) => new Writer(ports, "first", partition));
-  const goOn = () => Promise.all(writers.map((writer) => writer.goesOn()));
-  await goOn();
-  for (let round = 1; round <= 2; round++) {
-    const active = await eventually(activeController);
-    await active.kill();
-    await goOn();
-    await create(`round-${round}`);
-    await active.start();
+test(
+  "lose nothing while the active controller dies, and then another one",
+  async () => {
+    await nodes.startAll();
+    await create("first");
     await allInSync("first");
+    const ports = nodes.all.map(({ port }) => port);
+    const writers = [0, 1, 2].map((partition) => new Writer(ports, "first", partition));
+    const goOn = () => Promise.all(writers.map((writer) => writer.goesOn()));
     await goOn();
-  }
-  await Promise.all(writers.map((writer) => writer.stop()));
-  expect(await Promise.all(writers.map((writer) => writer.lost()))).toEqual([[], [], []]);
-  await nodes.node(1).stop();
-}, TIMEOUT_MS);
+    for (let round = 1; round <= 2; round++) {
+      const active = await eventually(activeController);
+      await active.kill();
+      await goOn();
+      await create(`round-${round}`);
+      await active.start();
+      await allInSync("first");
+      await goOn();
+    }
+    await Promise.all(writers.map((writer) => writer.stop()));
+    expect(await Promise.all(writers.map((writer) => writer.lost()))).toEqual([[], [], []]);
+    await nodes.node(1).stop();
+  },
+  TIMEOUT_MS,
+);

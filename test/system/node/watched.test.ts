@@ -11,7 +11,8 @@ const TRAFFIC = "kafka_server_brokertopicmetrics";
 
 // Nobody is taken for dead because the machine is slow.
 const nodes = new Nodes(["controller", "broker", "broker"], {
-  "broker.session.timeout.ms": "15000", "replica.lag.time.max.ms": "120000",
+  "broker.session.timeout.ms": "15000",
+  "replica.lag.time.max.ms": "120000",
 });
 const ports = freePorts(3);
 const at = ["--bootstrap-server", `127.0.0.1:${nodes.node(2).port}`];
@@ -25,14 +26,24 @@ async function told(series: string, ...wanted: (number | null)[]): Promise<void>
 
 /** By the controller, and by a broker. */
 async function logged(text: string): Promise<void> {
-  for (const id of [1, 2]) await eventually(() => Promise.resolve(nodes.node(id).log), (log) => log.includes(text));
+  for (const id of [1, 2])
+    await eventually(
+      () => Promise.resolve(nodes.node(id).log),
+      (log) => log.includes(text),
+    );
 }
 
 beforeAll(async () => {
   await Promise.all([1, 2, 3].map(start));
   const topics = Object.entries({ __consumer_offsets: [2], far: [3], both: [3, 2] }).map(([name, brokerIds]) => ({
-    name, numPartitions: -1, replicationFactor: -1, configs: [],
-    assignments: Array.from({ length: name === "both" ? 8 : 1 }, (_, partitionIndex) => ({ partitionIndex, brokerIds })),
+    name,
+    numPartitions: -1,
+    replicationFactor: -1,
+    configs: [],
+    assignments: Array.from({ length: name === "both" ? 8 : 1 }, (_, partitionIndex) => ({
+      partitionIndex,
+      brokerIds,
+    })),
   }));
   const response = await nodes.node(2).ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 60_000 });
   expect(response.topics.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0]);
@@ -42,7 +53,18 @@ afterAll(() => nodes.remove());
 
 test("each node tells its own part, and lag is known without a replica", async () => {
   await Promise.all(["far", "both"].map((topic) => printed(["produce", ...at, "--topic", topic], "one\ntwo\nthree\n")));
-  await printed(["groups", ...at, "--group", "g", "--reset-offsets", "--topic", "far", "--to-offset", "1", "--execute"]);
+  await printed([
+    "groups",
+    ...at,
+    "--group",
+    "g",
+    "--reset-offsets",
+    "--topic",
+    "far",
+    "--to-offset",
+    "1",
+    "--execute",
+  ]);
   await told('kafka_consumergroup_lag_sum{consumergroup="g",topic="far"}', null, 2, null);
   await told(`${CONTROLLER}_activecontrollercount`, 1, null, null);
   await told('kafka_topic_partitions{topic="both"}', null, null, 8);

@@ -11,7 +11,17 @@ test("the .d.ts files are what the sources declare: else run `bun test/system/pa
 
 test("they need no other types than those of a browser", () => {
   const tsc = join(import.meta.dir, "../../../node_modules/typescript/bin/tsc");
-  const options = ["--ignoreConfig", "--noEmit", "--strict", "--target", "es2022", "--module", "nodenext", "--types", ""];
+  const options = [
+    "--ignoreConfig",
+    "--noEmit",
+    "--strict",
+    "--target",
+    "es2022",
+    "--module",
+    "nodenext",
+    "--types",
+    "",
+  ];
   const ran = Bun.spawnSync([process.execPath, tsc, ...options, ...MODULES.map(({ path }) => path)], { cwd: tmpdir() });
   expect(ran.stdout.toString()).toBe("");
   expect(ran.exitCode).toBe(0);

@@ -18,7 +18,11 @@ const ROOT = join(import.meta.dir, "../../..");
 /** What programs import, its source, and the file with its types. */
 export const MODULES = [
   { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.ts") },
-  { name: "millrace/testing", entry: "engine/embed/testing/index", path: join(ROOT, "engine/embed/testing/testing.d.ts") },
+  {
+    name: "millrace/testing",
+    entry: "engine/embed/testing/index",
+    path: join(ROOT, "engine/embed/testing/testing.d.ts"),
+  },
 ];
 type Module = (typeof MODULES)[number];
 
@@ -39,21 +43,24 @@ export function makeDeclarations(): string[] {
 
 function emit(folder: string): void {
   const project = join(folder, "tsconfig.json");
-  writeFileSync(project, JSON.stringify({
-    extends: join(ROOT, "tsconfig.json"),
-    compilerOptions: {
-      noEmit: false,
-      noCheck: true, // that is the job of `npm run typecheck`
-      declaration: true,
-      emitDeclarationOnly: true,
-      stripInternal: true,
-      rootDir: ROOT,
-      outDir: folder,
-      types: [join(ROOT, "node_modules/bun-types")],
-    },
-    include: [],
-    files: [...MODULES.map(({ entry }) => join(ROOT, `${entry}.ts`)), join(ROOT, "native/c_sources.d.ts")],
-  }));
+  writeFileSync(
+    project,
+    JSON.stringify({
+      extends: join(ROOT, "tsconfig.json"),
+      compilerOptions: {
+        noEmit: false,
+        noCheck: true, // that is the job of `npm run typecheck`
+        declaration: true,
+        emitDeclarationOnly: true,
+        stripInternal: true,
+        rootDir: ROOT,
+        outDir: folder,
+        types: [join(ROOT, "node_modules/bun-types")],
+      },
+      include: [],
+      files: [...MODULES.map(({ entry }) => join(ROOT, `${entry}.ts`)), join(ROOT, "native/c_sources.d.ts")],
+    }),
+  );
   const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
   const { exitCode, stdout } = Bun.spawnSync([process.execPath, compiler, "--project", project]);
   if (exitCode !== 0) throw new Error(`tsc: ${stdout.toString()}`);
@@ -88,7 +95,8 @@ class Gathering {
     const twice = names.filter((name, index) => names.indexOf(name) !== index && !this.#isOneThing(name));
     if (twice.length > 0) throw new Error(`declared in two files: ${twice.join(", ")}`);
     const declarations = [...this.#taken].map(({ text }) =>
-      exported.has(nameOf(text)) ? text : text.replace(/^export /m, ""));
+      exported.has(nameOf(text)) ? text : text.replace(/^export /m, ""),
+    );
     // Without the last line all of them would be exported.
     return [opening(module.name), ...declarations, "export {};\n"].join("\n\n");
   }
@@ -116,8 +124,11 @@ class Gathering {
 
   /** Names that come from other files, with these. */
   #passedOn(path: string): ReadonlyMap<string, string> {
-    return new Map([...readFileSync(path, "utf8").matchAll(PASSED_ON)].flatMap(([, names, from]) =>
-      names!.match(/\w+/g)!.map((name) => [name, resolve(dirname(path), asOutput(from!))] as const)));
+    return new Map(
+      [...readFileSync(path, "utf8").matchAll(PASSED_ON)].flatMap(([, names, from]) =>
+        names!.match(/\w+/g)!.map((name) => [name, resolve(dirname(path), asOutput(from!))] as const),
+      ),
+    );
   }
 
   /** What the compiler prints begins a declaration, its comment and its end at the first column, nothing else. */
@@ -126,7 +137,10 @@ class Gathering {
     if (known !== undefined) return known;
     // Brands keep the engine's numbers apart; to a program they are numbers.
     const file = readFileSync(path, "utf8").replaceAll(/\bBrand<(\w+), "\w+">/g, "$1");
-    const declarations = file.trimEnd().split(/(?<!\*\/)\n(?=[^\s}])/).map((text) => ({ path, text }))
+    const declarations = file
+      .trimEnd()
+      .split(/(?<!\*\/)\n(?=[^\s}])/)
+      .map((text) => ({ path, text }))
       .filter(({ text }) => DECLARED.test(text));
     this.#files.set(path, declarations);
     return declarations;

@@ -79,14 +79,28 @@ describe.skipIf(!hasProgram("node"))("under a runtime that is too old", () => {
   const ADVICE = "upgrade it, or start this program with `npx bun FILE`";
 
   test.each([
-    [{ node: "20.20.2" }, `import { ${names} } from "millrace";`, `needs Node.js 22.15 or newer, this is 20.20.2: ${ADVICE}`],
-    [{ node: "22.14.0" }, 'import { testBroker } from "millrace/testing";', `needs Node.js 22.15 or newer, this is 22.14.0: ${ADVICE}`],
+    [
+      { node: "20.20.2" },
+      `import { ${names} } from "millrace";`,
+      `needs Node.js 22.15 or newer, this is 20.20.2: ${ADVICE}`,
+    ],
+    [
+      { node: "22.14.0" },
+      'import { testBroker } from "millrace/testing";',
+      `needs Node.js 22.15 or newer, this is 22.14.0: ${ADVICE}`,
+    ],
     [{ node: "23.7.0" }, 'require("millrace");', `needs Node.js 23.8 or newer, this is 23.7.0: ${ADVICE}`],
-    [{ node: "24.2.0", deno: "2.5.7" }, 'require("millrace");', "needs Deno 2.8 or newer, this is 2.5.7: run `deno upgrade`"],
+    [
+      { node: "24.2.0", deno: "2.5.7" },
+      'require("millrace");',
+      "needs Deno 2.8 or newer, this is 2.5.7: run `deno upgrade`",
+    ],
   ])("%j is told what to do", async (versions, text, message) => {
     const file = text.startsWith("import") ? "app.mjs" : "app.cjs";
     const pretend = `Object.defineProperty(process, "versions", { value: ${JSON.stringify(versions)} });`;
-    const { code, stderr } = await run(["node", "-r", "./old.cjs", file], { cwd: project({ [file]: text, "old.cjs": pretend }) });
+    const { code, stderr } = await run(["node", "-r", "./old.cjs", file], {
+      cwd: project({ [file]: text, "old.cjs": pretend }),
+    });
     expect(code).toBe(1);
     expect(stderr).toContain(message);
     expect(stderr).not.toMatch(/^ +at /m);

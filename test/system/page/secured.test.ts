@@ -23,22 +23,36 @@ let [site, alice, bob]: Site[] = [];
 let program: Program;
 
 beforeAll(async () => {
-  ({ program, site } = await startSite(join(root, "data"), ["--page-port", `0.0.0.0:${freePort()}`, ...settings({
-    ...SECURED,
-    ...QUICK_GROUPS,
-    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    // As where brokers talk to each other by an open listener: the page must not take that way.
-    "super.users": "User:alice;User:ANONYMOUS",
-  })]));
+  ({ program, site } = await startSite(join(root, "data"), [
+    "--page-port",
+    `0.0.0.0:${freePort()}`,
+    ...settings({
+      ...SECURED,
+      ...QUICK_GROUPS,
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      // As where brokers talk to each other by an open listener: the page must not take that way.
+      "super.users": "User:alice;User:ANONYMOUS",
+    }),
+  ]));
   [alice, bob] = [await site.as("alice", "wonder land"), await site.as("bob", 'b"ob')];
   for (const topic of ["open", "named", "secret"]) {
     await alice.create(topic);
     await alice.call("produce", { topic, ...HELLO });
   }
   await site.commit("hidden", "open", [0]);
-  const creations = ([["open", Operation.READ], ["named", Operation.DESCRIBE]] as const).map(([resourceName, operation]) => ({
-    resourceType: ResourceType.TOPIC, resourceName, resourcePatternType: PatternType.LITERAL,
-    principal: "User:bob", host: "127.0.0.1", operation, permissionType: Permission.ALLOW,
+  const creations = (
+    [
+      ["open", Operation.READ],
+      ["named", Operation.DESCRIBE],
+    ] as const
+  ).map(([resourceName, operation]) => ({
+    resourceType: ResourceType.TOPIC,
+    resourceName,
+    resourcePatternType: PatternType.LITERAL,
+    principal: "User:bob",
+    host: "127.0.0.1",
+    operation,
+    permissionType: Permission.ALLOW,
   }));
   await ask(Number(site.broker.split(":")[1]), createAclsRequest, createAclsResponse, { creations });
 });
@@ -70,11 +84,22 @@ test("a deeply nested request is refused before it is parsed; brackets in a text
 });
 
 test("an open page closes when its listener begins to require certificates", async () => {
-  const { site: open } = await startSite(join(root, "open"), ["--page-port", String(freePort()), ...settings({
-    "listeners": "SSL://127.0.0.1:0", "ssl.keystore.location": SECURED["ssl.keystore.location"], ...TRUST,
-  })]);
+  const { site: open } = await startSite(join(root, "open"), [
+    "--page-port",
+    String(freePort()),
+    ...settings({
+      listeners: "SSL://127.0.0.1:0",
+      "ssl.keystore.location": SECURED["ssl.keystore.location"],
+      ...TRUST,
+    }),
+  ]);
   await open.create("t");
-  await open.call("set", { kind: "broker", name: "1", setting: "listener.name.ssl.ssl.client.auth", value: "required" });
+  await open.call("set", {
+    kind: "broker",
+    name: "1",
+    setting: "listener.name.ssl.ssl.client.auth",
+    value: "required",
+  });
   expect(await open.refusal("createTopic", { topic: "u", partitions: 1, replicas: 1, policy: "" })).toStartWith("401");
 });
 
@@ -88,7 +113,10 @@ test("a login without a mechanism finds the one that knows the password", async 
 });
 
 test("a user sees and does what his ACLs allow", async () => {
-  expect((await bob.call("topics", LIST)).rows).toMatchObject([{ name: "named", bytes: null }, { name: "open", messages: 1 }]);
+  expect((await bob.call("topics", LIST)).rows).toMatchObject([
+    { name: "named", bytes: null },
+    { name: "open", messages: 1 },
+  ]);
   expect((await bob.call("leaders", LIST)).total).toBe(2);
   expect([(await alice.call("groups", LIST)).total, (await bob.call("groups", LIST)).total]).toEqual([1, 0]);
   expect(await bob.walk("open")).toMatchObject([{ value: { text: "hello" } }]);
@@ -105,14 +133,29 @@ test("a user sees and does what his ACLs allow", async () => {
     await bob.refusal("settings", { kind: "broker", name: "1" }),
     await bob.refusal("produce", { topic: "open", ...HELLO }),
     await bob.refusal("deleteTopic", { topic: "open" }),
-  ]) expect(refusal).toStartWith("403");
+  ])
+    expect(refusal).toStartWith("403");
 });
 
 test.skipIf(!hasProgram("curl"))("an ACL for one host does not hold for a browser on another", async () => {
-  const from = async (address: string) => (await mustRun([
-    "curl", "-sk", "--noproxy", "*", "--interface", address, "-H", `Authorization: Bearer ${bob.token}`,
-    "-H", "Content-Type: application/json", "-d", JSON.stringify({ ...QUERY, topic: "open" }), `${site.url}api/messages`,
-  ])).stdout;
+  const from = async (address: string) =>
+    (
+      await mustRun([
+        "curl",
+        "-sk",
+        "--noproxy",
+        "*",
+        "--interface",
+        address,
+        "-H",
+        `Authorization: Bearer ${bob.token}`,
+        "-H",
+        "Content-Type: application/json",
+        "-d",
+        JSON.stringify({ ...QUERY, topic: "open" }),
+        `${site.url}api/messages`,
+      ])
+    ).stdout;
   expect(await from("127.0.0.1")).toContain("hello");
   expect(await from("127.0.0.2")).toContain("is not authorized");
 });
@@ -131,7 +174,10 @@ test.each([
   ["OPEN,BOTH", "127.0.0.1", { entry: "none", isOpen: false, mechanisms: [] }],
   ["OPEN,BOTH,LOGIN", "127.0.0.1", { entry: "password", isOpen: false, listener: "LOGIN" }],
 ])("listeners %s, the page on %s: no way around certificates", (names, host, expected) => {
-  const listeners = names.split(",").map((name) => `${name}://127.0.0.1:0`).join();
+  const listeners = names
+    .split(",")
+    .map((name) => `${name}://127.0.0.1:0`)
+    .join();
   const properties = { ...SECURED, listeners, "listener.name.both.ssl.client.auth": "required" };
   const { config } = parseBrokerConfig(new Map(Object.entries(properties)), new Map());
   expect(entranceOf(config!.listeners, host)).toMatchObject(expected);

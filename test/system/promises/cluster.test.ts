@@ -17,22 +17,26 @@ const LATER_RELEASES = RELEASES.slice(1);
 describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of which one was killed", (release) => {
   const golden = unpacked<Record<string, unknown>>(release, "grown");
 
-  test("starts by its old commands, has everything, and takes more with one node away", async () => {
-    const cluster = new GrownCluster(join(import.meta.dir, "../../.."), golden.dir, TIMELESS);
-    try {
-      await Promise.all([0, 1, 2].map((index) => cluster.start(index)));
-      await cluster.untilReplicated();
-      expect(await cluster.tell()).toEqual(golden.found);
-      await cluster.stop(1);
-      // The release committed an offset only for the partition that held records.
-      await cluster.says("produce --topic later --partition 1", "four\n");
-      expect(await cluster.says("consume --topic later --group later --max-messages 1")).toBe("four\n");
-      await cluster.stop(2);
-    } finally {
-      await cluster.killAll();
-    }
-    for (const index of [1, 2]) expect(await problemsIn(cluster.dirOf(index))).toBe("");
-  }, TIMEOUT_MS);
+  test(
+    "starts by its old commands, has everything, and takes more with one node away",
+    async () => {
+      const cluster = new GrownCluster(join(import.meta.dir, "../../.."), golden.dir, TIMELESS);
+      try {
+        await Promise.all([0, 1, 2].map((index) => cluster.start(index)));
+        await cluster.untilReplicated();
+        expect(await cluster.tell()).toEqual(golden.found);
+        await cluster.stop(1);
+        // The release committed an offset only for the partition that held records.
+        await cluster.says("produce --topic later --partition 1", "four\n");
+        expect(await cluster.says("consume --topic later --group later --max-messages 1")).toBe("four\n");
+        await cluster.stop(2);
+      } finally {
+        await cluster.killAll();
+      }
+      for (const index of [1, 2]) expect(await problemsIn(cluster.dirOf(index))).toBe("");
+    },
+    TIMEOUT_MS,
+  );
 });
 
 describe.each(LATER_RELEASES)("backups of %s", (release) => {
@@ -48,11 +52,18 @@ describe.each(LATER_RELEASES)("backups of %s", (release) => {
     expect(await readAll({ openLog }, dir, topics, TIMELESS)).toEqual(expected.records);
   }
 
-  test.each(["1", "2"])("number %s restores to what the release restored", (number) =>
-    expectRestored(number, golden.found[number]!), TIMEOUT_MS);
+  test.each(["1", "2"])(
+    "number %s restores to what the release restored",
+    (number) => expectRestored(number, golden.found[number]!),
+    TIMEOUT_MS,
+  );
 
-  test("verify, and take a further backup beside them", async () => {
-    await printed(["backup", join(golden.root, "restored-2"), golden.dir]);
-    expect((await printed(["backup", "--verify", "--json", golden.dir])).trim().split("\n")).toHaveLength(3);
-  }, TIMEOUT_MS);
+  test(
+    "verify, and take a further backup beside them",
+    async () => {
+      await printed(["backup", join(golden.root, "restored-2"), golden.dir]);
+      expect((await printed(["backup", "--verify", "--json", golden.dir])).trim().split("\n")).toHaveLength(3);
+    },
+    TIMEOUT_MS,
+  );
 });

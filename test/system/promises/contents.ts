@@ -84,11 +84,21 @@ async function produce(
 async function fillCodecs(client: Client): Promise<void> {
   for (const name of CODECS) {
     await createTopic(client, `codec-${name}`, 2);
-    for (const [round, partition] of [[0, 0], [1, 1], [2, 0]] as const) {
+    for (const [round, partition] of [
+      [0, 0],
+      [1, 1],
+      [2, 0],
+    ] as const) {
       const records = Array.from({ length: 6 }, (_, index) => ({
         key: index === 0 ? null : utf8.encode(`key ${index}`),
         value: index === 1 ? null : utf8.encode(`${name} ${round} ${index} ${"and so on ".repeat(12)}`),
-        headers: index < 4 ? [] : [{ key: "round", value: utf8.encode(`${round}`) }, { key: "none", value: null }],
+        headers:
+          index < 4
+            ? []
+            : [
+                { key: "round", value: utf8.encode(`${round}`) },
+                { key: "none", value: null },
+              ],
         timestamp: TIMESTAMP + 1000 * round + index,
       }));
       await produce(client, `codec-${name}`, partition, records, { codec: Codec[name] });
@@ -114,7 +124,10 @@ async function fillCompacted(client: Client): Promise<void> {
   const compacted = async (): Promise<boolean> => {
     const topics = [{ topic: "compacted", partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }] }];
     const answer = await ask<{ responses: { partitions: { records: Uint8Array }[] }[] }>(
-      client, "Fetch", { maxWaitMs: 0, minBytes: 0, topics }, 12,
+      client,
+      "Fetch",
+      { maxWaitMs: 0, minBytes: 0, topics },
+      12,
     );
     return !new TextDecoder().decode(answer.responses[0]!.partitions[0]!.records).includes("a 0");
   };
@@ -184,9 +197,10 @@ async function fillConfigs(client: Client): Promise<void> {
 
 async function coordinate(client: Client, keyType: number, key: string): Promise<void> {
   const found = async (): Promise<boolean> => {
-    const answer = await ask<{ coordinators: { errorCode: number }[] }>(
-      client, "FindCoordinator", { keyType, coordinatorKeys: [key] },
-    );
+    const answer = await ask<{ coordinators: { errorCode: number }[] }>(client, "FindCoordinator", {
+      keyType,
+      coordinatorKeys: [key],
+    });
     return answer.coordinators[0]!.errorCode === 0;
   };
   await until(found, `somebody coordinates ${key}`);
@@ -220,9 +234,9 @@ async function end(client: Client, producer: Producer, committed: boolean): Prom
   await ask(client, "TxnOffsetCommit", { ...producer, groupId, topics: [{ name: "codec-none", partitions }] }, 3);
   await ask(client, "EndTxn", { transactionalId, producerId, producerEpoch, committed }, 4);
   const isOver = async (): Promise<boolean> => {
-    const answer = await ask<{ transactionStates: { transactionState: string }[] }>(
-      client, "DescribeTransactions", { transactionalIds: [transactionalId] },
-    );
+    const answer = await ask<{ transactionStates: { transactionState: string }[] }>(client, "DescribeTransactions", {
+      transactionalIds: [transactionalId],
+    });
     return /^Complete/.test(answer.transactionStates[0]!.transactionState);
   };
   await until(isOver, `${transactionalId} is over`);
@@ -238,14 +252,16 @@ async function fillTransactions(client: Client): Promise<void> {
 }
 
 async function fillGroups(client: Client, shared: string): Promise<void> {
-  const offsets = (metadata: string) => [{
-    name: "codec-none",
-    partitions: [0, 1].map((partitionIndex) => ({
-      partitionIndex,
-      committedOffset: 1 + partitionIndex,
-      committedMetadata: metadata,
-    })),
-  }];
+  const offsets = (metadata: string) => [
+    {
+      name: "codec-none",
+      partitions: [0, 1].map((partitionIndex) => ({
+        partitionIndex,
+        committedOffset: 1 + partitionIndex,
+        committedMetadata: metadata,
+      })),
+    },
+  ];
   await coordinate(client, 0, "classic");
   await ask(client, "OffsetCommit", { groupId: "no-members", memberId: "", topics: offsets("by hand") }, 9);
 

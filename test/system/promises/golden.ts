@@ -7,9 +7,7 @@
  * RELEASE is a folder with that release and its packages: `git worktree add --detach RELEASE COMMIT`, `npm ci` there.
  * OUT gets NAME.tar.gz for each: NAME/, the data directory, and NAME.json, what the release itself found in it.
  */
-import {
-  cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -39,7 +37,7 @@ export async function withBroker(
     await work(client);
     if (end === "kill") await program.kill();
     client.close();
-    if (end === "stop" && await program.stop() !== 0) throw new Error(program.output);
+    if (end === "stop" && (await program.stop()) !== 0) throw new Error(program.output);
   } finally {
     await program.kill();
   }
@@ -51,10 +49,16 @@ export async function inventoryBy(release: string, dir: string): Promise<Invento
   cpSync(dir, copy, { recursive: true });
   let told = {};
   let topics: Awaited<ReturnType<typeof topicsOf>> = [];
-  await withBroker(release, copy, TIMELESS, async (client) => {
-    told = await tellAll(client);
-    topics = await topicsOf(client);
-  }, "stop");
+  await withBroker(
+    release,
+    copy,
+    TIMELESS,
+    async (client) => {
+      told = await tellAll(client);
+      topics = await topicsOf(client);
+    },
+    "stop",
+  );
   const api = (await import(join(release, "engine/embed/index.ts"))) as Api;
   const records = await readAll(api, copy, topics, TIMELESS);
   rmSync(copy, { recursive: true });
@@ -70,7 +74,7 @@ async function cutWhatIsJournaled(release: string, dir: string): Promise<number>
   for (const name of readdirSync(join(dir, "millrace.journal"))) {
     const file = new Uint8Array(readFileSync(join(dir, "millrace.journal", name)));
     const first = format.readBlock(file, crc32c);
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const bytes = file.subarray(at);
       const block = format.readBlock(bytes, crc32c);
       if (block === null || block.generation !== first?.generation) break;
@@ -118,10 +122,16 @@ async function main(release: string, out: string): Promise<void> {
     pack(out, "stopped", stopped, await inventoryBy(release, stopped));
 
     const killed = join(root, "killed");
-    await withBroker(release, killed, WHILE_FILLING, async (client) => {
-      await fill(client, killed);
-      await fillJournal(client, killed);
-    }, "kill");
+    await withBroker(
+      release,
+      killed,
+      WHILE_FILLING,
+      async (client) => {
+        await fill(client, killed);
+        await fillJournal(client, killed);
+      },
+      "kill",
+    );
     const inventory = await inventoryBy(release, killed);
     pack(out, "killed", killed, inventory);
 

@@ -23,7 +23,9 @@ async function grow(release: string, root: string, out: string): Promise<void> {
     await cluster.start(1);
     await cluster.start(2);
     for (const topic of REPLICATED) await cluster.says(`topics --alter --topic ${topic} --replication-factor 3`);
-    await cluster.says("topics --create --topic later --partitions 3 --replication-factor 3 --config min.insync.replicas=2");
+    await cluster.says(
+      "topics --create --topic later --partitions 3 --replication-factor 3 --config min.insync.replicas=2",
+    );
     await cluster.untilReplicated();
     await cluster.says("produce --topic later", "one\ntwo\nthree\n");
     await cluster.says("consume --topic later --group later --from-beginning --max-messages 3");
@@ -40,15 +42,23 @@ async function grow(release: string, root: string, out: string): Promise<void> {
 async function backUp(release: string, root: string, out: string): Promise<void> {
   const [data, backups] = [join(root, "data"), join(root, "backups")];
   const run = (args: readonly string[], input = ""): void => {
-    const ran = Bun.spawnSync([process.execPath, join(release, "engine/cli/main.ts"), ...args], { stdin: Buffer.from(input) });
+    const ran = Bun.spawnSync([process.execPath, join(release, "engine/cli/main.ts"), ...args], {
+      stdin: Buffer.from(input),
+    });
     if (!ran.success) throw new Error(`${args.join(" ")}: ${ran.stderr.toString()}`);
   };
-  await withBroker(release, data, WHILE_FILLING, async (client) => {
-    await fill(client, data);
-    run(["backup", data, backups]);
-    run(["produce", "-b", `${client.host}:${client.port}`, "--topic", "indexed"], "after the first backup\n");
-    run(["backup", data, backups]);
-  }, "stop");
+  await withBroker(
+    release,
+    data,
+    WHILE_FILLING,
+    async (client) => {
+      await fill(client, data);
+      run(["backup", data, backups]);
+      run(["produce", "-b", `${client.host}:${client.port}`, "--topic", "indexed"], "after the first backup\n");
+      run(["backup", data, backups]);
+    },
+    "stop",
+  );
   const restored: Record<string, unknown> = {};
   for (const number of ["1", "2"]) {
     run(["restore", backups, join(root, number), "--backup", number]);

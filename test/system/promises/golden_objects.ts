@@ -29,14 +29,20 @@ async function backUp(release: string, dir: string): Promise<string[]> {
   await using s3 = await new Seaweed().start();
   const [data, values] = [`${dir}-data`, ["full", "incremental"]];
   const millrace = [process.execPath, join(release, "engine/cli/main.ts")];
-  await withBroker(release, data, {}, async ({ host, port }) => {
-    const topic = ["-b", `${host}:${port}`, "--topic", "t"];
-    await mustRun([...millrace, "topics", ...topic, "--create", "--config", "retention.ms=-1"]);
-    for (const value of values) {
-      await mustRun([...millrace, "produce", ...topic], { input: `${value}\n` });
-      await mustRun([...millrace, "backup", data, "s3://logs/golden"], { env: s3.env });
-    }
-  }, "stop");
+  await withBroker(
+    release,
+    data,
+    {},
+    async ({ host, port }) => {
+      const topic = ["-b", `${host}:${port}`, "--topic", "t"];
+      await mustRun([...millrace, "topics", ...topic, "--create", "--config", "retention.ms=-1"]);
+      for (const value of values) {
+        await mustRun([...millrace, "produce", ...topic], { input: `${value}\n` });
+        await mustRun([...millrace, "backup", data, "s3://logs/golden"], { env: s3.env });
+      }
+    },
+    "stop",
+  );
   const bucket = new Bun.S3Client({ ...CREDENTIALS, sessionToken: "", endpoint: s3.endpoint, bucket: "logs" });
   for (const key of await s3.keysBelow("golden/")) await Bun.write(join(dir, key), await bucket.file(key).bytes());
   return values;

@@ -23,8 +23,9 @@ export class GrownCluster {
   constructor(release: string, root: string, properties: Readonly<Record<string, string>>) {
     this.#main = join(release, "engine/cli/main.ts");
     this.#root = root;
-    this.#settings = Object.entries({ ...properties, "broker.heartbeat.interval.ms": "500" })
-      .flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+    this.#settings = Object.entries({ ...properties, "broker.heartbeat.interval.ms": "500" }).flatMap(
+      ([name, value]) => ["--set", `${name}=${value}`],
+    );
   }
 
   addressOf(index: number): { host: string; port: number } {
@@ -38,13 +39,20 @@ export class GrownCluster {
   async start(index: number): Promise<void> {
     const place = ["--dir", this.dirOf(index), "--host", HOSTS[index]!, "--port", String(PORT)];
     const joins = index === 0 ? [] : ["--join", `${HOSTS[0]}:${PORT}`];
-    const program = this.#programs[index] = Program.start([process.execPath, this.#main, "serve", ...place, ...joins, ...this.#settings]);
+    const program = (this.#programs[index] = Program.start([
+      process.execPath,
+      this.#main,
+      "serve",
+      ...place,
+      ...joins,
+      ...this.#settings,
+    ]));
     await program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 
   async stop(index: number): Promise<void> {
     const program = this.#programs[index]!;
-    if (await program.stop() !== 0) throw new Error(program.output);
+    if ((await program.stop()) !== 0) throw new Error(program.output);
   }
 
   kill(index: number): Promise<void> {
@@ -63,11 +71,15 @@ export class GrownCluster {
 
   /** Three voters, and every replica in sync. */
   async untilReplicated(): Promise<void> {
-    const voters = async () => (JSON.parse(await this.says("quorum describe --status --json")) as { voters: unknown[] }).voters;
+    const voters = async () =>
+      (JSON.parse(await this.says("quorum describe --status --json")) as { voters: unknown[] }).voters;
     await eventually(voters, ({ length }) => length === 3);
     const partitions = async () => Object.values(await this.#partitions()).flat();
     await eventually(partitions, (all) => all.every(({ isr, replicas }) => isr.length === replicas.length));
-    await eventually(() => this.#partitions(), (topics) => topics["__consumer_offsets"]!.every(({ isr }) => isr.length === 3));
+    await eventually(
+      () => this.#partitions(),
+      (topics) => topics["__consumer_offsets"]!.every(({ isr }) => isr.length === 3),
+    );
   }
 
   /** What clients see, as plain JSON. */
@@ -78,12 +90,22 @@ export class GrownCluster {
     }
     for (const topic of READ) {
       const lines = await this.says(`consume --topic ${topic} --from-beginning --exit-at-end --json`);
-      const records = lines.trim().split("\n").map((line) => JSON.parse(line) as Record<string, unknown>);
-      told[`records of ${topic}`] = records.map(({ key, offset, partition, value }) => JSON.stringify([partition, offset, key, value])).sort();
+      const records = lines
+        .trim()
+        .split("\n")
+        .map((line) => JSON.parse(line) as Record<string, unknown>);
+      told[`records of ${topic}`] = records
+        .map(({ key, offset, partition, value }) => JSON.stringify([partition, offset, key, value]))
+        .sort();
     }
     const client = await Client.connect({ ...this.addressOf(0), clientId: "promises" });
     try {
-      const { coordinators: [at] } = await must<{ coordinators: { host: string; port: number }[] }>(client, "FindCoordinator", { keyType: 0, coordinatorKeys: ["later"] });
+      const {
+        coordinators: [at],
+      } = await must<{ coordinators: { host: string; port: number }[] }>(client, "FindCoordinator", {
+        keyType: 0,
+        coordinatorKeys: ["later"],
+      });
       const coordinator = await Client.connect({ host: at!.host, port: at!.port, clientId: "promises" });
       const request = { groups: [{ groupId: "later", topics: null }], requireStable: false };
       told["offsets"] = (await eventually(() => must(coordinator, "OffsetFetch", request)))["groups"];
@@ -96,11 +118,17 @@ export class GrownCluster {
 
   async #partitions(): Promise<Record<string, { replicas: number[]; isr: number[] }[]>> {
     const client = await Client.connect({ ...this.addressOf(0), clientId: "promises" });
-    type Told = { topics: { name: string; partitions: { partitionIndex: number; replicaNodes: number[]; isrNodes: number[] }[] }[] };
+    type Told = {
+      topics: { name: string; partitions: { partitionIndex: number; replicaNodes: number[]; isrNodes: number[] }[] }[];
+    };
     const { topics } = await must<Told>(client, "Metadata", { topics: null }).finally(() => client.close());
-    return Object.fromEntries(topics.map(({ name, partitions }) => [
-      name,
-      partitions.toSorted((one, other) => one.partitionIndex - other.partitionIndex).map(({ isrNodes: isr, replicaNodes: replicas }) => ({ isr, replicas })),
-    ]));
+    return Object.fromEntries(
+      topics.map(({ name, partitions }) => [
+        name,
+        partitions
+          .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
+          .map(({ isrNodes: isr, replicaNodes: replicas }) => ({ isr, replicas })),
+      ]),
+    );
   }
 }

@@ -9,10 +9,14 @@ const START_MS_MAX = 180_000;
 /** Each as one line; empty for a release without them. */
 export async function httpSurfaceOf(root: string): Promise<string[]> {
   const main = join(root, "engine/cli/main.ts");
-  const { ROUTES } = (await import(join(root, "engine/tools/ui/routes.ts"))) as typeof import("../../../engine/tools/ui/routes.ts");
-  const calls = Object.entries(ROUTES).flatMap(([name, { fields }]) =>
-    [`web UI ${name}`, ...Object.keys(fields).map((field) => `web UI ${name} ${field}`)]);
-  return [...calls, ...await controlRoutes(main), ...await metricNames(main)];
+  const { ROUTES } = (await import(
+    join(root, "engine/tools/ui/routes.ts")
+  )) as typeof import("../../../engine/tools/ui/routes.ts");
+  const calls = Object.entries(ROUTES).flatMap(([name, { fields }]) => [
+    `web UI ${name}`,
+    ...Object.keys(fields).map((field) => `web UI ${name} ${field}`),
+  ]);
+  return [...calls, ...(await controlRoutes(main)), ...(await metricNames(main))];
 }
 
 /** The control API lists its routes to whoever asks for another one. */
@@ -30,14 +34,27 @@ async function controlRoutes(main: string): Promise<string[]> {
 async function metricNames(main: string): Promise<string[]> {
   const dir = mkdtempSync(join(tmpdir(), "millrace-surface-"));
   const [port, healthPort] = [String(freePort()), String(freePort())];
-  const program = Program.start([process.execPath, main, "serve", "--dir", dir, "--port", port, "--health-port", healthPort]);
+  const program = Program.start([
+    process.execPath,
+    main,
+    "serve",
+    "--dir",
+    dir,
+    "--port",
+    port,
+    "--health-port",
+    healthPort,
+  ]);
   try {
     await program.waitFor(/^millrace ready/m, START_MS_MAX);
     const at = ["-b", `127.0.0.1:${port}`, "--topic", "t"];
     Bun.spawnSync([process.execPath, main, "produce", ...at], { stdin: Buffer.from("v\n") });
     const health = await fetch(`http://127.0.0.1:${healthPort}/health`);
     const page = await (await fetch(`http://127.0.0.1:${healthPort}/metrics`)).text();
-    return [`GET /health ${health.status}`, ...[...page.matchAll(/^# TYPE (.*)$/gm)].map(([, named]) => `metric ${named}`)];
+    return [
+      `GET /health ${health.status}`,
+      ...[...page.matchAll(/^# TYPE (.*)$/gm)].map(([, named]) => `metric ${named}`),
+    ];
   } finally {
     await program.stop();
     rmSync(dir, { recursive: true, force: true });

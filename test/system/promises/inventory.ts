@@ -33,7 +33,8 @@ interface Metadata {
 
 export async function topicsOf(client: Client): Promise<TopicPlace[]> {
   const { topics } = await must<Metadata>(client, "Metadata", { topics: null });
-  return topics.filter(({ isInternal }) => !isInternal)
+  return topics
+    .filter(({ isInternal }) => !isInternal)
     .map(({ name, partitions, topicId }) => ({ name, topicId, partitions: partitions.length }))
     .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
@@ -50,7 +51,7 @@ export async function tellAll(client: Client): Promise<Value> {
     quotas: (await must(client, "DescribeClientQuotas", { components: [], strict: false }))["entries"],
     users: (await must(client, "DescribeUserScramCredentials", { users: null }))["results"],
     transactions: await transactionsOf(client),
-    ...await groupsOf(client, topics),
+    ...(await groupsOf(client, topics)),
   };
   return plain(told) as Value;
 }
@@ -58,13 +59,19 @@ export async function tellAll(client: Client): Promise<Value> {
 /** Start, end, and end for committed readers. */
 async function offsetsOf(client: Client, topics: readonly TopicPlace[]): Promise<Value> {
   const found: Record<string, number[]> = {};
-  for (const [timestamp, isolationLevel] of [[-2, 0], [-1, 0], [-1, 1]] as const) {
+  for (const [timestamp, isolationLevel] of [
+    [-2, 0],
+    [-1, 0],
+    [-1, 1],
+  ] as const) {
     const asked = topics.map(({ name, partitions }) => ({
       name,
       partitions: Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, timestamp })),
     }));
     const answer = await must<{ topics: { name: string; partitions: { partitionIndex: number; offset: number }[] }[] }>(
-      client, "ListOffsets", { replicaId: -1, isolationLevel, topics: asked, timeoutMs: 60_000 },
+      client,
+      "ListOffsets",
+      { replicaId: -1, isolationLevel, topics: asked, timeoutMs: 60_000 },
     );
     for (const { name, partitions } of answer.topics) {
       for (const { partitionIndex, offset } of partitions) (found[`${name}-${partitionIndex}`] ??= []).push(offset);
@@ -81,9 +88,11 @@ async function batchesOf(client: Client, topics: readonly TopicPlace[]): Promise
     for (let partition = 0; partition < partitions; partition++) {
       const [fetchOffset] = starts[`${name}-${partition}`] as number[];
       const asked = [{ topicId, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 26 }] }];
-      const answer = await must<{ responses: { partitions: { records: Uint8Array }[] }[] }>(
-        client, "Fetch", { maxWaitMs: 0, minBytes: 0, topics: asked },
-      );
+      const answer = await must<{ responses: { partitions: { records: Uint8Array }[] }[] }>(client, "Fetch", {
+        maxWaitMs: 0,
+        minBytes: 0,
+        topics: asked,
+      });
       const bytes = answer.responses[0]?.partitions[0]?.records ?? new Uint8Array();
       found[`${name}-${partition}`] = [...batchesIn(bytes, 0, bytes.length)].map(({ start }) => {
         const offsets = `${batch.baseOffsetOf(bytes, start)}-${batch.lastOffsetOf(bytes, start)}`;
@@ -109,32 +118,40 @@ interface Described {
 async function configsOf(client: Client): Promise<Value> {
   const types = [2, 4, 16, 32];
   const { configResources } = await must<{ configResources: { resourceName: string; resourceType: number }[] }>(
-    client, "ListConfigResources", { resourceTypes: types },
+    client,
+    "ListConfigResources",
+    { resourceTypes: types },
   );
-  const resources = [...configResources, { resourceType: 4, resourceName: "" }]
-    .map(({ resourceName, resourceType }) => ({ resourceType, resourceName, configurationKeys: null }));
+  const resources = [...configResources, { resourceType: 4, resourceName: "" }].map(
+    ({ resourceName, resourceType }) => ({ resourceType, resourceName, configurationKeys: null }),
+  );
   const { results } = await must<Described>(client, "DescribeConfigs", { resources });
   return Object.fromEntries(
-    results.map(({ configs, resourceName, resourceType }) => {
-      const set = configs.filter(({ configSource }) => !NOT_STORED.includes(configSource));
-      const values = Object.fromEntries(set.map(({ name, value }) => [name, value]));
-      return [`${resourceType} ${resourceName}`, values] as const;
-    }).sort(([one], [other]) => (one < other ? -1 : 1)),
+    results
+      .map(({ configs, resourceName, resourceType }) => {
+        const set = configs.filter(({ configSource }) => !NOT_STORED.includes(configSource));
+        const values = Object.fromEntries(set.map(({ name, value }) => [name, value]));
+        return [`${resourceType} ${resourceName}`, values] as const;
+      })
+      .sort(([one], [other]) => (one < other ? -1 : 1)),
   );
 }
 
 async function transactionsOf(client: Client): Promise<unknown> {
   const { transactionStates } = await must<{ transactionStates: { transactionalId: string }[] }>(
-    client, "ListTransactions", { stateFilters: [], producerIdFilters: [] },
+    client,
+    "ListTransactions",
+    { stateFilters: [], producerIdFilters: [] },
   );
   const transactionalIds = transactionStates.map(({ transactionalId }) => transactionalId).sort();
   return (await must(client, "DescribeTransactions", { transactionalIds }))["transactionStates"];
 }
 
 async function groupsOf(client: Client, topics: readonly TopicPlace[]): Promise<Value> {
-  const { groups } = await must<{ groups: { groupId: string; groupType: string }[] }>(
-    client, "ListGroups", { statesFilter: [], typesFilter: [] },
-  );
+  const { groups } = await must<{ groups: { groupId: string; groupType: string }[] }>(client, "ListGroups", {
+    statesFilter: [],
+    typesFilter: [],
+  });
   groups.sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
   const ids = (type: string): string[] =>
     groups.filter(({ groupType }) => groupType === type).map(({ groupId }) => groupId);
@@ -159,11 +176,14 @@ async function shareStatesOf(
   groupIds: readonly string[],
   topics: readonly TopicPlace[],
 ): Promise<unknown> {
-  const asked = topics.filter(({ name }) => name === "for-sharing")
+  const asked = topics
+    .filter(({ name }) => name === "for-sharing")
     .map(({ topicId }) => ({ topicId, partitions: [{ partition: 0, leaderEpoch: -1 }] }));
-  return Promise.all(groupIds.map(async (groupId) => {
-    return (await ask(client, "ReadShareGroupState", { groupId, topics: asked }))["results"];
-  }));
+  return Promise.all(
+    groupIds.map(async (groupId) => {
+      return (await ask(client, "ReadShareGroupState", { groupId, topics: asked }))["results"];
+    }),
+  );
 }
 
 /** Epochs rise with an unclean start, and what a host is called depends on the machine. */

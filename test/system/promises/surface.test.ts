@@ -18,8 +18,9 @@ import type { ApiVersions, FlagUse, PropertyUse, Surface } from "./surface.ts";
 import { RELEASES, goldenOf } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const SURFACES = RELEASES.map((release) =>
-  [release, JSON.parse(readFileSync(goldenOf(release, "surface.json"), "utf8")) as Surface] as const);
+const SURFACES = RELEASES.map(
+  (release) => [release, JSON.parse(readFileSync(goldenOf(release, "surface.json"), "utf8")) as Surface] as const,
+);
 const commands = await commandsOf(ROOT);
 
 describe.each(SURFACES)("the command line of %s", (_release, surface) => {

@@ -57,7 +57,9 @@ const SAMPLES = ["1", "x", "", "localhost:1", "PLAINTEXT://127.0.0.1:9092", "/sr
 export async function commandsOf(root: string): Promise<Map<string, Command>> {
   const folder = join(root, "engine/cli");
   const found = new Map<string, Command>();
-  for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => /^[a-z_/]+\.ts$/.test(name)).sort()) {
+  for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((name) => /^[a-z_/]+\.ts$/.test(name))
+    .sort()) {
     // Programs start when they are loaded.
     if (/main\.ts$|^package\//.test(file)) continue;
     const parts = (await import(join(folder, file))) as Record<string, unknown>;
@@ -94,9 +96,9 @@ export async function surfaceOf(root: string): Promise<Surface> {
   const metrics = (await import(join(root, "engine/core/config/client_metrics_config.ts"))) as ClientMetrics;
   const fallbacks = (table: ReadonlyMap<string, { fallback: string | null }>) =>
     Object.fromEntries([...table].map(([name, { fallback }]) => [name, fallback]));
-  const commands = [...await commandsOf(root)].map(([name, { flags }]) => {
-    const uses = Object.entries(flags).map(([flag, { kind, short }]) =>
-      [flag, { kind, ...(short === undefined ? {} : { short }) }] as const
+  const commands = [...(await commandsOf(root))].map(([name, { flags }]) => {
+    const uses = Object.entries(flags).map(
+      ([flag, { kind, short }]) => [flag, { kind, ...(short === undefined ? {} : { short }) }] as const,
     );
     return [name, Object.fromEntries(uses)] as const;
   });
@@ -121,17 +123,22 @@ async function apisOf(root: string): Promise<Surface["apis"]> {
   client.close();
   await broker.close();
   rmSync(dir, { recursive: true });
-  return Object.fromEntries(told.apiKeys.map(({ apiKey, minVersion, maxVersion }) =>
-    [apiKey, [findApi(apiKey)!.name, minVersion, maxVersion]] as const
-  ));
+  return Object.fromEntries(
+    told.apiKeys.map(
+      ({ apiKey, minVersion, maxVersion }) => [apiKey, [findApi(apiKey)!.name, minVersion, maxVersion]] as const,
+    ),
+  );
 }
 
 if (import.meta.main) {
   const root = resolve(process.argv[2] ?? "");
   if (!existsSync(join(root, "engine/cli"))) throw new Error("give the folder of a release: RELEASE");
   const lines = JSON.stringify(await surfaceOf(root), null, 1)
-    .replace(/\{\n\s+"(kind|value)": ([^\n]*)\n(?:\s+"(\w+)": ([^\n]*)\n)?\s+\}/g, (_all, ...parts: string[]) =>
-      `{ "${parts[0]}": ${parts[1]}${parts[2] === undefined ? "" : ` "${parts[2]}": ${parts[3]}`} }`)
+    .replace(
+      /\{\n\s+"(kind|value)": ([^\n]*)\n(?:\s+"(\w+)": ([^\n]*)\n)?\s+\}/g,
+      (_all, ...parts: string[]) =>
+        `{ "${parts[0]}": ${parts[1]}${parts[2] === undefined ? "" : ` "${parts[2]}": ${parts[3]}`} }`,
+    )
     .replace(/\[\n\s+(.*)\n\s+(.*)\n\s+(.*)\n\s+\]/g, "[$1 $2 $3]");
   console.log(lines);
 }

@@ -9,14 +9,29 @@ export interface TieredInventory {
   readonly localStart: number;
 }
 
-export async function withTieredTopic<Result>(release: string, root: string, work: (topic: TieredTopic) => Promise<Result>): Promise<Result> {
-  const settings = ["log.retention.ms=-1", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0"].flatMap((each) => ["--set", each]);
+export async function withTieredTopic<Result>(
+  release: string,
+  root: string,
+  work: (topic: TieredTopic) => Promise<Result>,
+): Promise<Result> {
+  const settings = [
+    "log.retention.ms=-1",
+    "log.retention.check.interval.ms=200",
+    "log.initial.task.delay.ms=0",
+  ].flatMap((each) => ["--set", each]);
   const places = ["--port", "0", "--dir", join(root, "data"), "--remote", join(root, "remote")];
-  const program = Program.start([process.execPath, join(release, "engine/cli/main.ts"), "serve", ...places, ...SOON, ...settings]);
+  const program = Program.start([
+    process.execPath,
+    join(release, "engine/cli/main.ts"),
+    "serve",
+    ...places,
+    ...SOON,
+    ...settings,
+  ]);
   try {
     const [, address] = await program.waitFor(/^millrace ready.*?(127\.0\.0\.1:\d+)/m, 300_000);
     const result = await work(new TieredTopic({ address: address! }));
-    if (await program.stop() !== 0) throw new Error(program.output);
+    if ((await program.stop()) !== 0) throw new Error(program.output);
     return result;
   } finally {
     await program.kill();

@@ -27,23 +27,34 @@ function logIn(client: ZooClient): Promise<Reply> {
 export async function fillZnodes(client: ZooClient, parent: string): Promise<void> {
   await succeeds(client.create(parent, null));
   await logIn(client);
-  await Promise.all([
-    client.create(`${parent}/ephemeral`, "held", EPHEMERAL),
-    client.create(`${parent}/sequence-`, new Uint8Array([0, 255]), SEQUENTIAL),
-    client.create(`${parent}/private`, "secret", 0, [{ permissions: Permission.ALL, scheme: "auth", id: "" }]),
-    client.create(`${parent}/größe`, "first"),
-    client.set(`${parent}/größe`, "second"),
-    client.call(Op.SET_ACL, (out) => out.string(`${parent}/größe`).acl([{ permissions: Permission.READ, scheme: "ip", id: "127.0.0.0/8" }]).int(-1)),
-    client.call(Op.CREATE_CONTAINER, (out) => out.string(`${parent}/container`).buffer(null).acl(OPEN_ACL).int(CONTAINER)),
-    client.create(`${parent}/container/child`),
-    client.call(Op.CREATE_TTL, (out) => out.string(`${parent}/ttl`).buffer(null).acl(OPEN_ACL).int(WITH_TTL).long(TTL_MS)),
-    client.create(`${parent}/deleted`),
-    client.call(Op.MULTI, (out) => {
-      out.int(Op.DELETE).bool(false).int(-1).string(`${parent}/deleted`).int(0);
-      out.int(Op.CREATE).bool(false).int(-1).string(`${parent}/multi`).buffer(null).acl(OPEN_ACL).int(0);
-      out.int(-1).bool(true).int(-1);
-    }),
-  ].map(succeeds));
+  await Promise.all(
+    [
+      client.create(`${parent}/ephemeral`, "held", EPHEMERAL),
+      client.create(`${parent}/sequence-`, new Uint8Array([0, 255]), SEQUENTIAL),
+      client.create(`${parent}/private`, "secret", 0, [{ permissions: Permission.ALL, scheme: "auth", id: "" }]),
+      client.create(`${parent}/größe`, "first"),
+      client.set(`${parent}/größe`, "second"),
+      client.call(Op.SET_ACL, (out) =>
+        out
+          .string(`${parent}/größe`)
+          .acl([{ permissions: Permission.READ, scheme: "ip", id: "127.0.0.0/8" }])
+          .int(-1),
+      ),
+      client.call(Op.CREATE_CONTAINER, (out) =>
+        out.string(`${parent}/container`).buffer(null).acl(OPEN_ACL).int(CONTAINER),
+      ),
+      client.create(`${parent}/container/child`),
+      client.call(Op.CREATE_TTL, (out) =>
+        out.string(`${parent}/ttl`).buffer(null).acl(OPEN_ACL).int(WITH_TTL).long(TTL_MS),
+      ),
+      client.create(`${parent}/deleted`),
+      client.call(Op.MULTI, (out) => {
+        out.int(Op.DELETE).bool(false).int(-1).string(`${parent}/deleted`).int(0);
+        out.int(Op.CREATE).bool(false).int(-1).string(`${parent}/multi`).buffer(null).acl(OPEN_ACL).int(0);
+        out.int(-1).bool(true).int(-1);
+      }),
+    ].map(succeeds),
+  );
   // A refused write is logged too, and a replay has to refuse it again.
   if ((await client.set(`${parent}/größe`, "refused")).error === 0) throw new Error("a read-only znode was written");
 }
@@ -54,7 +65,9 @@ export async function treeOf(client: ZooClient): Promise<ZnodeInventory["tree"]>
   const tree: ZnodeInventory["tree"] = {};
   const paths = (await client.children("/")).filter((name) => name !== "zookeeper").map((name) => `/${name}`);
   for (const path of paths) {
-    const replies = await Promise.all([client.read(Op.GET_DATA, path), client.call(Op.GET_ACL, (out) => out.string(path))].map(succeeds));
+    const replies = await Promise.all(
+      [client.read(Op.GET_DATA, path), client.call(Op.GET_ACL, (out) => out.string(path))].map(succeeds),
+    );
     tree[path] = replies.map(({ body }) => body.source.subarray(body.at, body.end).toHex());
     paths.push(...(await client.children(path)).map((name) => `${path}/${name}`));
   }

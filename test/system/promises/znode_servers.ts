@@ -45,7 +45,12 @@ export class ZnodeServers {
   /** Writes the server's files, and returns its arguments. */
   #configure(index: number): string[] {
     const [dir, config] = [join(this.#root, `node-${index + 1}`), `${this.#root}-${index + 1}.cfg`];
-    const lines = [`clientPort=${this.#clientPorts[index]}`, "clientPortAddress=127.0.0.1", `maxSessionTimeout=${SESSION_MS}`, "extendedTypesEnabled=true"];
+    const lines = [
+      `clientPort=${this.#clientPorts[index]}`,
+      "clientPortAddress=127.0.0.1",
+      `maxSessionTimeout=${SESSION_MS}`,
+      "extendedTypesEnabled=true",
+    ];
     mkdirSync(dir, { recursive: true });
     if (this.#layout === "ensemble") {
       writeFileSync(join(dir, "myid"), `${index + 1}\n`);
@@ -55,14 +60,29 @@ export class ZnodeServers {
     writeFileSync(config, lines.join("\n"));
     if (this.#layout !== "hosted") return ["zookeeper", config];
     const joins = index === 0 ? [] : ["--join", `${HOSTS[0]}:${PORT}`];
-    return ["serve", "--dir", dir, "--host", HOSTS[index]!, "--port", String(PORT), "--zookeeper-config", config, ...joins];
+    return [
+      "serve",
+      "--dir",
+      dir,
+      "--host",
+      HOSTS[index]!,
+      "--port",
+      String(PORT),
+      "--zookeeper-config",
+      config,
+      ...joins,
+    ];
   }
 
   /** Resolves when these servers vote, and one of them leads. */
   async untilServing(indexes: readonly number[] = this.indexes): Promise<void> {
-    const modeOf = async (index: number): Promise<string> => /^Mode: (\w+)/m.exec(await fourLetters(this.#clientPorts[index]!, "srvr"))?.[1] ?? "none";
+    const modeOf = async (index: number): Promise<string> =>
+      /^Mode: (\w+)/m.exec(await fourLetters(this.#clientPorts[index]!, "srvr"))?.[1] ?? "none";
     const wanted = this.#layout === "standalone" ? /^standalone$/ : /^(follower,)+leader$/;
-    await eventually(() => Promise.all(indexes.map(modeOf)), (modes) => wanted.test(modes.toSorted().join()));
+    await eventually(
+      () => Promise.all(indexes.map(modeOf)),
+      (modes) => wanted.test(modes.toSorted().join()),
+    );
   }
 
   connect(index: number, options: ConnectOptions = {}): Promise<ZooClient> {
@@ -71,7 +91,7 @@ export class ZnodeServers {
 
   async stop(index: number): Promise<void> {
     const program = this.#programs[index]!;
-    if (await program.stop() !== 0) throw new Error(program.output);
+    if ((await program.stop()) !== 0) throw new Error(program.output);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

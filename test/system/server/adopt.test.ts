@@ -16,7 +16,9 @@ const { newFolder, serve } = servingWorld();
 const GROUPS = ["billing", "search", "audit", "mail"];
 
 const COME_AGAIN: readonly number[] = [
-  ErrorCode.CONCURRENT_TRANSACTIONS, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR,
+  ErrorCode.CONCURRENT_TRANSACTIONS,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+  ErrorCode.NOT_COORDINATOR,
 ];
 
 /** Asked again while its coordinator is loading. */
@@ -38,11 +40,11 @@ test("groups keep their offsets and transactional ids their producers", async ()
   const before = await Client.connect({ host: "127.0.0.1", port: await first.ready(), clientId: "t" });
   await createTopic(before, "orders", 3);
   const records = batchOf(["a", "b"]);
-  const produced = await before.call({ request: produceRequest, response: produceResponse }, {
-    acks: -1,
-    timeoutMs: 60_000,
-    topicData: [{ name: "orders", partitionData: [{ index: 0, records }] }],
-  }, 9);
+  const produced = await before.call(
+    { request: produceRequest, response: produceResponse },
+    { acks: -1, timeoutMs: 60_000, topicData: [{ name: "orders", partitionData: [{ index: 0, records }] }] },
+    9,
+  );
   expect(produced.responses[0]!.partitionResponses[0]!.errorCode).toBe(0);
   await findGroup(before, GROUPS[0]!);
   const find = { request: findCoordinatorRequest, response: findCoordinatorResponse };

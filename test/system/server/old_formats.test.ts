@@ -14,7 +14,10 @@ import { produceRequest, produceResponse } from "../../../engine/core/wire/api/0
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../engine/core/wire/api/21_delete_records.ts";
-import { incrementalAlterConfigsRequest, incrementalAlterConfigsResponse } from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../../../engine/core/wire/api/44_incremental_alter_configs.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { oldMessage } from "../../support/legacy_messages.ts";
 import { unpackGolden } from "../../support/golden.ts";
@@ -37,8 +40,12 @@ beforeAll(async () => {
   golden = unpackGolden("upgraded");
   known = golden.records[TOPIC]!.map(plain);
   const folder = join(golden.dir, `${TOPIC}-0`);
-  stored = Buffer.concat(readdirSync(folder).filter((name) => name.endsWith(".log")).sort()
-    .map((name) => readFileSync(join(folder, name))));
+  stored = Buffer.concat(
+    readdirSync(folder)
+      .filter((name) => name.endsWith(".log"))
+      .sort()
+      .map((name) => readFileSync(join(folder, name))),
+  );
   running = await startTestBroker({
     dir: golden.dir,
     properties: { "share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0" },
@@ -54,10 +61,20 @@ afterAll(async () => {
 const topicId = () => running.store.image.topic(TOPIC)!.id;
 
 async function fetched(offset: number, version: number, isolationLevel = 0, partitionMaxBytes = 1 << 20) {
-  const response = await client.call({ request: fetchRequest, response: fetchResponse }, {
-    maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, isolationLevel, forgottenTopicsData: [],
-    topics: [{ topic: TOPIC, topicId: topicId(), partitions: [{ partition: 0, fetchOffset: offset, partitionMaxBytes }] }],
-  }, version);
+  const response = await client.call(
+    { request: fetchRequest, response: fetchResponse },
+    {
+      maxWaitMs: 0,
+      minBytes: 0,
+      maxBytes: 1 << 20,
+      isolationLevel,
+      forgottenTopicsData: [],
+      topics: [
+        { topic: TOPIC, topicId: topicId(), partitions: [{ partition: 0, fetchOffset: offset, partitionMaxBytes }] },
+      ],
+    },
+    version,
+  );
   const [partition] = response.responses[0]!.partitions;
   expect(partition!.errorCode).toBe(0);
   return partition!;
@@ -100,15 +117,19 @@ test("the embedded log reads them, with no headers, and no time where there was 
 test("`millrace consume` reads them", async () => {
   const address = `127.0.0.1:${running.port}`;
   const args = ["consume", "-b", address, "--topic", TOPIC, "--from-beginning", "--exit-at-end", "--json"];
-  const lines = (await printed(args)).trim().split("\n").map((line) => JSON.parse(line) as (typeof known)[number]);
+  const lines = (await printed(args))
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as (typeof known)[number]);
   expect(lines.map(({ key, offset, timestamp, value }) => ({ offset, timestamp, key, value }))).toEqual([...known]);
 });
 
 test("a share group gets each record, compressed ones included", async () => {
   const configs = [{ name: "share.auto.offset.reset", value: "earliest", configOperation: 0 }];
-  await client.call({ request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse }, {
-    resources: [{ resourceType: 32, resourceName: "shared", configs }], validateOnly: false,
-  });
+  await client.call(
+    { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse },
+    { resources: [{ resourceType: 32, resourceName: "shared", configs }], validateOnly: false },
+  );
   const coordinator = { keyType: 0, coordinatorKeys: ["shared"] };
   await client.call({ request: findCoordinatorRequest, response: findCoordinatorResponse }, coordinator);
   const member = new ShareMemberClient(await running.connect(), "shared", "one");
@@ -136,10 +157,18 @@ test("a share group gets each record, compressed ones included", async () => {
 
 test("producing in the old formats stays refused", async () => {
   const records = oldMessage(1, { offset: 0, timestamp: 1, value: "x".repeat(80) });
-  const response = await client.call({ request: produceRequest, response: produceResponse }, {
-    transactionalId: null, acks: 1, timeoutMs: 1000,
-    topicData: [{ name: TOPIC, topicId: topicId(), partitionData: [{ index: 0, records }] }],
-  }, 9).catch((error: Error) => error);
+  const response = await client
+    .call(
+      { request: produceRequest, response: produceResponse },
+      {
+        transactionalId: null,
+        acks: 1,
+        timeoutMs: 1000,
+        topicData: [{ name: TOPIC, topicId: topicId(), partitionData: [{ index: 0, records }] }],
+      },
+      9,
+    )
+    .catch((error: Error) => error);
   const code = response instanceof Error ? response.message : response.responses[0]!.partitionResponses[0]!.errorCode;
   expect(code).not.toBe(0);
   expect(running.store.partitions.find(TOPIC, 0)!.log.logEndOffset as number).toBe(known.length);
@@ -147,9 +176,10 @@ test("producing in the old formats stays refused", async () => {
 
 test("their records can be deleted, also up to within a wrapper", async () => {
   for (const before of [10, 200]) {
-    const response = await client.call({ request: deleteRecordsRequest, response: deleteRecordsResponse }, {
-      topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, offset: before }] }], timeoutMs: 1000,
-    });
+    const response = await client.call(
+      { request: deleteRecordsRequest, response: deleteRecordsResponse },
+      { topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, offset: before }] }], timeoutMs: 1000 },
+    );
     expect<number>(response.topics[0]!.partitions[0]!.lowWatermark).toBe(before);
     await using log = await openLog({ dir: golden.dir, topic: TOPIC });
     const left = [];

@@ -8,7 +8,10 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
-import { alterReplicaLogDirsRequest, alterReplicaLogDirsResponse } from "../../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
+import {
+  alterReplicaLogDirsRequest,
+  alterReplicaLogDirsResponse,
+} from "../../../engine/core/wire/api/34_alter_replica_log_dirs.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../../engine/core/wire/api/35_describe_log_dirs.ts";
 import { batchOf } from "../../support/broker/harness.ts";
 import { servingWorld } from "../../support/broker/serving.ts";
@@ -25,12 +28,19 @@ async function start(file: string) {
 
 /** Where each partition ends. */
 async function endsOf(client: Client, topicId: Uuid, partitions = PARTITIONS): Promise<number[]> {
-  const { responses } = await client.call({ request: fetchRequest, response: fetchResponse }, {
-    maxWaitMs: 0,
-    minBytes: 1,
-    topics: [{ topicId, partitions: partitions.map((partition) =>
-      ({ partition, fetchOffset: 0, partitionMaxBytes: 1 << 16 })) }],
-  });
+  const { responses } = await client.call(
+    { request: fetchRequest, response: fetchResponse },
+    {
+      maxWaitMs: 0,
+      minBytes: 1,
+      topics: [
+        {
+          topicId,
+          partitions: partitions.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 << 16 })),
+        },
+      ],
+    },
+  );
   return responses[0]!.partitions.map(({ highWatermark }) => highWatermark);
 }
 
@@ -39,16 +49,22 @@ test("partitions are spread, described by directory, and there again after kill 
   const file = join(root, "several.properties");
   writeFileSync(file, `log.dirs=${dirs.join(",")}\nmetadata.log.dir=${dirs[1]}\n`);
   const { client, serving } = await start(file);
-  const created = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
-    topics: [{ name: "t", numPartitions: PARTITIONS.length, replicationFactor: 1, assignments: [], configs: [] }],
-    timeoutMs: 10_000,
-  });
+  const created = await client.call(
+    { request: createTopicsRequest, response: createTopicsResponse },
+    {
+      topics: [{ name: "t", numPartitions: PARTITIONS.length, replicationFactor: 1, assignments: [], configs: [] }],
+      timeoutMs: 10_000,
+    },
+  );
   const { topicId } = created.topics[0]!;
-  const produced = await client.call({ request: produceRequest, response: produceResponse }, {
-    acks: -1,
-    timeoutMs: 10_000,
-    topicData: [{ topicId, partitionData: PARTITIONS.map((index) => ({ index, records: batchOf(["a", "b"]) })) }],
-  });
+  const produced = await client.call(
+    { request: produceRequest, response: produceResponse },
+    {
+      acks: -1,
+      timeoutMs: 10_000,
+      topicData: [{ topicId, partitionData: PARTITIONS.map((index) => ({ index, records: batchOf(["a", "b"]) })) }],
+    },
+  );
   expect(produced.responses[0]!.partitionResponses.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0, 0, 0, 0]);
   const { results } = await client.call(
     { request: describeLogDirsRequest, response: describeLogDirsResponse },
@@ -83,23 +99,30 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
   const file = join(root, "moved.properties");
   writeFileSync(file, `log.dirs=${dirs.join(",")}\nflush.mode=os\n`);
   const first = await start(file);
-  const created = await first.client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
-    topics: [{ name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
-    timeoutMs: 10_000,
-  });
+  const created = await first.client.call(
+    { request: createTopicsRequest, response: createTopicsResponse },
+    {
+      topics: [{ name: "t", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
+      timeoutMs: 10_000,
+    },
+  );
   const { topicId } = created.topics[0]!;
   const produce = async (client: Client, value: string) => {
-    const { responses } = await client.call({ request: produceRequest, response: produceResponse }, {
-      acks: -1,
-      timeoutMs: 10_000,
-      topicData: [{ topicId, partitionData: [{ index: 0, records: batchOf([value]) }] }],
-    });
+    const { responses } = await client.call(
+      { request: produceRequest, response: produceResponse },
+      {
+        acks: -1,
+        timeoutMs: 10_000,
+        topicData: [{ topicId, partitionData: [{ index: 0, records: batchOf([value]) }] }],
+      },
+    );
     return responses[0]!.partitionResponses[0]!.errorCode;
   };
   const move = async (client: Client, path: string) => {
-    const { results } = await client.call({ request: alterReplicaLogDirsRequest, response: alterReplicaLogDirsResponse }, {
-      dirs: [{ path, topics: [{ name: "t", partitions: [0] }] }],
-    });
+    const { results } = await client.call(
+      { request: alterReplicaLogDirsRequest, response: alterReplicaLogDirsResponse },
+      { dirs: [{ path, topics: [{ name: "t", partitions: [0] }] }] },
+    );
     return results[0]!.partitions[0]!.errorCode;
   };
   /** Where the replica is, and where it goes. */
@@ -108,8 +131,10 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
       { request: describeLogDirsRequest, response: describeLogDirsResponse },
       { topics: [{ topic: "t", partitions: [0] }] },
     );
-    const of = (isFuture: boolean) => results.find(({ topics }) =>
-      topics.some(({ partitions }) => partitions.some(({ isFutureKey }) => isFutureKey === isFuture)))?.logDir;
+    const of = (isFuture: boolean) =>
+      results.find(({ topics }) =>
+        topics.some(({ partitions }) => partitions.some(({ isFutureKey }) => isFutureKey === isFuture)),
+      )?.logDir;
     return [of(false), of(true)];
   };
   // More than is copied while nobody can append.
@@ -133,7 +158,7 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
     if (current !== dirs[1] && future === undefined) await move(client, dirs[1]!); // killed before it began
     return current === dirs[1] && future === undefined;
   };
-  while (!await isSettled());
+  while (!(await isSettled()));
   expect(await endsOf(client, topicId, [0])).toEqual([written]);
   expect(dirs.map((dir) => existsSync(join(dir, "t-0")))).toEqual([false, true]);
   client.close();
@@ -146,20 +171,35 @@ test("metadata.log.dir apart from log.dirs holds the metadata log and no partiti
   const file = join(root, "apart.properties");
   writeFileSync(file, `log.dirs=${data}\nmetadata.log.dir=${meta}\n`);
   const { client, serving } = await start(file);
-  const created = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
-    topics: [{ name: "t", numPartitions: PARTITIONS.length, replicationFactor: 1, assignments: [], configs: [] }],
-    timeoutMs: 10_000,
-  });
+  const created = await client.call(
+    { request: createTopicsRequest, response: createTopicsResponse },
+    {
+      topics: [{ name: "t", numPartitions: PARTITIONS.length, replicationFactor: 1, assignments: [], configs: [] }],
+      timeoutMs: 10_000,
+    },
+  );
   const { topicId } = created.topics[0]!;
-  await client.call({ request: produceRequest, response: produceResponse }, {
-    acks: -1,
-    timeoutMs: 10_000,
-    topicData: [{ topicId, partitionData: PARTITIONS.map((index) => ({ index, records: batchOf(["a"]) })) }],
-  });
-  const { results } = await client.call({ request: describeLogDirsRequest, response: describeLogDirsResponse }, { topics: null });
+  await client.call(
+    { request: produceRequest, response: produceResponse },
+    {
+      acks: -1,
+      timeoutMs: 10_000,
+      topicData: [{ topicId, partitionData: PARTITIONS.map((index) => ({ index, records: batchOf(["a"]) })) }],
+    },
+  );
+  const { results } = await client.call(
+    { request: describeLogDirsRequest, response: describeLogDirsResponse },
+    { topics: null },
+  );
   expect(results.map(({ logDir }) => logDir)).toEqual([data]);
-  const foldersOf = (dir: string): string[] => readdirSync(dir).filter((name) => /-\d$/.test(name)).sort();
-  expect([foldersOf(meta), foldersOf(data)]).toEqual([["__cluster_metadata-0"], PARTITIONS.map((index) => `t-${index}`)]);
+  const foldersOf = (dir: string): string[] =>
+    readdirSync(dir)
+      .filter((name) => /-\d$/.test(name))
+      .sort();
+  expect([foldersOf(meta), foldersOf(data)]).toEqual([
+    ["__cluster_metadata-0"],
+    PARTITIONS.map((index) => `t-${index}`),
+  ]);
   client.close();
   serving.process.kill("SIGKILL");
   await serving.end();

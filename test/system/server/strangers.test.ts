@@ -27,48 +27,71 @@ async function answersTo(requests: Uint8Array): Promise<number> {
   return count;
 }
 
-test("strangers of every kind keep nobody out, and leave nothing behind", async () => {
-  const [clock, dir] = [new LeapingClock(), mkdtempSync(join(tmpdir(), "millrace-keys-"))];
-  running = await startSecured({
-    ...identityProvider(dir).propertiesFor("both"), "listener.name.both.sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
-  }, { clock });
-  const sockets = await Promise.all(Object.values(STRANGERS).flatMap((stranger) =>
-    Array.from({ length: 5 }, () => stranger(portOf(running, "BOTH")))));
-  const alice = await connectAs(running, "BOTH", ALICE);
-  expect(running.broker.heldBytes).toBeLessThanOrEqual(5 * 33 * 1024); // the tokens that never end
-  clock.leap(30_000);
-  await until("only Alice is left", () => running.broker.connectionCount === 1);
-  expect([running.broker.heldBytes, alice.isLost]).toEqual([0, false]);
-  for (const socket of sockets) socket.destroy();
-  alice.close();
-  rmSync(dir, { recursive: true });
-}, TIMEOUT_MS);
+test(
+  "strangers of every kind keep nobody out, and leave nothing behind",
+  async () => {
+    const [clock, dir] = [new LeapingClock(), mkdtempSync(join(tmpdir(), "millrace-keys-"))];
+    running = await startSecured(
+      {
+        ...identityProvider(dir).propertiesFor("both"),
+        "listener.name.both.sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+      },
+      { clock },
+    );
+    const sockets = await Promise.all(
+      Object.values(STRANGERS).flatMap((stranger) =>
+        Array.from({ length: 5 }, () => stranger(portOf(running, "BOTH"))),
+      ),
+    );
+    const alice = await connectAs(running, "BOTH", ALICE);
+    expect(running.broker.heldBytes).toBeLessThanOrEqual(5 * 33 * 1024); // the tokens that never end
+    clock.leap(30_000);
+    await until("only Alice is left", () => running.broker.connectionCount === 1);
+    expect([running.broker.heldBytes, alice.isLost]).toEqual([0, false]);
+    for (const socket of sockets) socket.destroy();
+    alice.close();
+    rmSync(dir, { recursive: true });
+  },
+  TIMEOUT_MS,
+);
 
-test("a connection is good for a few questions about versions, and for one guess", async () => {
-  running = await startSecured();
-  expect(await answersTo(Buffer.concat(Array.from({ length: 100 }, () => frame(18, 0))))).toBeLessThanOrEqual(4);
-  expect(await answersTo(login("PLAIN", "\0alice\0wrong", "\0alice\0wonder land"))).toBe(2);
-}, TIMEOUT_MS);
+test(
+  "a connection is good for a few questions about versions, and for one guess",
+  async () => {
+    running = await startSecured();
+    expect(await answersTo(Buffer.concat(Array.from({ length: 100 }, () => frame(18, 0))))).toBeLessThanOrEqual(4);
+    expect(await answersTo(login("PLAIN", "\0alice\0wrong", "\0alice\0wonder land"))).toBe(2);
+  },
+  TIMEOUT_MS,
+);
 
-test("who waits for a place costs no handshake before his turn", async () => {
-  running = await startSecured({ "listener.name.both.max.connections": "1" });
-  const first = await connectAs(running, "BOTH", ALICE);
-  const second = STRANGERS["a handshake alone"](portOf(running, "BOTH"));
-  await until("it waits", () => running.broker.waitingCount === 1);
-  // A handshake that began later is over.
-  (await connectAs(running, "TLS", { "security.protocol": "SSL", ...TRUST })).close();
-  expect(Bun.peek.status(second)).toBe("pending");
-  first.close();
-  expect((await second).destroyed).toBe(false);
-  (await second).destroy();
-}, TIMEOUT_MS);
+test(
+  "who waits for a place costs no handshake before his turn",
+  async () => {
+    running = await startSecured({ "listener.name.both.max.connections": "1" });
+    const first = await connectAs(running, "BOTH", ALICE);
+    const second = STRANGERS["a handshake alone"](portOf(running, "BOTH"));
+    await until("it waits", () => running.broker.waitingCount === 1);
+    // A handshake that began later is over.
+    (await connectAs(running, "TLS", { "security.protocol": "SSL", ...TRUST })).close();
+    expect(Bun.peek.status(second)).toBe("pending");
+    first.close();
+    expect((await second).destroyed).toBe(false);
+    (await second).destroy();
+  },
+  TIMEOUT_MS,
+);
 
-test.skipIf(!hasProgram("openssl"))("TLS 1.2 is not negotiated a second time", async () => {
-  running = await startSecured();
-  const command = ["openssl", "s_client", "-tls1_2", "-connect", `127.0.0.1:${portOf(running, "BOTH")}`];
-  const client = Bun.spawn(command, { stdin: "pipe", stdout: "ignore", stderr: "pipe" });
-  await client.stdin.write("R\n");
-  await client.stdin.flush();
-  const [, afterwards] = (await new Response(client.stderr).text()).split("RENEGOTIATING");
-  expect(afterwards).toContain("no renegotiation");
-}, TIMEOUT_MS);
+test.skipIf(!hasProgram("openssl"))(
+  "TLS 1.2 is not negotiated a second time",
+  async () => {
+    running = await startSecured();
+    const command = ["openssl", "s_client", "-tls1_2", "-connect", `127.0.0.1:${portOf(running, "BOTH")}`];
+    const client = Bun.spawn(command, { stdin: "pipe", stdout: "ignore", stderr: "pipe" });
+    await client.stdin.write("R\n");
+    await client.stdin.flush();
+    const [, afterwards] = (await new Response(client.stderr).text()).split("RENEGOTIATING");
+    expect(afterwards).toContain("no renegotiation");
+  },
+  TIMEOUT_MS,
+);

@@ -27,39 +27,77 @@ async function offloaded(address: string): Promise<TieredTopic> {
 }
 
 test("the web UI and a share group read remote offsets", async () => {
-  const few = ["offsets.topic", "share.coordinator.state.topic"].flatMap((name) => ["--set", `${name}.num.partitions=1`]);
+  const few = ["offsets.topic", "share.coordinator.state.topic"].flatMap((name) => [
+    "--set",
+    `${name}.num.partitions=1`,
+  ]);
   const { site } = await startSite(path(), ["--port", "0", "--page-port", "0", "--remote", path(), ...SOON, ...few]);
   await offloaded(site.broker);
   expect((await site.walk("t", { start: "oldest", text: "1234 " })).map(({ offset }) => offset)).toEqual([1234]);
 
-  await printed(["configs", "-b", site.broker, "--entity-type", "groups", "--entity-name", "g", "--alter", "--add-config", "share.auto.offset.reset=earliest"]);
+  await printed([
+    "configs",
+    "-b",
+    site.broker,
+    "--entity-type",
+    "groups",
+    "--entity-name",
+    "g",
+    "--alter",
+    "--add-config",
+    "share.auto.offset.reset=earliest",
+  ]);
   const port = Number(site.broker.split(":")[1]);
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
-  const { topicId } = (await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "t" }] })).topics[0]!;
+  const { topicId } = (
+    await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [{ name: "t" }] })
+  ).topics[0]!;
   const member = new ShareMemberClient(client, "g", "m");
   await eventually(() => findGroup(client, "g").then(() => member.join("t")));
   const values: string[] = [];
   let last: number[] = [];
-  await eventually(async () => {
-    const [got] = await member.fetch(topicId, { 0: last.length === 0 ? [] : [[last[0]!, last.at(-1)!, ACCEPT]] }, { maxWaitMs: 500 });
-    last = got?.offsets ?? [];
-    return values.push(...got?.values ?? []);
-  }, (count) => count >= LINES.length);
+  await eventually(
+    async () => {
+      const [got] = await member.fetch(
+        topicId,
+        { 0: last.length === 0 ? [] : [[last[0]!, last.at(-1)!, ACCEPT]] },
+        { maxWaitMs: 500 },
+      );
+      last = got?.offsets ?? [];
+      return values.push(...(got?.values ?? []));
+    },
+    (count) => count >= LINES.length,
+  );
   client.close();
   expect(values).toEqual(LINES);
 });
 
 test("an embedded log offloads its segments, and reads them by offset and by time after a restart", async () => {
   const [dir, root] = [path(), path()];
-  const open = () => openLog({
-    dir, topic: "t",
-    config: { "remote.storage.enable": true, "segment.bytes": 1 << 20, "local.retention.bytes": 1, "retention.ms": -1 },
-    properties: { "remote.log.storage.system.enable": true, "rsm.config.storage.root": root, "remote.log.manager.task.interval.ms": 200 },
-  });
+  const open = () =>
+    openLog({
+      dir,
+      topic: "t",
+      config: {
+        "remote.storage.enable": true,
+        "segment.bytes": 1 << 20,
+        "local.retention.bytes": 1,
+        "retention.ms": -1,
+      },
+      properties: {
+        "remote.log.storage.system.enable": true,
+        "rsm.config.storage.root": root,
+        "remote.log.manager.task.interval.ms": 200,
+      },
+    });
   {
     await using log = await open();
-    for (let at = 0; at < LINES.length; at += 100) await log.append(LINES.slice(at, at + 100).map((value) => ({ value, timestamp: at + 1 })));
-    await eventually(async () => (await Array.fromAsync(new Bun.Glob("t-0/*.log").scan(dir))).length, (count) => count === 1);
+    for (let at = 0; at < LINES.length; at += 100)
+      await log.append(LINES.slice(at, at + 100).map((value) => ({ value, timestamp: at + 1 })));
+    await eventually(
+      async () => (await Array.fromAsync(new Bun.Glob("t-0/*.log").scan(dir))).length,
+      (count) => count === 1,
+    );
   }
   await using log = await open();
   expect<unknown>(await log.offsetForTimestamp(1150)).toBe(1200);
@@ -72,8 +110,14 @@ test("a relative store folder stays where it was when the log was opened", async
   try {
     process.chdir(before);
     await using log = await openLog({
-      dir: path(), topic: "t", config: { "remote.storage.enable": true, "segment.bytes": 1 << 20 },
-      properties: { "remote.log.storage.system.enable": true, "rsm.config.storage.root": "store", "remote.log.manager.task.interval.ms": 200 },
+      dir: path(),
+      topic: "t",
+      config: { "remote.storage.enable": true, "segment.bytes": 1 << 20 },
+      properties: {
+        "remote.log.storage.system.enable": true,
+        "rsm.config.storage.root": "store",
+        "remote.log.manager.task.interval.ms": 200,
+      },
     });
     process.chdir(after);
     for (let at = 0; at < 2000; at += 100) await log.append(LINES.slice(at, at + 100).map((value) => ({ value })));
@@ -86,7 +130,10 @@ test("a relative store folder stays where it was when the log was opened", async
 
 test("a store that is away shows in the metrics and in /health until it is back", async () => {
   const [remote, port] = [path(), freePort()];
-  const broker = await Millrace.start({ dataDir: path(), args: ["--remote", remote, "--health-port", String(port), ...SOON] });
+  const broker = await Millrace.start({
+    dataDir: path(),
+    args: ["--remote", remote, "--health-port", String(port), ...SOON],
+  });
   const topic = await offloaded(broker.address);
   const health = async () => (await fetch(`http://127.0.0.1:${port}/health`)).text();
   const lag = async () => (await scrape(port)).get('millrace_remote_copy_lag_bytes{topic="t"}')!;
@@ -123,8 +170,14 @@ test("backup --verify says when the store lacks a segment that the backup needs"
   await offloaded(broker.address);
   await command("backup", broker.dataDir, backups);
   expect(JSON.parse(await command("backup", "--verify", backups, "--json"))).toMatchObject({ state: "sound" });
-  truncateSync(`${remote}/${readdirSync(remote, { recursive: true, encoding: "utf8" }).find((name) => /0{20}-.*log$/.test(name))}`, 100);
-  expect(await millrace(["backup", "--verify", backups])).toMatchObject({ code: 1, out: expect.stringMatching(/backup 1 needs offsets 0 to \d+ of t-0/) });
+  truncateSync(
+    `${remote}/${readdirSync(remote, { recursive: true, encoding: "utf8" }).find((name) => /0{20}-.*log$/.test(name))}`,
+    100,
+  );
+  expect(await millrace(["backup", "--verify", backups])).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/backup 1 needs offsets 0 to \d+ of t-0/),
+  });
 });
 
 test("--adopt keeps a topic tiered, with a last partition that only the store has", async () => {
@@ -133,7 +186,10 @@ test("--adopt keeps a topic tiered, with a last partition that only the store ha
   await offloaded(broker.address);
   await printed(["topics", "-b", broker.address, "--topic", "t", "--alter", "--partitions", "2"]);
   await millrace(["produce", "-b", broker.address, "--topic", "t", "--partition", "1"], linesOf(4000, 2000).join("\n"));
-  await eventually(async () => existsSync(`${dataDir}/t-1/${"0".repeat(20)}.log`), (isLocal) => !isLocal);
+  await eventually(
+    async () => existsSync(`${dataDir}/t-1/${"0".repeat(20)}.log`),
+    (isLocal) => !isLocal,
+  );
   await broker.kill();
   for (const lost of ["__cluster_metadata-0", "t-1"]) rmSync(`${dataDir}/${lost}`, { recursive: true });
   const found = await new TieredTopic(await Millrace.start({ dataDir, args: [...args, "--adopt"] })).consume();
@@ -146,7 +202,8 @@ test("recover-topics brings a topic back on an empty node, first read-only and t
   const lost = await start();
   const original = await offloaded(lost.address);
   const broker = await start();
-  const recover = async (...more: string[]) => JSON.parse(await printed(["recover-topics", "-b", broker.address, ...remote, "--json", ...more]));
+  const recover = async (...more: string[]) =>
+    JSON.parse(await printed(["recover-topics", "-b", broker.address, ...remote, "--json", ...more]));
   expect(await recover()).toMatchObject({ topic: "t", partitions: 1, hasConfigs: true, state: "recovered read-only" });
   const topic = new TieredTopic(broker);
   await original.produce(linesOf(4000, 3000));

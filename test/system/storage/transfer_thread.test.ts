@@ -24,7 +24,11 @@ const BATCH = batchOfSize(1 << 20);
 const BATCH_BYTES = BATCH.length;
 const BATCHES = 9;
 const allow = () => Promise.resolve();
-const failureOf = (call: Promise<unknown>) => call.then(() => null, (error: unknown) => error);
+const failureOf = (call: Promise<unknown>) =>
+  call.then(
+    () => null,
+    (error: unknown) => error,
+  );
 const cleanups: (() => Promise<void>)[] = [];
 // In order: once a lease ends, the thread's unlink would race with the removal of the folder.
 afterEach(async () => {
@@ -35,7 +39,9 @@ function world(address?: StoreAddress) {
   const dir = mkdtempSync(join(tmpdir(), "millrace-transfers-"));
   const [root, warnings, faults] = [join(dir, "store"), [] as string[], [] as DiskFault[]];
   mkdirSync(root);
-  const disk = Object.assign(systemDisk({ readOnly: false }), { report: (fault: DiskFault) => void faults.push(fault) });
+  const disk = Object.assign(systemDisk({ readOnly: false }), {
+    report: (fault: DiskFault) => void faults.push(fault),
+  });
   const transfers = new TransferThread({
     setup: { address: address ?? { kind: "folder", root }, env: {} },
     fallback: new DirectTransfers(new FolderStore(root, new SystemRandom()), new SystemClock()),
@@ -48,7 +54,17 @@ function world(address?: StoreAddress) {
   writeFileSync(segment.path, bytes);
   const [from, upTo] = [2 as Offset, 4 as Offset];
   const place = { position: from * BATCH_BYTES, length: 2 * BATCH_BYTES, from, upTo };
-  return { bytes, dir, disk, faults, root, segment, transfers, warnings, order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") } };
+  return {
+    bytes,
+    dir,
+    disk,
+    faults,
+    root,
+    segment,
+    transfers,
+    warnings,
+    order: { key: "a/0.log", place, epochs: [], path: join(dir, "chunk") },
+  };
 }
 
 function filesOpenBelow(dir: string): string[] {
@@ -56,26 +72,33 @@ function filesOpenBelow(dir: string): string[] {
 }
 
 // An endpoint that is no URL ends the thread while it starts.
-test.each([["in the thread", undefined, 0], ["on the event loop, with one warning, if no thread starts", { ...defaultBucket("none"), endpoint: "no URL" }, 1]] as const)(
-  "a segment is uploaded, and a chunk of it downloaded %s",
-  async (_, address, warningCount) => {
-    const { bytes, disk, order, segment, transfers, warnings } = world(address);
-    let permitted = 0;
-    await transfers.verifySegment(segment, { disk });
-    await transfers.putSegment(order.key, segment, { disk, permit: (count) => (permitted += count, allow()) });
-    expect(permitted).toBe(bytes.length);
-    expect(await transfers.getChunk(order, { disk })).toMatchObject({ offsets: [2, 3], positions: [0, BATCH_BYTES], nextOffset: 4 });
-    expect(readFileSync(order.path).equals(bytes.subarray(2 * BATCH_BYTES, 4 * BATCH_BYTES))).toBe(true);
-    expect(warnings).toHaveLength(warningCount);
-  },
-);
+test.each([
+  ["in the thread", undefined, 0],
+  ["on the event loop, with one warning, if no thread starts", { ...defaultBucket("none"), endpoint: "no URL" }, 1],
+] as const)("a segment is uploaded, and a chunk of it downloaded %s", async (_, address, warningCount) => {
+  const { bytes, disk, order, segment, transfers, warnings } = world(address);
+  let permitted = 0;
+  await transfers.verifySegment(segment, { disk });
+  await transfers.putSegment(order.key, segment, { disk, permit: (count) => ((permitted += count), allow()) });
+  expect(permitted).toBe(bytes.length);
+  expect(await transfers.getChunk(order, { disk })).toMatchObject({
+    offsets: [2, 3],
+    positions: [0, BATCH_BYTES],
+    nextOffset: 4,
+  });
+  expect(readFileSync(order.path).equals(bytes.subarray(2 * BATCH_BYTES, 4 * BATCH_BYTES))).toBe(true);
+  expect(warnings).toHaveLength(warningCount);
+});
 
 test("damage keeps its error code, and no file is made of it", async () => {
   const { bytes, disk, order, segment, transfers } = world();
   bytes[3 * BATCH_BYTES + 1000]! ^= 1;
   writeFileSync(segment.path, bytes);
   await transfers.put(order.key, bytes);
-  for (const error of [await failureOf(transfers.verifySegment(segment, { disk })), await failureOf(transfers.getChunk(order, { disk }))]) {
+  for (const error of [
+    await failureOf(transfers.verifySegment(segment, { disk })),
+    await failureOf(transfers.getChunk(order, { disk })),
+  ]) {
     expect(error).toBeInstanceOf(KafkaError);
     expect(error).toMatchObject({ code: "CORRUPT_MESSAGE" });
   }
@@ -85,8 +108,12 @@ test("damage keeps its error code, and no file is made of it", async () => {
 test("a refused permit ends the upload with its error, and leaves no object", async () => {
   const { disk, root, segment, transfers } = world();
   let asked = 0;
-  const permit = () => (asked++ === 0 ? allow() : Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deposed")));
-  expect(await failureOf(transfers.putSegment("0.log", segment, { disk, permit }))).toMatchObject({ code: "NOT_LEADER_OR_FOLLOWER", message: "deposed" });
+  const permit = () =>
+    asked++ === 0 ? allow() : Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "deposed"));
+  expect(await failureOf(transfers.putSegment("0.log", segment, { disk, permit }))).toMatchObject({
+    code: "NOT_LEADER_OR_FOLLOWER",
+    message: "deposed",
+  });
   expect(readdirSync(root)).toEqual([]);
 });
 
@@ -100,31 +127,37 @@ test("the data directory's disk hears of a fault that the thread meets", async (
 });
 
 // Reading /proc/self/mem at position 0 gives a real EIO.
-test.skipIf(process.platform !== "linux")("an I/O error goes to the disk of its call, and later calls still write", async () => {
-  const { bytes, disk, faults, order, segment, transfers } = world();
-  const failing = systemDisk({ readOnly: false });
-  await failureOf(transfers.verifySegment({ ...segment, path: "/proc/self/mem" }, { disk: failing }));
-  expect(failing.fault?.systemCode).toBe("EIO");
-  await transfers.put(order.key, bytes);
-  expect(await transfers.getChunk(order, { disk })).toMatchObject({ nextOffset: 4 });
-  expect(faults).toEqual([]);
-});
+test.skipIf(process.platform !== "linux")(
+  "an I/O error goes to the disk of its call, and later calls still write",
+  async () => {
+    const { bytes, disk, faults, order, segment, transfers } = world();
+    const failing = systemDisk({ readOnly: false });
+    await failureOf(transfers.verifySegment({ ...segment, path: "/proc/self/mem" }, { disk: failing }));
+    expect(failing.fault?.systemCode).toBe("EIO");
+    await transfers.put(order.key, bytes);
+    expect(await transfers.getChunk(order, { disk })).toMatchObject({ nextOffset: 4 });
+    expect(faults).toEqual([]);
+  },
+);
 
-test.skipIf(process.platform !== "linux")("close waits for an upload to end, leaves no file open, and refuses later calls", async () => {
-  const { dir, disk, segment, transfers } = world();
-  const [waiting, response] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  let asked = 0;
-  const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), response.promise));
-  const upload = failureOf(transfers.putSegment("0.log", segment, { disk, permit }));
-  await waiting.promise;
-  expect(filesOpenBelow(dir)).toContain(segment.path);
-  const closed = transfers.close();
-  expect(await failureOf(transfers.get("0.log"))).toMatchObject({ message: expect.stringContaining("is closed") });
-  response.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "stopping"));
-  await closed;
-  expect(await upload).toMatchObject({ message: "stopping" });
-  expect(filesOpenBelow(dir)).toEqual([]);
-});
+test.skipIf(process.platform !== "linux")(
+  "close waits for an upload to end, leaves no file open, and refuses later calls",
+  async () => {
+    const { dir, disk, segment, transfers } = world();
+    const [waiting, response] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    let asked = 0;
+    const permit = () => (asked++ === 0 ? allow() : (waiting.resolve(), response.promise));
+    const upload = failureOf(transfers.putSegment("0.log", segment, { disk, permit }));
+    await waiting.promise;
+    expect(filesOpenBelow(dir)).toContain(segment.path);
+    const closed = transfers.close();
+    expect(await failureOf(transfers.get("0.log"))).toMatchObject({ message: expect.stringContaining("is closed") });
+    response.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "stopping"));
+    await closed;
+    expect(await upload).toMatchObject({ message: "stopping" });
+    expect(filesOpenBelow(dir)).toEqual([]);
+  },
+);
 
 /** Whoever opens a leased file waits in the kernel, as for a disk that hangs. The holder hears of it. */
 const HOLD_LEASE = `
@@ -134,16 +167,20 @@ fcntl.fcntl(os.open(sys.argv[1], os.O_RDONLY | os.O_CREAT), fcntl.F_SETLEASE, fc
 os.write(1, b"held")
 sys.stdin.read()`;
 
-test.skipIf(process.platform !== "linux" || Bun.which("python3") === null)("a cache file that hangs holds up no other transfer, and no close", async () => {
-  const { disk, order, segment, transfers } = world();
-  const holder = spawn("python3", ["-c", HOLD_LEASE, order.path]);
-  cleanups.push(async () => void holder.kill());
-  await once(holder.stdout, "data");
-  const hanging = failureOf(transfers.removeChunk(order.path, { disk }));
-  await once(holder.stdout, "data");
-  await transfers.putSegment(order.key, segment, { disk });
-  expect(await transfers.get(order.key, { position: 0, length: 8 })).toHaveLength(8);
-  await transfers.remove(order.key);
-  await transfers.close();
-  expect(await hanging).toMatchObject({ message: "the store is closed" });
-}, 30_000);
+test.skipIf(process.platform !== "linux" || Bun.which("python3") === null)(
+  "a cache file that hangs holds up no other transfer, and no close",
+  async () => {
+    const { disk, order, segment, transfers } = world();
+    const holder = spawn("python3", ["-c", HOLD_LEASE, order.path]);
+    cleanups.push(async () => void holder.kill());
+    await once(holder.stdout, "data");
+    const hanging = failureOf(transfers.removeChunk(order.path, { disk }));
+    await once(holder.stdout, "data");
+    await transfers.putSegment(order.key, segment, { disk });
+    expect(await transfers.get(order.key, { position: 0, length: 8 })).toHaveLength(8);
+    await transfers.remove(order.key);
+    await transfers.close();
+    expect(await hanging).toMatchObject({ message: "the store is closed" });
+  },
+  30_000,
+);

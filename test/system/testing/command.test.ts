@@ -16,10 +16,19 @@ afterAll(async () => {
 
 test("every call works, mistakes get their status, and the stop leaves nothing", async () => {
   const program = Program.start([process.execPath, MAIN, "test-broker", "--brokers", "2"], { env: { TMPDIR: folder } });
-  const { bootstrapServers, control } = JSON.parse((await program.waitFor(/^\{.*\}$/m, 120_000))[0]) as Record<string, string>;
+  const { bootstrapServers, control } = JSON.parse((await program.waitFor(/^\{.*\}$/m, 120_000))[0]) as Record<
+    string,
+    string
+  >;
   const get = async (path: string) => (await fetch(control + path)).json() as Promise<object[]>;
   const post = async (path: string, body: unknown = {}, headers = {}) =>
-    (await fetch(control + path, { method: "POST", headers, body: typeof body === "string" ? body : JSON.stringify(body) })).status;
+    (
+      await fetch(control + path, {
+        method: "POST",
+        headers,
+        body: typeof body === "string" ? body : JSON.stringify(body),
+      })
+    ).status;
   await post("/topics", { t: ["one"] });
   await post("/move-leader", { topic: "t", to: 2 });
   expect(await get("/leader?topic=t")).toMatchObject({ leader: 2 });
@@ -35,7 +44,15 @@ test("every call works, mistakes get their status, and the stop leaves nothing",
   expect(await slow).toBe(200);
   await post("/clock/advance", { ms: 1e9 });
   await until(async () => (await get("/records?topic=t")).length === 0, "retention");
-  for (const path of ["/topics", "/records", "/clock/advance", "/fail-next-produce", "/lose-next-answer", "/slow-disk", "/move-leader"]) {
+  for (const path of [
+    "/topics",
+    "/records",
+    "/clock/advance",
+    "/fail-next-produce",
+    "/lose-next-answer",
+    "/slow-disk",
+    "/move-leader",
+  ]) {
     for (const body of ["{", "null", { topic: null }, { ms: "soon" }]) expect(await post(path, body), path).toBe(400);
   }
   expect([await post("/nothing"), await post("/stop", {}, { origin: "http://localhost:1" })]).toEqual([404, 403]);

@@ -12,7 +12,10 @@ import { Ensemble } from "../../support/zookeeper/ensemble.ts";
 const RELEASE = "651d1347";
 
 test("with sslQuorum, the peer port admits only trusted certificates, and serves only Raft", async () => {
-  const stores = { "ssl.quorum.keyStore.location": certificatePath("server"), "ssl.quorum.trustStore.location": certificatePath("authority") };
+  const stores = {
+    "ssl.quorum.keyStore.location": certificatePath("server"),
+    "ssl.quorum.trustStore.location": certificatePath("authority"),
+  };
   await using ensemble = await new Ensemble("millrace", 3, { sslQuorum: "true", ...stores }).start();
   const [leader, follower] = await ensemble.byRole();
   await (await ZooClient.connect(ensemble.ports[follower!]!)).create("/sent", "x".repeat(900_000));
@@ -31,27 +34,37 @@ test("with sslQuorum, the peer port admits only trusted certificates, and serves
   expect(existsSync(join(ensemble.dir(0), "millrace/__cluster_metadata-0"))).toBe(false);
 });
 
-test.skipIf(!hasRelease(RELEASE))(`an ensemble of ${RELEASE} upgrades one server at a time, and one goes back`, async () => {
-  await using ensemble = new Ensemble("millrace", 3);
-  const [now, before] = [ensemble.entry, await unpackRelease(RELEASE, join(ensemble.root, "release"))];
-  ensemble.entry = before;
-  await ensemble.start();
-  const names = ["zookeeper"];
-  const writeAt = async (at: number) => {
-    const client = await ZooClient.connect(ensemble.ports[at]!);
-    names.push(`n${names.length}`);
-    expect((await client.create(`/${names.at(-1)}`, "x".repeat(3_000))).error).toBe(0);
-    expect((await client.children("/")).toSorted()).toEqual(names.toSorted());
-  };
-  for (const [at, entry] of [[0, now], [1, now], [2, now], [0, before], [1, now], [0, now]] as const) {
-    expect(await ensemble.programs[at]!.stop()).toBe(0);
-    for (const other of await ensemble.byRole()) await writeAt(other);
-    ensemble.entry = entry;
-    await ensemble.start(at);
-    await writeAt(at);
-  }
-  await ensemble.programs[2]!.kill();
-  rmSync(join(ensemble.dir(2), "millrace"), { recursive: true });
-  await ensemble.start(2);
-  await writeAt(2);
-});
+test.skipIf(!hasRelease(RELEASE))(
+  `an ensemble of ${RELEASE} upgrades one server at a time, and one goes back`,
+  async () => {
+    await using ensemble = new Ensemble("millrace", 3);
+    const [now, before] = [ensemble.entry, await unpackRelease(RELEASE, join(ensemble.root, "release"))];
+    ensemble.entry = before;
+    await ensemble.start();
+    const names = ["zookeeper"];
+    const writeAt = async (at: number) => {
+      const client = await ZooClient.connect(ensemble.ports[at]!);
+      names.push(`n${names.length}`);
+      expect((await client.create(`/${names.at(-1)}`, "x".repeat(3_000))).error).toBe(0);
+      expect((await client.children("/")).toSorted()).toEqual(names.toSorted());
+    };
+    for (const [at, entry] of [
+      [0, now],
+      [1, now],
+      [2, now],
+      [0, before],
+      [1, now],
+      [0, now],
+    ] as const) {
+      expect(await ensemble.programs[at]!.stop()).toBe(0);
+      for (const other of await ensemble.byRole()) await writeAt(other);
+      ensemble.entry = entry;
+      await ensemble.start(at);
+      await writeAt(at);
+    }
+    await ensemble.programs[2]!.kill();
+    rmSync(join(ensemble.dir(2), "millrace"), { recursive: true });
+    await ensemble.start(2);
+    await writeAt(2);
+  },
+);

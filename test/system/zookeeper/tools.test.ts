@@ -29,8 +29,13 @@ test("ZooKeeper's Prometheus provider is served by its settings, with its names"
   await server.programs[0]!.waitFor(/ready/, 180_000);
   await (await ZooClient.connect(server.ports[0]!)).create("/one");
   const lines = (await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).split("\n");
-  expect(lines).toEqual(expect.arrayContaining(["znode_count 6", "num_alive_connections 1", "millrace_zookeeper_serving 1"]));
-  expect(await (await fetch(`http://127.0.0.1:${port}/health`)).json()).toMatchObject({ status: "ok", mode: "standalone" });
+  expect(lines).toEqual(
+    expect.arrayContaining(["znode_count 6", "num_alive_connections 1", "millrace_zookeeper_serving 1"]),
+  );
+  expect(await (await fetch(`http://127.0.0.1:${port}/health`)).json()).toMatchObject({
+    status: "ok",
+    mode: "standalone",
+  });
 });
 
 test("dump prints the tree of a running server, and the records of its files without passwords", async () => {
@@ -39,13 +44,18 @@ test("dump prints the tree of a running server, and the records of its files wit
   const session = Number(Buffer.from(client.session.id).readBigInt64BE());
   await client.create("/text", "é".repeat(3_000));
   await client.create("/text/bytes", new Uint8Array([255]), EPHEMERAL);
-  const tree = (await says("dump", "--znodes", server.dir(0))).trim().split("\n").map((line) => JSON.parse(line));
+  const tree = (await says("dump", "--znodes", server.dir(0)))
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
   expect(tree.slice(-2)).toMatchObject([
     { path: "/text", data: "é".repeat(3_000), numChildren: 1 },
     { path: "/text/bytes", data: { base64: "/w==" }, ephemeralOwner: session },
   ]);
   await server.programs[0]!.stop();
-  const files = [...new Bun.Glob("__cluster_metadata-1/*.{log,checkpoint}").scanSync({ cwd: dataOf(server), absolute: true })];
+  const files = [
+    ...new Bun.Glob("__cluster_metadata-1/*.{log,checkpoint}").scanSync({ cwd: dataOf(server), absolute: true }),
+  ];
   const records = await says("dump", "--znodes", ...files);
   expect(records).toContain('{"kind":"create","op":1,"path":"/text/bytes"');
   expect(records).toContain(`{"session":${session},"timeoutMs":30000}`);
@@ -63,7 +73,10 @@ test("a restore has the tree of its time, no session, and a zxid that old client
   await says("backup", dataOf(server), backups, "--keep", "1");
   expect(await says("backup", backups, "--verify")).toContain("sound");
   let { zxid } = await client.create("/lost");
-  for (const [flags, names] of [[[], ["early", "late"]], [["--to-time", time], ["early"]]]) {
+  for (const [flags, names] of [
+    [[], ["early", "late"]],
+    [["--to-time", time], ["early"]],
+  ]) {
     await server.programs[0]!.kill();
     rmSync(dataOf(server), { recursive: true });
     await says("restore", backups, dataOf(server), ...flags!);
@@ -82,10 +95,13 @@ test("a restored server of an ensemble catches up; with --standalone the others 
   await client.create("/saved");
   await says("backup", dataOf(ensemble), backups);
   await client.create("/later");
-  const lose = (...which: number[]) => Promise.all(which.map(async (at) => {
-    await ensemble.programs[at]!.kill();
-    rmSync(dataOf(ensemble, at), { recursive: true });
-  }));
+  const lose = (...which: number[]) =>
+    Promise.all(
+      which.map(async (at) => {
+        await ensemble.programs[at]!.kill();
+        rmSync(dataOf(ensemble, at), { recursive: true });
+      }),
+    );
   await Promise.all([1, 2].map((at) => namesAt(ensemble, at)));
   await lose(0);
   await says("restore", backups, dataOf(ensemble));

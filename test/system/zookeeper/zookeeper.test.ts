@@ -36,12 +36,14 @@ describe("one server", () => {
     const client = await connect(server);
     await Promise.all(Array.from({ length: 100 }, (_, at) => client.create(`/${String(at).padEnd(2_000, "x")}`)));
     void client.create("/last");
-    const counts = await Promise.all(Array.from({ length: 500 }, async () => (await client.read(Op.GET_CHILDREN, "/")).body.int()));
+    const counts = await Promise.all(
+      Array.from({ length: 500 }, async () => (await client.read(Op.GET_CHILDREN, "/")).body.int()),
+    );
     expect(new Set(counts)).toEqual(new Set([102]));
   });
 
   test("a silent session expires with its ephemerals, and no sooner; containers and TTLs are reaped", async () => {
-    await using server = await alone({ "minSessionTimeout": 1_500, "znode.container.checkIntervalMs": 50 });
+    await using server = await alone({ minSessionTimeout: 1_500, "znode.container.checkIntervalMs": 50 });
     const [watcher, holder] = [await connect(server), await connect(server, 0, { timeoutMs: 1 })];
     await holder.call(Op.CREATE_CONTAINER, (out) => out.string("/locks").buffer(null).acl(OPEN_ACL).int(4));
     await holder.call(Op.CREATE_TTL, (out) => out.string("/brief").buffer(null).acl(OPEN_ACL).int(5).long(1));
@@ -49,7 +51,10 @@ describe("one server", () => {
     await holder.create("/locks/held", "", EPHEMERAL);
     await holder.closed;
     expect(performance.now() - lastSentMs).toBeGreaterThan(1_500);
-    await eventually(() => watcher.children("/"), (names) => names.join() === "zookeeper");
+    await eventually(
+      () => watcher.children("/"),
+      (names) => names.join() === "zookeeper",
+    );
     expect((await connect(server, 0, { session: holder.session })).session.timeoutMs).toBe(0);
   });
 
@@ -57,7 +62,9 @@ describe("one server", () => {
     await using server = await alone();
     const client = await connect(server);
     const { zxid } = await client.create("/own", "x".repeat(10_000), EPHEMERAL);
-    expect((await connect(server, 0, { session: { ...client.session, password: new Uint8Array(16) } })).session.timeoutMs).toBe(0);
+    expect(
+      (await connect(server, 0, { session: { ...client.session, password: new Uint8Array(16) } })).session.timeoutMs,
+    ).toBe(0);
     await expect(connect(server, 0, { lastZxid: 2 ** 40 })).rejects.toThrow("lost");
     await server.programs[0]!.kill();
     await server.start();
@@ -80,9 +87,15 @@ describe("one server", () => {
 
   test("a certificate is an identity", async () => {
     const secureClientPort = freePort();
-    const stores = { "ssl.keyStore.location": certificatePath("server"), "ssl.trustStore.location": certificatePath("authority") };
+    const stores = {
+      "ssl.keyStore.location": certificatePath("server"),
+      "ssl.trustStore.location": certificatePath("authority"),
+    };
     await using server = await alone({ secureClientPort, secureClientPortAddress: "127.0.0.1", ...stores });
-    const own: Record<string, string> = { "ssl.keystore.location": certificatePath("client"), "ssl.truststore.location": certificatePath("authority") };
+    const own: Record<string, string> = {
+      "ssl.keystore.location": certificatePath("client"),
+      "ssl.truststore.location": certificatePath("authority"),
+    };
     const dialer = tlsDialer(openTlsIdentity(readTlsSettings((name) => own[name] ?? null, [])), true);
     const alice = await ZooClient.connect(secureClientPort, { dialer });
     await alice.create("/own", "mine", 0, [{ permissions: 31, scheme: "x509", id: "CN=alice,OU=People,O=Example" }]);
@@ -93,14 +106,19 @@ describe("one server", () => {
     await using server = await alone();
     const [random, ops] = [new SeededRandom(1), Object.values(Op)];
     const pieces = [
-      (out: JuteWriter) => out.string("/a"), (out: JuteWriter) => out.acl(OPEN_ACL), (out: JuteWriter) => out.bool(false),
+      (out: JuteWriter) => out.string("/a"),
+      (out: JuteWriter) => out.acl(OPEN_ACL),
+      (out: JuteWriter) => out.bool(false),
       (out: JuteWriter) => out.int([-1, 0, 1, 5, -(2 ** 31), 2 ** 31 - 1][random.between(0, 5)]!),
     ];
     let client = await connect(server);
     await expect(client.create("/large", new Uint8Array(2 ** 20))).rejects.toThrow("lost");
     for (let round = 0; round < 1_500; round++) {
-      const write = (out: JuteWriter) => Array.from({ length: random.between(0, 8) }, () => pieces[random.between(0, 3)]!(out));
-      await client.call(ops[random.between(0, ops.length - 1)]!, write).catch(async () => (client = await connect(server)));
+      const write = (out: JuteWriter) =>
+        Array.from({ length: random.between(0, 8) }, () => pieces[random.between(0, 3)]!(out));
+      await client
+        .call(ops[random.between(0, ops.length - 1)]!, write)
+        .catch(async () => (client = await connect(server)));
     }
     expect(server.programs[0]!.output).not.toMatch(/ ERROR /i);
     await server.programs[0]!.kill();
@@ -131,7 +149,8 @@ describe("three servers", () => {
     }
     await Promise.all(ensemble.programs.map((program) => program.kill()));
     await ensemble.start();
-    for (const at of ensemble.ports.keys()) expect(await (await connect(ensemble, at)).children("/queue")).toHaveLength(count);
+    for (const at of ensemble.ports.keys())
+      expect(await (await connect(ensemble, at)).children("/queue")).toHaveLength(count);
   });
 
   test("a session moves with its ephemerals and hears what it has missed; a server without a majority drops it", async () => {
@@ -156,15 +175,19 @@ describe("three servers", () => {
     const client = await connect(ensemble, leader);
     const paths = Array.from({ length: 40 }, (_, at) => `/n${at}`);
     await Promise.all(paths.map((path) => client.create(path)));
-    const hasFirstSegment = () => readdirSync(join(ensemble.dir(leader!), "millrace/__cluster_metadata-1")).includes(`${"0".repeat(20)}.log`);
-    for (let round = 0; round < 12 || hasFirstSegment(); round++) await Promise.all(paths.map((path) => client.set(path, `${round} `.repeat(80_000))));
+    const hasFirstSegment = () =>
+      readdirSync(join(ensemble.dir(leader!), "millrace/__cluster_metadata-1")).includes(`${"0".repeat(20)}.log`);
+    for (let round = 0; round < 12 || hasFirstSegment(); round++)
+      await Promise.all(paths.map((path) => client.set(path, `${round} `.repeat(80_000))));
     const copy = await connect(await ensemble.start(behind!), behind);
     expect(ensemble.programs[behind!]!.output).toContain("fetching a snapshot");
     for (const path of paths) {
-      const [own, copied] = await Promise.all([client, copy].map(async (each) => {
-        const { at, end, source } = (await each.read(Op.GET_DATA, path)).body;
-        return Buffer.from(source.subarray(at, end));
-      }));
+      const [own, copied] = await Promise.all(
+        [client, copy].map(async (each) => {
+          const { at, end, source } = (await each.read(Op.GET_DATA, path)).body;
+          return Buffer.from(source.subarray(at, end));
+        }),
+      );
       expect(copied!.equals(own!), path).toBe(true);
     }
   });

@@ -21,51 +21,87 @@ function risks(more: Partial<ClusterState>): string[] {
 describe("a cluster", () => {
   test.each<[string, Partial<ClusterState>, string[]]>([
     ["that is well", {}, []],
-    ["of one node", {
-      brokers: [BROKERS[0]!], quorum: { leaderId: 1, voters: [VOTERS[0]!] },
-      partitions: [partition({ replicas: [1], isr: [1], minInSync: 1 })],
-    }, []],
-    ["with one controller", { quorum: { leaderId: 1, voters: [VOTERS[0]!] } }, [
-      "at risk: node 1 is the only controller: when it stops, metadata cannot change, and there is no failover -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
-    ]],
-    ["whose controllers are gone", { quorum: null }, [
-      "down: there is no active controller: metadata cannot change, and there is no failover -> " +
-        "start a majority of the controllers",
-    ]],
-    ["with a dead node", {
-      brokers: without(3), partitions: [partition({ isr: [1, 2] })],
-      quorum: { leaderId: 1, voters: [VOTERS[0]!, VOTERS[1]!, { id: 3, isFollowing: false }] },
-    }, [
-      "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> start node 3",
-      "at risk: partition t-0 has replicas that are not in sync -> start node 3",
-    ]],
-    ["with a node that runs, but is fenced and lags as a controller", {
-      brokers: [...BROKERS.slice(0, 2), { id: 3, isInService: false, isRunning: true }], partitions: [partition({ isr: [1, 2] })],
-      quorum: { leaderId: 1, voters: [VOTERS[0]!, VOTERS[1]!, { id: 3, isFollowing: false }] },
-    }, [
-      "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> " +
-        "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
-      "at risk: partition t-0 has replicas that are not in sync -> " +
-        "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
-    ]],
-    ["with partitions that are down", {
-      brokers: without(2),
-      partitions: [
-        partition({ leader: -1, replicas: [2], isr: [] }), partition({ partition: 1, isr: [1] }), partition({ partition: 2, isr: [1, 3] }),
+    [
+      "of one node",
+      {
+        brokers: [BROKERS[0]!],
+        quorum: { leaderId: 1, voters: [VOTERS[0]!] },
+        partitions: [partition({ replicas: [1], isr: [1], minInSync: 1 })],
+      },
+      [],
+    ],
+    [
+      "with one controller",
+      { quorum: { leaderId: 1, voters: [VOTERS[0]!] } },
+      [
+        "at risk: node 1 is the only controller: when it stops, metadata cannot change, and there is no failover -> let nodes join until three are controllers: `millrace serve --join HOST:PORT`",
       ],
-    }, [
-      "down: partition t-0 has no leader: reads and writes fail -> start node 2",
-      "down: partition t-1 has fewer replicas in sync than min.insync.replicas: acks=all fails -> start node 2",
-      "at risk: partition t-2 has replicas that are not in sync -> start node 2",
-    ]],
-    ["with few replicas", {
-      partitions: [partition({ replicas: [1], isr: [1] }), partition({ partition: 1, replicas: [1, 2], isr: [1, 2] })],
-    }, [
-      "at risk: partition t-0 has one replica: when its broker stops, reads and writes fail -> " +
-        "for each topic `millrace topics --alter --topic t --replication-factor 3`",
-      "at risk: partition t-1 has no more replicas than min.insync.replicas: all must run for acks=all -> " +
-        "give them more replicas, or lower min.insync.replicas",
-    ]],
+    ],
+    [
+      "whose controllers are gone",
+      { quorum: null },
+      [
+        "down: there is no active controller: metadata cannot change, and there is no failover -> " +
+          "start a majority of the controllers",
+      ],
+    ],
+    [
+      "with a dead node",
+      {
+        brokers: without(3),
+        partitions: [partition({ isr: [1, 2] })],
+        quorum: { leaderId: 1, voters: [VOTERS[0]!, VOTERS[1]!, { id: 3, isFollowing: false }] },
+      },
+      [
+        "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> start node 3",
+        "at risk: partition t-0 has replicas that are not in sync -> start node 3",
+      ],
+    ],
+    [
+      "with a node that runs, but is fenced and lags as a controller",
+      {
+        brokers: [...BROKERS.slice(0, 2), { id: 3, isInService: false, isRunning: true }],
+        partitions: [partition({ isr: [1, 2] })],
+        quorum: { leaderId: 1, voters: [VOTERS[0]!, VOTERS[1]!, { id: 3, isFollowing: false }] },
+      },
+      [
+        "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> " +
+          "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+        "at risk: partition t-0 has replicas that are not in sync -> " +
+          "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+      ],
+    ],
+    [
+      "with partitions that are down",
+      {
+        brokers: without(2),
+        partitions: [
+          partition({ leader: -1, replicas: [2], isr: [] }),
+          partition({ partition: 1, isr: [1] }),
+          partition({ partition: 2, isr: [1, 3] }),
+        ],
+      },
+      [
+        "down: partition t-0 has no leader: reads and writes fail -> start node 2",
+        "down: partition t-1 has fewer replicas in sync than min.insync.replicas: acks=all fails -> start node 2",
+        "at risk: partition t-2 has replicas that are not in sync -> start node 2",
+      ],
+    ],
+    [
+      "with few replicas",
+      {
+        partitions: [
+          partition({ replicas: [1], isr: [1] }),
+          partition({ partition: 1, replicas: [1, 2], isr: [1, 2] }),
+        ],
+      },
+      [
+        "at risk: partition t-0 has one replica: when its broker stops, reads and writes fail -> " +
+          "for each topic `millrace topics --alter --topic t --replication-factor 3`",
+        "at risk: partition t-1 has no more replicas than min.insync.replicas: all must run for acks=all -> " +
+          "give them more replicas, or lower min.insync.replicas",
+      ],
+    ],
   ])("%s", (_, state, expected) => {
     expect(risks(state)).toEqual(expected);
   });
@@ -73,7 +109,12 @@ describe("a cluster", () => {
 
 describe("another number of replicas", () => {
   const placed = (partition: number, replicas: number[], isr = replicas) => ({ topic: "t", partition, replicas, isr });
-  const brokers = [{ id: 1, rack: "a" }, { id: 2, rack: "a" }, { id: 3, rack: "b" }, { id: 4, rack: "b" }];
+  const brokers = [
+    { id: 1, rack: "a" },
+    { id: 2, rack: "a" },
+    { id: 3, rack: "b" },
+    { id: 4, rack: "b" },
+  ];
   const plan = (partitions: ReturnType<typeof placed>[], factor: number) =>
     planFactor(partitions, () => true, brokers, factor).map(({ replicas }) => replicas.join());
 
@@ -110,13 +151,33 @@ describe("the advice", () => {
   const two = { leaderId: 1, voters: VOTERS.slice(0, 2) };
 
   test.each<[string, Partial<ClusterState>, string | RegExp]>([
-    ["a replica on a dead node that is not fenced yet", { brokers: dead, partitions: lagging }, /-> start node 3 if it has stopped$/],
-    ["a replica out of sync while no controller leads", { quorum: null, partitions: lagging }, "-> bring back the controllers first"],
+    [
+      "a replica on a dead node that is not fenced yet",
+      { brokers: dead, partitions: lagging },
+      /-> start node 3 if it has stopped$/,
+    ],
+    [
+      "a replica out of sync while no controller leads",
+      { quorum: null, partitions: lagging },
+      "-> bring back the controllers first",
+    ],
     ["a replica out of sync on a node that runs", { partitions: lagging }, "-> node 3 is in service, but behind"],
-    ["no leader although all nodes run", { partitions: [partition({ leader: -1, isr: [] })] }, "--election-type unclean"],
-    ["no leader for a single replica", { partitions: [partition({ leader: -1, replicas: [1], isr: [1] })] }, /failed disk$/],
+    [
+      "no leader although all nodes run",
+      { partitions: [partition({ leader: -1, isr: [] })] },
+      "--election-type unclean",
+    ],
+    [
+      "no leader for a single replica",
+      { partitions: [partition({ leader: -1, replicas: [1], isr: [1] })] },
+      /failed disk$/,
+    ],
     ["two fixed controllers", { quorum: { ...two, isFixed: true } }, "`millrace quorum upgrade`"],
-    ["a controller that is no broker", { quorum: { leaderId: 9, voters: [{ id: 9, isFollowing: true }] } }, "add-controller"],
+    [
+      "a controller that is no broker",
+      { quorum: { leaderId: 9, voters: [{ id: 9, isFollowing: true }] } },
+      "add-controller",
+    ],
   ])("for %s", (_, state, advice) => {
     expect(risks(state).at(-1)).toMatch(advice);
     expect(risks(state).join()).not.toContain("are catching up");

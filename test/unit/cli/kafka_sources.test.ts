@@ -12,20 +12,31 @@ type Texts = Record<string, string>;
 const mapOf = (texts: Texts): Map<string, string> => new Map(Object.entries(texts));
 
 test.each([
-  "KAFKA_CFG_LISTENERS", "KAFKA_CFG_ZOOKEEPER_CONNECT", "KAFKA_CFG_LOG_DIRS", "KAFKA_CLIENT_PASSWORDS", "KAFKA_CLIENT_PASSWORDS_FILE",
-  "KAFKA_INTER_BROKER_PASSWORD", "KAFKA_TLS_TRUSTSTORE_FILE", "KAFKA_TLS_CLIENT_AUTH", "BROKER_ID_COMMAND",
+  "KAFKA_CFG_LISTENERS",
+  "KAFKA_CFG_ZOOKEEPER_CONNECT",
+  "KAFKA_CFG_LOG_DIRS",
+  "KAFKA_CLIENT_PASSWORDS",
+  "KAFKA_CLIENT_PASSWORDS_FILE",
+  "KAFKA_INTER_BROKER_PASSWORD",
+  "KAFKA_TLS_TRUSTSTORE_FILE",
+  "KAFKA_TLS_CLIENT_AUTH",
+  "BROKER_ID_COMMAND",
 ])("%s is refused without its value", (name) => {
   expect(() => environmentProperties({ [name]: "sesame" })).toThrow(new RegExp(`^(?!.*sesame).*${name}`));
 });
 
 test("Bitnami's variables pass if they repeat ours, or only tune", () => {
-  expect(environmentProperties({ KAFKA_CFG_NODE_ID: "3", KAFKA_NODE_ID: "3", KAFKA_CFG_NUM_PARTITIONS: "2" }).get("node.id")).toBe("3");
+  expect(
+    environmentProperties({ KAFKA_CFG_NODE_ID: "3", KAFKA_NODE_ID: "3", KAFKA_CFG_NUM_PARTITIONS: "2" }).get("node.id"),
+  ).toBe("3");
 });
 
 test("a mounted server.properties is read or refused, in the image only", () => {
   const [apache, bitnami] = ["/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties"];
   expect(mountedConfig(fakeHost(IN_IMAGE, { [apache]: "" }))).toBe(apache);
-  expect(() => mountedConfig(fakeHost(IN_IMAGE, { [bitnami]: "" }))).toThrow(`${bitnami} is not read: mount it at ${apache}`);
+  expect(() => mountedConfig(fakeHost(IN_IMAGE, { [bitnami]: "" }))).toThrow(
+    `${bitnami} is not read: mount it at ${apache}`,
+  );
   expect(mountedConfig(fakeHost({}, { [apache]: "", [bitnami]: "" }))).toBeUndefined();
 });
 
@@ -40,9 +51,12 @@ describe("the image's data directory", () => {
     return properties.get("log.dirs");
   }
 
-  test.each([CONFLUENT, "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/kafka/kafka-logs-host"])("is %s if that has data", (dir) => {
-    expect(chosen(dataIn(dir))).toBe(dir);
-  });
+  test.each([CONFLUENT, "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/kafka/kafka-logs-host"])(
+    "is %s if that has data",
+    (dir) => {
+      expect(chosen(dataIn(dir))).toBe(dir);
+    },
+  );
 
   test("of a new node is the configured one, a mounted volume, or the default", () => {
     expect([chosen(MOUNTED, { KAFKA_LOG_DIR: "/d" }), chosen(MOUNTED), chosen({})]).toEqual(["/d", CONFLUENT, OWN]);
@@ -61,31 +75,43 @@ describe("the image's data directory", () => {
 describe("a JAAS file", () => {
   const OPTIONS = '-Xmx1G -Dword=expanded -Djava.security.auth.login.config="/my jaas"';
   const FILES = {
-    "/my jaas": 'KafkaServer { x.ScramLoginModule required username="s"; x.PlainLoginModule required user_a="q\\"\\\\1"; };\n' +
+    "/my jaas":
+      'KafkaServer { x.ScramLoginModule required username="s"; x.PlainLoginModule required user_a="q\\"\\\\1"; };\n' +
       'b.KafkaServer { x.PlainLoginModule required user_b="${word}"; };',
   };
   const SASL = mapOf({
-    "listeners": "A://:1,B://:2,C://:3", "controller.listener.names": "D", "sasl.enabled.mechanisms": "PLAIN",
-    "listener.security.protocol.map": "A:SASL_SSL,B:SASL_SSL,C:SASL_SSL,D:SASL_SSL", "listener.name.c.plain.sasl.jaas.config": "inline",
-    "listener.name.d.sasl.enabled.mechanisms": "", "sasl.mechanism.controller.protocol": "SCRAM-SHA-256",
+    listeners: "A://:1,B://:2,C://:3",
+    "controller.listener.names": "D",
+    "sasl.enabled.mechanisms": "PLAIN",
+    "listener.security.protocol.map": "A:SASL_SSL,B:SASL_SSL,C:SASL_SSL,D:SASL_SSL",
+    "listener.name.c.plain.sasl.jaas.config": "inline",
+    "listener.name.d.sasl.enabled.mechanisms": "",
+    "sasl.mechanism.controller.protocol": "SCRAM-SHA-256",
   });
 
-  test.each(["KAFKA_OPTS", "EXTRA_ARGS", "JAVA_TOOL_OPTIONS"])("in %s serves the logins that have no sasl.jaas.config", (name) => {
-    const added = jaasFileProperties(SASL, fakeHost({ [name]: OPTIONS }, FILES), mock());
-    expect(Array.from(added, ([property, text]) => [property, ...(parseJaas(text) as JaasEntry).options])).toEqual([
-      ["listener.name.a.plain.sasl.jaas.config", ["user_a", 'q"\\1']],
-      ["listener.name.b.plain.sasl.jaas.config", ["user_b", "expanded"]],
-      ["listener.name.d.scram-sha-256.sasl.jaas.config", ["username", "s"]],
-    ]);
-  });
+  test.each(["KAFKA_OPTS", "EXTRA_ARGS", "JAVA_TOOL_OPTIONS"])(
+    "in %s serves the logins that have no sasl.jaas.config",
+    (name) => {
+      const added = jaasFileProperties(SASL, fakeHost({ [name]: OPTIONS }, FILES), mock());
+      expect(Array.from(added, ([property, text]) => [property, ...(parseJaas(text) as JaasEntry).options])).toEqual([
+        ["listener.name.a.plain.sasl.jaas.config", ["user_a", 'q"\\1']],
+        ["listener.name.b.plain.sasl.jaas.config", ["user_b", "expanded"]],
+        ["listener.name.d.scram-sha-256.sasl.jaas.config", ["username", "s"]],
+      ]);
+    },
+  );
 
   test("must be readable if it is needed", () => {
-    expect(() => jaasFileProperties(SASL, fakeHost({ KAFKA_OPTS: OPTIONS }), mock())).toThrow("/my jaas: it cannot be read");
+    expect(() => jaasFileProperties(SASL, fakeHost({ KAFKA_OPTS: OPTIONS }), mock())).toThrow(
+      "/my jaas: it cannot be read",
+    );
   });
 
   test("is refused with the image's open default listener, and a warning with a chosen one", () => {
     const [variables, warn] = [{ KAFKA_OPTS: OPTIONS, MILLRACE_DEFAULT_LISTENERS: "PLAINTEXT://h:1" }, mock()];
-    expect(() => jaasFileProperties(environmentProperties(variables), fakeHost(variables, FILES), warn)).toThrow("no listener uses it");
+    expect(() => jaasFileProperties(environmentProperties(variables), fakeHost(variables, FILES), warn)).toThrow(
+      "no listener uses it",
+    );
     jaasFileProperties(mapOf({ listeners: "SSL://:1" }), fakeHost(variables, FILES), warn);
     expect(warn.mock.calls).toEqual([[expect.stringContaining("no listener uses it")]]);
   });
@@ -96,7 +122,9 @@ test("zookeeper.connect is refused unless controllers or a metadata log say whic
   const check = (more: Texts, files: Texts = {}): void =>
     checkZooKeeperMode(mapOf({ "zookeeper.connect": "zk:2181", "log.dirs": "/d", ...more }), fakeHost({}, files), warn);
   expect(() => check({})).toThrow("ZooKeeper mode is not supported");
-  expect(() => check({ "process.roles": "broker,controller" }, { "/d/meta.properties": "" })).toThrow("ZooKeeper mode is not supported");
+  expect(() => check({ "process.roles": "broker,controller" }, { "/d/meta.properties": "" })).toThrow(
+    "ZooKeeper mode is not supported",
+  );
   expect(() => check({ "zookeeper.metadata.migration.enable": "true" })).toThrow("finish the migration");
   check({ "controller.quorum.voters": "1@h:1" });
   check({}, { "/d/__cluster_metadata-0/log": "" });

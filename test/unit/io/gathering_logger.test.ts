@@ -22,7 +22,7 @@ test("the first of a kind are told at once, the rest as a number when their time
   logger.info("a request failed: of another level");
   logger.warn("something else");
   expect(lines).toHaveLength(LINES_OF_A_KIND_MAX + 2);
-  expect(lines[1]).toBe('warn  a request failed: reason 1 index=1');
+  expect(lines[1]).toBe("warn  a request failed: reason 1 index=1");
   clock.now += GATHERING_MS - 1;
   logger.sweep();
   expect(lines).toHaveLength(LINES_OF_A_KIND_MAX + 2);

@@ -12,7 +12,11 @@ test("CRC-32 of a part", () => {
   expect(crc32(new TextEncoder().encode("-123456789-"), 1, 10)).toBe(0xcbf4_3926);
 });
 
-const three = [{ offset: 5, value: "a" }, { offset: 6, value: "b" }, { offset: 9, value: "c" }];
+const three = [
+  { offset: 5, value: "a" },
+  { offset: 6, value: "b" },
+  { offset: 9, value: "c" },
+];
 
 describe("wrappers", () => {
   test("an LZ4 frame with the checksum of old Java producers is read in format 0, and only there", () => {

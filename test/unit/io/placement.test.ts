@@ -41,25 +41,38 @@ test("the loop writes only while recent writes vouch for the disk", () => {
   expect([placement.isInline(2), placement.isInline(102)]).toEqual([true, false]);
 });
 
-test.each([[[120], true], [[20, 20, 1, 20], true], [[20, 20, 20], false], [[600], false]])(
-  "after writes of %j ms, the loop writes: %p",
-  (durations, isInline) => {
-    const placement = placementOf();
-    for (const ms of [1, ...durations, 1]) placement.wrote(0, ms, 1_000);
-    expect(placement.isInline(1_001)).toBe(isInline);
-    placement.wrote(0, 1, 3_100);
-    expect(placement.isInline(3_101)).toBe(true);
-  },
-);
+test.each([
+  [[120], true],
+  [[20, 20, 1, 20], true],
+  [[20, 20, 20], false],
+  [[600], false],
+])("after writes of %j ms, the loop writes: %p", (durations, isInline) => {
+  const placement = placementOf();
+  for (const ms of [1, ...durations, 1]) placement.wrote(0, ms, 1_000);
+  expect(placement.isInline(1_001)).toBe(isInline);
+  placement.wrote(0, 1, 3_100);
+  expect(placement.isInline(3_101)).toBe(true);
+});
 
 test("threads write when num.io.threads is set, and under load where processors are to spare", () => {
   let cpuMs = 0;
-  const placements = [{ configured: () => 5 }, { processors: 16, cpuMs: () => cpuMs }, { cpuMs: () => cpuMs }].map(placementOf);
-  const at = (nowMs: number) => placements.map((placement) => {
-    placement.wrote(0, 0.1, nowMs);
-    return [placement.isInline(nowMs), placement.threadCount];
-  });
-  expect(at(0)).toEqual([[false, 5], [true, 8], [true, 2]]);
+  const placements = [{ configured: () => 5 }, { processors: 16, cpuMs: () => cpuMs }, { cpuMs: () => cpuMs }].map(
+    placementOf,
+  );
+  const at = (nowMs: number) =>
+    placements.map((placement) => {
+      placement.wrote(0, 0.1, nowMs);
+      return [placement.isInline(nowMs), placement.threadCount];
+    });
+  expect(at(0)).toEqual([
+    [false, 5],
+    [true, 8],
+    [true, 2],
+  ]);
   cpuMs = 90;
-  expect(at(100)).toEqual([[false, 5], [false, 8], [true, 2]]);
+  expect(at(100)).toEqual([
+    [false, 5],
+    [false, 8],
+    [true, 2],
+  ]);
 });

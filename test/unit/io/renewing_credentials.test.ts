@@ -10,9 +10,7 @@ function world(lifeMs: number | null) {
   const credentials = new RenewingCredentials((): Promise<IssuedCredentials> => {
     const accessKeyId = `key${++source.lookups}`;
     const expiration = lifeMs === null ? undefined : new Date(clock.wallMs() + lifeMs);
-    return source.hangs
-      ? new Promise(() => {})
-      : Promise.resolve({ accessKeyId, secretAccessKey: "s", expiration });
+    return source.hangs ? new Promise(() => {}) : Promise.resolve({ accessKeyId, secretAccessKey: "s", expiration });
   }, clock);
   const key = (): Promise<string> => credentials.current().then(({ accessKeyId }) => accessKeyId, String);
   return { clock, credentials, key, source };

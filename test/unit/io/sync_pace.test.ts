@@ -4,7 +4,13 @@ import { DirtyRun, SyncPace } from "../../../engine/io/system/sync_pace.ts";
 const MIB = 1 << 20;
 
 /** Whether the second of two fsyncs runs on the event loop. */
-function isInline({ bytes = 100, mayBlock = true, meanwhile = (_: SyncPace): unknown => 0, pauseMs = 0, tookMs = 0.2 }) {
+function isInline({
+  bytes = 100,
+  mayBlock = true,
+  meanwhile = (_: SyncPace): unknown => 0,
+  pauseMs = 0,
+  tookMs = 0.2,
+}) {
   const pace = new SyncPace(mayBlock);
   expect(pace.begin(100, 0)).toBe(false);
   meanwhile(pace);

@@ -18,5 +18,7 @@ test.each([
 });
 
 test("an HMAC is that of RFC 4231", () => {
-  expect(digest("sha256", "what do ya want for nothing?", Buffer.from("Jefe")).toString("hex", 0, 8)).toBe("5bdcc146bf60754e");
+  expect(digest("sha256", "what do ya want for nothing?", Buffer.from("Jefe")).toString("hex", 0, 8)).toBe(
+    "5bdcc146bf60754e",
+  );
 });

@@ -40,8 +40,14 @@ function walked(walkPiece: Walk, batch: Uint8Array, pieces: readonly Uint8Array[
 function scanned(native: Native, batch: Uint8Array) {
   const scan = new BatchScan();
   const reason = native.scanBatch([batch], scan, SCAN_PRODUCE);
-  return { reason, badRecord: scan.badRecord, firstNullKey: scan.firstNullKey, firstUneven: -1,
-    maxTimestamp: scan.walkedMaxTimestamp, minTimestamp: scan.walkedMinTimestamp };
+  return {
+    reason,
+    badRecord: scan.badRecord,
+    firstNullKey: scan.firstNullKey,
+    firstUneven: -1,
+    maxTimestamp: scan.walkedMaxTimestamp,
+    minTimestamp: scan.walkedMinTimestamp,
+  };
 }
 
 function round(native: Native, seed: number): number {
@@ -60,8 +66,10 @@ function round(native: Native, seed: number): number {
   const twin = walked(walkRecords, batch, cutAtRandom(random, region));
   const fields = (result: typeof ours) => (result.reason === SCAN_OK ? result : [result.reason, result.badRecord]);
   const complain = (what: string, other: typeof ours): never => {
-    throw new Error(`seed ${seed}: ${scanReasonText(ours.reason)} against ${what}'s ${scanReasonText(other.reason)}\n` +
-      `${JSON.stringify(ours)}\n${JSON.stringify(other)}\n${Buffer.from(batch).toString("hex")}`);
+    throw new Error(
+      `seed ${seed}: ${scanReasonText(ours.reason)} against ${what}'s ${scanReasonText(other.reason)}\n` +
+        `${JSON.stringify(ours)}\n${JSON.stringify(other)}\n${Buffer.from(batch).toString("hex")}`,
+    );
   };
   if (!Bun.deepEquals(fields(ours), fields(twin))) complain("the twin", twin);
   const view = new DataView(batch.buffer, batch.byteOffset);
@@ -70,7 +78,8 @@ function round(native: Native, seed: number): number {
   const scan = scanned(native, batch);
   // The scan stops at an offset delta, and knows where the bytes end before it reads the record there.
   const isCutOff = scan.reason === SCAN_BAD_RECORD_LENGTH || ours.reason === SCAN_BAD_RECORD_LENGTH;
-  const agrees = scan.reason === SCAN_BAD_OFFSET_DELTA ||
+  const agrees =
+    scan.reason === SCAN_BAD_OFFSET_DELTA ||
     (isCutOff && scan.reason !== SCAN_OK && ours.reason !== SCAN_OK && ours.badRecord === scan.badRecord) ||
     Bun.deepEquals(fields(ours), fields(scan));
   if (!agrees) complain("the scan", scan);

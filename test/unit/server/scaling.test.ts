@@ -14,7 +14,9 @@ import { NOW, append, makeBatch, openLog } from "../../support/log_harness.ts";
 /** How many entries of any Map or Set the job iterates over or copies. */
 async function visits(job: () => unknown): Promise<number> {
   let count = 0;
-  const prototypes = [new Map(), new Set()].map((each) => Object.getPrototypeOf(each.values()) as { next: () => unknown });
+  const prototypes = [new Map(), new Set()].map(
+    (each) => Object.getPrototypeOf(each.values()) as { next: () => unknown },
+  );
   const originals = prototypes.map(({ next }) => next);
   prototypes.forEach((prototype, at) => {
     prototype.next = function () {
@@ -32,7 +34,7 @@ async function visits(job: () => unknown): Promise<number> {
 
 test("a classic rebalance is linear in its members", async () => {
   const cost = (members: number): Promise<number> => visits(() => new ClassicStage().stable(members));
-  expect(await cost(200)).toBeLessThan(12 * await cost(20));
+  expect(await cost(200)).toBeLessThan(12 * (await cost(20)));
 });
 
 test("a new topic visits no group that does not subscribe to it", async () => {
@@ -47,13 +49,30 @@ test("a new topic visits no group that does not subscribe to it", async () => {
 
 test("a change of one ACL, quota or SCRAM credential visits few of the stored records", async () => {
   const rule = { operation: 3, permissionType: 3 };
-  const aclOf = (id: number): Acl => ({ ...rule, resourceType: 2, resourceName: `t${id}`, patternType: 3, principal: "User:a", host: "*" });
-  const filter = { ...rule, resourceTypeFilter: 2, resourceNameFilter: "t7", patternTypeFilter: 3, principalFilter: "User:a", hostFilter: null };
+  const aclOf = (id: number): Acl => ({
+    ...rule,
+    resourceType: 2,
+    resourceName: `t${id}`,
+    patternType: 3,
+    principal: "User:a",
+    host: "*",
+  });
+  const filter = {
+    ...rule,
+    resourceTypeFilter: 2,
+    resourceNameFilter: "t7",
+    patternTypeFilter: 3,
+    principalFilter: "User:a",
+    hostFilter: null,
+  };
   const all = Array.from({ length: 2_000 }, (_, id) => aclOf(id));
   const full = planContext(replayed(EMPTY_IMAGE, planAclCreation(planContext(EMPTY_IMAGE), all).records));
   const lookup = new AclLookup();
   const less = planContext(replayed(full.image, planAclDeletion(full, [filter], lookup).records));
-  const quota = { entity: [{ entityType: "user", entityName: "a" }], ops: [{ key: "producer_byte_rate", value: 1, remove: false }] };
+  const quota = {
+    entity: [{ entityType: "user", entityName: "a" }],
+    ops: [{ key: "producer_byte_rate", value: 1, remove: false }],
+  };
   const count = await visits(() => {
     expect(planAclCreation(less, [aclOf(7)], lookup).records).toHaveLength(1);
     expect(planAclDeletion(less, [filter], lookup).records).toHaveLength(0);
@@ -70,7 +89,12 @@ test("the producers that snapshots encode for each written byte are bounded", as
   const cost = async (producers: number): Promise<number> => {
     const { log } = openLog({ unrememberedBytesMax: 10_000 });
     for (let producerId = 0; producerId < producers; producerId++) {
-      log.producers.apply({ producerId, producerEpoch: 0, baseSequence: 0, lastOffsetDelta: 0, attributes: 0 }, log.logEndOffset, NOW, null);
+      log.producers.apply(
+        { producerId, producerEpoch: 0, baseSequence: 0, lastOffsetDelta: 0, attributes: 0 },
+        log.logEndOffset,
+        NOW,
+        null,
+      );
     }
     using snapshots = spyOn(log.producers, "snapshot").mockReturnValue([]);
     for (let count = 0; count < 100; count++) {
@@ -80,5 +104,5 @@ test("the producers that snapshots encode for each written byte are bounded", as
     expect(snapshots).toHaveBeenCalled();
     return snapshots.mock.calls.length * producers;
   };
-  expect(await cost(80_000)).toBeLessThan(1.5 * await cost(8_000));
+  expect(await cost(80_000)).toBeLessThan(1.5 * (await cost(8_000)));
 });

@@ -10,11 +10,22 @@ const md5 = (data: string | Buffer): string => createHash("md5").update(data).di
 const readableBy = (scheme: string, id: string): Acl => [{ permissions: Permission.READ, scheme, id }];
 
 function logIn(user: string, authzid = user): readonly Identity[] {
-  const login = new Login({ passwords: new Map([[user, "pw"]]), superusers: [], requiresSasl: false }, new SystemRandom(), "127.0.0.1", null);
+  const login = new Login(
+    { passwords: new Map([[user, "pw"]]), superusers: [], requiresSasl: false },
+    new SystemRandom(),
+    "127.0.0.1",
+    null,
+  );
   const nonce = /nonce="([^"]*)"/.exec(Buffer.from(login.stepSasl(new Uint8Array(0))!).toString())![1]!;
-  const session = md5(Buffer.concat([Buffer.from(md5(`${user}:zk-sasl-md5:pw`), "hex"), Buffer.from(`:${nonce}:c:${authzid}`)]));
+  const session = md5(
+    Buffer.concat([Buffer.from(md5(`${user}:zk-sasl-md5:pw`), "hex"), Buffer.from(`:${nonce}:c:${authzid}`)]),
+  );
   const response = md5(`${session}:${nonce}:00000001:c:auth:${md5("AUTHENTICATE:uri")}`);
-  login.stepSasl(Buffer.from(`username="${user}",realm="zk-sasl-md5",nonce="${nonce}",cnonce="c",nc=00000001,digest-uri="uri",authzid="${authzid}",response=${response}`));
+  login.stepSasl(
+    Buffer.from(
+      `username="${user}",realm="zk-sasl-md5",nonce="${nonce}",cnonce="c",nc=00000001,digest-uri="uri",authzid="${authzid}",response=${response}`,
+    ),
+  );
   return login.identities;
 }
 

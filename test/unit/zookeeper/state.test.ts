@@ -19,13 +19,26 @@ function apply(state: ZnodeState, ...entries: Uint8Array[]): ZnodeState {
 const attach = (session: number, knownZxid: number) =>
   encodeEntry({ kind: "attach", ticket: 1, session, password: new Uint8Array(16), timeoutMs: 1, knownZxid });
 const request = (number: number, body: JuteWriter, attachment = 1) =>
-  encodeEntry({ kind: "request", session: 1, attachment, number, allowsTtl: false, identities: [], bytes: body.take() });
-const create = (path: string, flags = 0) => new JuteWriter().int(Op.CREATE).string(path).buffer(null).acl(OPEN_ACL).int(flags);
-const names = ({ tree }: ZnodeState) => [...tree.get("/")!.children!].map(({ path }) => path.slice(1)).filter((name) => name !== "zookeeper");
+  encodeEntry({
+    kind: "request",
+    session: 1,
+    attachment,
+    number,
+    allowsTtl: false,
+    identities: [],
+    bytes: body.take(),
+  });
+const create = (path: string, flags = 0) =>
+  new JuteWriter().int(Op.CREATE).string(path).buffer(null).acl(OPEN_ACL).int(flags);
+const names = ({ tree }: ZnodeState) =>
+  [...tree.get("/")!.children!].map(({ path }) => path.slice(1)).filter((name) => name !== "zookeeper");
 
 test("a write that is repeated, or overtakes an earlier one, is ignored", () => {
   const [first, second] = [request(0, create("/a", 2)), request(1, create("/b", 2))];
-  expect(names(apply(new ZnodeState(), attach(0, 0), second, first, first, second, second))).toEqual(["a0000000000", "b0000000001"]);
+  expect(names(apply(new ZnodeState(), attach(0, 0), second, first, first, second, second))).toEqual([
+    "a0000000000",
+    "b0000000001",
+  ]);
 });
 
 test("a late copy of a move does not take the session back, nor do the writes of its old connection count", () => {
@@ -34,7 +47,13 @@ test("a late copy of a move does not take the session back, nor do the writes of
 });
 
 test("a damaged entry changes nothing; one of a later release is refused", () => {
-  const state = apply(new ZnodeState(), attach(0, 0), Uint8Array.of(0), request(0, new JuteWriter().int(Op.CREATE)), request(1, create("/a")));
+  const state = apply(
+    new ZnodeState(),
+    attach(0, 0),
+    Uint8Array.of(0),
+    request(0, new JuteWriter().int(Op.CREATE)),
+    request(1, create("/a")),
+  );
   expect(names(state)).toEqual(["a"]);
   expect(() => apply(state, Uint8Array.of(0, 0, 0, 99))).toThrow("later release");
 });
@@ -45,13 +64,24 @@ test("a snapshot holds the state of its beginning, whatever is applied while it 
   const batches = batchesOfSource(state.source(), NOW, scans().crc32c);
   apply(state, request(2, create("/a/b")), encodeEntry({ kind: "expire", session: 1 }));
   loaded.prepare(Buffer.concat([...batches]), { endOffset: 3 as Offset, epoch: EPOCH })();
-  const shown = ({ sessions, tree }: ZnodeState) => [sessions, [...tree.frozen()], tree.ephemeralsOf(1), tree.dataBytes];
+  const shown = ({ sessions, tree }: ZnodeState) => [
+    sessions,
+    [...tree.frozen()],
+    tree.ephemeralsOf(1),
+    tree.dataBytes,
+  ];
   expect(shown(loaded)).toEqual(shown(build()));
 });
 
 test("a long ACL is gone through once for a client, however often it is asked about", () => {
   let looks = 0;
-  const entry = { permissions: 1, id: "10.0.0.0/8", get scheme() { return (looks++, "ip"); } };
+  const entry = {
+    permissions: 1,
+    id: "10.0.0.0/8",
+    get scheme() {
+      return (looks++, "ip");
+    },
+  };
   const [acl, identities] = [[entry], [{ scheme: "ip", id: "10.1.2.3" }]];
   expect(permits(acl, 1, identities)).toBe(true);
   const once = looks;

@@ -2,18 +2,33 @@ import { expect, test } from "bun:test";
 import { readHostedConfig, readZooConfig } from "../../../engine/zookeeper/zoo_cfg.ts";
 
 const configOf = (text: string, files: Record<string, string> = {}) =>
-  readZooConfig(new Map(`dataDir=d ${text}`.split(" ").map((pair) => pair.split("=") as [string, string])), (path) => (path === "d/myid" ? "2\n" : files[path] ?? null));
+  readZooConfig(new Map(`dataDir=d ${text}`.split(" ").map((pair) => pair.split("=") as [string, string])), (path) =>
+    path === "d/myid" ? "2\n" : (files[path] ?? null),
+  );
 
 test("zoo.cfg: servers, client ports behind a semicolon, and what has no effect", () => {
-  expect(configOf("server.1=a:1:2 server.2=[::1]:3:4:participant;0.0.0.0:5 tickTime=10 initLimit=5 colour=red")).toMatchObject({
-    id: 2, servers: new Map([[1, { host: "a", port: 1 }], [2, { host: "::1", port: 3 }]]), ports: [{ host: "0.0.0.0", port: 5 }],
-    timeoutMsMin: 20, timeoutMsMax: 200, withoutEffect: ["initLimit"], unknown: ["colour"],
+  expect(
+    configOf("server.1=a:1:2 server.2=[::1]:3:4:participant;0.0.0.0:5 tickTime=10 initLimit=5 colour=red"),
+  ).toMatchObject({
+    id: 2,
+    servers: new Map([
+      [1, { host: "a", port: 1 }],
+      [2, { host: "::1", port: 3 }],
+    ]),
+    ports: [{ host: "0.0.0.0", port: 5 }],
+    timeoutMsMin: 20,
+    timeoutMsMax: 200,
+    withoutEffect: ["initLimit"],
+    unknown: ["colour"],
   });
 });
 
 test.each([
   ["tickTime=1", "clientPort is missing"],
-  ["clientPort=1 sslQuorum=true", "sslQuorum needs ssl.quorum.keyStore.location; sslQuorum needs ssl.quorum.trustStore.location"],
+  [
+    "clientPort=1 sslQuorum=true",
+    "sslQuorum needs ssl.quorum.keyStore.location; sslQuorum needs ssl.quorum.trustStore.location",
+  ],
   ["clientPort=1 sslQuorum=true ssl.quorum.keyStore.type=BCFKS", "ssl.quorum.keyStore.type=BCFKS"],
   ["clientPort=1 portUnification=true", "portUnification is not supported"],
   ["clientPort=1 ssl.quorum.crl=true", "ssl.quorum.crl is not supported"],
@@ -42,15 +57,24 @@ test.each([
 test("quorum TLS is mutual and verifies host names by default", () => {
   const tls = "clientPort=1 sslQuorum=true ssl.quorum.keyStore.location=k ssl.quorum.trustStore.location=t";
   expect(configOf(tls).quorumTls).toMatchObject({
-    clientAuth: "required", verifiesHostname: true, settings: { keystore: { location: "k" }, truststore: { location: "t" } },
+    clientAuth: "required",
+    verifiesHostname: true,
+    settings: { keystore: { location: "k" }, truststore: { location: "t" } },
   });
   expect(configOf(`${tls} ssl.quorum.hostnameVerification=false`).quorumTls?.verifiesHostname).toBe(false);
 });
 
 test("syncLimit, db.autocreate and snapshot.trust.empty", () => {
-  expect(configOf("clientPort=1 tickTime=10")).toMatchObject({ syncLimitMs: 50, autocreates: true, trustsEmptySnapshot: false, quorumTls: null });
+  expect(configOf("clientPort=1 tickTime=10")).toMatchObject({
+    syncLimitMs: 50,
+    autocreates: true,
+    trustsEmptySnapshot: false,
+    quorumTls: null,
+  });
   expect(configOf("clientPort=1 tickTime=10 syncLimit=2 db.autocreate=false snapshot.trust.empty=true")).toMatchObject({
-    syncLimitMs: 20, autocreates: false, trustsEmptySnapshot: true,
+    syncLimitMs: 20,
+    autocreates: false,
+    trustsEmptySnapshot: true,
   });
 });
 
@@ -58,17 +82,32 @@ test("servers come from dynamicConfigFile, and none of its lines is lost", () =>
   const dynamic = "server.1=a:1:2:participant;5\nserver.2=b:1:2:participant;0.0.0.0:6\nversion=100000000\n";
   const config = configOf("standaloneEnabled=false dynamicConfigFile=dynamic", { dynamic });
   expect([config.id, [...config.servers.keys()], config.ports[0]!.port]).toEqual([2, [1, 2], 6]);
-  expect(() => configOf("dynamicConfigFile=dynamic server.3=c:1:2", { dynamic })).toThrow("server.3 differs from dynamic");
-  expect(() => configOf("dynamicConfigFile=dynamic", { dynamic: `${dynamic}server.1=c:1:2` })).toThrow("server.1 is there twice");
-  expect(() => configOf("clientPort=1 dynamicConfigFile=dynamic", { dynamic: "" })).toThrow("must have a server.N line");
+  expect(() => configOf("dynamicConfigFile=dynamic server.3=c:1:2", { dynamic })).toThrow(
+    "server.3 differs from dynamic",
+  );
+  expect(() => configOf("dynamicConfigFile=dynamic", { dynamic: `${dynamic}server.1=c:1:2` })).toThrow(
+    "server.1 is there twice",
+  );
+  expect(() => configOf("clientPort=1 dynamicConfigFile=dynamic", { dynamic: "" })).toThrow(
+    "must have a server.N line",
+  );
 });
 
 test.each(["dynamicConfigFile", "zookeeper.server.1", "server.x"])("%s is refused inside a broker", (name) => {
-  expect(() => readHostedConfig(new Map([["clientPort", "1"], [name, "a:1:2"]]), () => null)).toThrow("has no meaning inside");
+  expect(() =>
+    readHostedConfig(
+      new Map([
+        ["clientPort", "1"],
+        [name, "a:1:2"],
+      ]),
+      () => null,
+    ),
+  ).toThrow("has no meaning inside");
 });
 
 const WITH_JAAS = "clientPort=1 java.security.auth.login.config=jaas";
-const section = (options: string, name = "Server") => `${name} { org.apache.zookeeper.server.auth.DigestLoginModule required ${options}; };`;
+const section = (options: string, name = "Server") =>
+  `${name} { org.apache.zookeeper.server.auth.DigestLoginModule required ${options}; };`;
 const [REVOKED, PRESENT] = [section('user_app="revoked"'), section('user_app="/* } #"')];
 
 test.each([
@@ -91,13 +130,24 @@ test.each([
 });
 
 test("SASL settings have ZooKeeper's meaning", () => {
-  const settings = "sasl.serverconfig=Own superUser=a superUser.1=b SASLAuthenticationProvider.superPassword=new enforce.auth.enabled=true enforce.auth.schemes=sasl";
+  const settings =
+    "sasl.serverconfig=Own superUser=a superUser.1=b SASLAuthenticationProvider.superPassword=new enforce.auth.enabled=true enforce.auth.schemes=sasl";
   const config = configOf(`${WITH_JAAS} ${settings}`, { jaas: REVOKED + section('user_super="old"', "Own") });
   expect([...config.passwords]).toEqual([["super", "new"]]);
-  expect(config).toMatchObject({ requiresSasl: true, superusers: [{ scheme: "sasl", id: "a" }, { scheme: "sasl", id: "b" }], unknown: [] });
+  expect(config).toMatchObject({
+    requiresSasl: true,
+    superusers: [
+      { scheme: "sasl", id: "a" },
+      { scheme: "sasl", id: "b" },
+    ],
+    unknown: [],
+  });
 });
 
 test("a key store's password may be in a file", () => {
-  const { ports } = configOf("secureClientPort=1 ssl.clientAuth=none ssl.keyStore.location=k ssl.keyStore.passwordPath=p", { p: "secret\n" });
+  const { ports } = configOf(
+    "secureClientPort=1 ssl.clientAuth=none ssl.keyStore.location=k ssl.keyStore.passwordPath=p",
+    { p: "secret\n" },
+  );
   expect(ports[0]!.tls?.settings.keystore?.password).toBe("secret");
 });

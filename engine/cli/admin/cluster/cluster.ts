@@ -52,9 +52,11 @@ function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
     if (state.isQuorumHidden === true) {
       terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
     }
-    terminal.out(flags.switch("json")
-      ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
-      : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`);
+    terminal.out(
+      flags.switch("json")
+        ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
+        : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`,
+    );
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   });
 }
@@ -67,15 +69,20 @@ async function stateOf(cluster: Cluster): Promise<State> {
     { topics: null, allowAutoTopicCreation: false },
   );
   const topics = metadata.topics.map((topic) => ({ ...topic, name: topic.name! }));
-  const configs = await configsOf(cluster, topics.map(({ name }) => name));
-  const partitions = topics.flatMap(({ name: topic, partitions: all }) => all.map((each): PartitionState => ({
-    topic,
-    partition: each.partitionIndex,
-    leader: each.leaderId,
-    replicas: each.replicaNodes,
-    isr: each.isrNodes,
-    minInSync: configs.get(topic)!.minInSync,
-  })));
+  const configs = await configsOf(
+    cluster,
+    topics.map(({ name }) => name),
+  );
+  const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
+    all.map((each): PartitionState => ({
+      topic,
+      partition: each.partitionIndex,
+      leader: each.leaderId,
+      replicas: each.replicaNodes,
+      isr: each.isrNodes,
+      minInSync: configs.get(topic)!.minInSync,
+    })),
+  );
   const inService = found.filter(({ isFenced }) => !isFenced);
   // Replica assignments reveal the brokers that are down.
   const missing = new Set(partitions.flatMap(({ replicas }) => replicas));
@@ -83,20 +90,24 @@ async function stateOf(cluster: Cluster): Promise<State> {
   return {
     clusterId: metadata.clusterId,
     brokers: [
-      ...await Promise.all(inService.map(async ({ host, id, port }) => {
-        const address = formatHostAndPort(host, port);
-        cluster.learn(id, host, port);
-        const isReached = await isReachable(cluster, id);
-        const reach = isReached ? { isRunning: true } : { unreachableAt: address };
-        return { id, isInService: true, address, ...reach };
-      })),
-      ...await Promise.all(Array.from(missing, async (id) => {
-        const isRunning = found.some((broker) => broker.id === id) && await isReachable(cluster, id);
-        return { id, isInService: false, isRunning, address: null };
-      })),
+      ...(await Promise.all(
+        inService.map(async ({ host, id, port }) => {
+          const address = formatHostAndPort(host, port);
+          cluster.learn(id, host, port);
+          const isReached = await isReachable(cluster, id);
+          const reach = isReached ? { isRunning: true } : { unreachableAt: address };
+          return { id, isInService: true, address, ...reach };
+        }),
+      )),
+      ...(await Promise.all(
+        Array.from(missing, async (id) => {
+          const isRunning = found.some((broker) => broker.id === id) && (await isReachable(cluster, id));
+          return { id, isInService: false, isRunning, address: null };
+        }),
+      )),
     ].sort((one, other) => one.id - other.id),
     partitions,
-    ...await queryQuorum(cluster),
+    ...(await queryQuorum(cluster)),
   };
 }
 
@@ -124,8 +135,10 @@ function stateText(state: State): string {
     String(leads),
     `${inSync} of ${replicas}`,
   ]);
-  return `cluster ${clusterId ?? "-"}\n\n` +
-    tableText(["node", "address", "broker", "controller", "leads", "replicas in sync"], rows);
+  return (
+    `cluster ${clusterId ?? "-"}\n\n` +
+    tableText(["node", "address", "broker", "controller", "leads", "replicas in sync"], rows)
+  );
 }
 
 function risksText(risks: readonly Risk[]): string {
@@ -139,11 +152,13 @@ export function lossText(state: State): string {
   if (state.quorum === null && state.isQuorumHidden !== true) {
     return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
   }
-  const downNode = summaryOf(state).nodes
-    .filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
+  const downNode = summaryOf(state)
+    .nodes.filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
     .find((node) => node.isInService === false || node.controller === "silent");
   const runningBroker = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
   if (downNode === undefined || runningBroker === undefined) return "";
-  return `\nIf node ${downNode.id} has lost its disk, add --join ${runningBroker.address} --replace ${downNode.id}\n` +
-    `If it is permanently lost: millrace cluster remove ${downNode.id}\n`;
+  return (
+    `\nIf node ${downNode.id} has lost its disk, add --join ${runningBroker.address} --replace ${downNode.id}\n` +
+    `If it is permanently lost: millrace cluster remove ${downNode.id}\n`
+  );
 }

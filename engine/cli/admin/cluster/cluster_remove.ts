@@ -7,9 +7,7 @@ import { SystemClock, pause } from "../../../io/clock.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { electLeadersRequest, electLeadersResponse } from "../../../core/wire/api/43_elect_leaders.ts";
-import {
-  unregisterBrokerRequest, unregisterBrokerResponse,
-} from "../../../core/wire/api/64_unregister_broker.ts";
+import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../../core/wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
@@ -36,7 +34,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
   return withCluster(flags, async (cluster) => {
     const quorum = await withRetries(() => describeQuorum(cluster));
     const known = new Set([
-      ...[...await allBrokers(cluster, true), ...quorum.voters].map(({ id }) => id),
+      ...[...(await allBrokers(cluster, true)), ...quorum.voters].map(({ id }) => id),
       ...(await allPartitions(cluster)).flatMap(({ replicas }) => replicas),
     ]);
     const unknown = ids.find((id) => !known.has(id));
@@ -48,9 +46,11 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     await withRetries(() => removeVoters(cluster, ids));
     moved += await moveReplicas(cluster, removal, terminal); // topics may have been created meanwhile
     for (const id of ids) await withRetries(() => unregister(cluster, id));
-    terminal.out(flags.switch("json")
-      ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
-      : `removed node ${ids.join(", ")}; partitions that were moved: ${moved}\n`);
+    terminal.out(
+      flags.switch("json")
+        ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
+        : `removed node ${ids.join(", ")}; partitions that were moved: ${moved}\n`,
+    );
     return 0;
   });
 }
@@ -82,13 +82,20 @@ async function startReassignments(cluster: Cluster, removal: Removal): Promise<n
   // Brokers see a move finish after the controller. Their stale replica lists would inflate the replication factor.
   await pause(POLL_MS);
   const now = new Map((await allPartitions(cluster)).map((each) => [keyOf(each), each.replicas]));
-  const wanted = before.filter((each) => isSameData(now.get(keyOf(each)), each.replicas)).map((each) => {
-    const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
-    return { ...each, replicas: replicas.filter((id) => !removingReplicas.includes(id)) };
-  });
+  const wanted = before
+    .filter((each) => isSameData(now.get(keyOf(each)), each.replicas))
+    .map((each) => {
+      const { removingReplicas, replicas } = moving.get(keyOf(each)) ?? { ...each, removingReplicas: [-1] };
+      return { ...each, replicas: replicas.filter((id) => !removingReplicas.includes(id)) };
+    });
   // An unclean election does not complete a reassignment, but resubmitting the reassignment does.
-  const stuck = wanted.filter((each) => removal.allowsLoss && moving.has(keyOf(each)) && !isThere(each) &&
-    each.replicas.every((id) => each.isr.includes(id)));
+  const stuck = wanted.filter(
+    (each) =>
+      removal.allowsLoss &&
+      moving.has(keyOf(each)) &&
+      !isThere(each) &&
+      each.replicas.every((id) => each.isr.includes(id)),
+  );
   const moves = [...planRemoval(wanted, await allBrokers(cluster), removal), ...stuck];
   for (let at = 0; at < moves.length; at += MOVES_AT_ONCE) {
     await reassign(cluster, moves.slice(at, at + MOVES_AT_ONCE), true);
@@ -106,8 +113,10 @@ function keyOf({ partition, topic }: PartitionName): string {
 }
 
 async function electUnclean(cluster: Cluster, partitions: readonly PartitionName[]): Promise<void> {
-  const topicPartitions = Array.from(Map.groupBy(partitions, ({ topic }) => topic), ([topic, some]) =>
-    ({ topic, partitions: some.map(({ partition }) => partition) }));
+  const topicPartitions = Array.from(
+    Map.groupBy(partitions, ({ topic }) => topic),
+    ([topic, some]) => ({ topic, partitions: some.map(({ partition }) => partition) }),
+  );
   const { errorCode } = await cluster.any(
     { request: electLeadersRequest, response: electLeadersResponse },
     { electionType: UNCLEAN, topicPartitions, timeoutMs: CHANGE_MS_MAX },

@@ -41,9 +41,11 @@ Example:
     await withCluster(flags, (cluster) => updateFeatures(cluster, updates, isDry));
     const levels = updates.map(({ feature, maxVersionLevel: level }) => ({ feature, level }));
     const done = `${isDry ? "can be" : "was"} ${action}d`;
-    terminal.out(flags.switch("json")
-      ? `${JSON.stringify(levels, null, 2)}\n`
-      : levels.map(({ feature, level }) => `${feature} ${done} to ${level}.\n`).join(""));
+    terminal.out(
+      flags.switch("json")
+        ? `${JSON.stringify(levels, null, 2)}\n`
+        : levels.map(({ feature, level }) => `${feature} ${done} to ${level}.\n`).join(""),
+    );
     return 0;
   },
 };
@@ -74,13 +76,17 @@ async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Pro
     { clientSoftwareName: "millrace", clientSoftwareVersion: releaseVersion() },
   );
   refuseError(errorCode, "the features");
-  const features = supportedFeatures.map(({ maxVersion: max, minVersion: min, name }) => {
-    const level = finalizedFeatures.find((each) => each.name === name)?.maxVersionLevel ?? 0;
-    return { feature: name, level, min, max };
-  }).sort((one, other) => (one.feature < other.feature ? -1 : 1));
+  const features = supportedFeatures
+    .map(({ maxVersion: max, minVersion: min, name }) => {
+      const level = finalizedFeatures.find((each) => each.name === name)?.maxVersionLevel ?? 0;
+      return { feature: name, level, min, max };
+    })
+    .sort((one, other) => (one.feature < other.feature ? -1 : 1));
   const rows = features.map(({ feature, level, max, min }) => [feature, String(level), `${min} to ${max}`]);
-  terminal.out(flags.switch("json")
-    ? `${JSON.stringify(features, null, 2)}\n`
-    : tableText(["feature", "level", "supported"], rows));
+  terminal.out(
+    flags.switch("json")
+      ? `${JSON.stringify(features, null, 2)}\n`
+      : tableText(["feature", "level", "supported"], rows),
+  );
   return 0;
 }

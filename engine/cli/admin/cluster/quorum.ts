@@ -21,7 +21,7 @@ export const quorumCommand: Command = {
     ...CONNECTION_FLAGS,
     status: { kind: "switch", help: "show the leader, epoch, maximum lag, voters and observers" },
     replication: { kind: "switch", help: "show the replication state of each voter and observer" },
-    "human-readable": { kind: "switch", help: "with --replication: show times as \"5 ms ago\"" },
+    "human-readable": { kind: "switch", help: 'with --replication: show times as "5 ms ago"' },
     json: { kind: "switch", help: "print JSON" },
     config: { kind: "text", value: "FILE", help: "add-controller, rescue: its server.properties" },
     dir: { kind: "text", value: "DIR", help: "rescue: the data directory, instead of --config" },
@@ -106,7 +106,11 @@ function printStatus(quorum: Quorum, terminal: Terminal): void {
     CurrentVoters: listText(quorum.voters),
     CurrentObservers: listText(quorum.observers),
   };
-  terminal.out(Object.entries(rows).map(([name, value]) => `${`${name}:`.padEnd(24)}${value}\n`).join(""));
+  terminal.out(
+    Object.entries(rows)
+      .map(([name, value]) => `${`${name}:`.padEnd(24)}${value}\n`)
+      .join(""),
+  );
 }
 
 function lagMs(leader: ReplicaView, last: ReplicaView): number {
@@ -127,8 +131,7 @@ function listText(replicas: readonly ReplicaView[]): string {
 function printReplication(quorum: Quorum, isHumanReadable: boolean, terminal: Terminal): void {
   const leader = leaderOf(quorum);
   const now = new SystemClock().wallMs();
-  const timeText = (time: number) =>
-    isHumanReadable && time !== UNKNOWN ? `${now - time} ms ago` : String(time);
+  const timeText = (time: number) => (isHumanReadable && time !== UNKNOWN ? `${now - time} ms ago` : String(time));
   const row = (replica: ReplicaView, status: string) => [
     String(replica.id),
     replica.directoryId,
@@ -138,12 +141,14 @@ function printReplication(quorum: Quorum, isHumanReadable: boolean, terminal: Te
     timeText(replica.lastCaughtUpTimestamp),
     status,
   ];
-  terminal.out(tableText(
-    ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"],
-    [
-      row(leader, "Leader"),
-      ...quorum.voters.filter((voter) => voter !== leader).map((voter) => row(voter, "Follower")),
-      ...quorum.observers.map((observer) => row(observer, "Observer")),
-    ],
-  ));
+  terminal.out(
+    tableText(
+      ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"],
+      [
+        row(leader, "Leader"),
+        ...quorum.voters.filter((voter) => voter !== leader).map((voter) => row(voter, "Follower")),
+        ...quorum.observers.map((observer) => row(observer, "Observer")),
+      ],
+    ),
+  );
 }

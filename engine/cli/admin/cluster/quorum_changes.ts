@@ -35,7 +35,11 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
   const call = { request: addRaftVoterRequest, response: addRaftVoterResponse };
   const { clusterId, directoryId } = meta;
   const response = await cluster.any(call, {
-    clusterId, timeoutMs: WAIT_MS, voterId: config.nodeId, voterDirectoryId: directoryId, listeners,
+    clusterId,
+    timeoutMs: WAIT_MS,
+    voterId: config.nodeId,
+    voterDirectoryId: directoryId,
+    listeners,
   });
   refuseError(response.errorCode, `controller ${config.nodeId}`, response.errorMessage);
   terminal.out(`controller ${config.nodeId} votes now\n`);

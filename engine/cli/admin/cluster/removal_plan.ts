@@ -81,6 +81,7 @@ export function planRemoval(
   return [
     ...whole.map(([{ partition, replicas, topic }]) => ({ topic, partition, replicas })),
     ...[...new Set(factors.values())].flatMap((factor) =>
-      planFactor(without, (each) => factors.get(each) === factor, brokers, factor)),
+      planFactor(without, (each) => factors.get(each) === factor, brokers, factor),
+    ),
   ];
 }

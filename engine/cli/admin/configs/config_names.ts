@@ -26,11 +26,7 @@ export function configHint(type: string, name: string): string {
 }
 
 /** Appends a spelling suggestion to the broker's error message if that mentions an unknown config. */
-export function withConfigHint(
-  refusal: string | null,
-  type: string,
-  names: readonly string[],
-): string | null {
+export function withConfigHint(refusal: string | null, type: string, names: readonly string[]): string | null {
   if (refusal === null || refusal.includes("did you mean")) return refusal;
   const name = unknownConfigs(type, names).find((one) => refusal.includes(one));
   return name === undefined ? refusal : refusal + configHint(type, name);

@@ -133,8 +133,9 @@ function fitOf(
 ): { readonly layout: Layout; readonly row: CsvRow } {
   for (const layout of layouts) {
     const needed = layout.findLastIndex((column) => column !== null) + 1;
-    const row = readings.find(({ cells }) =>
-      cells.length >= needed && cells.slice(layout.length).every((cell) => cell === ""));
+    const row = readings.find(
+      ({ cells }) => cells.length >= needed && cells.slice(layout.length).every((cell) => cell === ""),
+    );
     // A fallback layout must match closely, or the error message would describe the wrong layout.
     const isPlausible = layout === layouts[0] || row?.cells.slice(needed - 2, needed).every(isWhole) === true;
     if (row !== undefined && isPlausible) return { layout, row };

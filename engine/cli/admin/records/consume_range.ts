@@ -50,9 +50,8 @@ export function wantedRange(flags: Flags): WantedRange {
   const stopText = given.findLast((text) => text.startsWith("e@"));
   const stop = stopText === undefined ? null : typedTime(`--offset ${stopText}`, stopText.slice(2));
   const isFromBeginning = flags.switch("from-beginning");
-  const start: Start = startText === undefined
-    ? { kind: isFromBeginning || stop !== null ? "earliest" : "latest" }
-    : startOf(startText);
+  const start: Start =
+    startText === undefined ? { kind: isFromBeginning || stop !== null ? "earliest" : "latest" } : startOf(startText);
   const namesPosition = stop !== null || (startText !== undefined && start.kind !== "stored");
   if (flags.has("group") && (flags.has("partition") || namesPosition)) {
     const advice = start.kind === "earliest" ? "; --from-beginning starts a new group at the beginning" : "";

@@ -10,7 +10,10 @@ import { JsonFile, isWhole } from "../../shell/json_file.ts";
 
 const TIMEOUT_MS = 30_000;
 /** The election type codes of the Kafka protocol. */
-const ELECTION_TYPES: ReadonlyMap<string, number> = new Map([["preferred", 0], ["unclean", 1]]);
+const ELECTION_TYPES: ReadonlyMap<string, number> = new Map([
+  ["preferred", 0],
+  ["unclean", 1],
+]);
 const FILE_EXAMPLE = '{"partitions": [{"topic": "events", "partition": 0}]}';
 
 /** `millrace elect-leaders`: the flags of kafka-leader-election. */
@@ -91,9 +94,8 @@ async function elect(
     { request: electLeadersRequest, response: electLeadersResponse },
     {
       electionType: election.code,
-      topicPartitions: wanted === null
-        ? null
-        : [...wanted].map(([topic, partitions]) => ({ topic, partitions: [...partitions] })),
+      topicPartitions:
+        wanted === null ? null : [...wanted].map(([topic, partitions]) => ({ topic, partitions: [...partitions] })),
       timeoutMs: TIMEOUT_MS,
     },
   );
@@ -112,8 +114,7 @@ async function elect(
     return failed.length === 0 ? 0 : 1;
   }
   const kind = election.type.toUpperCase();
-  const names = (some: typeof results) =>
-    some.map(({ partition, topic }) => `${topic}-${partition}`).join(", ");
+  const names = (some: typeof results) => some.map(({ partition, topic }) => `${topic}-${partition}`).join(", ");
   const elected = results.filter((result) => result.elected);
   const settled = results.filter((result) => !result.elected && result.error === null);
   if (elected.length > 0) {
@@ -124,9 +125,7 @@ async function elect(
   }
   if (results.length === 0) terminal.out("No partition needs this election.\n");
   for (const result of failed) {
-    terminal.out(
-      `Error completing leader election (${kind}) for partition: ${names([result])}: ${result.error}\n`,
-    );
+    terminal.out(`Error completing leader election (${kind}) for partition: ${names([result])}: ${result.error}\n`);
   }
   return failed.length === 0 ? 0 : 1;
 }

@@ -22,8 +22,11 @@ export async function eligibleLeaders(
   if (topics.length === 0 || cluster.versionOf(describeTopicPartitionsRequest) < 0) return found;
   let cursor: Cursor = null;
   do {
-    const response: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> =
-      await page(cluster, topics, cursor);
+    const response: { readonly nextCursor: Cursor } & Awaited<ReturnType<typeof page>> = await page(
+      cluster,
+      topics,
+      cursor,
+    );
     for (const { name, partitions } of response.topics) {
       for (const { eligibleLeaderReplicas, lastKnownElr, partitionIndex } of partitions) {
         const partition = nameOf({ topic: name!, partition: partitionIndex });

@@ -7,13 +7,7 @@ import { missingPartitionsText } from "../topics/missing_partitions.ts";
 import { findBrokers, withDirectories } from "./reassign_generate.ts";
 import { clearThrottles } from "./reassign_verify.ts";
 import type { Assignment } from "./reassignment_file.ts";
-import {
-  CURRENT_HEADING,
-  ROLLBACK_NOTE,
-  nameOf,
-  readReassignment,
-  reassignmentText,
-} from "./reassignment_file.ts";
+import { CURRENT_HEADING, ROLLBACK_NOTE, nameOf, readReassignment, reassignmentText } from "./reassignment_file.ts";
 import type { Reassignment } from "./reassignments.ts";
 import { currentReassignments, reassign, replicasOf } from "./reassignments.ts";
 import { moveToDirectories, wantedDirectories } from "./replica_directories.ts";
@@ -22,11 +16,7 @@ import { throttleDirectories, throttleMoves } from "./replication_throttles.ts";
 
 export const DIRECTORY_TIMEOUT_MS = 10_000;
 
-export async function executeReassignment(
-  cluster: Cluster,
-  flags: Flags,
-  terminal: Terminal,
-): Promise<number> {
+export async function executeReassignment(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const wanted = readReassignment(flags.required("reassignment-json-file", "say which partitions go where"));
   const [rate, directoryRate] = [flags.number("throttle"), flags.number("replica-alter-log-dirs-throttle")];
   const timeoutMs = flags.number("timeout") ?? DIRECTORY_TIMEOUT_MS;
@@ -75,15 +65,14 @@ export async function executeReassignment(
   return 0;
 }
 
-async function replicasBefore(
-  cluster: Cluster,
-  wanted: readonly Assignment[],
-): Promise<Omit<Assignment, "logDirs">[]> {
-  const current = await replicasOf(cluster, wanted.map(({ topic }) => topic));
+async function replicasBefore(cluster: Cluster, wanted: readonly Assignment[]): Promise<Omit<Assignment, "logDirs">[]> {
+  const current = await replicasOf(
+    cluster,
+    wanted.map(({ topic }) => topic),
+  );
   const missing = await missingPartitionsText(cluster, wanted, current);
   if (missing !== null) throw new UsageError(missing);
-  return wanted.map(({ partition, topic }) =>
-    ({ topic, partition, replicas: current.get(topic)![partition]! }));
+  return wanted.map(({ partition, topic }) => ({ topic, partition, replicas: current.get(topic)![partition]! }));
 }
 
 /**

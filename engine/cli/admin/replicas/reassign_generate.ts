@@ -16,11 +16,7 @@ import {
 import { replicasOf } from "./reassignments.ts";
 import { findDirectories, replicaKey } from "./replica_directories.ts";
 
-export async function generateReassignment(
-  cluster: Cluster,
-  flags: Flags,
-  terminal: Terminal,
-): Promise<number> {
+export async function generateReassignment(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const path = flags.required("topics-to-move-json-file", "name the topics to move");
   const wanted = brokerIds("broker-list", flags.required("broker-list", "name the brokers, as 1,2,3"));
   const topics = readTopicsToMove(path);
@@ -35,7 +31,8 @@ export async function generateReassignment(
   const proposed = [...current].flatMap(([topic, partitions]) => place(topic, partitions, usable));
   if (!flags.switch("json")) {
     const before = [...current].flatMap(([topic, partitions]) =>
-      partitions.map((replicas, partition) => ({ topic, partition, replicas })));
+      partitions.map((replicas, partition) => ({ topic, partition, replicas })),
+    );
     const text = reassignmentText(await withDirectories(cluster, before, brokers));
     terminal.out(`${CURRENT_HEADING}\n${text}\n\n`);
     terminal.out(`${PROPOSED_HEADING}\n`);
@@ -44,15 +41,14 @@ export async function generateReassignment(
   return 0;
 }
 
-function usableBrokers(
-  brokers: readonly ListedBroker[],
-  wanted: readonly number[],
-  byRack: boolean,
-): ListedBroker[] {
+function usableBrokers(brokers: readonly ListedBroker[], wanted: readonly number[], byRack: boolean): ListedBroker[] {
   const usable = findBrokers(brokers, wanted);
   const withRack = usable.filter(({ rack }) => rack !== null).length;
   if (byRack && withRack > 0 && withRack < usable.length) {
-    const without = usable.filter(({ rack }) => rack === null).map(({ id }) => id).join(", ");
+    const without = usable
+      .filter(({ rack }) => rack === null)
+      .map(({ id }) => id)
+      .join(", ");
     const advice = "give it one, or --disable-rack-aware";
     throw new UsageError(`broker ${without} has no rack, others have one: ${advice}`);
   }
@@ -94,7 +90,11 @@ export async function withDirectories(
   brokers: readonly ListedBroker[],
 ): Promise<Assignment[]> {
   const replicas = partitions.flatMap((each) => each.replicas.map((broker) => ({ ...each, broker })));
-  const found = await findDirectories(cluster, replicas, brokers.map(({ id }) => id));
+  const found = await findDirectories(
+    cluster,
+    replicas,
+    brokers.map(({ id }) => id),
+  );
   return partitions.map((each) => ({
     ...each,
     logDirs: each.replicas.map((broker) => found.get(replicaKey(each, broker))?.current ?? null),

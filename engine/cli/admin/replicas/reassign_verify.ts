@@ -17,26 +17,26 @@ export async function listReassignments(cluster: Cluster, flags: Flags, terminal
   } else if (current.length === 0) {
     terminal.out("No partition reassignments found.\n");
   } else {
-    const some = (name: string, ids: readonly number[]) =>
-      ids.length === 0 ? "" : ` ${name}: ${ids.join(",")}.`;
-    const lines = current.map((each) =>
-      `${nameOf(each)}: replicas: ${each.replicas.join(",")}.` +
-        `${some("adding", each.addingReplicas)}${some("removing", each.removingReplicas)}\n`);
+    const some = (name: string, ids: readonly number[]) => (ids.length === 0 ? "" : ` ${name}: ${ids.join(",")}.`);
+    const lines = current.map(
+      (each) =>
+        `${nameOf(each)}: replicas: ${each.replicas.join(",")}.` +
+        `${some("adding", each.addingReplicas)}${some("removing", each.removingReplicas)}\n`,
+    );
     terminal.out(`Current partition reassignments:\n${lines.join("")}`);
   }
   return 0;
 }
 
-export async function verifyReassignment(
-  cluster: Cluster,
-  flags: Flags,
-  terminal: Terminal,
-): Promise<number> {
+export async function verifyReassignment(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const path = flags.required("reassignment-json-file", "name the file that was executed");
   const wanted = readReassignment(path);
   const underWay = await currentReassignments(cluster);
   const moving = new Set(underWay.map(nameOf));
-  const current = await replicasOf(cluster, wanted.map(({ topic }) => topic));
+  const current = await replicasOf(
+    cluster,
+    wanted.map(({ topic }) => topic),
+  );
   const partitions = wanted.map(({ partition, replicas, topic }) => {
     const now = current.get(topic)?.[partition] ?? [];
     const isDone = !moving.has(nameOf({ topic, partition }));
@@ -85,8 +85,10 @@ function partitionText({ isDone, partition, replicas, topic, wanted }: Partition
   if (replicas.length === 0) return `Partition ${name} does not exist.\n`;
   if (!isDone) return `Reassignment of partition ${name} is still in progress.\n`;
   if (replicas.join() === wanted.join()) return `Reassignment of partition ${name} is completed.\n`;
-  return `There is no active reassignment of partition ${name}, but replica set is ${replicas.join()} ` +
-    `rather than ${wanted.join()}.\n`;
+  return (
+    `There is no active reassignment of partition ${name}, but replica set is ${replicas.join()} ` +
+    `rather than ${wanted.join()}.\n`
+  );
 }
 
 function moveText(move: WantedDirectory & Partial<ReplicaDirectories>): string {
@@ -114,7 +116,14 @@ export async function clearThrottles(
   if (away.size > 0) {
     say(`Broker ${[...away].join(", ")} is not in service: run --verify again when it is back\n`);
   }
-  const topics = [...(await replicasOf(cluster, wanted.map(({ topic }) => topic))).keys()];
+  const topics = [
+    ...(
+      await replicasOf(
+        cluster,
+        wanted.map(({ topic }) => topic),
+      )
+    ).keys(),
+  ];
   if (topics.length === 0) return;
   say(`Clearing topic-level throttles on topic${plural(topics)} ${topics.join(",")}\n`);
   await clearTopicThrottles(cluster, topics);

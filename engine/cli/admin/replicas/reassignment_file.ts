@@ -77,8 +77,14 @@ export function readTopicsToMove(path: string): string[] {
 
 /** Formats assignments for `readReassignment` and kafka-reassign-partitions. */
 export function reassignmentText(assignments: readonly Assignment[]): string {
-  const partitions = assignments.toSorted(byName).map(({ logDirs, partition, replicas, topic }) =>
-    ({ topic, partition, replicas, log_dirs: logDirs.map((dir) => dir ?? ANY) }));
+  const partitions = assignments
+    .toSorted(byName)
+    .map(({ logDirs, partition, replicas, topic }) => ({
+      topic,
+      partition,
+      replicas,
+      log_dirs: logDirs.map((dir) => dir ?? ANY),
+    }));
   return JSON.stringify({ version: 1, partitions });
 }
 

@@ -33,8 +33,14 @@ export async function currentReassignments(cluster: Cluster): Promise<Reassignme
   refuseError(response.errorCode, "the reassignments", response.errorMessage);
   return response.topics
     .flatMap(({ name, partitions }) =>
-      partitions.map(({ addingReplicas, partitionIndex, removingReplicas, replicas }) =>
-        ({ topic: name, partition: partitionIndex, replicas, addingReplicas, removingReplicas })))
+      partitions.map(({ addingReplicas, partitionIndex, removingReplicas, replicas }) => ({
+        topic: name,
+        partition: partitionIndex,
+        replicas,
+        addingReplicas,
+        removingReplicas,
+      })),
+    )
     .sort(byName);
 }
 
@@ -59,8 +65,11 @@ export async function reassign(
   const refused = response.responses.flatMap(({ name, partitions }) =>
     partitions
       .filter(({ errorCode }) => errorCode !== ErrorCode.NONE)
-      .map(({ errorCode, errorMessage, partitionIndex }) =>
-        `${name}-${partitionIndex}: ${errorMessage || findErrorMessage(errorCode)}`));
+      .map(
+        ({ errorCode, errorMessage, partitionIndex }) =>
+          `${name}-${partitionIndex}: ${errorMessage || findErrorMessage(errorCode)}`,
+      ),
+  );
   if (refused.length > 0) throw new UsageError(`the cluster refused ${refused.join("; ")}`);
 }
 
@@ -89,11 +98,13 @@ export async function allPartitions(cluster: Pick<Cluster, "any">) {
     { request: metadataRequest, response: metadataResponse },
     { topics: null, allowAutoTopicCreation: false },
   );
-  return topics.flatMap(({ name, partitions }) => partitions.map((each) => ({
-    topic: name!,
-    partition: each.partitionIndex,
-    leader: each.leaderId,
-    replicas: each.replicaNodes,
-    isr: each.isrNodes,
-  })));
+  return topics.flatMap(({ name, partitions }) =>
+    partitions.map((each) => ({
+      topic: name!,
+      partition: each.partitionIndex,
+      leader: each.leaderId,
+      replicas: each.replicaNodes,
+      isr: each.isrNodes,
+    })),
+  );
 }

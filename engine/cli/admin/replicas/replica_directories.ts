@@ -33,7 +33,8 @@ export function wantedDirectories(assignments: readonly Assignment[]): WantedDir
     replicas.flatMap((broker, index) => {
       const path = logDirs[index] ?? null;
       return path === null ? [] : [{ topic, partition, broker, path }];
-    }));
+    }),
+  );
 }
 
 export function replicaKey(partition: PartitionName, broker: number): string {
@@ -50,8 +51,10 @@ export async function findDirectories(
   for (const [broker, partitions] of Map.groupBy(replicas, (replica) => replica.broker)) {
     if (!inService.includes(broker)) continue;
     const client = await cluster.broker(broker);
-    const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, some]) =>
-      ({ topic, partitions: some.map(({ partition }) => partition) }));
+    const topics = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, some]) => ({
+      topic,
+      partitions: some.map(({ partition }) => partition),
+    }));
     const response = await client.call(
       { request: describeLogDirsRequest, response: describeLogDirsResponse },
       { topics },
@@ -83,7 +86,7 @@ export async function moveToDirectories(
   for (let waiting = moves; ;) {
     const left: WantedDirectory[] = [];
     for (const [broker, ofBroker] of Map.groupBy(waiting, (move) => move.broker)) {
-      left.push(...await startMoves(cluster, broker, ofBroker, say));
+      left.push(...(await startMoves(cluster, broker, ofBroker, say)));
     }
     if (left.length === 0) return;
     if (clock.monotonicMs() >= deadline) {
@@ -108,16 +111,23 @@ async function startMoves(
   const client = await cluster.broker(broker);
   const dirs = [...Map.groupBy(moves, ({ path }) => path)].map(([path, there]) => ({
     path,
-    topics: [...Map.groupBy(there, ({ topic }) => topic)].map(([name, some]) =>
-      ({ name, partitions: some.map(({ partition }) => partition) })),
+    topics: [...Map.groupBy(there, ({ topic }) => topic)].map(([name, some]) => ({
+      name,
+      partitions: some.map(({ partition }) => partition),
+    })),
   }));
   const response = await client.call(
     { request: alterReplicaLogDirsRequest, response: alterReplicaLogDirsResponse },
     { dirs },
   );
-  const codes = new Map(response.results.flatMap(({ partitions, topicName }) =>
-    partitions.map(({ errorCode, partitionIndex }) =>
-      [nameOf({ topic: topicName, partition: partitionIndex }), errorCode] as const)));
+  const codes = new Map(
+    response.results.flatMap(({ partitions, topicName }) =>
+      partitions.map(
+        ({ errorCode, partitionIndex }) =>
+          [nameOf({ topic: topicName, partition: partitionIndex }), errorCode] as const,
+      ),
+    ),
+  );
   return moves.filter((move) => {
     const name = nameOf(move);
     const code = codes.get(name) ?? ErrorCode.UNKNOWN_SERVER_ERROR;
@@ -125,9 +135,7 @@ async function startMoves(
     if (code !== ErrorCode.NONE) {
       throw new UsageError(`${name} on broker ${broker} to ${move.path}: ${findErrorMessage(code)}`);
     }
-    say(
-      `Successfully started moving log directory to ${move.path} for replica ${name} with broker ${broker}\n`,
-    );
+    say(`Successfully started moving log directory to ${move.path} for replica ${name} with broker ${broker}\n`);
     return false;
   });
 }

@@ -52,11 +52,7 @@ export function throttledReplicas(moves: readonly Move[]): Changes {
 }
 
 /** Limits moves between the log directories of each broker to `rate` bytes per second. */
-export async function throttleDirectories(
-  cluster: Cluster,
-  brokers: ReadonlySet<number>,
-  rate: number,
-): Promise<void> {
+export async function throttleDirectories(cluster: Cluster, brokers: ReadonlySet<number>, rate: number): Promise<void> {
   for (const broker of brokers) await alter(cluster, "brokers", broker, { [MOVE_RATE]: String(rate) });
 }
 
@@ -79,17 +75,23 @@ async function alter(
 ): Promise<void> {
   const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
   const request = {
-    resources: [{
-      resourceType: CONFIG_RESOURCES.get(type)!,
-      resourceName: String(name),
-      configs: Object.entries(changes).map(([key, value]) =>
-        ({ name: key, configOperation: value === null ? DELETE : SET, value })),
-    }],
+    resources: [
+      {
+        resourceType: CONFIG_RESOURCES.get(type)!,
+        resourceName: String(name),
+        configs: Object.entries(changes).map(([key, value]) => ({
+          name: key,
+          configOperation: value === null ? DELETE : SET,
+          value,
+        })),
+      },
+    ],
     validateOnly: false,
   };
-  const response = typeof name === "number"
-    ? await (await cluster.broker(name)).call(call, request)
-    : await cluster.any(call, request);
+  const response =
+    typeof name === "number"
+      ? await (await cluster.broker(name)).call(call, request)
+      : await cluster.any(call, request);
   for (const { errorCode, errorMessage } of response.responses) {
     refuseError(errorCode, `the throttle of ${type.slice(0, -1)} ${name}`, errorMessage);
   }

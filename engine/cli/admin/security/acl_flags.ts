@@ -1,6 +1,4 @@
-import {
-  CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD,
-} from "../../../core/model/acl.ts";
+import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../../core/model/acl.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { Flag, Flags } from "../../shell/command.ts";
 
@@ -11,35 +9,20 @@ export const ACL_FLAGS: Record<string, Flag> = {
   topic: { kind: "list", value: "NAME", help: "a topic, or * for all; repeatable" },
   group: { kind: "list", value: "ID", help: "a group, or * for all; repeatable" },
   cluster: { kind: "switch", help: "the cluster resource: create topics, alter configs, etc." },
-  "transactional-id": {
-    kind: "list",
-    value: "ID",
-    help: "a transactional ID, or * for all; repeatable",
-  },
+  "transactional-id": { kind: "list", value: "ID", help: "a transactional ID, or * for all; repeatable" },
   "delegation-token": { kind: "list", value: "ID", help: "a delegation token, or * for all" },
-  "user-principal": {
-    kind: "list",
-    value: "TYPE:NAME",
-    help: "a user, for ACLs on that user's delegation tokens",
-  },
+  "user-principal": { kind: "list", value: "TYPE:NAME", help: "a user, for ACLs on that user's delegation tokens" },
   "resource-pattern-type": {
     kind: "text",
     value: "TYPE",
     help: "literal (default) or prefixed; to list or remove, also any or match (all that apply)",
   },
-  "allow-principal": {
-    kind: "list",
-    value: "TYPE:NAME",
-    help: "principal to allow: User:alice, or User:* for all",
-  },
+  "allow-principal": { kind: "list", value: "TYPE:NAME", help: "principal to allow: User:alice, or User:* for all" },
   "deny-principal": { kind: "list", value: "TYPE:NAME", help: "principal to deny; overrides any allow" },
   "allow-host": { kind: "list", value: "ADDRESS", help: "host to allow access from (default *)" },
   "deny-host": { kind: "list", value: "ADDRESS", help: "host to deny access from (default *)" },
   operation: { kind: "list", value: "NAME", help: "operation to allow or deny (default All); repeatable" },
-  producer: {
-    kind: "switch",
-    help: "producer permissions on --topic, and on --transactional-id if given",
-  },
+  producer: { kind: "switch", help: "producer permissions on --topic, and on --transactional-id if given" },
   consumer: { kind: "switch", help: "consumer permissions on --topic and --group" },
   idempotent: { kind: "switch", help: "with --producer: add IdempotentWrite (implied by WRITE on a topic)" },
   principal: { kind: "list", value: "TYPE:NAME", help: "with --list: only this principal's ACLs" },
@@ -72,8 +55,7 @@ export const OPERATION_NAMES: ReadonlyMap<Operation, string> = new Map(
     ]),
 );
 
-const { ALTER, ALTER_CONFIGS, CLUSTER_ACTION, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } =
-  Operation;
+const { ALTER, ALTER_CONFIGS, CLUSTER_ACTION, CREATE, DELETE, DESCRIBE, DESCRIBE_CONFIGS, READ, WRITE } = Operation;
 
 /** The operations that apply to each resource type. An ACL for any other operation would never be checked. */
 const OPERATIONS_OF: Readonly<Partial<Record<ResourceType, readonly Operation[]>>> = {
@@ -121,12 +103,8 @@ export function rulesOf(flags: Flags, isFilter: boolean): Rule[] {
       "an ACL is for a literal name or for a prefix: leave --resource-pattern-type out, or give prefixed",
     );
   }
-  const parties = [
-    ...partiesOf(flags, "allow", Permission.ALLOW),
-    ...partiesOf(flags, "deny", Permission.DENY),
-  ];
-  if (parties.length === 0)
-    throw new UsageError("say who: --allow-principal User:NAME, or --deny-principal");
+  const parties = [...partiesOf(flags, "allow", Permission.ALLOW), ...partiesOf(flags, "deny", Permission.DENY)];
+  if (parties.length === 0) throw new UsageError("say who: --allow-principal User:NAME, or --deny-principal");
   return resourceOperationsOf(flags, resources).flatMap(({ operations, resource }) =>
     parties.flatMap((party) => operations.map((operation) => ({ resource, ...party, operation }))),
   );
@@ -145,25 +123,17 @@ function resourceOperationsOf(flags: Flags, resources: readonly Resource[]): Res
     return resources.map((resource) => ({ resource, operations }));
   }
   if (flags.has("operation") || flags.has("deny-principal") || flags.has("deny-host")) {
-    throw new UsageError(
-      "--producer and --consumer say what is allowed: leave out --operation and --deny-*",
-    );
+    throw new UsageError("--producer and --consumer say what is allowed: leave out --operation and --deny-*");
   }
   const of = (type: ResourceType, operations: readonly Operation[]): ResourceOperations[] =>
     resources.filter((resource) => resource.type === type).map((resource) => ({ resource, operations }));
   if (!flags.has("topic")) throw new UsageError("--producer and --consumer need --topic");
   if (isConsumer && !flags.has("group")) throw new UsageError("--consumer needs --group");
-  const cluster: Resource = {
-    type: ResourceType.CLUSTER,
-    name: CLUSTER_NAME,
-    patternType: PatternType.LITERAL,
-  };
+  const cluster: Resource = { type: ResourceType.CLUSTER, name: CLUSTER_NAME, patternType: PatternType.LITERAL };
   return [
     ...(isProducer ? of(ResourceType.TOPIC, [WRITE, DESCRIBE, CREATE]) : []),
     ...(isProducer ? of(ResourceType.TRANSACTIONAL_ID, [WRITE, DESCRIBE]) : []),
-    ...(flags.switch("idempotent")
-      ? [{ resource: cluster, operations: [Operation.IDEMPOTENT_WRITE] }]
-      : []),
+    ...(flags.switch("idempotent") ? [{ resource: cluster, operations: [Operation.IDEMPOTENT_WRITE] }] : []),
     ...(isConsumer ? of(ResourceType.TOPIC, [READ, DESCRIBE]) : []),
     ...(isConsumer ? of(ResourceType.GROUP, [READ]) : []),
   ];
@@ -172,13 +142,10 @@ function resourceOperationsOf(flags: Flags, resources: readonly Resource[]): Res
 function partiesOf(flags: Flags, kind: "allow" | "deny", permissionType: Permission) {
   const principals = flags.list(`${kind}-principal`);
   const hosts = flags.list(`${kind}-host`);
-  if (principals.length === 0 && hosts.length > 0)
-    throw new UsageError(`--${kind}-host needs --${kind}-principal`);
+  if (principals.length === 0 && hosts.length > 0) throw new UsageError(`--${kind}-host needs --${kind}-principal`);
   for (const principal of principals) {
     if (!/^[^:]+:./.test(principal)) {
-      throw new UsageError(
-        `--${kind}-principal ${principal}: write it as Type:name, such as User:${principal}`,
-      );
+      throw new UsageError(`--${kind}-principal ${principal}: write it as Type:name, such as User:${principal}`);
     }
   }
   return principals.flatMap((principal) =>
@@ -189,8 +156,7 @@ function partiesOf(flags: Flags, kind: "allow" | "deny", permissionType: Permiss
 function patternOf(flags: Flags): PatternType {
   const text = flags.text("resource-pattern-type") ?? "literal";
   const code = Object.entries(PatternType).find(([name]) => name === text.toUpperCase())?.[1];
-  if (code === undefined)
-    throw new UsageError(`--resource-pattern-type ${text}: give literal, prefixed, any or match`);
+  if (code === undefined) throw new UsageError(`--resource-pattern-type ${text}: give literal, prefixed, any or match`);
   return code;
 }
 

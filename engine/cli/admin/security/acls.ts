@@ -31,8 +31,7 @@ Examples:
   millrace acls --remove --topic events --force`,
   async run(flags, _positionals, terminal) {
     const given = Object.keys(ACTIONS).filter((name) => flags.switch(name));
-    if (given.length !== 1)
-      throw new UsageError(`give exactly one of --${Object.keys(ACTIONS).join(", --")}`);
+    if (given.length !== 1) throw new UsageError(`give exactly one of --${Object.keys(ACTIONS).join(", --")}`);
     if (flags.has("principal") && !flags.switch("list")) {
       throw new UsageError("--principal is for --list: name the principal of an ACL with --allow-principal");
     }
@@ -47,12 +46,7 @@ type Action = (cluster: Cluster) => Promise<number>;
 const ACTIONS: Record<string, (flags: Flags, terminal: Terminal) => Action> = { list, add, remove };
 
 const ANYTHING: Resource = { type: ResourceType.ANY, name: null, patternType: PatternType.ANY };
-const ANY_RULE = {
-  principalFilter: null,
-  hostFilter: null,
-  operation: Operation.ANY,
-  permissionType: Permission.ANY,
-};
+const ANY_RULE = { principalFilter: null, hostFilter: null, operation: Operation.ANY, permissionType: Permission.ANY };
 
 function list(flags: Flags, terminal: Terminal): Action {
   const named = resourcesOf(flags);
@@ -63,9 +57,7 @@ function list(flags: Flags, terminal: Terminal): Action {
     );
     // One prefixed ACL may match several names, so the results need deduplication.
     const all = new Map(found.flat().map((acl) => [JSON.stringify(acl), acl]));
-    const acls = [...all.values()].filter(
-      ({ principal }) => principals.length === 0 || principals.includes(principal),
-    );
+    const acls = [...all.values()].filter(({ principal }) => principals.length === 0 || principals.includes(principal));
     printAcls(acls, flags, terminal);
     return 0;
   };
@@ -74,17 +66,9 @@ function list(flags: Flags, terminal: Terminal): Action {
 function add(flags: Flags, terminal: Terminal): Action {
   const acls = wantedAcls(flags, false);
   return async (cluster) => {
-    const creations = acls.map(({ patternType: resourcePatternType, ...acl }) => ({
-      ...acl,
-      resourcePatternType,
-    }));
-    const { results } = await cluster.any(
-      { request: createAclsRequest, response: createAclsResponse },
-      { creations },
-    );
-    results.forEach(({ errorCode, errorMessage }, at) =>
-      refuseError(errorCode, aclText(acls[at]!), errorMessage),
-    );
+    const creations = acls.map(({ patternType: resourcePatternType, ...acl }) => ({ ...acl, resourcePatternType }));
+    const { results } = await cluster.any({ request: createAclsRequest, response: createAclsResponse }, { creations });
+    results.forEach(({ errorCode, errorMessage }, at) => refuseError(errorCode, aclText(acls[at]!), errorMessage));
     if (flags.switch("json")) printAcls(acls, flags, terminal);
     else for (const text of groupTexts("Added ACLs", acls)) terminal.out(text);
     return 0;
@@ -162,10 +146,7 @@ function find(cluster: Cluster, resource: Resource): Promise<Acl[]> {
 }
 
 async function findBy(cluster: Cluster, filter: Filter): Promise<Acl[]> {
-  const response = await cluster.any(
-    { request: describeAclsRequest, response: describeAclsResponse },
-    filter,
-  );
+  const response = await cluster.any({ request: describeAclsRequest, response: describeAclsResponse }, filter);
   refuseError(response.errorCode, "ACLs", response.errorMessage);
   return response.resources.flatMap(({ acls, ...resource }) => acls.map((acl) => ({ ...resource, ...acl })));
 }
@@ -183,15 +164,7 @@ function sorted(acls: readonly Acl[]): Acl[] {
 const nameOf = (codes: Readonly<Record<string, number>>, code: number): string =>
   Object.entries(codes).find(([, known]) => known === code)?.[0] ?? `UNKNOWN(${code})`;
 
-function named({
-  host,
-  operation,
-  patternType,
-  permissionType,
-  principal,
-  resourceName,
-  resourceType,
-}: Acl) {
+function named({ host, operation, patternType, permissionType, principal, resourceName, resourceType }: Acl) {
   return {
     resourceType: nameOf(ResourceType, resourceType),
     resourceName,

@@ -47,17 +47,9 @@ export const delegationTokensCommand: Command = {
       value: "User:NAME",
       help: "--create: another principal allowed to renew the token",
     },
-    "max-life-time-period": {
-      kind: "number",
-      value: "MS",
-      help: "--create: maximum lifetime, including renewals",
-    },
+    "max-life-time-period": { kind: "number", value: "MS", help: "--create: maximum lifetime, including renewals" },
     "renew-time-period": { kind: "number", value: "MS", help: "--renew: new validity period, from now" },
-    "expiry-time-period": {
-      kind: "number",
-      value: "MS",
-      help: "--expire: time until expiry (default -1: now)",
-    },
+    "expiry-time-period": { kind: "number", value: "MS", help: "--expire: time until expiry (default -1: now)" },
     hmac: { kind: "text", value: "BASE64", help: "HMAC of the token" },
     json: { kind: "switch", help: "print JSON, with times in milliseconds" },
   },
@@ -112,8 +104,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
   expire(flags) {
     const request = { hmac: hmacOf(flags), expiryTimePeriodMs: period(flags, "expiry-time-period") };
-    return async (cluster) =>
-      changed("expire", granted(await cluster.any(EXPIRE, request)).expiryTimestampMs);
+    return async (cluster) => changed("expire", granted(await cluster.any(EXPIRE, request)).expiryTimestampMs);
   },
   describe(flags) {
     const owners = flags.has("owner-principal") ? principals(flags, "owner-principal") : null;
@@ -182,10 +173,17 @@ function shown(token: Token) {
 
 function table(tokens: readonly ReturnType<typeof shown>[]): string {
   const header = ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"];
-  return tableText(header, tokens.map((token) => [
-    token.tokenId, token.hmac, token.owner, token.requester, `[${token.renewers.join(", ")}]`,
-    ...[token.issueTimestamp, token.expiryTimestamp, token.maxTimestamp].map(minuteOf),
-  ]));
+  return tableText(
+    header,
+    tokens.map((token) => [
+      token.tokenId,
+      token.hmac,
+      token.owner,
+      token.requester,
+      `[${token.renewers.join(", ")}]`,
+      ...[token.issueTimestamp, token.expiryTimestamp, token.maxTimestamp].map(minuteOf),
+    ]),
+  );
 }
 
 function changed(action: string, expiryTimestamp: number): Output {

@@ -34,7 +34,8 @@ export async function alterLogins(
     throw new UsageError("a password belongs to one user: name the user with --user, and nothing else");
   }
   const { name } = user;
-  const upserted = [...set].filter(([key]) => isScram(key))
+  const upserted = [...set]
+    .filter(([key]) => isScram(key))
     .map(([mechanism, text]) => scramCredential("add-config", mechanism, text, name));
   const deleted = remove.filter(isScram).map((key) => ({ name, mechanism: SCRAM_NUMBERS.get(key)! }));
   // A request may alter each user only once.
@@ -51,11 +52,7 @@ export async function alterLogins(
 }
 
 /** Prints the SCRAM mechanisms for which each user has a credential. */
-export async function describeLogins(
-  cluster: Cluster,
-  entities: readonly Entity[],
-  terminal: Terminal,
-): Promise<void> {
+export async function describeLogins(cluster: Cluster, entities: readonly Entity[], terminal: Terminal): Promise<void> {
   const [user, more] = entities;
   if (user?.type !== "users" || user.name === null || more !== undefined) return;
   const response = await cluster.any(

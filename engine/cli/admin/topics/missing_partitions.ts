@@ -13,9 +13,12 @@ export async function missingPartitionsText(
   const missing = named.filter(({ partition, topic }) => current.get(topic)?.[partition] === undefined);
   if (missing.length === 0) return null;
   const known = (await allTopics(cluster)).map(({ name }) => name);
-  return Array.from(Map.groupBy(missing, ({ topic }) => topic), ([topic, some]) => {
-    if (current.has(topic)) return `there is no partition ${some.map(nameOf).join(", ")}`;
-    const meant = nearestName(topic, known);
-    return `there is no topic ${topic}${meant === null ? "" : ` (did you mean ${meant}?)`}`;
-  }).join("; ");
+  return Array.from(
+    Map.groupBy(missing, ({ topic }) => topic),
+    ([topic, some]) => {
+      if (current.has(topic)) return `there is no partition ${some.map(nameOf).join(", ")}`;
+      const meant = nearestName(topic, known);
+      return `there is no topic ${topic}${meant === null ? "" : ` (did you mean ${meant}?)`}`;
+    },
+  ).join("; ");
 }

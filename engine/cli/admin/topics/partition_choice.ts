@@ -22,16 +22,16 @@ export function partitionChooser(topic: TopicPlace, flags: Flags): PartitionChoo
   if (flags.switch("keep-partitions")) {
     return ({ partition = null }, line) => {
       if (partition !== null && partition < count) return partition;
-      const why = partition === null
-        ? '"partition" is missing: add it'
-        : `partition ${partition} does not exist, ${topic.name} has ${count}: add partitions`;
+      const why =
+        partition === null
+          ? '"partition" is missing: add it'
+          : `partition ${partition} does not exist, ${topic.name} has ${count}: add partitions`;
       throw new UsageError(`line ${line()}: ${why}, or leave out --keep-partitions`);
     };
   }
   // A random start keeps many short runs from all writing to partition 0.
   let without = new SystemRandom().below(count) * STICKY_RECORDS;
   // Records without a key that shared a partition share one again, and so keep their order.
-  return ({ key, partition }) => key == null
-    ? (partition ?? Math.floor(without++ / STICKY_RECORDS)) % count
-    : partitionOfKey(key, count);
+  return ({ key, partition }) =>
+    key == null ? (partition ?? Math.floor(without++ / STICKY_RECORDS)) % count : partitionOfKey(key, count);
 }

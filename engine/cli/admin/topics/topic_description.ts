@@ -62,8 +62,10 @@ const OVERRIDES = "topics-with-overrides";
 
 export const DESCRIPTION_FLAGS: Readonly<Record<string, Flag>> = {
   ...Object.fromEntries(
-    Object.entries(REPORTS).map(([name, { help }]): [string, Flag] =>
-      [name, { kind: "switch", help: `with --describe: ${help}` }]),
+    Object.entries(REPORTS).map(([name, { help }]): [string, Flag] => [
+      name,
+      { kind: "switch", help: `with --describe: ${help}` },
+    ]),
   ),
   [OVERRIDES]: { kind: "switch", help: "with --describe: only topics with config overrides" },
 };
@@ -80,7 +82,10 @@ export async function describeTopics(
     const [[report]] = reports as [[string, unknown]];
     throw new UsageError(`--${OVERRIDES} lists topics, --${report} of partitions: give one of them`);
   }
-  const configs = await configsOf(cluster, topics.map(({ name }) => name));
+  const configs = await configsOf(
+    cluster,
+    topics.map(({ name }) => name),
+  );
   const isOld = cluster.versionOf(listPartitionReassignmentsRequest) < 0;
   const reassignments = isOld ? [] : await currentReassignments(cluster);
   const underWay = new Map(reassignments.map((each) => [nameOf(each), each]));
@@ -128,8 +133,10 @@ function topicText(
   const { configs, name, partitions, topicId } = topic;
   const adding = underWay.get(nameOf({ topic: name, partition: 0 }))?.addingReplicas.length ?? 0;
   const own = Object.entries(configs).map(([key, value]) => printable(`${key}=${value}`));
-  return `Topic: ${name}\tTopicId: ${topicId}\tPartitionCount: ${partitions.length}\t` +
-    `ReplicationFactor: ${(partitions[0]?.replicaNodes.length ?? 0) - adding}\tConfigs: ${own.join(",")}\n`;
+  return (
+    `Topic: ${name}\tTopicId: ${topicId}\tPartitionCount: ${partitions.length}\t` +
+    `ReplicationFactor: ${(partitions[0]?.replicaNodes.length ?? 0) - adding}\tConfigs: ${own.join(",")}\n`
+  );
 }
 
 function partitionText(
@@ -139,14 +146,16 @@ function partitionText(
   eligible: EligibleLeaders | undefined,
 ): string {
   const { isrNodes, leaderId, partitionIndex, replicaNodes } = partition;
-  const moving = move === undefined
-    ? ""
-    : `\tAdding Replicas: ${move.addingReplicas.join()}\tRemoving Replicas: ${move.removingReplicas.join()}`;
-  const leaders = eligible === undefined
-    ? ""
-    : `\tElr: ${eligible.elr.join()}\tLastKnownElr: ${eligible.lastKnown.join()}`;
-  return `\tTopic: ${topic}\tPartition: ${partitionIndex}\tLeader: ${leaderId < 0 ? "none" : leaderId}\t` +
-    `Replicas: ${replicaNodes.join(",")}\tIsr: ${isrNodes.join(",")}${moving}${leaders}\n`;
+  const moving =
+    move === undefined
+      ? ""
+      : `\tAdding Replicas: ${move.addingReplicas.join()}\tRemoving Replicas: ${move.removingReplicas.join()}`;
+  const leaders =
+    eligible === undefined ? "" : `\tElr: ${eligible.elr.join()}\tLastKnownElr: ${eligible.lastKnown.join()}`;
+  return (
+    `\tTopic: ${topic}\tPartition: ${partitionIndex}\tLeader: ${leaderId < 0 ? "none" : leaderId}\t` +
+    `Replicas: ${replicaNodes.join(",")}\tIsr: ${isrNodes.join(",")}${moving}${leaders}\n`
+  );
 }
 
 interface TopicConfigs {
@@ -156,10 +165,7 @@ interface TopicConfigs {
 }
 
 /** Returns the configs by topic name. */
-export async function configsOf(
-  cluster: Cluster,
-  names: readonly string[],
-): Promise<Map<string, TopicConfigs>> {
+export async function configsOf(cluster: Cluster, names: readonly string[]): Promise<Map<string, TopicConfigs>> {
   const byTopic = new Map<string, TopicConfigs>();
   if (names.length === 0) return byTopic;
   const response = await cluster.any(

@@ -41,7 +41,7 @@ export class CopyRate {
   copied(replica: Replica, byteCount: number): void {
     if (byteCount === 0 || !this.#isThrottled(replica)) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + byteCount * 1_000 / this.#rate;
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + (byteCount * 1_000) / this.#rate;
   }
 
   /** How long replication must pause to meet the rate; 0 for an unthrottled replica. */

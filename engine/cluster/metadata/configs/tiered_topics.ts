@@ -16,7 +16,7 @@ export function topicsWithCopies(image: MetadataImage): TopicImage[] {
   return [...image.configResources()].flatMap(({ name, type }) => {
     if (type !== ConfigResourceType.TOPIC) return [];
     const hasCopies = isTiered(image, name) || isOn(image, name, "remote.log.delete.on.disable");
-    return hasCopies ? image.topic(name) ?? [] : [];
+    return hasCopies ? (image.topic(name) ?? []) : [];
   });
 }
 
@@ -35,8 +35,10 @@ export function changedTiering(image: MetadataImage, { base, changedConfigs }: I
 }
 
 export function tieredReason(topic: string): string {
-  return `${topic} uses tiered storage, which is off on this broker, so its replicas here are offline and ` +
-    "their files are kept: start it with --remote, or reassign them";
+  return (
+    `${topic} uses tiered storage, which is off on this broker, so its replicas here are offline and ` +
+    "their files are kept: start it with --remote, or reassign them"
+  );
 }
 
 /**

@@ -7,11 +7,7 @@ import { decodeMetadataRecord, encodeMetadataRecord } from "../records.ts";
 import type { MetadataRecord } from "../records.ts";
 
 /** One atomic batch, at offset 0 and without epoch: whoever appends it stamps both. */
-export function encodeRaftBatch(
-  records: readonly MetadataRecord[],
-  nowMs: TimestampMs,
-  crc32c: Crc32c,
-): Uint8Array {
+export function encodeRaftBatch(records: readonly MetadataRecord[], nowMs: TimestampMs, crc32c: Crc32c): Uint8Array {
   return encodeFrames(records.map(encodeMetadataRecord), nowMs, crc32c);
 }
 

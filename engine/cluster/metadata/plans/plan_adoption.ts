@@ -90,7 +90,10 @@ const OTHER_TOPIC = "it belongs to a deleted topic of the same name";
 function idOf({ image, newId }: AdoptionContext, folders: readonly FoundFolder[]): Uuid {
   const known = image.topic(folders[0]!.topic);
   if (known !== undefined) return known.id;
-  const ids = Map.groupBy(folders.filter(({ topicId }) => topicId !== null), ({ topicId }) => topicId!);
+  const ids = Map.groupBy(
+    folders.filter(({ topicId }) => topicId !== null),
+    ({ topicId }) => topicId!,
+  );
   const [most] = [...ids].sort(([, some], [, others]) => others.length - some.length);
   return most?.[0] ?? newId();
 }

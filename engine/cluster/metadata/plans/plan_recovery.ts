@@ -42,18 +42,13 @@ export function recoveryOf(
   const [topicId, recoveries] = [request.recoveredId!, request.recoveries ?? 0];
   const refuse = (text: string): Refusal => new Refusal(ErrorCode.INVALID_REQUEST, text);
   if (configs.get("remote.storage.enable") !== "true") throw refuse("Only a tiered topic can be recovered.");
-  if (recoveries < 1 || recoveries > RECOVERIES_MAX)
-    throw refuse(`A topic can be recovered ${RECOVERIES_MAX} times.`);
+  if (recoveries < 1 || recoveries > RECOVERIES_MAX) throw refuse(`A topic can be recovered ${RECOVERIES_MAX} times.`);
   if (image.topicById(topicId) !== undefined || topicId === METADATA_TOPIC_ID)
     throw refuse(`The topic ID ${topicId} is in use.`);
   // Followers take producer state from the store, and would take a new producer's batches for duplicates.
   const nextProducerId = recoveries * PRODUCER_IDS_PER_RECOVERY;
   const { epoch: brokerEpoch, id: brokerId } = image.brokers.values().next().value!;
-  const skip: MetadataRecord = {
-    kind: "producerIds",
-    version: 0,
-    value: { brokerId, brokerEpoch, nextProducerId },
-  };
+  const skip: MetadataRecord = { kind: "producerIds", version: 0, value: { brokerId, brokerEpoch, nextProducerId } };
   const state = { leaderEpoch: (recoveries * RECOVERY_EPOCHS) as LeaderEpoch };
   return { topicId, state, records: nextProducerId > image.nextProducerId ? [skip] : [] };
 }

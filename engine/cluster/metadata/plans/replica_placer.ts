@@ -62,11 +62,14 @@ export class ReplicaPlacer {
 
   constructor(brokers: readonly UsableBroker[], below: Below) {
     const byRack = new Map<string | null, UsableBroker[]>();
-    for (const broker of brokers) byRack.set(broker.rack, [...byRack.get(broker.rack) ?? [], broker]);
+    for (const broker of brokers) byRack.set(broker.rack, [...(byRack.get(broker.rack) ?? []), broker]);
     const names = [...byRack.keys()].sort((one, other) => ((one ?? "") < (other ?? "") ? -1 : 1));
     this.#racks = names.map((name) => {
       const ids = (isFenced: boolean) =>
-        byRack.get(name)!.filter((broker) => broker.isFenced === isFenced).map(({ id }) => id);
+        byRack
+          .get(name)!
+          .filter((broker) => broker.isFenced === isFenced)
+          .map(({ id }) => id);
       return { inService: new Ring(ids(false), below), fenced: new Ring(ids(true), below) };
     });
     this.#below = below;

@@ -16,19 +16,22 @@ export function planFactor(
   const load = new Map(brokers.map(({ id }) => [id, 0]));
   const racks = new Map(brokers.map(({ id, rack }) => [id, rack ?? `broker ${id}`]));
   for (const id of partitions.flatMap(({ replicas }) => replicas)) load.set(id, (load.get(id) ?? 0) + 1);
-  return partitions.filter((each) => chosen(each) && each.replicas.length !== factor).map((partition) => {
-    const replicas = kept(partition, factor);
-    while (replicas.length < factor) {
-      const taken = new Set(replicas.map((id) => racks.get(id)));
-      const rank = (id: number) => (taken.has(racks.get(id)) ? 1 : 0);
-      const [next] = brokers.map(({ id }) => id)
-        .filter((id) => !replicas.includes(id))
-        .sort((one, other) => rank(one) - rank(other) || load.get(one)! - load.get(other)! || one - other);
-      replicas.push(next!);
-      load.set(next!, load.get(next!)! + 1);
-    }
-    return { topic: partition.topic, partition: partition.partition, replicas };
-  });
+  return partitions
+    .filter((each) => chosen(each) && each.replicas.length !== factor)
+    .map((partition) => {
+      const replicas = kept(partition, factor);
+      while (replicas.length < factor) {
+        const taken = new Set(replicas.map((id) => racks.get(id)));
+        const rank = (id: number) => (taken.has(racks.get(id)) ? 1 : 0);
+        const [next] = brokers
+          .map(({ id }) => id)
+          .filter((id) => !replicas.includes(id))
+          .sort((one, other) => rank(one) - rank(other) || load.get(one)! - load.get(other)! || one - other);
+        replicas.push(next!);
+        load.set(next!, load.get(next!)! + 1);
+      }
+      return { topic: partition.topic, partition: partition.partition, replicas };
+    });
 }
 
 /** Keeps the preferred leader, then in-sync replicas before lagging ones. */

@@ -16,11 +16,7 @@ export interface PlacedKey {
  *
  *   hash % count = partition, so the count divides every hash - partition, and their common divisor
  */
-export function partitionCountOf(
-  placed: Iterable<PlacedKey>,
-  highest: number,
-  configured: number,
-): number {
+export function partitionCountOf(placed: Iterable<PlacedKey>, highest: number, configured: number): number {
   let common = 0;
   for (const { key, partition } of placed) {
     common = greatestCommonDivisor(partitionOfKey(key, HASHES) - partition, common);

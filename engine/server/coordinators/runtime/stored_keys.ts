@@ -11,10 +11,7 @@ import { RecordsError } from "../../../core/model/records.ts";
 const READ_BYTES = 1024 * 1024;
 
 /** Samples the record keys of one partition from its start, until `bytesMax` is read or the data is unreadable. */
-export function* storedKeys(
-  options: ReadOnlyLogOptions,
-  bytesMax: number,
-): Generator<Uint8Array, void, undefined> {
+export function* storedKeys(options: ReadOnlyLogOptions, bytesMax: number): Generator<Uint8Array, void, undefined> {
   let log: ReadOnlyLog | null = null;
   try {
     log = new ReadOnlyLog(options);

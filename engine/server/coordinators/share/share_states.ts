@@ -159,7 +159,7 @@ export class ShareStates implements Persister {
     send: (broker: number | null) => Promise<Response | Refusal>,
   ): Promise<Response | Refusal> {
     const endMs = this.#clock.monotonicMs() + (this.#store.peers === null ? 0 : RETRY_TIMEOUT_MS);
-    for (let pauseMs = PAUSE_MS_MIN;; pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)) {
+    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = nextBackoffMs(pauseMs, PAUSE_MS_MIN, PAUSE_MS_MAX)) {
       const response = await send(this.#remoteCoordinator(key));
       const isRetriable = isRefusal(response) && RETRIABLE_ERRORS.has(response.errorCode);
       if (!isRetriable || this.#lifetime.isStopped || this.#clock.monotonicMs() + pauseMs > endMs) return response;
@@ -187,9 +187,11 @@ interface Result {
 }
 
 /** Returns the response's only partition result. Throws KafkaError if it is missing or has an error code. */
-function checked<One extends Result>(
-  { results }: { readonly results: readonly { readonly partitions: readonly One[] }[] },
-): One {
+function checked<One extends Result>({
+  results,
+}: {
+  readonly results: readonly { readonly partitions: readonly One[] }[];
+}): One {
   const one = results[0]?.partitions[0];
   if (one === undefined) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, "an empty response");
   if (one.errorCode === ErrorCode.NONE) return one;

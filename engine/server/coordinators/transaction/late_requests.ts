@@ -36,7 +36,7 @@ export class LateRequests {
     return store.onImage((image, delta) => {
       for (const { before, index, now, topic } of changedPartitions(image, delta)) {
         if (now.leader !== store.nodeId || before.leader === now.leader) continue;
-        const nowMs = this.#ledSince = clock.monotonicMs();
+        const nowMs = (this.#ledSince = clock.monotonicMs());
         if (topic === TRANSACTION_STATE_TOPIC.name) this.#coordinatedSince.set(index, nowMs);
         if (topic === OFFSETS_TOPIC.name) this.#groupsCoordinatedSince.set(index, nowMs);
       }

@@ -70,8 +70,11 @@ function takeUnconfirmed(partition: Partition, end: TransactionEnd): Promise<Mar
   const known = markers?.get(end.producerId);
   if (known === undefined) return null;
   markers!.delete(end.producerId);
-  const isRetry = known.leaderEpoch === partition.leaderEpoch && known.end.committed === end.committed &&
-    known.end.producerEpoch === end.producerEpoch && known.end.coordinatorEpoch === end.coordinatorEpoch &&
+  const isRetry =
+    known.leaderEpoch === partition.leaderEpoch &&
+    known.end.committed === end.committed &&
+    known.end.producerEpoch === end.producerEpoch &&
+    known.end.coordinatorEpoch === end.coordinatorEpoch &&
     !partition.log.producers.hasOpenTransaction(end.producerId, end.producerEpoch);
   return isRetry ? known.outcome : null;
 }

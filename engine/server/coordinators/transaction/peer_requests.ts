@@ -6,9 +6,7 @@ import {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
 } from "../../../core/wire/api/24_add_partitions_to_txn.ts";
-import {
-  writeTxnMarkersRequest, writeTxnMarkersResponse,
-} from "../../../core/wire/api/27_write_txn_markers.ts";
+import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../core/wire/api/27_write_txn_markers.ts";
 import type { TopicPartition } from "./transaction.ts";
 import type { ProducerIdAndEpoch } from "./transitions.ts";
 
@@ -56,11 +54,15 @@ export async function writeMarkersAt(
   end: TransactionEnd,
   partitions: readonly TopicPartition[],
 ): Promise<readonly ErrorCode[]> {
-  const topics = byTopic(partitions)
-    .map(({ name, partitions: partitionIndexes }) => ({ name, partitionIndexes }));
+  const topics = byTopic(partitions).map(({ name, partitions: partitionIndexes }) => ({ name, partitionIndexes }));
   const { committed, coordinatorEpoch, producerEpoch, producerId, transactionVersion } = end;
   const marker = {
-    producerId, producerEpoch, coordinatorEpoch, transactionVersion, transactionResult: committed, topics,
+    producerId,
+    producerEpoch,
+    coordinatorEpoch,
+    transactionVersion,
+    transactionResult: committed,
+    topics,
   };
   try {
     const response = await peers.call(brokerId, WRITE_MARKERS, { markers: [marker] }, "markers");

@@ -5,19 +5,13 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { describeAclsRequest, describeAclsResponse } from "../../../core/wire/api/29_describe_acls.ts";
 import type { createAclsRequest, createAclsResponse } from "../../../core/wire/api/30_create_acls.ts";
 import type { deleteAclsRequest, deleteAclsResponse } from "../../../core/wire/api/31_delete_acls.ts";
-import type {
-  describeConfigsRequest,
-  describeConfigsResponse,
-} from "../../../core/wire/api/32_describe_configs.ts";
+import type { describeConfigsRequest, describeConfigsResponse } from "../../../core/wire/api/32_describe_configs.ts";
 import type { alterConfigsRequest, alterConfigsResponse } from "../../../core/wire/api/33_alter_configs.ts";
 import type {
   alterReplicaLogDirsRequest,
   alterReplicaLogDirsResponse,
 } from "../../../core/wire/api/34_alter_replica_log_dirs.ts";
-import type {
-  describeLogDirsRequest,
-  describeLogDirsResponse,
-} from "../../../core/wire/api/35_describe_log_dirs.ts";
+import type { describeLogDirsRequest, describeLogDirsResponse } from "../../../core/wire/api/35_describe_log_dirs.ts";
 import type { electLeadersRequest, electLeadersResponse } from "../../../core/wire/api/43_elect_leaders.ts";
 import type {
   incrementalAlterConfigsRequest,
@@ -47,29 +41,16 @@ import type {
   alterUserScramCredentialsRequest,
   alterUserScramCredentialsResponse,
 } from "../../../core/wire/api/51_alter_user_scram_credentials.ts";
-import type {
-  describeQuorumRequest, describeQuorumResponse,
-} from "../../../core/wire/api/55_describe_quorum.ts";
-import type {
-  updateFeaturesRequest, updateFeaturesResponse,
-} from "../../../core/wire/api/57_update_features.ts";
-import type {
-  describeClusterRequest,
-  describeClusterResponse,
-} from "../../../core/wire/api/60_describe_cluster.ts";
-import type {
-  unregisterBrokerRequest,
-  unregisterBrokerResponse,
-} from "../../../core/wire/api/64_unregister_broker.ts";
+import type { describeQuorumRequest, describeQuorumResponse } from "../../../core/wire/api/55_describe_quorum.ts";
+import type { updateFeaturesRequest, updateFeaturesResponse } from "../../../core/wire/api/57_update_features.ts";
+import type { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
+import type { unregisterBrokerRequest, unregisterBrokerResponse } from "../../../core/wire/api/64_unregister_broker.ts";
 import type {
   listConfigResourcesRequest,
   listConfigResourcesResponse,
 } from "../../../core/wire/api/74_list_config_resources.ts";
 import type { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
-import type {
-  removeRaftVoterRequest,
-  removeRaftVoterResponse,
-} from "../../../core/wire/api/81_remove_raft_voter.ts";
+import type { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
 import type { Need, Rights } from "../../security/authorizer.ts";
 import {
   ALTER_CLUSTER,
@@ -87,20 +68,18 @@ import { onCluster, onEach } from "./rows.ts";
 
 const { errorCode: DENIED } = CLUSTER_DENIED;
 
-const describeAcls = onCluster<typeof describeAclsRequest, typeof describeAclsResponse>(
-  DESCRIBE_CLUSTER,
-  () => ({ ...CLUSTER_DENIED, resources: [] }),
-);
+const describeAcls = onCluster<typeof describeAclsRequest, typeof describeAclsResponse>(DESCRIBE_CLUSTER, () => ({
+  ...CLUSTER_DENIED,
+  resources: [],
+}));
 
-const createAcls = onCluster<typeof createAclsRequest, typeof createAclsResponse>(
-  ALTER_CLUSTER,
-  (request) => ({ results: request.creations.map(() => CLUSTER_DENIED) }),
-);
+const createAcls = onCluster<typeof createAclsRequest, typeof createAclsResponse>(ALTER_CLUSTER, (request) => ({
+  results: request.creations.map(() => CLUSTER_DENIED),
+}));
 
-const deleteAcls = onCluster<typeof deleteAclsRequest, typeof deleteAclsResponse>(
-  ALTER_CLUSTER,
-  (request) => ({ filterResults: request.filters.map(() => ({ ...CLUSTER_DENIED, matchingAcls: [] })) }),
-);
+const deleteAcls = onCluster<typeof deleteAclsRequest, typeof deleteAclsResponse>(ALTER_CLUSTER, (request) => ({
+  filterResults: request.filters.map(() => ({ ...CLUSTER_DENIED, matchingAcls: [] })),
+}));
 
 interface ConfigNeeds {
   readonly topic: Need;
@@ -139,13 +118,11 @@ function refusalOf({ resourceName, resourceType }: ConfigResource) {
   return { ...resource, ...(resourceType === ConfigResourceType.GROUP ? GROUP_DENIED : CLUSTER_DENIED) };
 }
 
-const describeConfigs = onEach<
-  typeof describeConfigsRequest,
-  typeof describeConfigsResponse
->()("resources", "results", {
-  isAllowed: mayUse(DESCRIBE_CONFIGS),
-  refuse: (resource) => ({ ...refusalOf(resource), configs: [] }),
-});
+const describeConfigs = onEach<typeof describeConfigsRequest, typeof describeConfigsResponse>()(
+  "resources",
+  "results",
+  { isAllowed: mayUse(DESCRIBE_CONFIGS), refuse: (resource) => ({ ...refusalOf(resource), configs: [] }) },
+);
 
 const alterConfigs = onEach<
   typeof alterConfigsRequest | typeof incrementalAlterConfigsRequest,
@@ -170,17 +147,15 @@ const describeLogDirs = onCluster<typeof describeLogDirsRequest, typeof describe
   () => ({ errorCode: DENIED, results: [] }),
 );
 
-const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersResponse>(
-  (request, { call, go, rights }) => {
-    if (rights.allow(ALTER_CLUSTER)) return go(request);
-    const replicaElectionResults = (request.topicPartitions ?? []).map(({ partitions, topic }) => ({
-      topic,
-      partitionResult: partitions.map((partitionId) => ({ partitionId, ...CLUSTER_DENIED })),
-    }));
-    // Version 0 has only per-partition error codes.
-    return call.version === 0 ? { replicaElectionResults } : { errorCode: DENIED, replicaElectionResults };
-  },
-);
+const electLeaders = guard<typeof electLeadersRequest, typeof electLeadersResponse>((request, { call, go, rights }) => {
+  if (rights.allow(ALTER_CLUSTER)) return go(request);
+  const replicaElectionResults = (request.topicPartitions ?? []).map(({ partitions, topic }) => ({
+    topic,
+    partitionResult: partitions.map((partitionId) => ({ partitionId, ...CLUSTER_DENIED })),
+  }));
+  // Version 0 has only per-partition error codes.
+  return call.version === 0 ? { replicaElectionResults } : { errorCode: DENIED, replicaElectionResults };
+});
 
 const alterPartitionReassignments = onCluster<
   typeof alterPartitionReassignmentsRequest,
@@ -198,10 +173,10 @@ const listPartitionReassignments = onCluster<
   typeof listPartitionReassignmentsResponse
 >(DESCRIBE_CLUSTER, () => ({ ...CLUSTER_DENIED, topics: [] }));
 
-const describeClientQuotas = onCluster<
-  typeof describeClientQuotasRequest,
-  typeof describeClientQuotasResponse
->(DESCRIBE_CLUSTER_CONFIGS, () => ({ ...CLUSTER_DENIED, entries: null }));
+const describeClientQuotas = onCluster<typeof describeClientQuotasRequest, typeof describeClientQuotasResponse>(
+  DESCRIBE_CLUSTER_CONFIGS,
+  () => ({ ...CLUSTER_DENIED, entries: null }),
+);
 
 const alterClientQuotas = onCluster<typeof alterClientQuotasRequest, typeof alterClientQuotasResponse>(
   ALTER_CLUSTER_CONFIGS,
@@ -213,11 +188,7 @@ const describeUserScramCredentials = onCluster<
   typeof describeUserScramCredentialsResponse
 >(DESCRIBE_CLUSTER, (request) => ({
   ...CLUSTER_DENIED,
-  results: (request.users ?? []).map(({ name: user }) => ({
-    user,
-    ...CLUSTER_DENIED,
-    credentialInfos: [],
-  })),
+  results: (request.users ?? []).map(({ name: user }) => ({ user, ...CLUSTER_DENIED, credentialInfos: [] })),
 }));
 
 const alterUserScramCredentials = guard<
@@ -229,15 +200,16 @@ const alterUserScramCredentials = guard<
   return { results: [...users].map((user) => ({ user, ...CLUSTER_DENIED })) };
 });
 
-const describeQuorum = onCluster<typeof describeQuorumRequest, typeof describeQuorumResponse>(
-  DESCRIBE_CLUSTER,
-  () => ({ ...CLUSTER_DENIED, topics: [], nodes: [] }),
-);
+const describeQuorum = onCluster<typeof describeQuorumRequest, typeof describeQuorumResponse>(DESCRIBE_CLUSTER, () => ({
+  ...CLUSTER_DENIED,
+  topics: [],
+  nodes: [],
+}));
 
-const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeaturesResponse>(
-  ALTER_CLUSTER,
-  () => ({ ...CLUSTER_DENIED, results: [] }),
-);
+const updateFeatures = onCluster<typeof updateFeaturesRequest, typeof updateFeaturesResponse>(ALTER_CLUSTER, () => ({
+  ...CLUSTER_DENIED,
+  results: [],
+}));
 
 /** Any client may list the brokers. Seeing its authorized operations requires DESCRIBE on the cluster. */
 const describeCluster = guard<typeof describeClusterRequest, typeof describeClusterResponse>(

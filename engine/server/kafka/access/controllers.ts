@@ -1,8 +1,6 @@
 /** Authorization on the controller listener, where nearly all controller-only APIs are restricted to nodes. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import type {
-  describeClusterRequest, describeClusterResponse,
-} from "../../../core/wire/api/60_describe_cluster.ts";
+import type { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
 import { ACT_IN_CLUSTER, ALTER_CLUSTER } from "../../security/needs.ts";
 import { CLUSTER_DENIED, guard } from "./guard.ts";
 import type { Guard } from "./guard.ts";

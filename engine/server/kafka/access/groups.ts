@@ -4,17 +4,12 @@ import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { offsetCommitRequest, offsetCommitResponse } from "../../../core/wire/api/08_offset_commit.ts";
 import type { offsetFetchRequest, offsetFetchResponse } from "../../../core/wire/api/09_offset_fetch.ts";
-import type {
-  findCoordinatorRequest,
-  findCoordinatorResponse,
-} from "../../../core/wire/api/10_find_coordinator.ts";
+import type { findCoordinatorRequest, findCoordinatorResponse } from "../../../core/wire/api/10_find_coordinator.ts";
 import type { joinGroupRequest, joinGroupResponse } from "../../../core/wire/api/11_join_group.ts";
 import type { heartbeatRequest, heartbeatResponse } from "../../../core/wire/api/12_heartbeat.ts";
 import type { leaveGroupRequest, leaveGroupResponse } from "../../../core/wire/api/13_leave_group.ts";
 import type { syncGroupRequest, syncGroupResponse } from "../../../core/wire/api/14_sync_group.ts";
-import type {
-  describeGroupsRequest, describeGroupsResponse,
-} from "../../../core/wire/api/15_describe_groups.ts";
+import type { describeGroupsRequest, describeGroupsResponse } from "../../../core/wire/api/15_describe_groups.ts";
 import type { listGroupsRequest, listGroupsResponse } from "../../../core/wire/api/16_list_groups.ts";
 import type { deleteGroupsRequest, deleteGroupsResponse } from "../../../core/wire/api/42_delete_groups.ts";
 import type { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/api/47_offset_delete.ts";
@@ -59,15 +54,10 @@ const offsetCommit = guard<typeof offsetCommitRequest, typeof offsetCommitRespon
       });
     if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
     const { services } = call;
-    const topics = await eachAllowed(
-      services,
-      request.topics,
-      mayUse(rights, READ_TOPIC, services.store.image),
-      {
-        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-        refuse: refuse(NO_TOPIC),
-      },
-    );
+    const topics = await eachAllowed(services, request.topics, mayUse(rights, READ_TOPIC, services.store.image), {
+      go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
+      refuse: refuse(NO_TOPIC),
+    });
     return { topics };
   },
 );
@@ -146,14 +136,15 @@ async function fetchOffsets(
     };
     return { ...response, topics: await filterInTurns(services, response.topics, isVisible) };
   }
-  const { allowed, refused } = await splitByPermission(services, requested.topics, mayUse(rights, DESCRIBE_TOPIC, image));
+  const { allowed, refused } = await splitByPermission(
+    services,
+    requested.topics,
+    mayUse(rights, DESCRIBE_TOPIC, image),
+  );
   // The handler runs even if no topic is left, because there may be a group-level error.
   const response = await go({ ...requested, topics: allowed });
   if (response.errorCode !== undefined && response.errorCode !== ErrorCode.NONE) return response;
-  return {
-    ...response,
-    topics: [...response.topics, ...refused.map((topic) => withoutOffsets(topic, NO_TOPIC))],
-  };
+  return { ...response, topics: [...response.topics, ...refused.map((topic) => withoutOffsets(topic, NO_TOPIC))] };
 }
 
 function withoutOffsets({ name, partitionIndexes, topicId }: RequestedTopic, errorCode: ErrorCode) {
@@ -213,35 +204,32 @@ const leaveGroup = guard<typeof leaveGroupRequest, typeof leaveGroupResponse>((r
 
 const PROTOCOL_SINCE = 5;
 
-const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>(
-  (request, { call, go, rights }) => {
-    const isIncomplete =
-      call.version >= PROTOCOL_SINCE && (request.protocolType === null || request.protocolName === null);
-    if (isIncomplete) return { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL, assignment: NO_BYTES };
-    return rights.allow(READ_GROUP, request.groupId)
-      ? go(request)
-      : { errorCode: NO_GROUP, assignment: NO_BYTES };
-  },
-);
+const syncGroup = guard<typeof syncGroupRequest, typeof syncGroupResponse>((request, { call, go, rights }) => {
+  const isIncomplete =
+    call.version >= PROTOCOL_SINCE && (request.protocolType === null || request.protocolName === null);
+  if (isIncomplete) return { errorCode: ErrorCode.INCONSISTENT_GROUP_PROTOCOL, assignment: NO_BYTES };
+  return rights.allow(READ_GROUP, request.groupId) ? go(request) : { errorCode: NO_GROUP, assignment: NO_BYTES };
+});
 
-const describeGroups = onEach<
-  typeof describeGroupsRequest,
-  typeof describeGroupsResponse
->()("groups", "groups", {
+const describeGroups = onEach<typeof describeGroupsRequest, typeof describeGroupsResponse>()("groups", "groups", {
   isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
-  refuse: (groupId) =>
-    ({ errorCode: NO_GROUP, groupId, groupState: "", protocolType: "", protocolData: "", members: [] }),
+  refuse: (groupId) => ({
+    errorCode: NO_GROUP,
+    groupId,
+    groupState: "",
+    protocolType: "",
+    protocolData: "",
+    members: [],
+  }),
   narrow: withGroupOperations,
 });
 
-const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(
-  async (request, { call, go, rights }) => {
-    const response = await go(request);
-    if (rights.has(DESCRIBE_CLUSTER)) return response;
-    const isVisible = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
-    return { ...response, groups: await filterInTurns(call.services, response.groups, isVisible) };
-  },
-);
+const listGroups = guard<typeof listGroupsRequest, typeof listGroupsResponse>(async (request, { call, go, rights }) => {
+  const response = await go(request);
+  if (rights.has(DESCRIBE_CLUSTER)) return response;
+  const isVisible = ({ groupId }: { readonly groupId: string }) => rights.has(DESCRIBE_GROUP, groupId);
+  return { ...response, groups: await filterInTurns(call.services, response.groups, isVisible) };
+});
 
 const deleteGroups = guard<typeof deleteGroupsRequest, typeof deleteGroupsResponse>(
   async (request, { call, go, rights }) => {

@@ -74,10 +74,7 @@ export async function eachAllowed<Item, Answer>(
   {
     go,
     refuse,
-  }: {
-    readonly go: (allowed: Item[]) => Promise<readonly Answer[]>;
-    readonly refuse: (item: Item) => Answer;
-  },
+  }: { readonly go: (allowed: Item[]) => Promise<readonly Answer[]>; readonly refuse: (item: Item) => Answer },
 ): Promise<Answer[]> {
   const { allowed, refused } = await splitByPermission(services, items, isAllowed);
   // Many APIs treat an empty list as "all", so the handler is skipped if every item was refused.

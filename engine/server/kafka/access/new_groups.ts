@@ -18,10 +18,7 @@ import type {
   shareGroupDescribeRequest,
   shareGroupDescribeResponse,
 } from "../../../core/wire/api/77_share_group_describe.ts";
-import type {
-  shareAcknowledgeRequest,
-  shareAcknowledgeResponse,
-} from "../../../core/wire/api/79_share_acknowledge.ts";
+import type { shareAcknowledgeRequest, shareAcknowledgeResponse } from "../../../core/wire/api/79_share_acknowledge.ts";
 import type {
   initializeShareGroupStateRequest,
   initializeShareGroupStateResponse,
@@ -72,14 +69,7 @@ import {
   READ_GROUP,
   READ_TOPIC,
 } from "../../security/needs.ts";
-import {
-  CLUSTER_DENIED,
-  GROUP_DENIED,
-  TOPIC_DENIED,
-  guard,
-  splitByPermission,
-  eachAllowed,
-} from "./guard.ts";
+import { CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, guard, splitByPermission, eachAllowed } from "./guard.ts";
 import { withGroupOperations } from "./operations.ts";
 import type { DescribedGroup } from "./operations.ts";
 import { onCluster, onEach } from "./rows.ts";
@@ -117,33 +107,31 @@ function topicsOf(
   return [...new Set(names)];
 }
 
-const streamsGroupHeartbeat = guard<
-  typeof streamsGroupHeartbeatRequest,
-  typeof streamsGroupHeartbeatResponse
->((request, { go, rights }) => {
-  const nothing = {
-    memberId: "",
-    memberEpoch: 0,
-    heartbeatIntervalMs: 0,
-    acceptableRecoveryLag: 0,
-    taskOffsetIntervalMs: 0,
-    status: null,
-    endpointInformationEpoch: 0,
-  };
-  if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
-  const topics = topicsOf(request.topology);
-  // The handler rejects invalid and internal topic names.
-  const isBad = topics.some((topic) => isInternalTopic(topic) || topicNameInvalidReason(topic) !== null);
-  return isBad || mayDescribe(rights, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
-});
+const streamsGroupHeartbeat = guard<typeof streamsGroupHeartbeatRequest, typeof streamsGroupHeartbeatResponse>(
+  (request, { go, rights }) => {
+    const nothing = {
+      memberId: "",
+      memberEpoch: 0,
+      heartbeatIntervalMs: 0,
+      acceptableRecoveryLag: 0,
+      taskOffsetIntervalMs: 0,
+      status: null,
+      endpointInformationEpoch: 0,
+    };
+    if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, ...nothing };
+    const topics = topicsOf(request.topology);
+    // The handler rejects invalid and internal topic names.
+    const isBad = topics.some((topic) => isInternalTopic(topic) || topicNameInvalidReason(topic) !== null);
+    return isBad || mayDescribe(rights, topics) ? go(request) : { ...TOPIC_DENIED, ...nothing };
+  },
+);
 
 const HIDDEN = {
   errorCode: TOPIC_DENIED.errorCode,
   errorMessage: "The group uses topics that the client is not authorized to describe.",
 } as const;
 
-const NO_DESCRIPTION =
-  { ...GROUP_DENIED, groupId: "", groupState: "", groupEpoch: 0, assignmentEpoch: 0, members: [] };
+const NO_DESCRIPTION = { ...GROUP_DENIED, groupId: "", groupState: "", groupEpoch: 0, assignmentEpoch: 0, members: [] };
 
 type GroupOf<Response> = AnswerOf<Response> extends { groups: readonly (infer Group)[] } ? Group : never;
 
@@ -155,9 +143,10 @@ function describing<Group extends DescribedGroup>(
   return {
     isAllowed: (groupId, rights) => rights.allow(DESCRIBE_GROUP, groupId),
     refuse: (groupId) => ({ ...denied, groupId }),
-    narrow: (group, rights) => mayDescribe(rights, [...new Set(topicsIn(group))])
-      ? withGroupOperations(group, rights)
-      : { ...denied, ...HIDDEN, groupId: group.groupId },
+    narrow: (group, rights) =>
+      mayDescribe(rights, [...new Set(topicsIn(group))])
+        ? withGroupOperations(group, rights)
+        : { ...denied, ...HIDDEN, groupId: group.groupId },
   };
 }
 
@@ -165,29 +154,29 @@ function assigned(assignment: { readonly topicPartitions: readonly { topicName: 
   return assignment.topicPartitions.map(({ topicName }) => topicName);
 }
 
-const consumerGroupDescribe = onEach<
-  typeof consumerGroupDescribeRequest,
-  typeof consumerGroupDescribeResponse
->()("groupIds", "groups", describing<GroupOf<typeof consumerGroupDescribeResponse>>(
-  { ...NO_DESCRIPTION, assignorName: "" },
-  ({ members }) => members.flatMap((one) => [one.assignment, one.targetAssignment].flatMap(assigned)),
-));
+const consumerGroupDescribe = onEach<typeof consumerGroupDescribeRequest, typeof consumerGroupDescribeResponse>()(
+  "groupIds",
+  "groups",
+  describing<GroupOf<typeof consumerGroupDescribeResponse>>({ ...NO_DESCRIPTION, assignorName: "" }, ({ members }) =>
+    members.flatMap((one) => [one.assignment, one.targetAssignment].flatMap(assigned)),
+  ),
+);
 
-const shareGroupDescribe = onEach<
-  typeof shareGroupDescribeRequest,
-  typeof shareGroupDescribeResponse
->()("groupIds", "groups", describing<GroupOf<typeof shareGroupDescribeResponse>>(
-  { ...NO_DESCRIPTION, assignorName: "" },
-  ({ members }) => members.flatMap(({ assignment }) => assigned(assignment)),
-));
+const shareGroupDescribe = onEach<typeof shareGroupDescribeRequest, typeof shareGroupDescribeResponse>()(
+  "groupIds",
+  "groups",
+  describing<GroupOf<typeof shareGroupDescribeResponse>>({ ...NO_DESCRIPTION, assignorName: "" }, ({ members }) =>
+    members.flatMap(({ assignment }) => assigned(assignment)),
+  ),
+);
 
-const streamsGroupDescribe = onEach<
-  typeof streamsGroupDescribeRequest,
-  typeof streamsGroupDescribeResponse
->()("groupIds", "groups", describing<GroupOf<typeof streamsGroupDescribeResponse>>(
-  { ...NO_DESCRIPTION, topology: null },
-  ({ topology }) => topicsOf(topology),
-));
+const streamsGroupDescribe = onEach<typeof streamsGroupDescribeRequest, typeof streamsGroupDescribeResponse>()(
+  "groupIds",
+  "groups",
+  describing<GroupOf<typeof streamsGroupDescribeResponse>>({ ...NO_DESCRIPTION, topology: null }, ({ topology }) =>
+    topicsOf(topology),
+  ),
+);
 
 /** The handler authorizes the topic of each acknowledgement. */
 const shareAcknowledge = guard<typeof shareAcknowledgeRequest, typeof shareAcknowledgeResponse>(
@@ -223,15 +212,15 @@ const readShareGroupState = onCluster<typeof readShareGroupStateRequest, typeof 
   (request) => refuseState(request, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
 );
 
-const writeShareGroupState = onCluster<
-  typeof writeShareGroupStateRequest,
-  typeof writeShareGroupStateResponse
->(ACT_IN_CLUSTER, (request) => refuseState(request, {}));
+const writeShareGroupState = onCluster<typeof writeShareGroupStateRequest, typeof writeShareGroupStateResponse>(
+  ACT_IN_CLUSTER,
+  (request) => refuseState(request, {}),
+);
 
-const deleteShareGroupState = onCluster<
-  typeof deleteShareGroupStateRequest,
-  typeof deleteShareGroupStateResponse
->(ACT_IN_CLUSTER, (request) => refuseState(request, {}));
+const deleteShareGroupState = onCluster<typeof deleteShareGroupStateRequest, typeof deleteShareGroupStateResponse>(
+  ACT_IN_CLUSTER,
+  (request) => refuseState(request, {}),
+);
 
 const readShareGroupStateSummary = onCluster<
   typeof readShareGroupStateSummaryRequest,
@@ -287,38 +276,36 @@ const describeShareGroupOffsets = guard<
   return { groups };
 });
 
-const alterShareGroupOffsets = guard<
-  typeof alterShareGroupOffsetsRequest,
-  typeof alterShareGroupOffsetsResponse
->(async (request, { call, go, rights }) => {
-  if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
-  const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
-    rights.allow(READ_TOPIC, topicName),
-  );
-  const response = await go({ ...request, topics: split.allowed });
-  if (response.errorCode !== ErrorCode.NONE) return response;
-  const { image } = call.services.store;
-  const refused = split.refused.map(({ partitions, topicName }) => ({
-    topicName,
-    topicId: image.topic(topicName)?.id ?? ZERO_UUID,
-    partitions: partitions.map(({ partitionIndex }) => ({ ...TOPIC_DENIED, partitionIndex })),
-  }));
-  return { ...response, responses: [...response.responses, ...refused] };
-});
+const alterShareGroupOffsets = guard<typeof alterShareGroupOffsetsRequest, typeof alterShareGroupOffsetsResponse>(
+  async (request, { call, go, rights }) => {
+    if (!rights.allow(READ_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
+    const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
+      rights.allow(READ_TOPIC, topicName),
+    );
+    const response = await go({ ...request, topics: split.allowed });
+    if (response.errorCode !== ErrorCode.NONE) return response;
+    const { image } = call.services.store;
+    const refused = split.refused.map(({ partitions, topicName }) => ({
+      topicName,
+      topicId: image.topic(topicName)?.id ?? ZERO_UUID,
+      partitions: partitions.map(({ partitionIndex }) => ({ ...TOPIC_DENIED, partitionIndex })),
+    }));
+    return { ...response, responses: [...response.responses, ...refused] };
+  },
+);
 
-const deleteShareGroupOffsets = guard<
-  typeof deleteShareGroupOffsetsRequest,
-  typeof deleteShareGroupOffsetsResponse
->(async (request, { call, go, rights }) => {
-  if (!rights.allow(DELETE_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
-  const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
-    rights.allow(READ_TOPIC, topicName),
-  );
-  const response = await go({ ...request, topics: split.allowed });
-  if (response.errorCode !== ErrorCode.NONE) return response;
-  const refused = split.refused.map(({ topicName }) => ({ ...TOPIC_DENIED, topicName, topicId: ZERO_UUID }));
-  return { ...response, responses: [...response.responses, ...refused] };
-});
+const deleteShareGroupOffsets = guard<typeof deleteShareGroupOffsetsRequest, typeof deleteShareGroupOffsetsResponse>(
+  async (request, { call, go, rights }) => {
+    if (!rights.allow(DELETE_GROUP, request.groupId)) return { ...GROUP_DENIED, responses: [] };
+    const split = await splitByPermission(call.services, request.topics, ({ topicName }) =>
+      rights.allow(READ_TOPIC, topicName),
+    );
+    const response = await go({ ...request, topics: split.allowed });
+    if (response.errorCode !== ErrorCode.NONE) return response;
+    const refused = split.refused.map(({ topicName }) => ({ ...TOPIC_DENIED, topicName, topicId: ZERO_UUID }));
+    return { ...response, responses: [...response.responses, ...refused] };
+  },
+);
 
 export const NEW_GROUP_ACCESS = {
   ConsumerGroupHeartbeat: subscribersHeartbeat,

@@ -10,9 +10,7 @@ export function narrowed(
   type: ResourceType,
   name: string,
 ): OperationSet {
-  return all === undefined || all === OPERATIONS_NOT_ASKED
-    ? OPERATIONS_NOT_ASKED
-    : all & rights.operations(type, name);
+  return all === undefined || all === OPERATIONS_NOT_ASKED ? OPERATIONS_NOT_ASKED : all & rights.operations(type, name);
 }
 
 export interface DescribedGroup {

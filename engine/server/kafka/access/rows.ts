@@ -10,8 +10,7 @@ export function onCluster<Request, Response>(
   need: Need,
   refuse: (request: ValueOf<Request>) => AnswerOf<Response>,
 ): Guard {
-  return guard<Request, Response>((request, { go, rights }) =>
-    rights.allow(need) ? go(request) : refuse(request));
+  return guard<Request, Response>((request, { go, rights }) => (rights.allow(need) ? go(request) : refuse(request)));
 }
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;

@@ -35,8 +35,11 @@ const describe = guard<typeof describeDelegationTokenRequest, typeof describeDel
       // Older response versions omit the requester.
       const token = storedToken(services.store.image, tokenId);
       if (token === null) return false;
-      return partiesOf(token).includes(formatPrincipal(principal)) ||
-        rights.has(DESCRIBE_TOKEN, tokenId) || rights.has(DESCRIBE_TOKENS_OF_USER, token.owner);
+      return (
+        partiesOf(token).includes(formatPrincipal(principal)) ||
+        rights.has(DESCRIBE_TOKEN, tokenId) ||
+        rights.has(DESCRIBE_TOKENS_OF_USER, token.owner)
+      );
     });
     return { ...response, tokens };
   },

@@ -8,17 +8,12 @@ import type { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire
 import type { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import type { createTopicsRequest, createTopicsResponse } from "../../../core/wire/api/19_create_topics.ts";
 import type { deleteTopicsRequest, deleteTopicsResponse } from "../../../core/wire/api/20_delete_topics.ts";
-import type {
-  deleteRecordsRequest, deleteRecordsResponse,
-} from "../../../core/wire/api/21_delete_records.ts";
+import type { deleteRecordsRequest, deleteRecordsResponse } from "../../../core/wire/api/21_delete_records.ts";
 import type {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,
 } from "../../../core/wire/api/23_offset_for_leader_epoch.ts";
-import type {
-  createPartitionsRequest,
-  createPartitionsResponse,
-} from "../../../core/wire/api/37_create_partitions.ts";
+import type { createPartitionsRequest, createPartitionsResponse } from "../../../core/wire/api/37_create_partitions.ts";
 import type {
   describeProducersRequest,
   describeProducersResponse,
@@ -59,39 +54,32 @@ const listOffsets = onEach<typeof listOffsetsRequest, typeof listOffsetsResponse
 const CREATION_IS_A_CHOICE_SINCE = 4;
 const TOPIC_IDS_SINCE = 12;
 
-const metadata = guard<typeof metadataRequest, typeof metadataResponse>(
-  async (request, { call, go, rights }) => {
-    const { topics } = request;
-    const isAll = topics === null || (topics.length === 0 && call.version === 0);
-    const { refused, rest } = isAll
-      ? { refused: [], rest: topics }
-      : await authorizeTopics(topics, request, call, rights);
-    const response = await go({ ...request, topics: rest });
-    // In version 0 an empty list means all topics, even if it is empty because every topic was denied.
-    const isNothing = !isAll && rest?.length === 0;
-    const isVisible = ({ name }: { readonly name: string | null }): boolean =>
-      !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
-    const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
-    const described = seen.map((topic) => ({
-      ...topic,
-      topicAuthorizedOperations: narrowed(
-        topic.topicAuthorizedOperations,
-        rights,
-        ResourceType.TOPIC,
-        topic.name ?? "",
-      ),
-    }));
-    return {
-      ...response,
-      topics: [...described, ...refused],
-      clusterAuthorizedOperations: rights.has(DESCRIBE_CLUSTER)
-        ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
-        : request.includeClusterAuthorizedOperations
-          ? 0
-          : response.clusterAuthorizedOperations,
-    };
-  },
-);
+const metadata = guard<typeof metadataRequest, typeof metadataResponse>(async (request, { call, go, rights }) => {
+  const { topics } = request;
+  const isAll = topics === null || (topics.length === 0 && call.version === 0);
+  const { refused, rest } = isAll
+    ? { refused: [], rest: topics }
+    : await authorizeTopics(topics, request, call, rights);
+  const response = await go({ ...request, topics: rest });
+  // In version 0 an empty list means all topics, even if it is empty because every topic was denied.
+  const isNothing = !isAll && rest?.length === 0;
+  const isVisible = ({ name }: { readonly name: string | null }): boolean =>
+    !isAll || rights.has(DESCRIBE_TOPIC, name ?? "");
+  const seen = isNothing ? [] : await filterInTurns(call.services, response.topics, isVisible);
+  const described = seen.map((topic) => ({
+    ...topic,
+    topicAuthorizedOperations: narrowed(topic.topicAuthorizedOperations, rights, ResourceType.TOPIC, topic.name ?? ""),
+  }));
+  return {
+    ...response,
+    topics: [...described, ...refused],
+    clusterAuthorizedOperations: rights.has(DESCRIBE_CLUSTER)
+      ? narrowed(response.clusterAuthorizedOperations, rights, ResourceType.CLUSTER, CLUSTER_NAME)
+      : request.includeClusterAuthorizedOperations
+        ? 0
+        : response.clusterAuthorizedOperations,
+  };
+});
 
 type RequestedTopic = { readonly name: string | null; readonly topicId: typeof ZERO_UUID };
 
@@ -137,11 +125,7 @@ async function authorizeTopics<Requested extends RequestedTopic>(
   return { rest, refused };
 }
 
-const CREATION_DENIED = {
-  errorCode: DENIED,
-  errorMessage: "Authorization failed.",
-  configs: null,
-} as const;
+const CREATION_DENIED = { errorCode: DENIED, errorMessage: "Authorization failed.", configs: null } as const;
 
 const createTopics = onEach<typeof createTopicsRequest, typeof createTopicsResponse>()("topics", "topics", {
   isAllowed: ({ name }, rights) => rights.has(CREATE_IN_CLUSTER) || rights.allow(CREATE_TOPIC, name),
@@ -187,92 +171,89 @@ const deleteTopics = guard<typeof deleteTopicsRequest, typeof deleteTopicsRespon
   },
 );
 
-const deleteRecords = onEach<
-  typeof deleteRecordsRequest,
-  typeof deleteRecordsResponse
->()("topics", "topics", {
+const deleteRecords = onEach<typeof deleteRecordsRequest, typeof deleteRecordsResponse>()("topics", "topics", {
   isAllowed: ({ name }, rights) => rights.allow(DELETE_TOPIC, name),
   refuse: ({ name, partitions }) => ({
     name,
-    partitions: partitions.map(({ partitionIndex }) =>
-      ({ partitionIndex, lowWatermark: -1, errorCode: DENIED })),
+    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, lowWatermark: -1, errorCode: DENIED })),
   }),
 });
 
-const offsetForLeaderEpoch = onEach<
-  typeof offsetForLeaderEpochRequest,
-  typeof offsetForLeaderEpochResponse
->()("topics", "topics", {
-  isAllowed: ({ topic }, rights) => rights.has(ACT_IN_CLUSTER) || rights.allow(DESCRIBE_TOPIC, topic),
-  refuse: ({ partitions, topic }) => ({
-    topic,
-    partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
-  }),
-});
+const offsetForLeaderEpoch = onEach<typeof offsetForLeaderEpochRequest, typeof offsetForLeaderEpochResponse>()(
+  "topics",
+  "topics",
+  {
+    isAllowed: ({ topic }, rights) => rights.has(ACT_IN_CLUSTER) || rights.allow(DESCRIBE_TOPIC, topic),
+    refuse: ({ partitions, topic }) => ({
+      topic,
+      partitions: partitions.map(({ partition }) => ({ partition, errorCode: DENIED })),
+    }),
+  },
+);
 
-const createPartitions = onEach<
-  typeof createPartitionsRequest,
-  typeof createPartitionsResponse
->()("topics", "results", {
-  isAllowed: ({ name }, rights) => rights.allow(ALTER_TOPIC, name),
-  refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
-});
+const createPartitions = onEach<typeof createPartitionsRequest, typeof createPartitionsResponse>()(
+  "topics",
+  "results",
+  {
+    isAllowed: ({ name }, rights) => rights.allow(ALTER_TOPIC, name),
+    refuse: ({ name }) => ({ name, errorCode: DENIED, errorMessage: null }),
+  },
+);
 
-const describeProducers = onEach<
-  typeof describeProducersRequest,
-  typeof describeProducersResponse
->()("topics", "topics", {
-  isAllowed: ({ name }, rights) => rights.allow(READ_TOPIC, name),
-  refuse: ({ name, partitionIndexes }) => ({
-    name,
-    partitions: partitionIndexes.map((partitionIndex) =>
-      ({ ...TOPIC_DENIED, partitionIndex, activeProducers: [] })),
-  }),
-});
+const describeProducers = onEach<typeof describeProducersRequest, typeof describeProducersResponse>()(
+  "topics",
+  "topics",
+  {
+    isAllowed: ({ name }, rights) => rights.allow(READ_TOPIC, name),
+    refuse: ({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map((partitionIndex) => ({ ...TOPIC_DENIED, partitionIndex, activeProducers: [] })),
+    }),
+  },
+);
 
-const describeTopicPartitions = guard<
-  typeof describeTopicPartitionsRequest,
-  typeof describeTopicPartitionsResponse
->(async (request, { call, go, rights }) => {
-  const isAll = request.topics.length === 0;
-  // Expanding "all" to the visible topics keeps pages full and keeps hidden topics out of the cursor.
-  const { services } = call;
-  const named: { readonly name: string }[] = isAll
-    ? await filterInTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
-    : await filterInTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
-  const names = new Set(named.map(({ name }) => name));
-  const refused = isAll
-    ? []
-    : request.topics
-        .filter(({ name }) => !names.has(name))
-        .map(({ name }) => ({
-          errorCode: DENIED,
-          name,
-          topicId: ZERO_UUID,
-          isInternal: isInternalTopic(name),
-          partitions: [],
-        }));
-  let { cursor } = request;
-  if (cursor !== null && isAll && !names.has(cursor.topicName)) {
-    // The cursor's topic is deleted or hidden, so the page starts at the next one.
-    const { topicName } = cursor;
-    const next = [...names].filter((name) => name > topicName).sort()[0];
-    if (next === undefined) return { topics: [] };
-    cursor = { topicName: next, partitionIndex: 0 };
-  }
-  if (named.length === 0) return { topics: refused };
-  const response = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
-  const topics = response.topics.map((topic) => ({
-    ...topic,
-    topicAuthorizedOperations: narrowed(
-      topic.topicAuthorizedOperations,
-      rights,
-      ResourceType.TOPIC,
-      topic.name ?? "",
-    ),
-  }));
-  return { ...response, topics: [...topics, ...refused] };
-});
+const describeTopicPartitions = guard<typeof describeTopicPartitionsRequest, typeof describeTopicPartitionsResponse>(
+  async (request, { call, go, rights }) => {
+    const isAll = request.topics.length === 0;
+    // Expanding "all" to the visible topics keeps pages full and keeps hidden topics out of the cursor.
+    const { services } = call;
+    const named: { readonly name: string }[] = isAll
+      ? await filterInTurns(services, services.store.image.topics(), ({ name }) => rights.has(DESCRIBE_TOPIC, name))
+      : await filterInTurns(services, request.topics, ({ name }) => rights.allow(DESCRIBE_TOPIC, name));
+    const names = new Set(named.map(({ name }) => name));
+    const refused = isAll
+      ? []
+      : request.topics
+          .filter(({ name }) => !names.has(name))
+          .map(({ name }) => ({
+            errorCode: DENIED,
+            name,
+            topicId: ZERO_UUID,
+            isInternal: isInternalTopic(name),
+            partitions: [],
+          }));
+    let { cursor } = request;
+    if (cursor !== null && isAll && !names.has(cursor.topicName)) {
+      // The cursor's topic is deleted or hidden, so the page starts at the next one.
+      const { topicName } = cursor;
+      const next = [...names].filter((name) => name > topicName).sort()[0];
+      if (next === undefined) return { topics: [] };
+      cursor = { topicName: next, partitionIndex: 0 };
+    }
+    if (named.length === 0) return { topics: refused };
+    const response = await go({ ...request, cursor, topics: named.map(({ name }) => ({ name })) });
+    const topics = response.topics.map((topic) => ({
+      ...topic,
+      topicAuthorizedOperations: narrowed(
+        topic.topicAuthorizedOperations,
+        rights,
+        ResourceType.TOPIC,
+        topic.name ?? "",
+      ),
+    }));
+    return { ...response, topics: [...topics, ...refused] };
+  },
+);
 
 export const TOPIC_ACCESS = {
   ListOffsets: listOffsets,

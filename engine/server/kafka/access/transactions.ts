@@ -1,34 +1,20 @@
 /** Authorization for the transaction and idempotent producer APIs. */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
-import type {
-  initProducerIdRequest, initProducerIdResponse,
-} from "../../../core/wire/api/22_init_producer_id.ts";
+import type { initProducerIdRequest, initProducerIdResponse } from "../../../core/wire/api/22_init_producer_id.ts";
 import type {
   addPartitionsToTxnRequest,
   addPartitionsToTxnResponse,
 } from "../../../core/wire/api/24_add_partitions_to_txn.ts";
-import type {
-  addOffsetsToTxnRequest,
-  addOffsetsToTxnResponse,
-} from "../../../core/wire/api/25_add_offsets_to_txn.ts";
+import type { addOffsetsToTxnRequest, addOffsetsToTxnResponse } from "../../../core/wire/api/25_add_offsets_to_txn.ts";
 import type { endTxnRequest, endTxnResponse } from "../../../core/wire/api/26_end_txn.ts";
-import type {
-  writeTxnMarkersRequest,
-  writeTxnMarkersResponse,
-} from "../../../core/wire/api/27_write_txn_markers.ts";
-import type {
-  txnOffsetCommitRequest,
-  txnOffsetCommitResponse,
-} from "../../../core/wire/api/28_txn_offset_commit.ts";
+import type { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../../core/wire/api/27_write_txn_markers.ts";
+import type { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../core/wire/api/28_txn_offset_commit.ts";
 import type {
   describeTransactionsRequest,
   describeTransactionsResponse,
 } from "../../../core/wire/api/65_describe_transactions.ts";
-import type {
-  listTransactionsRequest,
-  listTransactionsResponse,
-} from "../../../core/wire/api/66_list_transactions.ts";
+import type { listTransactionsRequest, listTransactionsResponse } from "../../../core/wire/api/66_list_transactions.ts";
 import {
   ACT_IN_CLUSTER,
   ALTER_CLUSTER,
@@ -42,15 +28,7 @@ import {
   WRITE_TOPIC,
 } from "../../security/needs.ts";
 import { undescribed } from "../transaction_answers.ts";
-import {
-  CLUSTER_DENIED,
-  GROUP_DENIED,
-  ID_DENIED,
-  TOPIC_DENIED,
-  eachAllowed,
-  guard,
-  filterInTurns,
-} from "./guard.ts";
+import { CLUSTER_DENIED, GROUP_DENIED, ID_DENIED, TOPIC_DENIED, eachAllowed, guard, filterInTurns } from "./guard.ts";
 import { onEach } from "./rows.ts";
 
 const { errorCode: NO_ID } = ID_DENIED;
@@ -58,30 +36,25 @@ const { errorCode: NO_GROUP } = GROUP_DENIED;
 const { errorCode: NO_TOPIC } = TOPIC_DENIED;
 const { errorCode: NO_CLUSTER } = CLUSTER_DENIED;
 
-const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerIdResponse>(
-  (request, { go, rights }) => {
-    const { enable2Pc, transactionalId } = request;
-    const refuse = (errorCode: ErrorCode) => ({ errorCode, producerId: -1, producerEpoch: -1 });
-    if (transactionalId !== null) {
-      const isAllowed =
-        rights.allow(WRITE_ID, transactionalId) &&
-        (!enable2Pc || rights.allow(TWO_PHASE_ID, transactionalId));
-      return isAllowed ? go(request) : refuse(NO_ID);
-    }
-    // WRITE on any topic permits idempotent writes (KIP-679).
+const initProducerId = guard<typeof initProducerIdRequest, typeof initProducerIdResponse>((request, { go, rights }) => {
+  const { enable2Pc, transactionalId } = request;
+  const refuse = (errorCode: ErrorCode) => ({ errorCode, producerId: -1, producerEpoch: -1 });
+  if (transactionalId !== null) {
     const isAllowed =
-      rights.has(IDEMPOTENT_WRITE) || rights.hasSomewhere(WRITE_TOPIC) || rights.allow(IDEMPOTENT_WRITE);
-    return isAllowed ? go(request) : refuse(NO_CLUSTER);
-  },
-);
+      rights.allow(WRITE_ID, transactionalId) && (!enable2Pc || rights.allow(TWO_PHASE_ID, transactionalId));
+    return isAllowed ? go(request) : refuse(NO_ID);
+  }
+  // WRITE on any topic permits idempotent writes (KIP-679).
+  const isAllowed = rights.has(IDEMPOTENT_WRITE) || rights.hasSomewhere(WRITE_TOPIC) || rights.allow(IDEMPOTENT_WRITE);
+  return isAllowed ? go(request) : refuse(NO_CLUSTER);
+});
 
 const MANY_SINCE = 4;
 
 const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPartitionsToTxnResponse>(
   (request, { call, go, rights }) => {
     // Only brokers send these versions.
-    if (call.version >= MANY_SINCE)
-      return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
+    if (call.version >= MANY_SINCE) return rights.allow(ACT_IN_CLUSTER) ? go(request) : { errorCode: NO_CLUSTER };
     const topics = request.v3AndBelowTopics;
     const responseWith = (codeOf: (name: string, index: number) => ErrorCode) => ({
       resultsByTopicV3AndBelow: topics.map(({ name, partitions }) => ({
@@ -94,9 +67,7 @@ const addPartitionsToTxn = guard<typeof addPartitionsToTxnRequest, typeof addPar
     });
     if (!rights.allow(WRITE_ID, request.v3AndBelowTransactionalId)) return responseWith(() => NO_ID);
     const denied = new Set(
-      topics
-        .map(({ name }) => name)
-        .filter((name) => isInternalTopic(name) || !rights.allow(WRITE_TOPIC, name)),
+      topics.map(({ name }) => name).filter((name) => isInternalTopic(name) || !rights.allow(WRITE_TOPIC, name)),
     );
     if (denied.size === 0) return go(request);
     // One denied topic fails the whole request.
@@ -142,38 +113,38 @@ const txnOffsetCommit = guard<typeof txnOffsetCommitRequest, typeof txnOffsetCom
         name,
         partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
       });
-    if (!rights.allow(WRITE_ID, request.transactionalId))
-      return { topics: request.topics.map(refuse(NO_ID)) };
+    if (!rights.allow(WRITE_ID, request.transactionalId)) return { topics: request.topics.map(refuse(NO_ID)) };
     if (!rights.allow(READ_GROUP, request.groupId)) return { topics: request.topics.map(refuse(NO_GROUP)) };
-    const topics = await eachAllowed(
-      call.services,
-      request.topics,
-      ({ name }) => rights.allow(READ_TOPIC, name),
-      {
-        go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
-        refuse: refuse(NO_TOPIC),
-      },
-    );
+    const topics = await eachAllowed(call.services, request.topics, ({ name }) => rights.allow(READ_TOPIC, name), {
+      go: async (allowed) => (await go({ ...request, topics: allowed })).topics,
+      refuse: refuse(NO_TOPIC),
+    });
     return { topics };
   },
 );
 
-const describeTransactions = onEach<
-  typeof describeTransactionsRequest,
-  typeof describeTransactionsResponse
->()("transactionalIds", "transactionStates", {
-  isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
-  refuse: (transactionalId) => undescribed(transactionalId, NO_ID),
-  narrow: (state, rights) =>
-    ({ ...state, topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)) }),
-});
+const describeTransactions = onEach<typeof describeTransactionsRequest, typeof describeTransactionsResponse>()(
+  "transactionalIds",
+  "transactionStates",
+  {
+    isAllowed: (id, rights) => rights.allow(DESCRIBE_ID, id),
+    refuse: (transactionalId) => undescribed(transactionalId, NO_ID),
+    narrow: (state, rights) => ({
+      ...state,
+      topics: state.topics.filter(({ topic }) => rights.has(DESCRIBE_TOPIC, topic)),
+    }),
+  },
+);
 
 const listTransactions = guard<typeof listTransactionsRequest, typeof listTransactionsResponse>(
   async (request, { call, go, rights }) => {
     const responseWith = await go(request);
     const isVisible = ({ transactionalId }: { readonly transactionalId: string }) =>
       rights.has(DESCRIBE_ID, transactionalId);
-    return { ...responseWith, transactionStates: await filterInTurns(call.services, responseWith.transactionStates, isVisible) };
+    return {
+      ...responseWith,
+      transactionStates: await filterInTurns(call.services, responseWith.transactionStates, isVisible),
+    };
   },
 );
 

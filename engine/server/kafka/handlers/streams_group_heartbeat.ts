@@ -73,13 +73,7 @@ async function handle(request: Request, call: Call): Promise<Response> {
 }
 
 /** Detects protocol features that Kafka 4.3 does not support yet. */
-function unservedReason({
-  instanceId,
-  taskEndOffsets,
-  taskOffsets,
-  topology,
-  warmupTasks,
-}: Request): string | null {
+function unservedReason({ instanceId, taskEndOffsets, taskOffsets, topology, warmupTasks }: Request): string | null {
   if (instanceId !== null) return "Static membership is not yet supported.";
   if (taskOffsets !== null) return "TaskOffsets are not supported yet.";
   if (taskEndOffsets !== null) return "TaskEndOffsets are not supported yet.";
@@ -89,12 +83,14 @@ function unservedReason({
 }
 
 function topicRefusal({ topology }: Request): string | null {
-  const names = new Set((topology?.subtopologies ?? []).flatMap((subtopology) => [
-    ...subtopology.sourceTopics,
-    ...subtopology.repartitionSinkTopics,
-    ...subtopology.repartitionSourceTopics.map(({ name }) => name),
-    ...subtopology.stateChangelogTopics.map(({ name }) => name),
-  ]));
+  const names = new Set(
+    (topology?.subtopologies ?? []).flatMap((subtopology) => [
+      ...subtopology.sourceTopics,
+      ...subtopology.repartitionSinkTopics,
+      ...subtopology.repartitionSourceTopics.map(({ name }) => name),
+      ...subtopology.stateChangelogTopics.map(({ name }) => name),
+    ]),
+  );
   for (const name of names) {
     if (isInternalTopic(name)) return `Topic ${name} is internal to Kafka: an application cannot use it.`;
     const reason = topicNameInvalidReason(name);

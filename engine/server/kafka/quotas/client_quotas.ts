@@ -60,10 +60,7 @@ export class ClientQuotas implements Quotas {
   constructor({ clock, config }: QuotaEnvironment) {
     this.#clock = clock;
     const now = config();
-    this.#windows = {
-      count: now.number("quota.window.num"),
-      ms: now.number("quota.window.size.seconds") * 1000,
-    };
+    this.#windows = { count: now.number("quota.window.num"), ms: now.number("quota.window.size.seconds") * 1000 };
     this.#mutationWindows = {
       count: now.number("controller.quota.window.num"),
       ms: now.number("controller.quota.window.size.seconds") * 1000,

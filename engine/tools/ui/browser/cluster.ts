@@ -32,11 +32,7 @@ function leaderChip({ isr, leader, replicas }: Placement, partition: number): Ch
 }
 
 function service(isInService: boolean | null): Child {
-  return isInService === null
-    ? UNKNOWN
-    : isInService
-      ? badge("good", "in service")
-      : badge("bad", "not there");
+  return isInService === null ? UNKNOWN : isInService ? badge("good", "in service") : badge("bad", "not there");
 }
 
 export function riskNotice({ advice, kind, what }: ClusterView["risks"][number]): Child {
@@ -58,11 +54,7 @@ export function clusterView(view: View): Child {
           { title: "Address", look: "wide", cell: ({ address }) => h("code", {}, address ?? UNKNOWN) },
           { title: "Broker", cell: ({ isInService }) => service(isInService) },
           { title: "Controller", cell: ({ controller }) => controller ?? UNKNOWN },
-          {
-            title: "In sync",
-            look: "number wide",
-            cell: (one) => `${count(one.inSync)} of ${count(one.replicas)}`,
-          },
+          { title: "In sync", look: "number wide", cell: (one) => `${count(one.inSync)} of ${count(one.replicas)}` },
           { title: "Leads", look: "number", cell: ({ leads }) => bar(leads, most) },
         ],
         nodes,

@@ -71,10 +71,7 @@ export function changeDialog(
 
 export function deleteDialog(name: string, loss: string, remove: () => Promise<void>): void {
   const action = h("button.danger", { disabled: true }, "Delete permanently");
-  const typed = h("input", {
-    autocomplete: "off",
-    oninput: () => void (action.disabled = typed.value !== name),
-  });
+  const typed = h("input", { autocomplete: "off", oninput: () => void (action.disabled = typed.value !== name) });
   changeDialog(`Delete ${name}`, [h("p", {}, loss), field("Type its name", typed)], action, async () => {
     await remove();
     return `${name} is deleted.`;

@@ -35,7 +35,7 @@ function nodesOf(child: Child): Node[] {
  */
 export function show(parent: Element, ...children: readonly Child[]): void {
   const [old, fresh] = [[...parent.childNodes], nodesOf(children)];
-  fresh.forEach((node, at) => at < old.length ? update(old[at], node) : parent.append(node));
+  fresh.forEach((node, at) => (at < old.length ? update(old[at], node) : parent.append(node)));
   for (const node of old.slice(fresh.length)) node.remove();
 }
 

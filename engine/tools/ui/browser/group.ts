@@ -25,10 +25,11 @@ export function groupView(view: View, group: string): Child {
     const place = h("small", {}, coordinator);
     return figures({ State: groupState(state), Type: type, Members: members.length, Coordinator: place });
   });
-  const remove = () => deleteDialog(group, "This deletes the group's offsets. Messages are not affected.", async () => {
-    await call("deleteGroup", { group });
-    location.hash = linkTo("groups");
-  });
+  const remove = () =>
+    deleteDialog(group, "This deletes the group's offsets. Messages are not affected.", async () => {
+      await call("deleteGroup", { group });
+      location.hash = linkTo("groups");
+    });
   return [heading(group, "Groups", button("Delete", remove), reset), top.element, chart.element, lists];
 }
 
@@ -36,21 +37,30 @@ function listsOf({ members, offsets }: GroupView, refresh: () => void): Child {
   const most = offsets.reduce((max, { lag }) => Math.max(max, lag ?? 0), 0);
   return [
     h("h2", {}, "Offsets"),
-    pagedTable<GroupOffset>([
-      { title: "Topic", cell: ({ topic }) => nameLink("topics", topic) },
-      { title: "Partition", cell: ({ partition }) => partition },
-      { title: "Client", look: "wide", cell: ({ client }) => client ?? UNKNOWN },
-      { title: "Committed", look: "number", cell: nextMessage },
-      { title: "End", look: "number wide", cell: ({ end }) => count(end) },
-      { title: "Lag", look: "number", cell: ({ lag }) => bar(lag, most) },
-    ], pageOf(offsets), "Nothing is committed.", refresh),
+    pagedTable<GroupOffset>(
+      [
+        { title: "Topic", cell: ({ topic }) => nameLink("topics", topic) },
+        { title: "Partition", cell: ({ partition }) => partition },
+        { title: "Client", look: "wide", cell: ({ client }) => client ?? UNKNOWN },
+        { title: "Committed", look: "number", cell: nextMessage },
+        { title: "End", look: "number wide", cell: ({ end }) => count(end) },
+        { title: "Lag", look: "number", cell: ({ lag }) => bar(lag, most) },
+      ],
+      pageOf(offsets),
+      "Nothing is committed.",
+      refresh,
+    ),
     h("h2", {}, "Members"),
-    table([
-      { title: "Client", cell: ({ client }) => client },
-      { title: "Member", look: "wide", cell: ({ id }) => h("code", {}, id) },
-      { title: "Host", cell: ({ host }) => host.replace(/^\//, "") },
-      { title: "Partitions", look: "number", cell: ({ partitions }) => partitions },
-    ], members, "No consumer is connected."),
+    table(
+      [
+        { title: "Client", cell: ({ client }) => client },
+        { title: "Member", look: "wide", cell: ({ id }) => h("code", {}, id) },
+        { title: "Host", cell: ({ host }) => host.replace(/^\//, "") },
+        { title: "Partitions", look: "number", cell: ({ partitions }) => partitions },
+      ],
+      members,
+      "No consumer is connected.",
+    ),
   ];
 }
 

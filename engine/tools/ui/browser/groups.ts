@@ -17,7 +17,8 @@ export function groupState(state: string): Child {
 /** All groups, or those that read a topic. */
 export function groupList(view: View, topic: string | null): Child {
   const trend = trends();
-  const topicsOf = ({ topics }: GroupRow) => topics.slice(0, TOPICS_NAMED).join(", ") +
+  const topicsOf = ({ topics }: GroupRow) =>
+    topics.slice(0, TOPICS_NAMED).join(", ") +
     (topics.length > TOPICS_NAMED ? ` and ${topics.length - TOPICS_NAMED} more` : "");
   const columns: readonly Column<GroupRow>[] = [
     { title: "Group", sort: "name", cell: ({ name }) => nameLink("groups", name) },

@@ -14,7 +14,10 @@ export function parseHeaders(typed: string): Header[] {
   if (/^[{[]/.test(text)) return headersOfJson(text);
   // Accept object members that were pasted without their braces.
   if (/^"[^"\n]*"\s*:/.test(text)) return headersOfJson(`{${text.replace(/,$/, "")}}`);
-  return text.split("\n").filter((line) => line.trim() !== "").map(headerOfLine);
+  return text
+    .split("\n")
+    .filter((line) => line.trim() !== "")
+    .map(headerOfLine);
 }
 
 /** Splits at the first separator, so a value may contain `:` and `=`. */
@@ -38,6 +41,6 @@ function headersOfJson(text: string): Header[] {
   }
   const scalars = words
     .filter((word) => !isPunctuation(word))
-    .map((word) => (word.startsWith('"') || word === "null" ? JSON.parse(word) as string | null : word));
+    .map((word) => (word.startsWith('"') || word === "null" ? (JSON.parse(word) as string | null) : word));
   return scalars.flatMap((key, at) => (at % 2 === 0 ? [{ key: key!, value: scalars[at + 1] }] : []));
 }

@@ -11,8 +11,11 @@ export function loginView(session: Session): Child {
 
 function loginForm({ entry, mechanisms }: Session): Child {
   if (entry === "none") {
-    return notice("warn", "This broker authenticates clients with certificates or signed tokens. ",
-      "The web UI needs a listener that accepts passwords: SASL with PLAIN or SCRAM.");
+    return notice(
+      "warn",
+      "This broker authenticates clients with certificates or signed tokens. ",
+      "The web UI needs a listener that accepts passwords: SASL with PLAIN or SCRAM.",
+    );
   }
   const action = h("button.primary", {}, "Sign in");
   if (entry === "token") {
@@ -22,14 +25,18 @@ function loginForm({ entry, mechanisms }: Session): Child {
   const user = h("input", { required: true, autocomplete: "username", autocapitalize: "none" });
   const password = h("input", { type: "password", required: true, autocomplete: "current-password" });
   const mechanism = select([["", "Automatic"], ...mechanisms.map((name) => [name, name] as const)]);
-  return form([
-    h("p.faint", {}, "Use your Kafka credentials. Your ACLs determine what you can see and change."),
-    field("User", user),
-    field("Password", password),
-    mechanisms.length > 1 && field("Mechanism", mechanism),
-  ], action, async () => {
-    const request = { user: user.value, password: password.value, mechanism: mechanism.value };
-    keepToken((await call("login", request)).token);
-    await renewSession();
-  });
+  return form(
+    [
+      h("p.faint", {}, "Use your Kafka credentials. Your ACLs determine what you can see and change."),
+      field("User", user),
+      field("Password", password),
+      mechanisms.length > 1 && field("Mechanism", mechanism),
+    ],
+    action,
+    async () => {
+      const request = { user: user.value, password: password.value, mechanism: mechanism.value };
+      keepToken((await call("login", request)).token);
+      await renewSession();
+    },
+  );
 }

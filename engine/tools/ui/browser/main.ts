@@ -36,18 +36,8 @@ const SECTIONS: readonly Section[] = [
     open: (view, group) =>
       group === undefined ? [heading("Groups", null), groupList(view, null)] : groupView(view, group),
   },
-  {
-    name: "cluster",
-    icon: "M3 3h18v7H3zM3 14h18v7H3zM7 6.5h1M7 17.5h1",
-    isOfCluster: true,
-    open: clusterView,
-  },
-  {
-    name: "settings",
-    icon: "M3 6h18M3 12h18M3 18h18M8 4v4M16 10v4M10 16v4",
-    isOfCluster: true,
-    open: settingsView,
-  },
+  { name: "cluster", icon: "M3 3h18v7H3zM3 14h18v7H3zM7 6.5h1M7 17.5h1", isOfCluster: true, open: clusterView },
+  { name: "settings", icon: "M3 6h18M3 12h18M3 18h18M8 4v4M16 10v4M10 16v4", isOfCluster: true, open: settingsView },
 ];
 
 const KEYS = [
@@ -75,12 +65,7 @@ function currentSection(session: Session): Section | undefined {
 function drawSide(session: Session): void {
   const { mayChange, node, user } = session;
   const unlock = () =>
-    changeDialog(
-      "Allow changes",
-      null,
-      h("button.primary", {}, "Unlock"),
-      async () => "Changes are allowed.",
-    );
+    changeDialog("Allow changes", null, h("button.primary", {}, "Unlock"), async () => "Changes are allowed.");
   const signOut = async () => {
     await call("logout", {});
     keepToken("");
@@ -96,12 +81,7 @@ function drawSide(session: Session): void {
   );
   show(
     side,
-    h(
-      "a.brand",
-      { href: linkTo() },
-      h("img", { src: "icon.svg", alt: "", width: 28, height: 28 }),
-      "Millrace",
-    ),
+    h("a.brand", { href: linkTo() }, h("img", { src: "icon.svg", alt: "", width: 28, height: 28 }), "Millrace"),
     h("nav", { ariaLabel: "Sections" }, links),
     h(
       "footer",

@@ -31,12 +31,7 @@ function partsOf({ headerCount, headers, key, time, value }: WholeMessage, name:
     h("p.faint", {}, `${moment(time)} · timestamp ${time}`),
     payload("Key", key, `${name}.key`),
     payload("Value", value, `${name}.value`),
-    h(
-      "h3",
-      {},
-      "Headers",
-      headerCount > headers.length && ` (${count(headers.length)} of ${count(headerCount)})`,
-    ),
+    h("h3", {}, "Headers", headerCount > headers.length && ` (${count(headers.length)} of ${count(headerCount)})`),
     table(
       [
         { title: "Name", cell: (header) => h("code", { dir: "auto" }, header.key) },
@@ -105,9 +100,7 @@ function coloured(tokens: readonly Token[], length: number): Child {
     length -= kind === "plain" ? 1 : text.length;
   }
   if (shown.length > COLOURED_TOKENS_MAX) return shown.map(({ text }) => text).join("");
-  return shown.map(({ kind, text }) =>
-    kind === "plain" ? text : h("bdi", { className: `json-${kind}` }, text),
-  );
+  return shown.map(({ kind, text }) => (kind === "plain" ? text : h("bdi", { className: `json-${kind}` }, text)));
 }
 
 function download(bytes: Uint8Array<ArrayBuffer>, name: string): void {

@@ -57,23 +57,10 @@ export class Messages {
 
   #form(): Child {
     const start = select(Object.entries(STARTS), chosen("start"));
-    const offset = h("input", {
-      type: "number",
-      min: "0",
-      value: start.value === "offset" ? chosen("at") : "0",
-    });
+    const offset = h("input", { type: "number", min: "0", value: start.value === "offset" ? chosen("at") : "0" });
     const time = timeInput(start.value === "time" ? Number(chosen("at")) : undefined);
-    const partition = h("input", {
-      type: "number",
-      min: "0",
-      placeholder: "all",
-      value: chosen("partition"),
-    });
-    const text = h("input", {
-      type: "search",
-      placeholder: "in key, value or headers",
-      value: chosen("text"),
-    });
+    const partition = h("input", { type: "number", min: "0", placeholder: "all", value: chosen("partition") });
+    const text = h("input", { type: "search", placeholder: "in key, value or headers", value: chosen("text") });
     const [offsetField, whenField] = [field("Offset", offset), timeField(time)];
     const arrange = () => {
       offsetField.hidden = start.value !== "offset";
@@ -108,9 +95,7 @@ export class Messages {
     const running = (this.#running = new AbortController());
     let trouble: Child = null;
     try {
-      await (chosen("start") === "live"
-        ? this.#follow(walk, running.signal)
-        : this.#fill(walk, running.signal));
+      await (chosen("start") === "live" ? this.#follow(walk, running.signal) : this.#fill(walk, running.signal));
     } catch (error) {
       if (!running.signal.aborted) trouble = failure(error);
     }
@@ -144,8 +129,7 @@ export class Messages {
         found = await this.#step(walk, { rest: found.rest }, signal);
       }
       walk.last = { ...found, ends };
-      if (after !== null && found.rest.length > 0)
-        walk.notes.add("Messages are arriving too fast: showing a sample.");
+      if (after !== null && found.rest.length > 0) walk.notes.add("Messages are arriving too fast: showing a sample.");
       walk.rows = [...found.rows, ...walk.rows].slice(0, 2 * PAGE_ROWS);
       this.#draw(walk, true);
     }
@@ -206,9 +190,10 @@ function excerpt(part: Excerpt | null): Child {
   if (part === null) return h("i.faint", {}, "null");
   const { hit, isHex, text } = part;
   if (isHex) return h("code.faint", {}, text);
-  const marked = hit === undefined
-    ? withFaintNames(text)
-    : [text.slice(0, hit.from), h("mark", {}, text.slice(hit.from, hit.to)), text.slice(hit.to)];
+  const marked =
+    hit === undefined
+      ? withFaintNames(text)
+      : [text.slice(0, hit.from), h("mark", {}, text.slice(hit.from, hit.to)), text.slice(hit.to)];
   return h("code", { dir: "auto" }, marked);
 }
 

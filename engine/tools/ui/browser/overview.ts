@@ -37,8 +37,7 @@ export function overviewView(view: View): Child {
       const { problems, samples, ...now } = await call("overview", { since }, view.signal);
       const fresh = samples.filter(({ time }) => time > since); // a refresh may overlap the call before it
       since = fresh.at(-1)?.time ?? since;
-      for (const [name, chart] of charts)
-        chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
+      for (const [name, chart] of charts) chart.add(fresh.map((one) => ({ time: one.time, value: one[name] })));
       show(busiest, table(COLUMNS, now.busiest, "No client is producing or consuming."));
       return [
         figures({
@@ -47,7 +46,7 @@ export function overviewView(view: View): Child {
           Topics: count(now.topics),
           Partitions: count(now.partitions),
           "Free disk space": size(now.freeBytes),
-          "Uptime": duration(now.upMs),
+          Uptime: duration(now.upMs),
         }),
         problems.map((line) => notice("warn", line)),
       ];
@@ -87,7 +86,7 @@ export function overviewView(view: View): Child {
 
 /** Returns null while the risks are unknown. */
 function stateOf(risks: ClusterView["risks"] | null): string | null {
-  return risks === null ? null : risks.at(0)?.kind ?? "healthy"; // outages sort first
+  return risks === null ? null : (risks.at(0)?.kind ?? "healthy"); // outages sort first
 }
 
 function stateBadge(problems: readonly string[], risks: ClusterView["risks"] | null): Child {

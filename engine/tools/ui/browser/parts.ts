@@ -15,12 +15,7 @@ export type Tone = "good" | "warn" | "bad" | "quiet";
 
 export function heading(title: string, above: string | null, ...actions: Child[]): Child {
   const back = above !== null && h("a.back", { href: linkTo(above.toLowerCase()) }, `‹ ${above}`);
-  return h(
-    "header.heading",
-    {},
-    h("div", {}, back, h("h1", {}, h("bdi", {}, title))),
-    h("div.row", {}, actions),
-  );
+  return h("header.heading", {}, h("div", {}, back, h("h1", {}, h("bdi", {}, title))), h("div.row", {}, actions));
 }
 
 export function button(label: string, onclick: () => unknown, className = ""): HTMLButtonElement {
@@ -57,12 +52,7 @@ export function figures(all: Readonly<Record<string, Child>>): Child {
 }
 
 export function bar(value: number | null, max: number): Child {
-  return h(
-    "span.bar",
-    {},
-    count(value),
-    h("progress", { max: max || 1, value: value ?? 0, ariaHidden: "true" }),
-  );
+  return h("span.bar", {}, count(value), h("progress", { max: max || 1, value: value ?? 0, ariaHidden: "true" }));
 }
 
 export function field(label: string, control: HTMLElement): HTMLElement {
@@ -117,11 +107,7 @@ export interface Live {
 }
 
 /** A part of a view that refreshes periodically. While refreshes fail, it shows its last content dimmed. */
-export function live(
-  { signal }: View,
-  draw: (refresh: () => void) => Promise<Child>,
-  everyMs = REFRESH_MS,
-): Live {
+export function live({ signal }: View, draw: (refresh: () => void) => Promise<Child>, everyMs = REFRESH_MS): Live {
   const [trouble, content] = [h("div"), h("div.stack.content")];
   let newest = 0;
   const run = async () => {
@@ -222,7 +208,6 @@ export function pagedTable<Row>(
   const range = h("span.faint", {}, `${count(skip + 1)}–${count(skip + rows.length)} of ${count(total)}`);
   return [
     table(columns, rows, chosen("filter") === "" ? empty : "Nothing matches the filter.", refresh),
-    total > rowsMax &&
-      h("div.row.end", {}, range, turn("Previous", skip - rowsMax), turn("Next", skip + rowsMax)),
+    total > rowsMax && h("div.row.end", {}, range, turn("Previous", skip - rowsMax), turn("Next", skip + rowsMax)),
   ];
 }

@@ -21,12 +21,6 @@ export function chosen(name: string): string {
 
 /** Updates the URL without rendering the view or adding a history entry. */
 export function choose(values: Readonly<Record<string, string>>): void {
-  const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(
-    ([, text]) => text !== "",
-  );
-  history.replaceState(
-    null,
-    "",
-    linkTo(...path()) + (pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : ""),
-  );
+  const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(([, text]) => text !== "");
+  history.replaceState(null, "", linkTo(...path()) + (pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : ""));
 }

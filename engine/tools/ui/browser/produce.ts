@@ -52,12 +52,15 @@ function previewOf(typed: string): Child {
   }
   const cell = (text: string | null): Child =>
     text === null ? h("i.faint", {}, "null") : h("code", { dir: "auto" }, text);
-  return headers.length > 0 && table(
-    [
-      { title: "Header", cell: ({ key }) => cell(key) },
-      { title: "Header value", cell: ({ value }) => cell(value) },
-    ],
-    headers,
-    "",
+  return (
+    headers.length > 0 &&
+    table(
+      [
+        { title: "Header", cell: ({ key }) => cell(key) },
+        { title: "Header value", cell: ({ value }) => cell(value) },
+      ],
+      headers,
+      "",
+    )
   );
 }

@@ -57,8 +57,7 @@ export function resetDialog(group: string, { members, offsets }: GroupView, done
 }
 
 function previewOf(moves: readonly Move[]): Child {
-  const total = (sign: number) =>
-    moves.reduce((sum, { from, to }) => sum + Math.max(0, sign * (to - from)), 0);
+  const total = (sign: number) => moves.reduce((sum, { from, to }) => sum + Math.max(0, sign * (to - from)), 0);
   const [again, skipped] = [total(-1), total(1)];
   const outcome = `The group will read ${counted(again, "message")} again and skip ${count(skipped)}.`;
   return [

@@ -20,12 +20,13 @@ export async function call<Name extends keyof Api>(
 ): Promise<ApiResponse<Name>> {
   const token = localStorage.getItem(TOKEN_KEY);
   const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
-  const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(request), signal })
-    .catch(() => Promise.reject(new Error("The broker does not respond.")));
-  if (response.ok) return await response.json() as ApiResponse<Name>;
+  const response = await fetch(`api/${name}`, { method: "POST", headers, body: JSON.stringify(request), signal }).catch(
+    () => Promise.reject(new Error("The broker does not respond.")),
+  );
+  if (response.ok) return (await response.json()) as ApiResponse<Name>;
   if (response.status === 401 && name !== "login" && name !== "session") await renewSession();
   const isJson = response.headers.get("Content-Type") === "application/json";
-  throw new Error(isJson ? (await response.json() as { error: string }).error : await response.text());
+  throw new Error(isJson ? ((await response.json()) as { error: string }).error : await response.text());
 }
 
 export function knownSession(): Session | null {

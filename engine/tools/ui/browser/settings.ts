@@ -47,11 +47,7 @@ export function settingList(view: View, resource: Resource): Child {
         [
           { title: "Name", cell: ({ help, name }) => h("code", { title: help ?? "" }, breakable(name)) },
           { title: "Value", cell: valueOf },
-          {
-            title: "Source",
-            look: "wide",
-            cell: (row) => badge(isDefault(row) ? "quiet" : "good", row.source),
-          },
+          { title: "Source", look: "wide", cell: (row) => badge(isDefault(row) ? "quiet" : "good", row.source) },
           { title: "Change", look: "number", cell: edit },
         ],
         pageOf(rows),
@@ -72,18 +68,13 @@ function valueOf({ isSensitive, name, value }: Setting): Child {
   if (isSensitive || value === null) return h("i.faint", {}, isSensitive ? "hidden" : "not set");
   const number = Number(value);
   const format = name.endsWith(".ms") ? duration : name.endsWith(".bytes") ? size : null;
-  const plain =
-    format !== null && number >= 1000 && (Number.isSafeInteger(number) ? format(number) : "no limit");
+  const plain = format !== null && number >= 1000 && (Number.isSafeInteger(number) ? format(number) : "no limit");
   return [h("code", {}, value), plain !== false && h("span.faint", {}, ` · ${plain}`)];
 }
 
 function editDialog(resource: Resource, setting: Setting, done: () => void): void {
   const { help, isSensitive, name, source, value } = setting;
-  const input = h("input", {
-    type: isSensitive ? "password" : "text",
-    value: value ?? "",
-    autocomplete: "off",
-  });
+  const input = h("input", { type: isSensitive ? "password" : "text", value: value ?? "", autocomplete: "off" });
   const unset = h("input", { type: "checkbox", onchange: () => void (input.disabled = unset.checked) });
   changeDialog(
     name,

@@ -68,10 +68,7 @@ function partitionList(view: View, topic: string): Child {
       [
         { title: "Partition", cell: link },
         { title: "Leader", cell: ({ leader }) => nodeChip(leader) },
-        {
-          title: "Replicas",
-          cell: ({ isr, replicas }) => replicas.map((id) => nodeChip(id, isr.includes(id))),
-        },
+        { title: "Replicas", cell: ({ isr, replicas }) => replicas.map((id) => nodeChip(id, isr.includes(id))) },
         { title: "First offset", look: "number wide", cell: ({ start }) => count(start) },
         { title: "End offset", look: "number wide", cell: ({ end }) => count(end) },
         { title: "Size", look: "number wide", cell: ({ bytes }) => size(bytes) },

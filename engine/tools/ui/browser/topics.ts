@@ -40,21 +40,13 @@ export function topicsView(view: View): Child {
 
 function createDialog(): void {
   const name = h("input", { required: true, autocapitalize: "none" });
-  const [partitions, replicas] = [0, 1].map(() =>
-    h("input", { type: "number", min: "1", placeholder: "default" }),
-  );
+  const [partitions, replicas] = [0, 1].map(() => h("input", { type: "number", min: "1", placeholder: "default" }));
   const policy = select(["", "delete", "compact", "compact,delete"].map((each) => [each, each || "default"]));
   changeDialog(
     "New topic",
     [
       field("Name", name),
-      h(
-        "div.row.even",
-        {},
-        field("Partitions", partitions),
-        field("Replicas", replicas),
-        field("Cleanup", policy),
-      ),
+      h("div.row.even", {}, field("Partitions", partitions), field("Replicas", replicas), field("Cleanup", policy)),
     ],
     h("button.primary", {}, "Create"),
     async () => {

@@ -31,7 +31,7 @@ export const librdkafkaCluster: Suite = {
   brokerProperties: { "num.partitions": "4" },
   needsCluster: true,
   jobs: 4,
-  obtain: async (say) => whyNoKafka() ?? await obtainLibrdkafka(say),
+  obtain: async (say) => whyNoKafka() ?? (await obtainLibrdkafka(say)),
   run: async (broker, options) => {
     const wants = (name: string) => !LEFT_OUT.test(name) && options.wants(name);
     for (const scenario of ["default", "noautocreate"] as const) {

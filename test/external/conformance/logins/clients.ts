@@ -32,9 +32,9 @@ const TIMEOUT_MS = 300_000;
 const here = (file: string) => join(import.meta.dir, file);
 
 export const CLIENTS: Readonly<Record<string, LoginClient>> = {
-  "java": { obtain: () => Promise.resolve(whyNoKafka()), knowsDelegation: true, run: java },
+  java: { obtain: () => Promise.resolve(whyNoKafka()), knowsDelegation: true, run: java },
   "franz-go": {
-    obtain: async (say) => whyNoPrograms(["go"]) ?? await franzGo.obtain(say),
+    obtain: async (say) => whyNoPrograms(["go"]) ?? (await franzGo.obtain(say)),
     knowsDelegation: true,
     run: (ways) => program(["go", "run", here("logins.go")], ways, { cwd: franzGoSource() }),
   },
@@ -44,13 +44,14 @@ export const CLIENTS: Readonly<Record<string, LoginClient>> = {
   },
   "confluent-node": {
     obtain: obtainConfluent,
-    run: (ways) => program(["node", here("logins.cjs")], ways, {
-      env: { NODE_PATH: join(confluentFolder(), "node_modules"), LD_LIBRARY_PATH: confluentLibraryPath() },
-    }),
+    run: (ways) =>
+      program(["node", here("logins.cjs")], ways, {
+        env: { NODE_PATH: join(confluentFolder(), "node_modules"), LD_LIBRARY_PATH: confluentLibraryPath() },
+      }),
   },
-  "kcat": { obtain: async (say) => whyNoPrograms(["kcat"]) ?? await confluentKafka.obtain(say), run: eachWay(kcat) },
-  "kafkajs": { run: eachWay(kafkajs) },
-  "platformatic": { run: eachWay(platformatic) },
+  kcat: { obtain: async (say) => whyNoPrograms(["kcat"]) ?? (await confluentKafka.obtain(say)), run: eachWay(kcat) },
+  kafkajs: { run: eachWay(kafkajs) },
+  platformatic: { run: eachWay(platformatic) },
 };
 
 async function program(command: readonly string[], ways: readonly Way[], options: StartOptions): Promise<string> {
@@ -92,8 +93,10 @@ async function kcat(way: Way, { tokenUrl }: Surroundings): Promise<string> {
 
 /** The one that the Python client brings. */
 function newLibrdkafka(): string {
-  const [path] = new Bun.Glob("lib/*/site-packages/confluent_kafka.libs/librdkafka*")
-    .scanSync({ cwd: join(python(), "../.."), absolute: true });
+  const [path] = new Bun.Glob("lib/*/site-packages/confluent_kafka.libs/librdkafka*").scanSync({
+    cwd: join(python(), "../.."),
+    absolute: true,
+  });
   return path!;
 }
 
@@ -107,7 +110,10 @@ async function kafkajs(way: Way): Promise<string> {
   const oauthBearerProvider = () => Promise.resolve({ value: password });
   const sasl = { mechanism: mechanism.toLowerCase(), username, password, oauthBearerProvider } as SASLOptions;
   const kafka = new Kafka({
-    brokers: [address], logLevel: logLevel.NOTHING, connectionTimeout: TIMEOUT_MS, authenticationTimeout: TIMEOUT_MS,
+    brokers: [address],
+    logLevel: logLevel.NOTHING,
+    connectionTimeout: TIMEOUT_MS,
+    authenticationTimeout: TIMEOUT_MS,
     reauthenticationThreshold: 3_000, // its default is as long as a whole session here
     ...(authority !== "" && { ssl: tlsOptions(way) }),
     ...(mechanism !== "" && { sasl }),
@@ -130,7 +136,9 @@ async function kafkajs(way: Way): Promise<string> {
 async function platformatic(way: Way): Promise<string> {
   const { address, authority, mechanism, name: topic, password, user: username } = way;
   const options = {
-    clientId: "logins", bootstrapBrokers: [address], connectTimeout: TIMEOUT_MS,
+    clientId: "logins",
+    bootstrapBrokers: [address],
+    connectTimeout: TIMEOUT_MS,
     ...(authority !== "" && { tls: tlsOptions(way) }),
     ...(mechanism !== "" && { sasl: { mechanism: mechanism as "PLAIN", username, password, token: password } }),
   };

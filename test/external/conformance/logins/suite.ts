@@ -2,7 +2,10 @@
 import manifest from "../../../../package.json" with { type: "json" };
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { USERS, SECURED, connectAt, credentials } from "../../../support/broker/secured.ts";
-import { createDelegationTokenRequest, createDelegationTokenResponse } from "../../../../engine/core/wire/api/38_create_delegation_token.ts";
+import {
+  createDelegationTokenRequest,
+  createDelegationTokenResponse,
+} from "../../../../engine/core/wire/api/38_create_delegation_token.ts";
 import { MAIN } from "../../../support/programs/millrace.ts";
 import { freePorts, mustRun } from "../../../support/programs/process.ts";
 import { certificatePath } from "../../../support/certificates.ts";
@@ -39,7 +42,7 @@ export const logins: Suite = {
     return {
       ...Object.fromEntries(Object.entries(SECURED).filter(([name]) => name.startsWith("ssl."))),
       ...provider.propertiesFor("sasl_plaintext", "sasl_ssl"),
-      "listeners": PROTOCOLS.map((name, at) => `${name}://127.0.0.1:${ports[at]}`).join(),
+      listeners: PROTOCOLS.map((name, at) => `${name}://127.0.0.1:${ports[at]}`).join(),
       "advertised.listeners": PROTOCOLS.map((name) => `${name}://${addresses[name]}`).join(),
       "ssl.client.auth": "requested",
       "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
@@ -61,7 +64,14 @@ async function run(broker: BrokerUnderTest, options: RunOptions): Promise<void> 
       const own = ways
         .map((way) => ({ ...way, name: `${title}.${way.name}` }))
         .filter(({ isDelegated, name }) => options.wants(name) && (!isDelegated || client.knowsDelegation === true));
-      if (!(await isReady(own.map(({ name }) => name), client, options))) continue;
+      if (
+        !(await isReady(
+          own.map(({ name }) => name),
+          client,
+          options,
+        ))
+      )
+        continue;
       await createTopics(broker.port, own);
       await runClient(client, own, { workDir: options.workDir, tokenUrl: provider.url.href }, options);
     }
@@ -74,8 +84,20 @@ async function run(broker: BrokerUnderTest, options: RunOptions): Promise<void> 
 async function makeCredentials(addresses: Addresses): Promise<Secrets["delegation"]> {
   const { password, user } = ALICE;
   for (const bits of [256, 512]) {
-    await mustRun([process.execPath, MAIN, "configs", "-b", addresses.PLAINTEXT, "--alter", "--entity-type", "users",
-      "--entity-name", user, "--add-config", `SCRAM-SHA-${bits}=[password=${password}]`]);
+    await mustRun([
+      process.execPath,
+      MAIN,
+      "configs",
+      "-b",
+      addresses.PLAINTEXT,
+      "--alter",
+      "--entity-type",
+      "users",
+      "--entity-name",
+      user,
+      "--add-config",
+      `SCRAM-SHA-${bits}=[password=${password}]`,
+    ]);
   }
   const login = { "security.protocol": "SASL_PLAINTEXT", ...credentials("PLAIN", user, password) };
   const alice = await connectAt(Number(addresses.SASL_PLAINTEXT.split(":")[1]), login);
@@ -89,36 +111,59 @@ async function makeCredentials(addresses: Addresses): Promise<Secrets["delegatio
 
 async function createTopics(port: number, ways: readonly Way[]): Promise<void> {
   const admin = await connectAt(port, {});
-  const topics = ways.map(({ name }) => ({ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }));
+  const topics = ways.map(({ name }) => ({
+    name,
+    numPartitions: 1,
+    replicationFactor: 1,
+    assignments: [],
+    configs: [],
+  }));
   await admin.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics });
   admin.close();
 }
 
 /** False: none of the cases is wanted, or they were reported as skipped. */
-async function isReady(names: readonly string[], means: Pick<LoginClient, "obtain">, options: RunOptions): Promise<boolean> {
+async function isReady(
+  names: readonly string[],
+  means: Pick<LoginClient, "obtain">,
+  options: RunOptions,
+): Promise<boolean> {
   const wanted = names.filter((name) => options.wants(name));
   if (wanted.length === 0) return false;
-  const note = await means.obtain?.(console.error) ?? null;
+  const note = (await means.obtain?.(console.error)) ?? null;
   if (note === null) return true;
   for (const name of wanted) options.report({ name, outcome: "skipped", elapsedMs: 0, note, meansAbsent: true });
   return false;
 }
 
-async function runClient(client: LoginClient, ways: readonly Way[], around: Surroundings, options: RunOptions): Promise<void> {
+async function runClient(
+  client: LoginClient,
+  ways: readonly Way[],
+  around: Surroundings,
+  options: RunOptions,
+): Promise<void> {
   const began = performance.now();
   const lines = (await client.run(ways, around).catch(String)).trim().split("\n");
   const elapsedMs = (performance.now() - began) / ways.length;
   for (const { name } of ways) {
     const told = lines.find((line) => line.startsWith(`${name} `))?.slice(name.length + 1);
     const isRight = name.endsWith(WRONG) ? /authentication fail/i.test(told ?? "") : told === name;
-    options.report({ name, elapsedMs, outcome: isRight ? "passed" : "failed", note: isRight ? "" : told ?? lines.at(-1)! });
+    options.report({
+      name,
+      elapsedMs,
+      outcome: isRight ? "passed" : "failed",
+      note: isRight ? "" : (told ?? lines.at(-1)!),
+    });
   }
 }
 
 async function runForeignCases(broker: BrokerUnderTest, ways: readonly Way[], options: RunOptions): Promise<void> {
   const { SASL_PLAINTEXT, SSL } = prepared!.addresses;
-  const only = (names: readonly string[]): RunOptions =>
-    ({ ...options, quick: true, wants: (name) => names.includes(name) && options.wants(name) });
+  const only = (names: readonly string[]): RunOptions => ({
+    ...options,
+    quick: true,
+    wants: (name) => names.includes(name) && options.wants(name),
+  });
   const KGO_TEST_SCRAM = `${ALICE.user}:${ALICE.password}`;
   if (await isReady([...KGO_SCRAM, ...KGO_TLS], franzGo, options)) {
     await runKgo(broker, only(KGO_SCRAM), 1, { KGO_TEST_SCRAM, KGO_TEST_SCRAM_SEEDS: SASL_PLAINTEXT });
@@ -128,7 +173,12 @@ async function runForeignCases(broker: BrokerUnderTest, ways: readonly Way[], op
   if (await isReady(LIBRDKAFKA, { obtain: obtainLibrdkafka }, options)) {
     const settings = librdkafkaSettings(ways.find(({ name }) => name === "SASL_SSL.SCRAM-SHA-512")!);
     await runTests(broker, only(LIBRDKAFKA), {
-      protocol: "classic", scenario: "default", quickMode: false, oneReplica: true, settings, has: () => true,
+      protocol: "classic",
+      scenario: "default",
+      quickMode: false,
+      oneReplica: true,
+      settings,
+      has: () => true,
     });
   }
 }

@@ -32,9 +32,15 @@ export const WRONG = "wrong-password";
 
 export function waysTo(addresses: Addresses, { bearer, delegation }: Secrets): Way[] {
   const way = (protocol: keyof Addresses, what: string, rest: Partial<Way>): Way => ({
-    name: `${protocol}.${what}`, address: addresses[protocol], protocol,
+    name: `${protocol}.${what}`,
+    address: addresses[protocol],
+    protocol,
     authority: protocol.endsWith("SSL") ? certificatePath("authority") : "",
-    identity: "", mechanism: "", ...ALICE, isDelegated: false, ...rest,
+    identity: "",
+    mechanism: "",
+    ...ALICE,
+    isDelegated: false,
+    ...rest,
   });
   return [
     way("SSL", "anonymous", {}),
@@ -43,7 +49,10 @@ export function waysTo(addresses: Addresses, { bearer, delegation }: Secrets): W
       ...["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].map((mechanism) => way(protocol, mechanism, { mechanism })),
       way(protocol, "OAUTHBEARER", { mechanism: "OAUTHBEARER", password: bearer }),
       way(protocol, "delegation-token", {
-        mechanism: "SCRAM-SHA-512", user: delegation.tokenId, password: delegation.hmac, isDelegated: true,
+        mechanism: "SCRAM-SHA-512",
+        user: delegation.tokenId,
+        password: delegation.hmac,
+        isDelegated: true,
       }),
     ]),
     way("SASL_SSL", WRONG, { mechanism: "SCRAM-SHA-512", password: "other" }),
@@ -51,7 +60,15 @@ export function waysTo(addresses: Addresses, { bearer, delegation }: Secrets): W
 }
 
 /** Without the source of a bearer token. */
-export function librdkafkaSettings({ address, authority, identity, mechanism, password, protocol, user }: Way): Settings {
+export function librdkafkaSettings({
+  address,
+  authority,
+  identity,
+  mechanism,
+  password,
+  protocol,
+  user,
+}: Way): Settings {
   return {
     "bootstrap.servers": address,
     "security.protocol": protocol.toLowerCase(),

@@ -31,7 +31,13 @@ function obtaining(name: string, programs: string[], make: (folder: string) => P
 const KAZOO = "kazoo-2.11.0";
 /** The harness makes its certificates with calls that pyOpenSSL has dropped since. */
 const KAZOO_PACKAGES = [
-  "kazoo==2.11.0", "pytest==9.2.0", "pytest-timeout==2.4.0", "pyOpenSSL==24.2.1", "pyjks==20.0.0", "pure-sasl==0.6.2", "objgraph==3.7.0",
+  "kazoo==2.11.0",
+  "pytest==9.2.0",
+  "pytest-timeout==2.4.0",
+  "pyOpenSSL==24.2.1",
+  "pyjks==20.0.0",
+  "pure-sasl==0.6.2",
+  "objgraph==3.7.0",
 ];
 
 export const kazoo: Suite = {
@@ -47,16 +53,23 @@ export const kazoo: Suite = {
   run(_, options) {
     const { workDir } = options;
     symlinkSync(SERVER, join(workDir, "java"));
-    return runCases({
-      command: [join(cacheDir(), KAZOO, "bin/python3"), join(import.meta.dir, "kazoo_cases.py")],
-      runArguments: [],
-      cwd: workDir,
-      logName: "kazoo",
-      timeoutMs: RUN_MS_MAX,
-      env: {
-        ...ENV, PATH: `${workDir}:${process.env.PATH}`, TMPDIR: workDir, ZOOKEEPER_VERSION: "3.9.0", ZOOKEEPER_CLASSPATH: "none",
+    return runCases(
+      {
+        command: [join(cacheDir(), KAZOO, "bin/python3"), join(import.meta.dir, "kazoo_cases.py")],
+        runArguments: [],
+        cwd: workDir,
+        logName: "kazoo",
+        timeoutMs: RUN_MS_MAX,
+        env: {
+          ...ENV,
+          PATH: `${workDir}:${process.env.PATH}`,
+          TMPDIR: workDir,
+          ZOOKEEPER_VERSION: "3.9.0",
+          ZOOKEEPER_CLASSPATH: "none",
+        },
       },
-    }, options);
+      options,
+    );
   },
 };
 
@@ -82,7 +95,9 @@ export const goZookeeper: Suite = {
   }),
   async run(_, { logDir, report, wants, workDir }) {
     const binary = join(cacheDir(), GO, "zk.test");
-    const wanted = (await mustRun([binary, "-test.list", "^Test"])).stdout.split("\n").filter((name) => name !== "" && wants(name));
+    const wanted = (await mustRun([binary, "-test.list", "^Test"])).stdout
+      .split("\n")
+      .filter((name) => name !== "" && wants(name));
     if (wanted.length === 0) return;
     symlinkSync(SERVER, join(workDir, "zkServer.sh"));
     const { output } = await runProgram([binary, "-test.v", "-test.run", `^(${wanted.join("|")})$`], {
@@ -108,12 +123,25 @@ export const curator: Suite = {
   async run(_, options) {
     const { jobs, wants, workDir } = options;
     await mustRun(["javac", "-nowarn", "-d", workDir, "-cp", `${CURATOR_JARS}/*`, ...JAVA_SOURCES], OBTAIN);
-    const java = ["java", "-XX:TieredStopAtLevel=1", `-Djava.io.tmpdir=${workDir}`, "-cp", `${workDir}:${CURATOR_JARS}/*`];
-    const program = { command: [...java, "CuratorCases"], runArguments: [], logName: "", timeoutMs: RUN_MS_MAX, env: ENV };
+    const java = [
+      "java",
+      "-XX:TieredStopAtLevel=1",
+      `-Djava.io.tmpdir=${workDir}`,
+      "-cp",
+      `${workDir}:${CURATOR_JARS}/*`,
+    ];
+    const program = {
+      command: [...java, "CuratorCases"],
+      runArguments: [],
+      logName: "",
+      timeoutMs: RUN_MS_MAX,
+      env: ENV,
+    };
     const classOf = (name: string) => name.split(".")[0]!;
     const classes = new Set((await listCases(program)).filter(wants).map(classOf));
     // The tests set system properties, so each class gets a process.
     await inParallel([...classes], jobs, (logName) =>
-      runCases({ ...program, logName }, { ...options, wants: (name) => classOf(name) === logName && wants(name) }));
+      runCases({ ...program, logName }, { ...options, wants: (name) => classOf(name) === logName && wants(name) }),
+    );
   },
 };

@@ -12,7 +12,10 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { planAclCreation, planAclDeletion } from "../../../../engine/server/security/acls.ts";
 import type { Acl } from "../../../../engine/core/model/acl.ts";
-import { findCoordinatorRequest, findCoordinatorResponse } from "../../../../engine/core/wire/api/10_find_coordinator.ts";
+import {
+  findCoordinatorRequest,
+  findCoordinatorResponse,
+} from "../../../../engine/core/wire/api/10_find_coordinator.ts";
 import { describeGroupsRequest, describeGroupsResponse } from "../../../../engine/core/wire/api/15_describe_groups.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { describeAclsRequest, describeAclsResponse } from "../../../../engine/core/wire/api/29_describe_acls.ts";
@@ -37,8 +40,13 @@ afterAll(async () => {
 const HOST = "127.0.0.1";
 const ADMIN_HOST = "0:0:0:0:0:0:0:1";
 const OF_CLIENT = {
-  resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: HOST,
-  operation: 1, permissionType: 1,
+  resourceTypeFilter: 1,
+  resourceNameFilter: null,
+  patternTypeFilter: 1,
+  principalFilter: null,
+  hostFilter: HOST,
+  operation: 1,
+  permissionType: 1,
 };
 
 interface Side {
@@ -62,7 +70,7 @@ async function kafkaSide(): Promise<Side> {
     serverProperties(dataDir, ports, {
       ...properties,
       "controller.quorum.voters": `1@[::1]:${ports.controller}`,
-      "listeners": `PLAINTEXT://${HOST}:${ports.client},ADMIN://[::1]:${admin},CONTROLLER://[::1]:${ports.controller}`,
+      listeners: `PLAINTEXT://${HOST}:${ports.client},ADMIN://[::1]:${admin},CONTROLLER://[::1]:${ports.controller}`,
       "advertised.listeners": `PLAINTEXT://${HOST}:${ports.client},ADMIN://[::1]:${admin}`,
     });
   await formatKafka({ dataDir });
@@ -76,22 +84,35 @@ async function kafkaSide(): Promise<Side> {
   const topicId = topics.find(({ name }) => name === TOPIC)!.topicId as Uuid;
   // The topics of the coordinators are made by whoever looks for one.
   const find = { request: findCoordinatorRequest, response: findCoordinatorResponse };
-  for (const [keyType, key] of [[0, "every"], [1, "nobody"], [2, `every:${topicId}:0`]] as const) {
-    const isFound = async () => (await master.call(find, { keyType, coordinatorKeys: [key] })).coordinators[0]!.errorCode === 0;
+  for (const [keyType, key] of [
+    [0, "every"],
+    [1, "nobody"],
+    [2, `every:${topicId}:0`],
+  ] as const) {
+    const isFound = async () =>
+      (await master.call(find, { keyType, coordinatorKeys: [key] })).coordinators[0]!.errorCode === 0;
     while (!(await isFound())) await Bun.sleep(20);
   }
   const groups = ["every", "every-stream", "every-share", "every-altered", "nowhere"];
   const describe = { request: describeGroupsRequest, response: describeGroupsResponse };
-  const isLoading = async () => (await master.call(describe, { groups })).groups.some(({ errorCode }) => [14, 15, 16].includes(errorCode));
+  const isLoading = async () =>
+    (await master.call(describe, { groups })).groups.some(({ errorCode }) => [14, 15, 16].includes(errorCode));
   while (await isLoading()) await Bun.sleep(20);
   const create = async (acls: readonly Acl[]) => {
     const creations = acls.map(({ patternType: resourcePatternType, ...acl }) => ({ ...acl, resourcePatternType }));
     await master.call({ request: createAclsRequest, response: createAclsResponse }, { creations });
   };
-  await create([2, 3, 4, 5].map((resourceType) => ({
-    resourceType, resourceName: resourceType === 4 ? "kafka-cluster" : "*", patternType: 3, principal: "User:ANONYMOUS",
-    host: ADMIN_HOST, operation: 2, permissionType: 3,
-  })));
+  await create(
+    [2, 3, 4, 5].map((resourceType) => ({
+      resourceType,
+      resourceName: resourceType === 4 ? "kafka-cluster" : "*",
+      patternType: 3,
+      principal: "User:ANONYMOUS",
+      host: ADMIN_HOST,
+      operation: 2,
+      permissionType: 3,
+    })),
+  );
   const count = async () => {
     const found = await master.call({ request: describeAclsRequest, response: describeAclsResponse }, OF_CLIENT);
     return found.resources.reduce((sum, { acls }) => sum + acls.length, 0);
@@ -148,7 +169,10 @@ function codesOf(response: unknown): number[] {
   return codes.sort((one, other) => one - other);
 }
 
-async function refusal(side: Side, ...[name, version, api]: ReturnType<typeof servedVersions>[number]): Promise<string> {
+async function refusal(
+  side: Side,
+  ...[name, version, api]: ReturnType<typeof servedVersions>[number]
+): Promise<string> {
   if (side.client.isLost) await side.reconnect();
   try {
     return codesOf(await ask(side.client, api, version, side.cases[name]!.request(version))).join(" ");
@@ -157,28 +181,35 @@ async function refusal(side: Side, ...[name, version, api]: ReturnType<typeof se
   }
 }
 
-test.skipIf(WHY_NOT !== null)("every refusal has the codes of Kafka's", async () => {
-  const [ours, theirs] = [await ownSide(), await kafkaSide()];
-  try {
-    const versions = servedVersions().filter(([name, version, api]) =>
-      name !== "PushTelemetry" && name !== "GetTelemetrySubscriptions" &&
-      (version === api.versions.first || version === api.advertisedVersions.last));
-    const different: object[] = [];
-    let compared = 0;
-    for (const served of versions) {
-      const [name, version] = served;
-      for (const need of needsOf(name, version)) {
-        if (need.code === undefined) continue;
-        const acls = allBut(need).map((acl) => ({ ...acl, host: HOST }));
-        await Promise.all([ours.setAcls(acls), theirs.setAcls(acls)]);
-        const [our, their] = [await refusal(ours, ...served), await refusal(theirs, ...served)];
-        compared++;
-        if (our !== their) different.push({ name, version, without: need.any.join(" or "), our, their });
+test.skipIf(WHY_NOT !== null)(
+  "every refusal has the codes of Kafka's",
+  async () => {
+    const [ours, theirs] = [await ownSide(), await kafkaSide()];
+    try {
+      const versions = servedVersions().filter(
+        ([name, version, api]) =>
+          name !== "PushTelemetry" &&
+          name !== "GetTelemetrySubscriptions" &&
+          (version === api.versions.first || version === api.advertisedVersions.last),
+      );
+      const different: object[] = [];
+      let compared = 0;
+      for (const served of versions) {
+        const [name, version] = served;
+        for (const need of needsOf(name, version)) {
+          if (need.code === undefined) continue;
+          const acls = allBut(need).map((acl) => ({ ...acl, host: HOST }));
+          await Promise.all([ours.setAcls(acls), theirs.setAcls(acls)]);
+          const [our, their] = [await refusal(ours, ...served), await refusal(theirs, ...served)];
+          compared++;
+          if (our !== their) different.push({ name, version, without: need.any.join(" or "), our, their });
+        }
       }
+      console.log(`${compared} refusals compared`);
+      expect(different).toEqual([]);
+    } finally {
+      await ours.stop();
     }
-    console.log(`${compared} refusals compared`);
-    expect(different).toEqual([]);
-  } finally {
-    await ours.stop();
-  }
-}, TIMEOUT_MS);
+  },
+  TIMEOUT_MS,
+);

@@ -26,16 +26,20 @@ if (WHY_NOT !== null) console.error(`skipped: decisions of the authorizer beside
  * A name like "*a" is left out: Kafka finds no ACL of "*" for it. Here "*" is every name: a denial of all holds for
  * that, too.
  */
-test.skipIf(WHY_NOT !== null)("every decision is that of Kafka's authorizer", async () => {
-  const seed = seedFromEnvironment();
-  const chance = new Chance(seed);
-  for (let sets = 0, decisions = 0; sets < ROUNDS; ) {
-    const rounds = Math.min(ROUNDS - sets, ROUNDS_AT_ONCE);
-    decisions += await compare(chance, rounds);
-    sets += rounds;
-    console.error(`seed ${seed}: ${decisions} decisions about ${sets} sets of ACLs are Kafka's`);
-  }
-}, TIMEOUT_MS * Math.ceil(ROUNDS / ROUNDS_AT_ONCE));
+test.skipIf(WHY_NOT !== null)(
+  "every decision is that of Kafka's authorizer",
+  async () => {
+    const seed = seedFromEnvironment();
+    const chance = new Chance(seed);
+    for (let sets = 0, decisions = 0; sets < ROUNDS;) {
+      const rounds = Math.min(ROUNDS - sets, ROUNDS_AT_ONCE);
+      decisions += await compare(chance, rounds);
+      sets += rounds;
+      console.error(`seed ${seed}: ${decisions} decisions about ${sets} sets of ACLs are Kafka's`);
+    }
+  },
+  TIMEOUT_MS * Math.ceil(ROUNDS / ROUNDS_AT_ONCE),
+);
 
 /** Returns how many decisions were compared. */
 async function compare(chance: Chance, rounds: number): Promise<number> {
@@ -46,9 +50,24 @@ async function compare(chance: Chance, rounds: number): Promise<number> {
     const acls = Array.from({ length: chance.below(12) }, () => randomAcl(chance));
     // What cannot be created is in no metadata.
     const { records, results } = planAclCreation(planContext(EMPTY_IMAGE), acls);
-    const stored = [...new Set(acls.filter((_, at) => results[at]!.errorCode === 0).map((acl) => [
-      "acl", acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.operation, acl.permissionType,
-    ].join("|")))];
+    const stored = [
+      ...new Set(
+        acls
+          .filter((_, at) => results[at]!.errorCode === 0)
+          .map((acl) =>
+            [
+              "acl",
+              acl.resourceType,
+              acl.resourceName,
+              acl.patternType,
+              acl.principal,
+              acl.host,
+              acl.operation,
+              acl.permissionType,
+            ].join("|"),
+          ),
+      ),
+    ];
     lines.push(...stored, `load|${isOpen}`);
     const index = new AclIndex({ isAllowedWithoutAcl: isOpen });
     index.follow(replayed(EMPTY_IMAGE, records));

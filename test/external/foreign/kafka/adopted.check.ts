@@ -28,34 +28,38 @@ function withRecords(everything: Everything): Everything {
 
 describe.skipIf(WHY_NOT !== null)("topics made from the folders", () => {
   for (const writer of ["Millrace", "Kafka"] as const) {
-    test(`that ${writer} wrote are whole, and Kafka opens them`, async () => {
-      const dataDir = join(root, writer);
-      if (writer === "Kafka") await formatKafka({ dataDir });
-      const first = writer === "Kafka" ? await Kafka.start({ dataDir }) : await Millrace.start({ dataDir });
-      await fillBroker(first.address, "m");
-      const open = await fillGroups(first.port, "g");
-      const lines = Array.from({ length: 100 }, (_, index) => `key ${index}:value\n`).join("");
-      // Into all partitions: those that never held a record are not brought back.
-      const to = ["--bootstrap-server", first.address, "--topic", "g-topic", "--key-separator", ":"];
-      const produced = await millrace(["produce", ...to], lines);
-      expect(produced).toMatchObject({ code: 0 });
-      const written = withRecords(await readEverything(first.address));
-      const groups = await readGroups(first.port);
-      await first.stop();
-      rmSync(join(dataDir, "__cluster_metadata-0"), { recursive: true });
+    test(
+      `that ${writer} wrote are whole, and Kafka opens them`,
+      async () => {
+        const dataDir = join(root, writer);
+        if (writer === "Kafka") await formatKafka({ dataDir });
+        const first = writer === "Kafka" ? await Kafka.start({ dataDir }) : await Millrace.start({ dataDir });
+        await fillBroker(first.address, "m");
+        const open = await fillGroups(first.port, "g");
+        const lines = Array.from({ length: 100 }, (_, index) => `key ${index}:value\n`).join("");
+        // Into all partitions: those that never held a record are not brought back.
+        const to = ["--bootstrap-server", first.address, "--topic", "g-topic", "--key-separator", ":"];
+        const produced = await millrace(["produce", ...to], lines);
+        expect(produced).toMatchObject({ code: 0 });
+        const written = withRecords(await readEverything(first.address));
+        const groups = await readGroups(first.port);
+        await first.stop();
+        rmSync(join(dataDir, "__cluster_metadata-0"), { recursive: true });
 
-      const adopting = await Millrace.start({ dataDir, args: ["--adopt"] });
-      expect(differences(written, withRecords(await readEverything(adopting.address)))).toEqual([]);
-      expect(await readGroups(adopting.port)).toEqual(groups);
-      await endTransaction(adopting.port, open);
-      const adopted = withRecords(await readEverything(adopting.address));
-      await adopting.stop();
-      expect(await problemsIn(dataDir)).toBe("");
+        const adopting = await Millrace.start({ dataDir, args: ["--adopt"] });
+        expect(differences(written, withRecords(await readEverything(adopting.address)))).toEqual([]);
+        expect(await readGroups(adopting.port)).toEqual(groups);
+        await endTransaction(adopting.port, open);
+        const adopted = withRecords(await readEverything(adopting.address));
+        await adopting.stop();
+        expect(await problemsIn(dataDir)).toBe("");
 
-      const kafka = await Kafka.start({ dataDir });
-      expect(differences(adopted, withRecords(await readEverything(kafka.address)))).toEqual([]);
-      await kafka.stop();
-      expect(kafka.complaints()).toEqual([]);
-    }, TIMEOUT_MS);
+        const kafka = await Kafka.start({ dataDir });
+        expect(differences(adopted, withRecords(await readEverything(kafka.address)))).toEqual([]);
+        await kafka.stop();
+        expect(kafka.complaints()).toEqual([]);
+      },
+      TIMEOUT_MS,
+    );
   }
 });

@@ -29,7 +29,10 @@ const TIMEOUT_MS = 1_200_000;
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: combined nodes of both kinds: ${WHY_NOT}`);
 const MIXES = process.env["MILLRACE_MIXES"]?.split(",") ?? [];
-const [QUORUM_TOOL, FEATURE_TOOL] = ["org.apache.kafka.tools.MetadataQuorumCommand", "org.apache.kafka.tools.FeatureCommand"];
+const [QUORUM_TOOL, FEATURE_TOOL] = [
+  "org.apache.kafka.tools.MetadataQuorumCommand",
+  "org.apache.kafka.tools.FeatureCommand",
+];
 const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] };
 
 const root = mkdtempSync(join(tmpdir(), "millrace-combined-"));
@@ -52,11 +55,19 @@ class Combined {
   constructor(id: number, kind: Kind, controllerPort: number, quorum: Readonly<Record<string, string>>) {
     [this.id, this.kind, this.controllerPort] = [id, kind, controllerPort];
     this.#properties = {
-      ...quorum, "process.roles": "broker,controller", "node.id": String(id), "log.dirs": this.dir,
-      "listeners": `PLAINTEXT://${this.address},CONTROLLER://127.0.0.1:${controllerPort}`, "controller.listener.names": "CONTROLLER",
-      "min.insync.replicas": "2", "default.replication.factor": "3", "offsets.topic.num.partitions": "3",
-      "group.initial.rebalance.delay.ms": "0", "broker.heartbeat.interval.ms": "500",
-      "metadata.log.max.record.bytes.between.snapshots": "1024", "initial.broker.registration.timeout.ms": String(TIMEOUT_MS),
+      ...quorum,
+      "process.roles": "broker,controller",
+      "node.id": String(id),
+      "log.dirs": this.dir,
+      listeners: `PLAINTEXT://${this.address},CONTROLLER://127.0.0.1:${controllerPort}`,
+      "controller.listener.names": "CONTROLLER",
+      "min.insync.replicas": "2",
+      "default.replication.factor": "3",
+      "offsets.topic.num.partitions": "3",
+      "group.initial.rebalance.delay.ms": "0",
+      "broker.heartbeat.interval.ms": "500",
+      "metadata.log.max.record.bytes.between.snapshots": "1024",
+      "initial.broker.registration.timeout.ms": String(TIMEOUT_MS),
     };
     writeFileSync(this.file, formatProperties(Object.entries(this.#properties)));
   }
@@ -75,7 +86,17 @@ class Combined {
   }
 
   create(topic: string): Promise<string> {
-    return printed(["topics", "-b", this.address, "--create", "--if-not-exists", "--topic", topic, "--partitions", "3"]);
+    return printed([
+      "topics",
+      "-b",
+      this.address,
+      "--create",
+      "--if-not-exists",
+      "--topic",
+      topic,
+      "--partitions",
+      "3",
+    ]);
   }
 }
 
@@ -97,7 +118,8 @@ async function startCluster(mix: string, isFixed = false): Promise<Combined[]> {
 function quorumOf(nodes: readonly Combined[]) {
   return eventually(async () => {
     for (const leader of nodes) {
-      const told = (await ask(leader.controllerPort, describeQuorumRequest, describeQuorumResponse, QUORUM)).topics[0]?.partitions[0];
+      const told = (await ask(leader.controllerPort, describeQuorumRequest, describeQuorumResponse, QUORUM)).topics[0]
+        ?.partitions[0];
       if (told?.errorCode === ErrorCode.NONE) return { ...told, leader };
     }
     throw new Error("nobody leads");
@@ -106,8 +128,11 @@ function quorumOf(nodes: readonly Combined[]) {
 
 /** Three voters follow, and `asked` has all replicas in sync. Resolves to its topics. */
 async function whole(nodes: readonly Combined[], asked: Combined): Promise<string[]> {
-  await eventually(() => quorumOf(nodes), ({ currentVoters, highWatermark }) =>
-    currentVoters.length === 3 && currentVoters.every(({ logEndOffset }) => logEndOffset >= highWatermark));
+  await eventually(
+    () => quorumOf(nodes),
+    ({ currentVoters, highWatermark }) =>
+      currentVoters.length === 3 && currentVoters.every(({ logEndOffset }) => logEndOffset >= highWatermark),
+  );
   const { topics } = await eventually(
     () => ask(asked.port, metadataRequest, metadataResponse, { topics: null, allowAutoTopicCreation: false }),
     (told) => told.topics.every(({ partitions }) => partitions.every(({ isrNodes }) => isrNodes.length === 3)),
@@ -122,7 +147,10 @@ async function elect(nodes: readonly Combined[], kind: Kind): Promise<Combined> 
     process.kill(before.running!.pid, "SIGSTOP");
     const { leader } = await quorumOf(nodes.filter((node) => node !== before));
     process.kill(before.running!.pid, "SIGCONT");
-    await eventually(() => quorumOf(nodes), (now) => now.leader !== before);
+    await eventually(
+      () => quorumOf(nodes),
+      (now) => now.leader !== before,
+    );
     await whole(nodes, leader);
     if (leader.kind === kind) return leader;
   }
@@ -132,15 +160,25 @@ async function changeFeatures(leader: Combined, other: Combined): Promise<void> 
   const direct = ["--bootstrap-controller", `127.0.0.1:${leader.controllerPort}`];
   const passedOn = ["--bootstrap-server", other.address];
   const features = async (...args: string[]) => (await kafkaTool(FEATURE_TOOL, args, { mayFail: true })).stdout;
-  expect(await features(...direct, "downgrade", "--feature", "share.version=0")).toContain("share.version was downgraded to 0");
-  const told = await eventually(() => features(...passedOn, "describe"), (text) => /share\.version.*FinalizedVersionLevel: 0/.test(text));
+  expect(await features(...direct, "downgrade", "--feature", "share.version=0")).toContain(
+    "share.version was downgraded to 0",
+  );
+  const told = await eventually(
+    () => features(...passedOn, "describe"),
+    (text) => /share\.version.*FinalizedVersionLevel: 0/.test(text),
+  );
   expect(told).toMatch(/kraft\.version.*FinalizedVersionLevel: 1/);
-  expect(await features(...passedOn, "upgrade", "--release-version", "4.3")).toContain("share.version was upgraded to 1");
-  expect(await features(...direct, "downgrade", "--feature", "metadata.version=21")).toContain("Could not downgrade metadata.version");
+  expect(await features(...passedOn, "upgrade", "--release-version", "4.3")).toContain(
+    "share.version was upgraded to 1",
+  );
+  expect(await features(...direct, "downgrade", "--feature", "metadata.version=21")).toContain(
+    "Could not downgrade metadata.version",
+  );
 }
 
 async function changeDisk(nodes: readonly Combined[], leader: Combined, node: Combined): Promise<void> {
-  const tool = async (...args: string[]) => (await kafkaTool(QUORUM_TOOL, ["--bootstrap-server", leader.address, ...args])).stdout;
+  const tool = async (...args: string[]) =>
+    (await kafkaTool(QUORUM_TOOL, ["--bootstrap-server", leader.address, ...args])).stdout;
   await tool("remove-controller", "-i", String(node.id), "-d", metaOf(node.dir)!.directoryId!);
   await node.running!.stop();
   rmSync(node.dir, { recursive: true });
@@ -150,37 +188,47 @@ async function changeDisk(nodes: readonly Combined[], leader: Combined, node: Co
   expect(await whole(nodes, node)).toContain("orders");
   const logs = readdirSync(`${node.dir}/__cluster_metadata-0`).filter((name) => name.endsWith(".log"));
   expect(logs, "its log begins behind a snapshot").not.toContain("00000000000000000000.log");
-  expect(await tool("describe", "--replication")).toMatch(new RegExp(`^${node.id}\\s+${metaOf(node.dir)!.directoryId}.*(Follower|Leader)`, "m"));
+  expect(await tool("describe", "--replication")).toMatch(
+    new RegExp(`^${node.id}\\s+${metaOf(node.dir)!.directoryId}.*(Follower|Leader)`, "m"),
+  );
 }
 
 describe.skipIf(WHY_NOT !== null)("combined nodes", () => {
-  test("of Kafka are replaced one by one while its clients work, and come back", async () => {
-    const nodes = await startCluster("KKK", process.env["MILLRACE_VOTERS"] === "fixed");
-    const load = await SteadyLoad.start(root, nodes.map(({ address }) => address).join(), "orders");
-    await load.goesOn();
-    const made: string[] = [];
-    for (const [kind, node] of (["M", "K"] as const).flatMap((each) => nodes.map((one) => [each, one] as const))) {
-      await node.running!.stop();
-      made.push(`without-${node.kind}-${node.id}`);
-      await nodes[node.id % 3]!.create(made.at(-1)!);
-      node.kind = kind;
-      await node.start();
-      expect(await whole(nodes, node)).toEqual(expect.arrayContaining(made) as string[]);
+  test(
+    "of Kafka are replaced one by one while its clients work, and come back",
+    async () => {
+      const nodes = await startCluster("KKK", process.env["MILLRACE_VOTERS"] === "fixed");
+      const load = await SteadyLoad.start(root, nodes.map(({ address }) => address).join(), "orders");
       await load.goesOn();
-    }
-    expect((await load.end()).length).toBeGreaterThan(0);
-  }, TIMEOUT_MS);
+      const made: string[] = [];
+      for (const [kind, node] of (["M", "K"] as const).flatMap((each) => nodes.map((one) => [each, one] as const))) {
+        await node.running!.stop();
+        made.push(`without-${node.kind}-${node.id}`);
+        await nodes[node.id % 3]!.create(made.at(-1)!);
+        node.kind = kind;
+        await node.start();
+        expect(await whole(nodes, node)).toEqual(expect.arrayContaining(made) as string[]);
+        await load.goesOn();
+      }
+      expect((await load.end()).length).toBeGreaterThan(0);
+    },
+    TIMEOUT_MS,
+  );
 
   for (const mix of MIXES) {
-    test(`in the mix ${mix} elect each other, change features and voters, and pass snapshots on`, async () => {
-      const nodes = await startCluster(mix);
-      for (const kind of new Set(nodes.map((node) => node.kind))) {
-        const leader = await elect(nodes, kind);
-        const other = nodes.find((node) => node.kind !== kind) ?? nodes[leader.id % 3]!;
-        await changeFeatures(leader, other);
-        await changeDisk(nodes, leader, other);
-        console.error(`${mix}: ${kind} was elected, and ${(await quorumOf(nodes)).leader.kind} leads in the end`);
-      }
-    }, TIMEOUT_MS);
+    test(
+      `in the mix ${mix} elect each other, change features and voters, and pass snapshots on`,
+      async () => {
+        const nodes = await startCluster(mix);
+        for (const kind of new Set(nodes.map((node) => node.kind))) {
+          const leader = await elect(nodes, kind);
+          const other = nodes.find((node) => node.kind !== kind) ?? nodes[leader.id % 3]!;
+          await changeFeatures(leader, other);
+          await changeDisk(nodes, leader, other);
+          console.error(`${mix}: ${kind} was elected, and ${(await quorumOf(nodes)).leader.kind} leads in the end`);
+        }
+      },
+      TIMEOUT_MS,
+    );
   }
 });

@@ -9,7 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
-import { describeLogDirsRequest, describeLogDirsResponse } from "../../../../engine/core/wire/api/35_describe_log_dirs.ts";
+import {
+  describeLogDirsRequest,
+  describeLogDirsResponse,
+} from "../../../../engine/core/wire/api/35_describe_log_dirs.ts";
 import { LoopFileSystem, whyNoLoopDevices } from "../../../support/programs/block_device.ts";
 import { startController } from "../../../support/programs/kafka_cluster.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
@@ -43,11 +46,12 @@ async function ask<Response>(seat: Seat, question: (client: Client) => Promise<R
   }
 }
 
-const partitionsAt = (seat: Seat) => ask(seat, async (client) => {
-  const asked = { topics: [{ name: TOPIC }], allowAutoTopicCreation: false };
-  const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, asked);
-  return topics[0]!.partitions.toSorted((one, other) => one.partitionIndex - other.partitionIndex);
-});
+const partitionsAt = (seat: Seat) =>
+  ask(seat, async (client) => {
+    const asked = { topics: [{ name: TOPIC }], allowAutoTopicCreation: false };
+    const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, asked);
+    return topics[0]!.partitions.toSorted((one, other) => one.partitionIndex - other.partitionIndex);
+  });
 type Partition = Awaited<ReturnType<typeof partitionsAt>>[number];
 
 async function until(seat: Seat, holds: (partition: Partition, index: number) => boolean): Promise<void> {
@@ -55,65 +59,88 @@ async function until(seat: Seat, holds: (partition: Partition, index: number) =>
 }
 
 /** By directory: its error, and the topic's partitions in it. */
-const directoriesOf = (seat: Seat) => ask(seat, async (client) => {
-  const calls = { request: describeLogDirsRequest, response: describeLogDirsResponse };
-  const { results } = await client.call(calls, { topics: null });
-  return results.map(({ errorCode, topics }) => ({
-    errorCode,
-    indexes: topics.find(({ name }) => name === TOPIC)?.partitions.map(({ partitionIndex }) => partitionIndex).sort() ?? [],
-  }));
-});
+const directoriesOf = (seat: Seat) =>
+  ask(seat, async (client) => {
+    const calls = { request: describeLogDirsRequest, response: describeLogDirsResponse };
+    const { results } = await client.call(calls, { topics: null });
+    return results.map(({ errorCode, topics }) => ({
+      errorCode,
+      indexes:
+        topics
+          .find(({ name }) => name === TOPIC)
+          ?.partitions.map(({ partitionIndex }) => partitionIndex)
+          .sort() ?? [],
+    }));
+  });
 
-test.skipIf(WHY_NOT !== null)("a disk that dies costs its leaders, and no record", async () => {
-  const controller = await startController(root, { ...COMMON, "broker.session.timeout.ms": "3000" });
-  const theirs = await Seat.create(root, controller, 1, COMMON);
-  const ours = await Seat.create(root, controller, 2, { ...COMMON, "log.dirs": `${root}/sound,${disk!.mountPoint}/data` });
-  await Promise.all([theirs.start("kafka"), ours.start("millrace")]);
-  const servers = ["--bootstrap-server", `${theirs.address},${ours.address}`, "--topic", TOPIC];
-  const replicas = Array.from({ length: PARTITIONS }, () => "2:1").join();
-  const created = await millrace(["topics", "--create", ...servers, "--replica-assignment", replicas]);
-  expect(created, created.stderr).toMatchObject({ code: 0 });
+test.skipIf(WHY_NOT !== null)(
+  "a disk that dies costs its leaders, and no record",
+  async () => {
+    const controller = await startController(root, { ...COMMON, "broker.session.timeout.ms": "3000" });
+    const theirs = await Seat.create(root, controller, 1, COMMON);
+    const ours = await Seat.create(root, controller, 2, {
+      ...COMMON,
+      "log.dirs": `${root}/sound,${disk!.mountPoint}/data`,
+    });
+    await Promise.all([theirs.start("kafka"), ours.start("millrace")]);
+    const servers = ["--bootstrap-server", `${theirs.address},${ours.address}`, "--topic", TOPIC];
+    const replicas = Array.from({ length: PARTITIONS }, () => "2:1").join();
+    const created = await millrace(["topics", "--create", ...servers, "--replica-assignment", replicas]);
+    expect(created, created.stderr).toMatchObject({ code: 0 });
 
-  let sent = 0;
-  /** With keys that go to all partitions. */
-  const produce = async (): Promise<void> => {
-    const lines = Array.from({ length: 100 }, () => `${sent}:${sent++}\n`).join("");
-    const result = await millrace(["produce", ...servers, "--key-separator", ":"], lines);
-    expect(result, result.stderr).toMatchObject({ code: 0 });
-  };
-  const isInSync = ({ isrNodes }: Partition) => isrNodes.length === 2;
-  await until(theirs, isInSync);
-  await produce();
-  const [sound, dying] = await directoriesOf(ours);
-  expect([sound!.indexes.length, dying!.indexes.length]).toEqual([3, 3]);
-  const isLost = (index: number) => dying!.indexes.includes(index);
+    let sent = 0;
+    /** With keys that go to all partitions. */
+    const produce = async (): Promise<void> => {
+      const lines = Array.from({ length: 100 }, () => `${sent}:${sent++}\n`).join("");
+      const result = await millrace(["produce", ...servers, "--key-separator", ":"], lines);
+      expect(result, result.stderr).toMatchObject({ code: 0 });
+    };
+    const isInSync = ({ isrNodes }: Partition) => isrNodes.length === 2;
+    await until(theirs, isInSync);
+    await produce();
+    const [sound, dying] = await directoriesOf(ours);
+    expect([sound!.indexes.length, dying!.indexes.length]).toEqual([3, 3]);
+    const isLost = (index: number) => dying!.indexes.includes(index);
 
-  disk!.fail();
-  await produce();
-  const isLedByTheOther = ({ leaderId }: Partition, index: number) => leaderId === (isLost(index) ? 1 : 2);
-  await until(theirs, isLedByTheOther);
-  await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
-  await produce();
+    disk!.fail();
+    await produce();
+    const isLedByTheOther = ({ leaderId }: Partition, index: number) => leaderId === (isLost(index) ? 1 : 2);
+    await until(theirs, isLedByTheOther);
+    await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
+    await produce();
 
-  // A stop does not succeed on a disk that takes nothing.
-  await ours.kill();
-  await ours.start("millrace");
-  expect(ours.log).toContain("a data directory is offline");
-  expect(await directoriesOf(ours)).toEqual([sound!, { errorCode: 56, indexes: [] }]);
-  await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
-  await produce();
+    // A stop does not succeed on a disk that takes nothing.
+    await ours.kill();
+    await ours.start("millrace");
+    expect(ours.log).toContain("a data directory is offline");
+    expect(await directoriesOf(ours)).toEqual([sound!, { errorCode: 56, indexes: [] }]);
+    await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
+    await produce();
 
-  await ours.stop();
-  disk!.mend();
-  await ours.start("millrace");
-  await until(theirs, isInSync);
-  expect(await directoriesOf(ours)).toEqual([sound!, dying!]);
-  await produce();
-  const elected = await millrace(["elect-leaders", ...servers.slice(0, 2), "--election-type", "preferred", "--all-topic-partitions"]);
-  expect(elected, elected.stderr).toMatchObject({ code: 0 });
-  await until(theirs, ({ leaderId }) => leaderId === 2);
-  const read = await millrace(["consume", ...servers, "--from-beginning", "--exit-at-end"]);
-  expect(read.stdout.trim().split("\n").map(Number).sort((one, other) => one - other))
-    .toEqual(Array.from({ length: sent }, (_, number) => number));
-  await Promise.all([ours.kill(), theirs.kill(), controller.kafka.kill()]);
-}, TIMEOUT_MS);
+    await ours.stop();
+    disk!.mend();
+    await ours.start("millrace");
+    await until(theirs, isInSync);
+    expect(await directoriesOf(ours)).toEqual([sound!, dying!]);
+    await produce();
+    const elected = await millrace([
+      "elect-leaders",
+      ...servers.slice(0, 2),
+      "--election-type",
+      "preferred",
+      "--all-topic-partitions",
+    ]);
+    expect(elected, elected.stderr).toMatchObject({ code: 0 });
+    await until(theirs, ({ leaderId }) => leaderId === 2);
+    const read = await millrace(["consume", ...servers, "--from-beginning", "--exit-at-end"]);
+    expect(
+      read.stdout
+        .trim()
+        .split("\n")
+        .map(Number)
+        .sort((one, other) => one - other),
+    ).toEqual(Array.from({ length: sent }, (_, number) => number));
+    await Promise.all([ours.kill(), theirs.kill(), controller.kafka.kill()]);
+  },
+  TIMEOUT_MS,
+);

@@ -18,7 +18,10 @@ import {
   consumerGroupDescribeRequest,
   consumerGroupDescribeResponse,
 } from "../../../../engine/core/wire/api/69_consumer_group_describe.ts";
-import { shareGroupDescribeRequest, shareGroupDescribeResponse } from "../../../../engine/core/wire/api/77_share_group_describe.ts";
+import {
+  shareGroupDescribeRequest,
+  shareGroupDescribeResponse,
+} from "../../../../engine/core/wire/api/77_share_group_describe.ts";
 import {
   streamsGroupDescribeRequest,
   streamsGroupDescribeResponse,
@@ -39,7 +42,7 @@ const HEAP_MEGABYTES = 512;
 /** Of each client's work, between one fault and the next. */
 const SOME = 50;
 
-const WHY_NOT = whyNoKafka() ?? await obtainJava(console.error);
+const WHY_NOT = whyNoKafka() ?? (await obtainJava(console.error));
 if (WHY_NOT !== null) console.error(`skipped: faults of a cluster with kafka: ${WHY_NOT}`);
 
 const root = mkdtempSync(join(tmpdir(), "millrace-faults-"));
@@ -83,7 +86,9 @@ class Clients {
   readonly #program: Program;
 
   static async start(servers: string, stateDir: string): Promise<Clients> {
-    const program = Program.start([...javaCommand("EveryClient", HEAP_MEGABYTES), servers, stateDir], { stdin: "pipe" });
+    const program = Program.start([...javaCommand("EveryClient", HEAP_MEGABYTES), servers, stateDir], {
+      stdin: "pipe",
+    });
     await program.waitFor(/^running$/m, PATIENCE_MS);
     return new Clients(program);
   }
@@ -93,11 +98,17 @@ class Clients {
   }
 
   get told(): string {
-    return this.#program.output.split("\n").filter((line) => !line.startsWith("progress")).join("\n");
+    return this.#program.output
+      .split("\n")
+      .filter((line) => !line.startsWith("progress"))
+      .join("\n");
   }
 
   #progress(): number[] {
-    const last = this.#program.output.slice(-1_000).match(/^progress \d+ \d+ \d+ \d+$/gm)?.at(-1);
+    const last = this.#program.output
+      .slice(-1_000)
+      .match(/^progress \d+ \d+ \d+ \d+$/gm)
+      ?.at(-1);
     return last?.split(" ").slice(1).map(Number) ?? [0, 0, 0, 0];
   }
 
@@ -123,10 +134,11 @@ async function ask<Response>(seat: Seat, question: (client: Client) => Promise<R
   }
 }
 
-const topicsAt = (seat: Seat) => ask(seat, async (client) => {
-  const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, { topics: null });
-  return topics;
-});
+const topicsAt = (seat: Seat) =>
+  ask(seat, async (client) => {
+    const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, { topics: null });
+    return topics;
+  });
 type Topics = Awaited<ReturnType<typeof topicsAt>>;
 
 async function until(seat: Seat, holds: (topics: Topics) => boolean): Promise<void> {
@@ -141,30 +153,34 @@ const isWhole = (topics: Topics) =>
   Object.entries(COORDINATORS).every(([topic, [first]]) => leaderOf(topics, topic) === first);
 
 async function orderCoordinators(seat: Seat): Promise<void> {
-  const topics = Object.entries(COORDINATORS).map(([name, replicas]) =>
-    ({ name, partitions: [{ partitionIndex: 0, replicas: [...replicas] }] }));
+  const topics = Object.entries(COORDINATORS).map(([name, replicas]) => ({
+    name,
+    partitions: [{ partitionIndex: 0, replicas: [...replicas] }],
+  }));
   const calls = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse };
   const { errorCode, responses } = await ask(seat, (client) => client.call(calls, { topics }));
-  expect([errorCode, ...responses.flatMap(({ partitions }) => partitions.map((one) => one.errorCode))]).toEqual([0, 0, 0, 0]);
+  expect([errorCode, ...responses.flatMap(({ partitions }) => partitions.map((one) => one.errorCode))]).toEqual([
+    0, 0, 0, 0,
+  ]);
 }
 
 /** Who is in each group, since when. A group whose coordinator has forgotten anything has other epochs. */
-const groupsAt = (seat: Seat) => ask(seat, async (client) => {
-  const consumers = { request: consumerGroupDescribeRequest, response: consumerGroupDescribeResponse };
-  const shares = { request: shareGroupDescribeRequest, response: shareGroupDescribeResponse };
-  const streams = { request: streamsGroupDescribeRequest, response: streamsGroupDescribeResponse };
-  const answers = await Promise.all([
-    client.call(consumers, { groupIds: ["workers"], includeAuthorizedOperations: false }),
-    client.call(shares, { groupIds: ["sharers"], includeAuthorizedOperations: false }),
-    client.call(streams, { groupIds: ["counter"], includeAuthorizedOperations: false }),
-  ]);
-  return answers.map(({ groups: [group] }) => ({
-    state: group!.groupState,
-    epoch: group!.groupEpoch,
-    members: group!.members.map(({ memberEpoch, memberId }) => `${memberId} ${memberEpoch}`).sort(),
-  }));
-});
-
+const groupsAt = (seat: Seat) =>
+  ask(seat, async (client) => {
+    const consumers = { request: consumerGroupDescribeRequest, response: consumerGroupDescribeResponse };
+    const shares = { request: shareGroupDescribeRequest, response: shareGroupDescribeResponse };
+    const streams = { request: streamsGroupDescribeRequest, response: streamsGroupDescribeResponse };
+    const answers = await Promise.all([
+      client.call(consumers, { groupIds: ["workers"], includeAuthorizedOperations: false }),
+      client.call(shares, { groupIds: ["sharers"], includeAuthorizedOperations: false }),
+      client.call(streams, { groupIds: ["counter"], includeAuthorizedOperations: false }),
+    ]);
+    return answers.map(({ groups: [group] }) => ({
+      state: group!.groupState,
+      epoch: group!.groupEpoch,
+      members: group!.members.map(({ memberEpoch, memberId }) => `${memberId} ${memberEpoch}`).sort(),
+    }));
+  });
 
 /** When every member has what it is to have. */
 async function settledGroups(seat: Seat): ReturnType<typeof groupsAt> {
@@ -175,56 +191,66 @@ async function settledGroups(seat: Seat): ReturnType<typeof groupsAt> {
   }
 }
 
-test.skipIf(WHY_NOT !== null)("faults of both kinds of brokers reach no client", async () => {
-  const controller = await startController(root, CONTROLLER);
-  const seats = await Promise.all([1, 2, 3].map((id) => Seat.create(root, controller, id, COMMON)));
-  const [one, two, three] = seats as [Seat, Seat, Seat];
-  await Promise.all([one.start("kafka"), two.start("millrace"), three.start("millrace")]);
-  const clients = await Clients.start(seats.map(({ address }) => address).join(), join(root, "state"));
+test.skipIf(WHY_NOT !== null)(
+  "faults of both kinds of brokers reach no client",
+  async () => {
+    const controller = await startController(root, CONTROLLER);
+    const seats = await Promise.all([1, 2, 3].map((id) => Seat.create(root, controller, id, COMMON)));
+    const [one, two, three] = seats as [Seat, Seat, Seat];
+    await Promise.all([one.start("kafka"), two.start("millrace"), three.start("millrace")]);
+    const clients = await Clients.start(seats.map(({ address }) => address).join(), join(root, "state"));
 
-  /** As others than the one that was away see it: that one has news to catch up with. */
-  const settle = async (away: Seat): Promise<void> => {
-    await until(seats.find((each) => each !== away)!, isWhole);
-    await clients.goOn();
-  };
-  /** While one is frozen, `meanwhile` happens to the others, who have its coordinators. */
-  const freeze = async (seat: Seat, meanwhile: () => Promise<void>): Promise<void> => {
-    seat.freeze();
-    await Promise.all([Bun.sleep(FREEZE_MS), (async () => {
-      const other = seats.find((each) => each !== seat)!;
-      await until(other, (topics) => ofBroker(seat.id).every((topic) => leaderOf(topics, topic) !== seat.id));
-      await meanwhile();
-    })()]);
-    seat.thaw();
-    await settle(seat);
-  };
-  const stop = async (seat: Seat, next: ServingKind = seat.kind!): Promise<void> => {
-    await seat.stop();
-    await seat.start(next);
-  };
-  const kill = async (seat: Seat): Promise<void> => {
-    await seat.kill();
-    await seat.start(seat.kind!);
-  };
+    /** As others than the one that was away see it: that one has news to catch up with. */
+    const settle = async (away: Seat): Promise<void> => {
+      await until(
+        seats.find((each) => each !== away)!,
+        isWhole,
+      );
+      await clients.goOn();
+    };
+    /** While one is frozen, `meanwhile` happens to the others, who have its coordinators. */
+    const freeze = async (seat: Seat, meanwhile: () => Promise<void>): Promise<void> => {
+      seat.freeze();
+      await Promise.all([
+        Bun.sleep(FREEZE_MS),
+        (async () => {
+          const other = seats.find((each) => each !== seat)!;
+          await until(other, (topics) => ofBroker(seat.id).every((topic) => leaderOf(topics, topic) !== seat.id));
+          await meanwhile();
+        })(),
+      ]);
+      seat.thaw();
+      await settle(seat);
+    };
+    const stop = async (seat: Seat, next: ServingKind = seat.kind!): Promise<void> => {
+      await seat.stop();
+      await seat.start(next);
+    };
+    const kill = async (seat: Seat): Promise<void> => {
+      await seat.kill();
+      await seat.start(seat.kind!);
+    };
 
-  await orderCoordinators(two);
-  await settle(one);
-  const before = await settledGroups(one);
-  await freeze(one, async () => {
-    await stop(two);
-    await kill(three);
-  });
-  await freeze(two, async () => {
-    await stop(one);
-    await kill(one);
-  });
-  await freeze(three, () => kill(two));
-  await stop(three, "kafka");
-  await settle(three);
-  const after = await settledGroups(one);
+    await orderCoordinators(two);
+    await settle(one);
+    const before = await settledGroups(one);
+    await freeze(one, async () => {
+      await stop(two);
+      await kill(three);
+    });
+    await freeze(two, async () => {
+      await stop(one);
+      await kill(one);
+    });
+    await freeze(three, () => kill(two));
+    await stop(three, "kafka");
+    await settle(three);
+    const after = await settledGroups(one);
 
-  const { first, problems, totals } = await clients.finish();
-  expect({ first, problems }, clients.told).toEqual({ first: "", problems: 0 });
-  expect(new Set(totals).size).toBe(1);
-  expect(after).toEqual(before);
-}, TIMEOUT_MS);
+    const { first, problems, totals } = await clients.finish();
+    expect({ first, problems }, clients.told).toEqual({ first: "", problems: 0 });
+    expect(new Set(totals).size).toBe(1);
+    expect(after).toEqual(before);
+  },
+  TIMEOUT_MS,
+);

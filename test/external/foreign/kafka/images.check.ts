@@ -25,24 +25,46 @@ const recordOf = (hex: string): MetadataRecord => decodeMetadataRecord(Buffer.fr
 
 /** Kafka 4 drops the state of a migration from ZooKeeper, and who was given the last block of producer ids. */
 function linesOf(snapshot: readonly string[]): string[] {
-  return snapshot.map(recordOf).filter(({ kind }) => kind !== "zkMigrationState").map((record) => {
-    const value = record.kind === "producerIds" ? record.value.nextProducerId : record.value;
-    const fields = Object.entries(typeof value === "number" ? { value } : value).map(([name, field]: [string, unknown]) => {
-      if (field instanceof Uint8Array) return `${name}=${field.join()}`;
-      return `${name}=${UNORDERED.has(name) ? (field as unknown[]).map((item) => JSON.stringify(item, Object.keys(item as object).sort())).sort().join() : JSON.stringify(field)}`;
-    });
-    return `${record.kind} v${record.version} ${fields.sort().join(" ")}`;
-  }).sort();
+  return snapshot
+    .map(recordOf)
+    .filter(({ kind }) => kind !== "zkMigrationState")
+    .map((record) => {
+      const value = record.kind === "producerIds" ? record.value.nextProducerId : record.value;
+      const fields = Object.entries(typeof value === "number" ? { value } : value).map(
+        ([name, field]: [string, unknown]) => {
+          if (field instanceof Uint8Array) return `${name}=${field.join()}`;
+          return `${name}=${
+            UNORDERED.has(name)
+              ? (field as unknown[])
+                  .map((item) => JSON.stringify(item, Object.keys(item as object).sort()))
+                  .sort()
+                  .join()
+              : JSON.stringify(field)
+          }`;
+        },
+      );
+      return `${record.kind} v${record.version} ${fields.sort().join(" ")}`;
+    })
+    .sort();
 }
 
-test.skipIf(WHY_NOT !== null)("every kind of record changes an image as it does Kafka's, at every metadata.version", async () => {
-  const chance = new Chance(seedFromEnvironment());
-  const logs = Array.from({ length: LOGS }, (_, at) => randomLog(chance, 7 + at % 24, RECORDS));
-  const input = logs.map((log) => `${log.map(hexOf).join(" ")}\n`).join("");
-  const { stdout } = await kafkaTool(join(import.meta.dir, "ReplayImages.java"), [], { input, timeoutMs: TIMEOUT_MS });
-  const theirs = stdout.trimEnd().split("\n");
-  expect(theirs.length).toBe(LOGS);
-  for (const [at, log] of logs.entries()) {
-    expect(linesOf([...imageRecords(replayed(EMPTY_IMAGE, log))].map(hexOf))).toEqual(linesOf(theirs[at]!.split(" ")));
-  }
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "every kind of record changes an image as it does Kafka's, at every metadata.version",
+  async () => {
+    const chance = new Chance(seedFromEnvironment());
+    const logs = Array.from({ length: LOGS }, (_, at) => randomLog(chance, 7 + (at % 24), RECORDS));
+    const input = logs.map((log) => `${log.map(hexOf).join(" ")}\n`).join("");
+    const { stdout } = await kafkaTool(join(import.meta.dir, "ReplayImages.java"), [], {
+      input,
+      timeoutMs: TIMEOUT_MS,
+    });
+    const theirs = stdout.trimEnd().split("\n");
+    expect(theirs.length).toBe(LOGS);
+    for (const [at, log] of logs.entries()) {
+      expect(linesOf([...imageRecords(replayed(EMPTY_IMAGE, log))].map(hexOf))).toEqual(
+        linesOf(theirs[at]!.split(" ")),
+      );
+    }
+  },
+  TIMEOUT_MS,
+);

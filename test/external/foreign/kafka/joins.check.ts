@@ -22,20 +22,27 @@ afterAll(async () => {
 
 const SOON = { "broker.heartbeat.interval.ms": "500", "initial.broker.registration.timeout.ms": "1000" };
 
-test.skipIf(WHY_NOT !== null)("a broker that cannot join a cluster of Kafka's says why", async () => {
-  const controller = await startController(root);
-  const member = await Member.create(root, controller, 2, SOON);
-  await member.start();
-  const refused = await Promise.all([
-    Member.create(join(root, "stranger"), controller, 4, SOON, "AAAAAAAAAAAAAAAAAAAAAA"),
-    Member.create(join(root, "twin"), controller, 2, SOON),
-    Member.create(join(root, "lost"), controller, 5, { ...SOON, "controller.quorum.voters": `100@127.0.0.1:${member.port}` }),
-  ]);
-  expect(await Promise.all(refused.map((each) => each.refusal()))).toEqual([
-    expect.stringMatching(/^1: millrace: the controller at .* belongs to another cluster than this directory/),
-    "1: millrace: node.id 2 is in use: stop the broker that has it, or choose another",
-    expect.stringContaining("is a broker: give the address of the controllers' own listener"),
-  ]);
-  await member.stop();
-  await controller.kafka.kill();
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "a broker that cannot join a cluster of Kafka's says why",
+  async () => {
+    const controller = await startController(root);
+    const member = await Member.create(root, controller, 2, SOON);
+    await member.start();
+    const refused = await Promise.all([
+      Member.create(join(root, "stranger"), controller, 4, SOON, "AAAAAAAAAAAAAAAAAAAAAA"),
+      Member.create(join(root, "twin"), controller, 2, SOON),
+      Member.create(join(root, "lost"), controller, 5, {
+        ...SOON,
+        "controller.quorum.voters": `100@127.0.0.1:${member.port}`,
+      }),
+    ]);
+    expect(await Promise.all(refused.map((each) => each.refusal()))).toEqual([
+      expect.stringMatching(/^1: millrace: the controller at .* belongs to another cluster than this directory/),
+      "1: millrace: node.id 2 is in use: stop the broker that has it, or choose another",
+      expect.stringContaining("is a broker: give the address of the controllers' own listener"),
+    ]);
+    await member.stop();
+    await controller.kafka.kill();
+  },
+  TIMEOUT_MS,
+);

@@ -28,7 +28,11 @@ afterAll(async () => {
 
 /** Without the program's name. */
 const COMMANDS = blocksOf(readPage("docs/migrate.md"), "sh").map(({ text }) =>
-  text.trim().replace(/^npx millrace /, "").split(" "));
+  text
+    .trim()
+    .replace(/^npx millrace /, "")
+    .split(" "),
+);
 const [inSync, serve, elect] = COMMANDS as [string[], string[], string[]];
 
 const COMMON = {
@@ -87,40 +91,45 @@ describe.skipIf(WHY_NOT !== null)("docs/migrate.md", () => {
     expect(COMMANDS.map(([command]) => command)).toEqual(["topics", "serve", "elect-leaders"]);
   });
 
-  test("replaces a cluster while its clients work, and goes back", async () => {
-    const controller = await startController(root, { ...COMMON, "broker.session.timeout.ms": "3000" });
-    const places = freePorts(3).map((port, index) =>
-      new Place(index + 1, port, brokerProperties(controller, index + 1, port, COMMON)));
-    const kafkas = await Promise.all(places.map((place) => place.startKafka()));
-    const [first, second, third] = places as [Place, Place, Place];
-    const created = await first.run(["topics", "--create", "--topic", "orders", "--partitions", "3"]);
-    expect(created, created.stderr).toMatchObject({ code: 0 });
-    const servers = places.map(({ port }) => `127.0.0.1:${port}`).join(",");
-    const load = await SteadyLoad.start(root, servers, "orders");
-    await load.goesOn();
-
-    const ours: Program[] = [];
-    for (const [index, place] of places.entries()) {
-      await place.untilInSync();
-      await kafkas[index]!.stop();
-      ours.push(await place.startMillrace());
+  test(
+    "replaces a cluster while its clients work, and goes back",
+    async () => {
+      const controller = await startController(root, { ...COMMON, "broker.session.timeout.ms": "3000" });
+      const places = freePorts(3).map(
+        (port, index) => new Place(index + 1, port, brokerProperties(controller, index + 1, port, COMMON)),
+      );
+      const kafkas = await Promise.all(places.map((place) => place.startKafka()));
+      const [first, second, third] = places as [Place, Place, Place];
+      const created = await first.run(["topics", "--create", "--topic", "orders", "--partitions", "3"]);
+      expect(created, created.stderr).toMatchObject({ code: 0 });
+      const servers = places.map(({ port }) => `127.0.0.1:${port}`).join(",");
+      const load = await SteadyLoad.start(root, servers, "orders");
       await load.goesOn();
-    }
-    await third.untilInSync();
-    expect(await first.run(elect)).toMatchObject({ code: 0 });
 
-    expect(await ours[0]!.stop()).toBe(0);
-    const back = await first.startKafka();
-    await first.untilInSync();
-    await ours[1]!.kill();
-    const recovered = await millrace(["recover", second.dir]);
-    expect(recovered, recovered.stderr).toMatchObject({ code: 0 });
-    const backToo = await second.startKafka();
-    await second.untilInSync();
-    await load.goesOn();
+      const ours: Program[] = [];
+      for (const [index, place] of places.entries()) {
+        await place.untilInSync();
+        await kafkas[index]!.stop();
+        ours.push(await place.startMillrace());
+        await load.goesOn();
+      }
+      await third.untilInSync();
+      expect(await first.run(elect)).toMatchObject({ code: 0 });
 
-    expect((await load.end()).length).toBeGreaterThan(0);
-    expect(await ours[2]!.stop()).toBe(0);
-    await Promise.all([back, backToo, controller.kafka].map((kafka) => kafka.kill()));
-  }, TIMEOUT_MS);
+      expect(await ours[0]!.stop()).toBe(0);
+      const back = await first.startKafka();
+      await first.untilInSync();
+      await ours[1]!.kill();
+      const recovered = await millrace(["recover", second.dir]);
+      expect(recovered, recovered.stderr).toMatchObject({ code: 0 });
+      const backToo = await second.startKafka();
+      await second.untilInSync();
+      await load.goesOn();
+
+      expect((await load.end()).length).toBeGreaterThan(0);
+      expect(await ours[2]!.stop()).toBe(0);
+      await Promise.all([back, backToo, controller.kafka].map((kafka) => kafka.kill()));
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -44,7 +44,10 @@ afterAll(async () => {
 
 async function startKafka(): Promise<void> {
   kafka = await startNode(join(root, "kafka"), {
-    ...shared, "process.roles": "controller", "node.id": String(KAFKA), "listeners": `CONTROLLER://127.0.0.1:${ports[0]}`,
+    ...shared,
+    "process.roles": "controller",
+    "node.id": String(KAFKA),
+    listeners: `CONTROLLER://127.0.0.1:${ports[0]}`,
   });
 }
 
@@ -71,8 +74,14 @@ async function create(name: string): Promise<void> {
 /** By Kafka's own tool, at whichever controller leads. */
 async function raiseVersion(): Promise<void> {
   const server = ["--bootstrap-controller", ports.map((port) => `127.0.0.1:${port}`).join(",")];
-  await eventually(() => kafkaTool("org.apache.kafka.tools.FeatureCommand", [...server, "upgrade", "--feature", "kraft.version=1"]));
-  const { stdout } = await kafkaTool("org.apache.kafka.tools.MetadataQuorumCommand", [...server, "describe", "--status"]);
+  await eventually(() =>
+    kafkaTool("org.apache.kafka.tools.FeatureCommand", [...server, "upgrade", "--feature", "kraft.version=1"]),
+  );
+  const { stdout } = await kafkaTool("org.apache.kafka.tools.MetadataQuorumCommand", [
+    ...server,
+    "describe",
+    "--status",
+  ]);
   expect(stdout).toMatch(/CurrentVoters:.*"id": 1, "directoryId": "(?!A{22})/);
 }
 
@@ -82,30 +91,40 @@ async function end(id: number, isClean: boolean): Promise<void> {
 }
 
 describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
-  test("goes on whoever leads it, and whoever dies", async () => {
-    await Promise.all([startKafka(), ...ours.map((node) => node.start())]);
-    await broker.start();
-    const led = new Set<boolean>();
-    const names: string[] = [];
-    const raiseAt = 3;
-    for (let round = 0; round < 12 && (round < 6 || led.size < 2); round++) {
-      // From here on the log says who has a vote, and both kinds read and write it.
-      if (round === raiseAt) await raiseVersion();
-      const { leaderId } = await eventually(quorum);
-      led.add(leaderId === KAFKA);
-      names.push(`round-${round}`);
-      await create(names.at(-1)!);
-      await end(leaderId, round % 2 === 0);
-      await eventually(quorum, (next) => next.leaderId !== leaderId);
-      await create(`${names.at(-1)!}-after`);
-      names.push(`${names.at(-1)!}-after`);
-      await (leaderId === KAFKA ? startKafka() : ours[leaderId - 2]!.start());
-      // Who was away has everything again before the next one goes.
-      await eventually(quorum, ({ currentVoters, highWatermark }) =>
-        currentVoters.length === 3 && currentVoters.every(({ logEndOffset }) => logEndOffset >= highWatermark - 5));
-    }
-    expect(led).toEqual(new Set([true, false]));
-    const known = await broker.ask(metadataRequest, metadataResponse, { topics: null, allowAutoTopicCreation: false });
-    expect(known.topics.map(({ name }) => name).toSorted()).toEqual(names.toSorted());
-  }, TIMEOUT_MS);
+  test(
+    "goes on whoever leads it, and whoever dies",
+    async () => {
+      await Promise.all([startKafka(), ...ours.map((node) => node.start())]);
+      await broker.start();
+      const led = new Set<boolean>();
+      const names: string[] = [];
+      const raiseAt = 3;
+      for (let round = 0; round < 12 && (round < 6 || led.size < 2); round++) {
+        // From here on the log says who has a vote, and both kinds read and write it.
+        if (round === raiseAt) await raiseVersion();
+        const { leaderId } = await eventually(quorum);
+        led.add(leaderId === KAFKA);
+        names.push(`round-${round}`);
+        await create(names.at(-1)!);
+        await end(leaderId, round % 2 === 0);
+        await eventually(quorum, (next) => next.leaderId !== leaderId);
+        await create(`${names.at(-1)!}-after`);
+        names.push(`${names.at(-1)!}-after`);
+        await (leaderId === KAFKA ? startKafka() : ours[leaderId - 2]!.start());
+        // Who was away has everything again before the next one goes.
+        await eventually(
+          quorum,
+          ({ currentVoters, highWatermark }) =>
+            currentVoters.length === 3 && currentVoters.every(({ logEndOffset }) => logEndOffset >= highWatermark - 5),
+        );
+      }
+      expect(led).toEqual(new Set([true, false]));
+      const known = await broker.ask(metadataRequest, metadataResponse, {
+        topics: null,
+        allowAutoTopicCreation: false,
+      });
+      expect(known.topics.map(({ name }) => name).toSorted()).toEqual(names.toSorted());
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -89,9 +89,10 @@ afterAll(async () => {
 
 async function createTopic(client: Client, name: string, configs: Readonly<Record<string, string>>): Promise<void> {
   const all = Object.entries({ "retention.ms": "-1", ...configs }).map(([config, value]) => ({ name: config, value }));
-  const response = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, {
-    topics: [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: all }],
-  });
+  const response = await client.call(
+    { request: createTopicsRequest, response: createTopicsResponse },
+    { topics: [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: all }] },
+  );
   expect(response.topics[0]!.errorCode).toBe(0);
 }
 
@@ -106,7 +107,8 @@ async function produce(client: Client, topic: string, records: Uint8Array) {
     const response = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
     const [partition] = response.responses[0]!.partitionResponses;
     // Kafka grants a topic before it leads it.
-    const isEarly = partition!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
+    const isEarly =
+      partition!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
       partition!.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER;
     if (!isEarly) return partition!;
   }
@@ -121,20 +123,22 @@ async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promi
     const blames = response.recordErrors.map(({ batchIndex }) => batchIndex);
     return { error: String(error), ...(error === ErrorCode.INVALID_TIMESTAMP ? { blames } : {}) };
   }
-  const fetched = await client.call({ request: fetchRequest, response: fetchResponse }, {
-    maxWaitMs: 10_000,
-    minBytes: 1,
-    topics: [{
-      topic,
-      partitions: [{ partition: 0, fetchOffset: response.baseOffset, partitionMaxBytes: 1 << 20 }],
-    }],
-  }, 11);
+  const fetched = await client.call(
+    { request: fetchRequest, response: fetchResponse },
+    {
+      maxWaitMs: 10_000,
+      minBytes: 1,
+      topics: [{ topic, partitions: [{ partition: 0, fetchOffset: response.baseOffset, partitionMaxBytes: 1 << 20 }] }],
+    },
+    11,
+  );
   const stored = Buffer.concat([fetched.responses[0]!.partitions[0]!.records as unknown as Uint8Array]);
   const maxTimestamp = batch.maxTimestampOf(stored, 0) as number;
   return {
     error: "none",
     // Kafka notes times before 1970 as none.
-    maxTimestamp: response.logAppendTimeMs > 0 && response.logAppendTimeMs === maxTimestamp ? "now" : Math.max(-1, maxTimestamp),
+    maxTimestamp:
+      response.logAppendTimeMs > 0 && response.logAppendTimeMs === maxTimestamp ? "now" : Math.max(-1, maxTimestamp),
     isAsSent: stored.subarray(batch.BATCH_HEADER_BYTES).equals(sent.subarray(batch.BATCH_HEADER_BYTES)),
   };
 }
@@ -143,60 +147,76 @@ describe.skipIf(WHY_NOT !== null)("the same outcome on a topic", () => {
   let producerId = 4000;
   for (const topic of Object.keys(TOPICS)) {
     for (const [what, odd] of Object.entries(ODD_BATCHES)) {
-      test(`${topic}: ${what}`, async () => {
-        for (const codec of CODECS) {
-          const producer = odd.producer === undefined ? {} : { producer: { ...odd.producer, id: producerId++ } };
-          const sent = oddBatch(Codec[codec], { ...odd, ...producer });
-          const [theirs, ours] = await Promise.all([clients.theirs, clients.ours]
-            .map((client) => outcomeOf(client, topic, sent.slice())));
-          const [reason, ...codecs] = REFUSED_HERE[what] ?? [""];
-          const expected = codecs.includes(codec) && theirs!.error === "none"
-            ? { error: String(ErrorCode.INVALID_RECORD) }
-            : theirs!;
-          expect({ codec, reason, ...ours }).toEqual({ codec, reason, ...expected });
-        }
-      }, TIMEOUT_MS);
+      test(
+        `${topic}: ${what}`,
+        async () => {
+          for (const codec of CODECS) {
+            const producer = odd.producer === undefined ? {} : { producer: { ...odd.producer, id: producerId++ } };
+            const sent = oddBatch(Codec[codec], { ...odd, ...producer });
+            const [theirs, ours] = await Promise.all(
+              [clients.theirs, clients.ours].map((client) => outcomeOf(client, topic, sent.slice())),
+            );
+            const [reason, ...codecs] = REFUSED_HERE[what] ?? [""];
+            const expected =
+              codecs.includes(codec) && theirs!.error === "none"
+                ? { error: String(ErrorCode.INVALID_RECORD) }
+                : theirs!;
+            expect({ codec, reason, ...ours }).toEqual({ codec, reason, ...expected });
+          }
+        },
+        TIMEOUT_MS,
+      );
     }
   }
 });
 
 describe.skipIf(WHY_NOT !== null)("afterwards", () => {
-  test("a search by time finds the same records, whatever the heads said", async () => {
-    const oddTimes = Object.entries(ODD_BATCHES).filter(([what]) => what.startsWith("max timestamp"));
-    for (const [index, [, odd]] of oddTimes.entries()) {
-      for (const codec of CODECS) {
-        const sent = oddBatch(Codec[codec], { ...odd, baseTimestamp: BASE_TIME + index * 10_000 });
-        for (const client of [clients.ours, clients.theirs]) {
-          expect((await produce(client, "times", sent.slice())).errorCode).toBe(0);
+  test(
+    "a search by time finds the same records, whatever the heads said",
+    async () => {
+      const oddTimes = Object.entries(ODD_BATCHES).filter(([what]) => what.startsWith("max timestamp"));
+      for (const [index, [, odd]] of oddTimes.entries()) {
+        for (const codec of CODECS) {
+          const sent = oddBatch(Codec[codec], { ...odd, baseTimestamp: BASE_TIME + index * 10_000 });
+          for (const client of [clients.ours, clients.theirs]) {
+            expect((await produce(client, "times", sent.slice())).errorCode).toBe(0);
+          }
         }
       }
-    }
-    const find = async (client: Client, timestamp: number) => {
-      const response = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
-        replicaId: -1,
-        topics: [{ name: "times", partitions: [{ partitionIndex: 0, timestamp }] }],
-      }, 7);
-      const { offset, timestamp: found } = response.topics[0]!.partitions[0]!;
-      return { timestamp, offset, found };
-    };
-    for (let time = BASE_TIME - 6000; time < BASE_TIME + oddTimes.length * 10_000; time += 1000) {
-      expect(await find(clients.ours, time)).toEqual(await find(clients.theirs, time));
-    }
-    expect(await find(clients.ours, -3)).toEqual(await find(clients.theirs, -3));
-  }, TIMEOUT_MS);
+      const find = async (client: Client, timestamp: number) => {
+        const response = await client.call(
+          { request: listOffsetsRequest, response: listOffsetsResponse },
+          { replicaId: -1, topics: [{ name: "times", partitions: [{ partitionIndex: 0, timestamp }] }] },
+          7,
+        );
+        const { offset, timestamp: found } = response.topics[0]!.partitions[0]!;
+        return { timestamp, offset, found };
+      };
+      for (let time = BASE_TIME - 6000; time < BASE_TIME + oddTimes.length * 10_000; time += 1000) {
+        expect(await find(clients.ours, time)).toEqual(await find(clients.theirs, time));
+      }
+      expect(await find(clients.ours, -3)).toEqual(await find(clients.theirs, -3));
+    },
+    TIMEOUT_MS,
+  );
 
-  test("a Java consumer reads all that was taken", async () => {
-    for (const topic of Object.keys(TOPICS)) {
-      const end = await clients.ours.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
-        replicaId: -1,
-        topics: [{ name: topic, partitions: [{ partitionIndex: 0, timestamp: -1 }] }],
-      }, 7);
-      const count = end.topics[0]!.partitions[0]!.offset;
-      const read = await kafkaTool(TOOLS.consoleConsumer, [
-        ...["--bootstrap-server", millrace.address, "--topic", topic, "--from-beginning"],
-        ...["--max-messages", String(count), "--timeout-ms", "60000"],
-      ]);
-      expect(read.stderr).toContain(`Processed a total of ${count} messages`);
-    }
-  }, TIMEOUT_MS);
+  test(
+    "a Java consumer reads all that was taken",
+    async () => {
+      for (const topic of Object.keys(TOPICS)) {
+        const end = await clients.ours.call(
+          { request: listOffsetsRequest, response: listOffsetsResponse },
+          { replicaId: -1, topics: [{ name: topic, partitions: [{ partitionIndex: 0, timestamp: -1 }] }] },
+          7,
+        );
+        const count = end.topics[0]!.partitions[0]!.offset;
+        const read = await kafkaTool(TOOLS.consoleConsumer, [
+          ...["--bootstrap-server", millrace.address, "--topic", topic, "--from-beginning"],
+          ...["--max-messages", String(count), "--timeout-ms", "60000"],
+        ]);
+        expect(read.stderr).toContain(`Processed a total of ${count} messages`);
+      }
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -47,9 +47,10 @@ async function throughKcat(address: string, topic: string): Promise<string[]> {
 
 /** A topic as the Java consumer reads it. */
 async function throughJava(address: string, topic: string, count: number): Promise<string[]> {
-  const shown = ["timestamp", "offset", "key", "value", "headers"].flatMap((what) =>
-    ["--formatter-property", `print.${what}=true`]
-  );
+  const shown = ["timestamp", "offset", "key", "value", "headers"].flatMap((what) => [
+    "--formatter-property",
+    `print.${what}=true`,
+  ]);
   const { stdout } = await kafkaTool(TOOLS.consoleConsumer, [
     ...["--bootstrap-server", address, "--topic", topic, "--from-beginning", "--max-messages", String(count)],
     ...["--timeout-ms", "60000", ...shown],
@@ -109,31 +110,39 @@ async function dumped(dir: string): Promise<string[]> {
 }
 
 describe.skipIf(WHY_NOT !== null)("message formats 0 and 1", () => {
-  test("both brokers serve the same, to the Java consumer and to librdkafka", async () => {
-    const [ours, theirs] = [unpacked(), unpacked()];
-    const mine = await told(await Millrace.start({ dataDir: ours }));
-    expect(await problemsIn(ours)).toBe("");
-    expect(mine.kcat).toHaveLength(RECORDS);
-    expect(mine.java).toHaveLength(RECORDS);
-    expect(mine).toEqual(await told(await Kafka.start({ dataDir: theirs })));
-  }, TIMEOUT_MS);
+  test(
+    "both brokers serve the same, to the Java consumer and to librdkafka",
+    async () => {
+      const [ours, theirs] = [unpacked(), unpacked()];
+      const mine = await told(await Millrace.start({ dataDir: ours }));
+      expect(await problemsIn(ours)).toBe("");
+      expect(mine.kcat).toHaveLength(RECORDS);
+      expect(mine.java).toHaveLength(RECORDS);
+      expect(mine).toEqual(await told(await Kafka.start({ dataDir: theirs })));
+    },
+    TIMEOUT_MS,
+  );
 
-  test("both compact them into the same records, and open what the other left", async () => {
-    const [ours, theirs] = [unpacked(), unpacked()];
-    const mine = await compacted(await Millrace.start({ dataDir: ours, args: settings }), ours);
-    expect(await problemsIn(ours)).toBe("");
-    const yours = await compacted(await Kafka.start({ dataDir: theirs, properties: CLEANER }), theirs);
-    expect(mine.length).toBeLessThan(60);
-    expect(mine).toEqual(yours);
-    const [myDump, yourDump] = [await dumped(ours), await dumped(theirs)];
-    expect(myDump).toEqual(yourDump);
-    expect(myDump.every((line) => line.startsWith("magic: 2"))).toBe(true);
-    expect(await problemsIn(theirs), "millrace check of what Kafka compacted").toBe("");
-    const kafka = await Kafka.start({ dataDir: ours });
-    expect(await throughKcat(kafka.address, COMPACTED)).toEqual(mine);
-    await kafka.stop();
-    const millrace = await Millrace.start({ dataDir: theirs });
-    expect(await throughKcat(millrace.address, COMPACTED)).toEqual(mine);
-    await millrace.stop();
-  }, TIMEOUT_MS);
+  test(
+    "both compact them into the same records, and open what the other left",
+    async () => {
+      const [ours, theirs] = [unpacked(), unpacked()];
+      const mine = await compacted(await Millrace.start({ dataDir: ours, args: settings }), ours);
+      expect(await problemsIn(ours)).toBe("");
+      const yours = await compacted(await Kafka.start({ dataDir: theirs, properties: CLEANER }), theirs);
+      expect(mine.length).toBeLessThan(60);
+      expect(mine).toEqual(yours);
+      const [myDump, yourDump] = [await dumped(ours), await dumped(theirs)];
+      expect(myDump).toEqual(yourDump);
+      expect(myDump.every((line) => line.startsWith("magic: 2"))).toBe(true);
+      expect(await problemsIn(theirs), "millrace check of what Kafka compacted").toBe("");
+      const kafka = await Kafka.start({ dataDir: ours });
+      expect(await throughKcat(kafka.address, COMPACTED)).toEqual(mine);
+      await kafka.stop();
+      const millrace = await Millrace.start({ dataDir: theirs });
+      expect(await throughKcat(millrace.address, COMPACTED)).toEqual(mine);
+      await millrace.stop();
+    },
+    TIMEOUT_MS,
+  );
 });

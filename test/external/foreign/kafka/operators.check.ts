@@ -60,9 +60,10 @@ async function fetchAt(port: number, rackId: string) {
     const asked = { topics: [{ name: TOPIC }], allowAutoTopicCreation: false };
     const { topics } = await client.call({ request: metadataRequest, response: metadataResponse }, asked);
     const partition = { partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 };
-    const response = await client.call({ request: fetchRequest, response: fetchResponse }, {
-      maxWaitMs: 0, minBytes: 0, rackId, topics: [{ topicId: topics[0]!.topicId, partitions: [partition] }],
-    });
+    const response = await client.call(
+      { request: fetchRequest, response: fetchResponse },
+      { maxWaitMs: 0, minBytes: 0, rackId, topics: [{ topicId: topics[0]!.topicId, partitions: [partition] }] },
+    );
     const { errorCode, highWatermark, preferredReadReplica, records } = response.responses[0]!.partitions[0]!;
     return { errorCode, highWatermark, preferredReadReplica, hasRecords: (records?.length ?? 0) > 0 };
   } finally {
@@ -71,72 +72,112 @@ async function fetchAt(port: number, rackId: string) {
 }
 
 describe.skipIf(WHY_NOT !== null)("an operator of Kafka and Millrace", () => {
-  test("moves partitions, elects leaders, and has consumers read nearby", async () => {
-    const controller = await startController(root, COMMON);
-    const [kafka] = freePorts(1) as [number];
-    const members = await Promise.all([
-      startNode(join(root, "kafka"), brokerProperties(controller, 1, kafka, { ...COMMON, "broker.rack": "a" })),
-      ...[[2, "b"], [3, "c"]].map(async ([id, rack]) => {
-        const member = await Member.create(root, controller, id as number, { ...COMMON, "broker.rack": rack as string });
-        await member.start();
-        return member;
-      }),
-    ]);
-    const [two, three] = members.slice(1) as [Member, Member];
+  test(
+    "moves partitions, elects leaders, and has consumers read nearby",
+    async () => {
+      const controller = await startController(root, COMMON);
+      const [kafka] = freePorts(1) as [number];
+      const members = await Promise.all([
+        startNode(join(root, "kafka"), brokerProperties(controller, 1, kafka, { ...COMMON, "broker.rack": "a" })),
+        ...[
+          [2, "b"],
+          [3, "c"],
+        ].map(async ([id, rack]) => {
+          const member = await Member.create(root, controller, id as number, {
+            ...COMMON,
+            "broker.rack": rack as string,
+          });
+          await member.start();
+          return member;
+        }),
+      ]);
+      const [two, three] = members.slice(1) as [Member, Member];
 
-    await printed(kafka, "topics", "--create", "--topic", TOPIC, "--replica-assignment", "1:2,2:3");
-    const lines = Array.from({ length: RECORDS }, (_, index) => `${index}\n`).join("");
-    const to = ["--bootstrap-server", `127.0.0.1:${two.port}`, "--topic", TOPIC, "--partition", "0"];
-    expect(await millrace(["produce", ...to], lines)).toMatchObject({ code: 0 });
+      await printed(kafka, "topics", "--create", "--topic", TOPIC, "--replica-assignment", "1:2,2:3");
+      const lines = Array.from({ length: RECORDS }, (_, index) => `${index}\n`).join("");
+      const to = ["--bootstrap-server", `127.0.0.1:${two.port}`, "--topic", TOPIC, "--partition", "0"];
+      expect(await millrace(["produce", ...to], lines)).toMatchObject({ code: 0 });
 
-    // Both partitions get other leaders, through a broker of ours, with a throttle that is taken away in the end.
-    const plan = planFile("plan.json", [[2, 3, 1], [3, 1]]);
-    const before = await printed(two.port, "reassign", "--execute", ...plan, "--throttle", "10000000", "--json");
-    expect(JSON.parse(before).partitions.map(({ replicas }: { replicas: number[] }) => replicas)).toEqual([[1, 2], [2, 3]]);
-    await until(
-      (text) => text.includes("Clearing topic-level"),
-      () => printed(kafka, "reassign", "--verify", ...plan),
-    );
-    expect(await printed(three.port, "topics", "--describe", "--topics-with-overrides")).not.toContain(TOPIC);
-    // Kafka's own tool reads the same file, and finds the same.
-    const theirs = await kafkaTool("org.apache.kafka.tools.reassign.ReassignPartitionsCommand", [
-      "--bootstrap-server", `127.0.0.1:${two.port}`, "--verify", ...plan,
-    ]);
-    expect(theirs.stdout).toContain(`Reassignment of partition ${TOPIC}-1 is completed.`);
+      // Both partitions get other leaders, through a broker of ours, with a throttle that is taken away in the end.
+      const plan = planFile("plan.json", [
+        [2, 3, 1],
+        [3, 1],
+      ]);
+      const before = await printed(two.port, "reassign", "--execute", ...plan, "--throttle", "10000000", "--json");
+      expect(JSON.parse(before).partitions.map(({ replicas }: { replicas: number[] }) => replicas)).toEqual([
+        [1, 2],
+        [2, 3],
+      ]);
+      await until(
+        (text) => text.includes("Clearing topic-level"),
+        () => printed(kafka, "reassign", "--verify", ...plan),
+      );
+      expect(await printed(three.port, "topics", "--describe", "--topics-with-overrides")).not.toContain(TOPIC);
+      // Kafka's own tool reads the same file, and finds the same.
+      const theirs = await kafkaTool("org.apache.kafka.tools.reassign.ReassignPartitionsCommand", [
+        "--bootstrap-server",
+        `127.0.0.1:${two.port}`,
+        "--verify",
+        ...plan,
+      ]);
+      expect(theirs.stdout).toContain(`Reassignment of partition ${TOPIC}-1 is completed.`);
 
-    await printed(three.port, "elect-leaders", "--election-type", "preferred", "--all-topic-partitions");
-    const described = await printed(kafka, "topics", "--describe", "--topic", TOPIC);
-    expect(described).toContain("\tPartition: 0\tLeader: 2\tReplicas: 2,3,1\t");
-    expect(described).toContain("\tPartition: 1\tLeader: 3\tReplicas: 3,1\t");
+      await printed(three.port, "elect-leaders", "--election-type", "preferred", "--all-topic-partitions");
+      const described = await printed(kafka, "topics", "--describe", "--topic", TOPIC);
+      expect(described).toContain("\tPartition: 0\tLeader: 2\tReplicas: 2,3,1\t");
+      expect(described).toContain("\tPartition: 1\tLeader: 3\tReplicas: 3,1\t");
 
-    const quorum = JSON.parse(await printed(two.port, "quorum", "describe", "--status", "--json"));
-    expect(quorum.leaderId).toBe(100);
-    expect(quorum.observers.map(({ id }: { id: number }) => id).sort()).toEqual([1, 2, 3]);
+      const quorum = JSON.parse(await printed(two.port, "quorum", "describe", "--status", "--json"));
+      expect(quorum.leaderId).toBe(100);
+      expect(quorum.observers.map(({ id }: { id: number }) => id).sort()).toEqual([1, 2, 3]);
 
-    // Ours leads partition 0: it names the broker in the reader's rack, and brokers of both kinds give records.
-    for (const [rack, id, port] of [["a", 1, kafka], ["c", 3, three.port]] as const) {
-      // A leader of this moment has not heard of its followers yet, and a follower learns what is committed later.
-      const told = await until(({ preferredReadReplica }) => preferredReadReplica >= 0, () => fetchAt(two.port, rack));
-      expect(told).toMatchObject({ errorCode: 0, preferredReadReplica: id, hasRecords: false });
-      const near = await until((seen) => seen.highWatermark === told.highWatermark, () => fetchAt(port, rack));
-      expect(near).toEqual({ ...told, preferredReadReplica: -1, hasRecords: true });
-    }
-    for (const rack of ["b", "nowhere", ""]) {
-      expect(await fetchAt(two.port, rack)).toMatchObject({ preferredReadReplica: -1, hasRecords: true });
-    }
+      // Ours leads partition 0: it names the broker in the reader's rack, and brokers of both kinds give records.
+      for (const [rack, id, port] of [
+        ["a", 1, kafka],
+        ["c", 3, three.port],
+      ] as const) {
+        // A leader of this moment has not heard of its followers yet, and a follower learns what is committed later.
+        const told = await until(
+          ({ preferredReadReplica }) => preferredReadReplica >= 0,
+          () => fetchAt(two.port, rack),
+        );
+        expect(told).toMatchObject({ errorCode: 0, preferredReadReplica: id, hasRecords: false });
+        const near = await until(
+          (seen) => seen.highWatermark === told.highWatermark,
+          () => fetchAt(port, rack),
+        );
+        expect(near).toEqual({ ...told, preferredReadReplica: -1, hasRecords: true });
+      }
+      for (const rack of ["b", "nowhere", ""]) {
+        expect(await fetchAt(two.port, rack)).toMatchObject({ preferredReadReplica: -1, hasRecords: true });
+      }
 
-    const near = await kafkaTool(TOOLS.consoleConsumer, [
-      "--bootstrap-server", `127.0.0.1:${two.port}`, "--topic", TOPIC, "--from-beginning",
-      "--max-messages", String(RECORDS), "--command-property", "client.rack=c",
-    ]);
-    expect(near.stdout.trim().split("\n").map(Number).sort((one, other) => one - other))
-      .toEqual(Array.from({ length: RECORDS }, (_, index) => index));
+      const near = await kafkaTool(TOOLS.consoleConsumer, [
+        "--bootstrap-server",
+        `127.0.0.1:${two.port}`,
+        "--topic",
+        TOPIC,
+        "--from-beginning",
+        "--max-messages",
+        String(RECORDS),
+        "--command-property",
+        "client.rack=c",
+      ]);
+      expect(
+        near.stdout
+          .trim()
+          .split("\n")
+          .map(Number)
+          .sort((one, other) => one - other),
+      ).toEqual(Array.from({ length: RECORDS }, (_, index) => index));
 
-    await three.kill();
-    const behind = await until(
-      (text) => text.includes("Partition: 1"),
-      () => printed(two.port, "topics", "--describe", "--topic", TOPIC, "--under-replicated-partitions"),
-    );
-    expect(behind).toMatch(/\tPartition: 1\tLeader: 1\tReplicas: 3,1\tIsr: 1\t/);
-  }, TIMEOUT_MS);
+      await three.kill();
+      const behind = await until(
+        (text) => text.includes("Partition: 1"),
+        () => printed(two.port, "topics", "--describe", "--topic", TOPIC, "--under-replicated-partitions"),
+      );
+      expect(behind).toMatch(/\tPartition: 1\tLeader: 1\tReplicas: 3,1\tIsr: 1\t/);
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -37,54 +37,90 @@ function partitions(name: string, at: number) {
 }
 
 describe.skipIf(WHY_NOT !== null)("a broker of Kafka's", () => {
-  test("is one of the cluster's like ours", async () => {
-    expect(KAFKA_CLUSTER_ID).toBe(CLUSTER_ID);
-    await nodes.startAll();
-    const topics = Array.from({ length: 30 }, (_, index) =>
-      ({ name: `before-${index}`, numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] }));
-    const created = await ours.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 30_000 });
-    expect(created.topics.filter(({ errorCode }) => errorCode !== ErrorCode.NONE)).toEqual([]);
-    const snapshots = () => readdirSync(join(controller.dir, "__cluster_metadata-0")).filter((name) => /^0*[1-9].*\.checkpoint$/.test(name));
-    await eventually(() => Promise.resolve(snapshots()), ({ length }) => length > 0);
+  test(
+    "is one of the cluster's like ours",
+    async () => {
+      expect(KAFKA_CLUSTER_ID).toBe(CLUSTER_ID);
+      await nodes.startAll();
+      const topics = Array.from({ length: 30 }, (_, index) => ({
+        name: `before-${index}`,
+        numPartitions: 2,
+        replicationFactor: 1,
+        assignments: [],
+        configs: [],
+      }));
+      const created = await ours.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 30_000 });
+      expect(created.topics.filter(({ errorCode }) => errorCode !== ErrorCode.NONE)).toEqual([]);
+      const snapshots = () =>
+        readdirSync(join(controller.dir, "__cluster_metadata-0")).filter((name) =>
+          /^0*[1-9].*\.checkpoint$/.test(name),
+        );
+      await eventually(
+        () => Promise.resolve(snapshots()),
+        ({ length }) => length > 0,
+      );
 
-    const kafka = await startNode(join(nodes.root, "kafka"), {
-      "process.roles": "broker",
-      "node.id": String(KAFKA_ID),
-      "controller.quorum.voters": `1@127.0.0.1:${controller.port}`,
-      "controller.listener.names": "CONTROLLER",
-      "listeners": `PLAINTEXT://127.0.0.1:${port}`,
-      "offsets.topic.replication.factor": "1",
-    });
-    expect(kafka.log).toContain("loading snapshot");
+      const kafka = await startNode(join(nodes.root, "kafka"), {
+        "process.roles": "broker",
+        "node.id": String(KAFKA_ID),
+        "controller.quorum.voters": `1@127.0.0.1:${controller.port}`,
+        "controller.listener.names": "CONTROLLER",
+        listeners: `PLAINTEXT://127.0.0.1:${port}`,
+        "offsets.topic.replication.factor": "1",
+      });
+      expect(kafka.log).toContain("loading snapshot");
 
-    // Asked of Kafka's broker, which passes it on to our controller.
-    const server = ["--bootstrap-server", `127.0.0.1:${port}`];
-    await kafkaTool(TOOLS.topics, [...server, "--create", "--topic", "shared", "--partitions", "2", "--replication-factor", "2"]);
-    for (const at of [port, ours.port]) {
-      await eventually(() => partitions("shared", at), (found) => found.length === 2 && found.every(({ isrNodes }) => isrNodes.length === 2));
-    }
-    const writers = [0, 1].map((partition) => new Writer([ours.port, port], "shared", partition));
-    const goOn = () => Promise.all(writers.map((writer) => writer.goesOn()));
-    await goOn();
-    await ours.kill();
-    await eventually(() => partitions("shared", port), (found) => found.every(({ leaderId }) => leaderId === KAFKA_ID));
-    await goOn();
-    await ours.start();
-    await eventually(() => partitions("shared", port), (found) => found.every(({ isrNodes }) => isrNodes.length === 2));
+      // Asked of Kafka's broker, which passes it on to our controller.
+      const server = ["--bootstrap-server", `127.0.0.1:${port}`];
+      await kafkaTool(TOOLS.topics, [
+        ...server,
+        "--create",
+        "--topic",
+        "shared",
+        "--partitions",
+        "2",
+        "--replication-factor",
+        "2",
+      ]);
+      for (const at of [port, ours.port]) {
+        await eventually(
+          () => partitions("shared", at),
+          (found) => found.length === 2 && found.every(({ isrNodes }) => isrNodes.length === 2),
+        );
+      }
+      const writers = [0, 1].map((partition) => new Writer([ours.port, port], "shared", partition));
+      const goOn = () => Promise.all(writers.map((writer) => writer.goesOn()));
+      await goOn();
+      await ours.kill();
+      await eventually(
+        () => partitions("shared", port),
+        (found) => found.every(({ leaderId }) => leaderId === KAFKA_ID),
+      );
+      await goOn();
+      await ours.start();
+      await eventually(
+        () => partitions("shared", port),
+        (found) => found.every(({ isrNodes }) => isrNodes.length === 2),
+      );
 
-    const quorum = await kafkaTool("org.apache.kafka.tools.MetadataQuorumCommand", [
-      "--bootstrap-controller", `127.0.0.1:${controller.port}`, "describe", "--replication",
-    ]);
-    expect(quorum.stdout).toMatch(/^1\s.*Leader/m);
-    expect(quorum.stdout).toMatch(new RegExp(`^${KAFKA_ID}\\s.*Observer`, "m"));
+      const quorum = await kafkaTool("org.apache.kafka.tools.MetadataQuorumCommand", [
+        "--bootstrap-controller",
+        `127.0.0.1:${controller.port}`,
+        "describe",
+        "--replication",
+      ]);
+      expect(quorum.stdout).toMatch(/^1\s.*Leader/m);
+      expect(quorum.stdout).toMatch(new RegExp(`^${KAFKA_ID}\\s.*Observer`, "m"));
 
-    // A clean stop: ours leads before Kafka's goes.
-    await kafka.stop();
-    expect((await partitions("shared", ours.port)).map(({ leaderId }) => leaderId)).toEqual([ours.id, ours.id]);
-    await goOn();
-    await Promise.all(writers.map((writer) => writer.stop()));
-    expect(await Promise.all(writers.map((writer) => writer.lost()))).toEqual([[], []]);
-    // It misses the broker that was killed, and a machine's clock may be put right meanwhile.
-    expect(kafka.complaints([/ReplicaFetcher|Connection to node|future timestamp/])).toEqual([]);
-  }, TIMEOUT_MS);
+      // A clean stop: ours leads before Kafka's goes.
+      await kafka.stop();
+      expect((await partitions("shared", ours.port)).map(({ leaderId }) => leaderId)).toEqual([ours.id, ours.id]);
+      await goOn();
+      await Promise.all(writers.map((writer) => writer.stop()));
+      expect(await Promise.all(writers.map((writer) => writer.lost()))).toEqual([[], []]);
+      // It misses the broker that was killed, and a machine's clock may be put right meanwhile.
+      expect(kafka.complaints([/ReplicaFetcher|Connection to node|future timestamp/])).toEqual([]);
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -17,8 +17,14 @@ if (WHY_NOT !== null) console.error(`skipped: partition changes beside Kafka: ${
 
 function fieldsOf(partition: PartitionImage): (readonly number[] | number)[] {
   return [
-    partition.replicas, partition.isr, partition.removingReplicas, partition.addingReplicas, partition.leader,
-    partition.leaderRecoveryState, partition.leaderEpoch, partition.partitionEpoch,
+    partition.replicas,
+    partition.isr,
+    partition.removingReplicas,
+    partition.addingReplicas,
+    partition.leader,
+    partition.leaderRecoveryState,
+    partition.leaderEpoch,
+    partition.partitionEpoch,
   ];
 }
 
@@ -26,7 +32,16 @@ function question({ alive, edit, election, hasElr, minIsr, partition }: RandomCa
   const { eligibleLeaderReplicas: eligible, lastKnownElr } = partition;
   const { isr = "-", leaderRecoveryState = "-", lostReplicas = "" } = edit;
   return [
-    ...fieldsOf(partition), eligible, lastKnownElr, alive, minIsr, hasElr, election, isr, lostReplicas, leaderRecoveryState,
+    ...fieldsOf(partition),
+    eligible,
+    lastKnownElr,
+    alive,
+    minIsr,
+    hasElr,
+    election,
+    isr,
+    lostReplicas,
+    leaderRecoveryState,
   ].join("|");
 }
 
@@ -47,7 +62,13 @@ function essence(line: string, before: string): string {
   const sorted = (text: string) => {
     const fields = text.replace(/\|-1$/, "|").split("|");
     const replicas = fields[0]!.split(",");
-    return fields.with(ELIGIBLE, fields[ELIGIBLE]!.split(",").filter((id) => replicas.includes(id)).sort().join(","));
+    return fields.with(
+      ELIGIBLE,
+      fields[ELIGIBLE]!.split(",")
+        .filter((id) => replicas.includes(id))
+        .sort()
+        .join(","),
+    );
   };
   const [fields, old] = [sorted(line), sorted(before)];
   const isChanged = fields.some((field, at) => at !== EPOCH && field !== old[at]);
@@ -57,7 +78,10 @@ function essence(line: string, before: string): string {
 /** Kafka completes a reassignment although no remaining replica can lead. Millrace waits until one can. */
 function waitsForLeader(given: RandomCase): boolean {
   const edited = { ...given.partition, ...given.edit };
-  return completedReassignment(edited, () => true) !== edited && completedReassignment(edited, rulesOf(given).canLead) === edited;
+  return (
+    completedReassignment(edited, () => true) !== edited &&
+    completedReassignment(edited, rulesOf(given).canLead) === edited
+  );
 }
 
 /**
@@ -68,20 +92,28 @@ function isOursAlone({ minIsr, partition: { eligibleLeaderReplicas, isr } }: Ran
   return minIsr === 1 && eligibleLeaderReplicas.length > 0 && eligibleLeaderReplicas.length + isr.length > 1;
 }
 
-test.skipIf(WHY_NOT !== null)("every change leads where Kafka's controller takes it", async () => {
-  const chance = new Chance(seedFromEnvironment());
-  const cases = Array.from({ length: 2 * CASES }, () => randomCase(chance))
-    .filter((given) => !waitsForLeader(given) && !isOursAlone(given)).slice(0, CASES);
-  const input = `${cases.map(question).join("\n")}\n`;
-  const { stdout } = await kafkaTool(join(import.meta.dir, "PartitionChanges.java"), [], { input, timeoutMs: TIMEOUT_MS });
-  const theirs = stdout.trimEnd().split("\n");
-  expect(theirs.length).toBe(CASES);
-  const different = cases.flatMap((given, index) => {
-    const before = answer(given.partition);
-    const our = essence(answer(nextPartition(given.partition, given.edit, rulesOf(given))), before);
-    const their = essence(theirs[index]!, before);
-    return our === their ? [] : [{ given: question(given), our, their }];
-  });
-  expect(different.slice(0, 5)).toEqual([]);
-  expect(different.length).toBe(0);
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "every change leads where Kafka's controller takes it",
+  async () => {
+    const chance = new Chance(seedFromEnvironment());
+    const cases = Array.from({ length: 2 * CASES }, () => randomCase(chance))
+      .filter((given) => !waitsForLeader(given) && !isOursAlone(given))
+      .slice(0, CASES);
+    const input = `${cases.map(question).join("\n")}\n`;
+    const { stdout } = await kafkaTool(join(import.meta.dir, "PartitionChanges.java"), [], {
+      input,
+      timeoutMs: TIMEOUT_MS,
+    });
+    const theirs = stdout.trimEnd().split("\n");
+    expect(theirs.length).toBe(CASES);
+    const different = cases.flatMap((given, index) => {
+      const before = answer(given.partition);
+      const our = essence(answer(nextPartition(given.partition, given.edit, rulesOf(given))), before);
+      const their = essence(theirs[index]!, before);
+      return our === their ? [] : [{ given: question(given), our, their }];
+    });
+    expect(different.slice(0, 5)).toEqual([]);
+    expect(different.length).toBe(0);
+  },
+  TIMEOUT_MS,
+);

@@ -62,33 +62,78 @@ beforeAll(async () => {
   await Promise.all([kafka, member.start()]);
 }, TIMEOUT_MS);
 
-test.skipIf(WHY_NOT !== null)("delegation tokens of each kind of broker hold at the other, and both answer alike", async () => {
-  await tellTokenStory(overTls(port!), overTls(ourPort!));
-  await tellTokenStory(overTls(ourPort!), overTls(port!));
-  const nameless = await connectAt(openPort!, {});
-  expect((await nameless.call(CREATE, OWN_TOKEN)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
-  nameless.close();
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "delegation tokens of each kind of broker hold at the other, and both answer alike",
+  async () => {
+    await tellTokenStory(overTls(port!), overTls(ourPort!));
+    await tellTokenStory(overTls(ourPort!), overTls(port!));
+    const nameless = await connectAt(openPort!, {});
+    expect((await nameless.call(CREATE, OWN_TOKEN)).errorCode).toBe(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
+    nameless.close();
+  },
+  TIMEOUT_MS,
+);
 
-test.skipIf(WHY_NOT !== null)("nodes of both kinds, and clients with passwords", async () => {
-  const ours = ["--bootstrap-server", `127.0.0.1:${ourPort}`];
-  const admin = client("admin", "PLAIN", "node", "n");
-  const scram = "SCRAM-SHA-512=[password=s3cret]";
-  await kafkaTool(TOOLS.configs, [...ours, "--command-config", admin, "--alter", "--entity-type", "users",
-    "--entity-name", "carol", "--add-config", scram]);
-  await kafkaTool(TOOLS.topics, [...ours, "--command-config", admin, "--create", "--topic", "both",
-    "--partitions", "4", "--replication-factor", "2", "--config", "min.insync.replicas=2"]);
-  const carol = client("carol", "SCRAM-SHA-512", "carol", "s3cret");
-  const lines = Array.from({ length: 200 }, (_, index) => `line ${index}`);
-  await kafkaTool(TOOLS.consoleProducer, [...ours, "--command-config", carol, "--topic", "both",
-    "--command-property", "acks=all"], { input: `${lines.join("\n")}\n` });
-  for (const server of [ourPort!, port!]) {
-    const { stdout } = await kafkaTool(TOOLS.consoleConsumer, ["--bootstrap-server", `127.0.0.1:${server}`,
-      "--command-config", carol, "--topic", "both", "--from-beginning", "--max-messages", "200"]);
-    expect(stdout.trim().split("\n").sort()).toEqual([...lines].sort());
-  }
-  const wrong = await kafkaTool(TOOLS.topics, [...ours, "--command-config", client("wrong", "PLAIN", "alice", "x"), "--list"],
-    { mayFail: true });
-  expect(wrong.code).not.toBe(0);
-  expect(wrong.stdout + wrong.stderr).toContain("Invalid username or password");
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "nodes of both kinds, and clients with passwords",
+  async () => {
+    const ours = ["--bootstrap-server", `127.0.0.1:${ourPort}`];
+    const admin = client("admin", "PLAIN", "node", "n");
+    const scram = "SCRAM-SHA-512=[password=s3cret]";
+    await kafkaTool(TOOLS.configs, [
+      ...ours,
+      "--command-config",
+      admin,
+      "--alter",
+      "--entity-type",
+      "users",
+      "--entity-name",
+      "carol",
+      "--add-config",
+      scram,
+    ]);
+    await kafkaTool(TOOLS.topics, [
+      ...ours,
+      "--command-config",
+      admin,
+      "--create",
+      "--topic",
+      "both",
+      "--partitions",
+      "4",
+      "--replication-factor",
+      "2",
+      "--config",
+      "min.insync.replicas=2",
+    ]);
+    const carol = client("carol", "SCRAM-SHA-512", "carol", "s3cret");
+    const lines = Array.from({ length: 200 }, (_, index) => `line ${index}`);
+    await kafkaTool(
+      TOOLS.consoleProducer,
+      [...ours, "--command-config", carol, "--topic", "both", "--command-property", "acks=all"],
+      { input: `${lines.join("\n")}\n` },
+    );
+    for (const server of [ourPort!, port!]) {
+      const { stdout } = await kafkaTool(TOOLS.consoleConsumer, [
+        "--bootstrap-server",
+        `127.0.0.1:${server}`,
+        "--command-config",
+        carol,
+        "--topic",
+        "both",
+        "--from-beginning",
+        "--max-messages",
+        "200",
+      ]);
+      expect(stdout.trim().split("\n").sort()).toEqual([...lines].sort());
+    }
+    const wrong = await kafkaTool(
+      TOOLS.topics,
+      [...ours, "--command-config", client("wrong", "PLAIN", "alice", "x"), "--list"],
+      { mayFail: true },
+    );
+    expect(wrong.code).not.toBe(0);
+    expect(wrong.stdout + wrong.stderr).toContain("Invalid username or password");
+  },
+  TIMEOUT_MS,
+);

@@ -35,11 +35,18 @@ function place(name: string): Place {
   const [port, controllerPort] = freePorts(2) as [number, number];
   const dataDir = join(root, name);
   const listeners = `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`;
-  const text = formatProperties(Object.entries({
-    "process.roles": "broker,controller", "node.id": "1", "log.dirs": dataDir,
-    "controller.quorum.bootstrap.servers": `127.0.0.1:${controllerPort}`, "controller.listener.names": "CONTROLLER",
-    "listeners": listeners, "advertised.listeners": listeners, "offsets.topic.replication.factor": "1",
-  }));
+  const text = formatProperties(
+    Object.entries({
+      "process.roles": "broker,controller",
+      "node.id": "1",
+      "log.dirs": dataDir,
+      "controller.quorum.bootstrap.servers": `127.0.0.1:${controllerPort}`,
+      "controller.listener.names": "CONTROLLER",
+      listeners: listeners,
+      "advertised.listeners": listeners,
+      "offsets.topic.replication.factor": "1",
+    }),
+  );
   const file = `${dataDir}.properties`;
   writeFileSync(file, text);
   return { file, dataDir, port, text };
@@ -77,23 +84,31 @@ async function names(port: number): Promise<string[]> {
 }
 
 describe.skipIf(WHY_NOT !== null)("a standalone directory", () => {
-  test("of ours goes on with Kafka, and comes back", async () => {
-    const ours = place("ours");
-    mkdirSync(ours.dataDir);
-    expect((await millrace([...FORMAT, ours.file])).code).toBe(0);
-    await withOurs(ours, () => create(ours.port, "a"));
-    await withKafkas(ours, () => create(ours.port, "b"));
-    await withOurs(ours, async () => expect(await names(ours.port)).toEqual(["a", "b"]));
-  }, TIMEOUT_MS);
+  test(
+    "of ours goes on with Kafka, and comes back",
+    async () => {
+      const ours = place("ours");
+      mkdirSync(ours.dataDir);
+      expect((await millrace([...FORMAT, ours.file])).code).toBe(0);
+      await withOurs(ours, () => create(ours.port, "a"));
+      await withKafkas(ours, () => create(ours.port, "b"));
+      await withOurs(ours, async () => expect(await names(ours.port)).toEqual(["a", "b"]));
+    },
+    TIMEOUT_MS,
+  );
 
-  test("of Kafka's goes on with us, and comes back", async () => {
-    const theirs = place("theirs");
-    mkdirSync(theirs.dataDir);
-    await kafkaTool("kafka.tools.StorageTool", [...FORMAT, theirs.file]);
-    await withOurs(theirs, () => create(theirs.port, "a"));
-    await withKafkas(theirs, async () => {
-      await create(theirs.port, "b");
-      expect(await names(theirs.port)).toEqual(["a", "b"]);
-    });
-  }, TIMEOUT_MS);
+  test(
+    "of Kafka's goes on with us, and comes back",
+    async () => {
+      const theirs = place("theirs");
+      mkdirSync(theirs.dataDir);
+      await kafkaTool("kafka.tools.StorageTool", [...FORMAT, theirs.file]);
+      await withOurs(theirs, () => create(theirs.port, "a"));
+      await withKafkas(theirs, async () => {
+        await create(theirs.port, "b");
+        expect(await names(theirs.port)).toEqual(["a", "b"]);
+      });
+    },
+    TIMEOUT_MS,
+  );
 });

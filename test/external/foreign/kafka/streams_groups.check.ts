@@ -41,7 +41,8 @@ const PATIENCE_MS = 240_000;
 const HEAP_MEGABYTES = 256;
 const GROUP = "word-count";
 const GROUP_RESOURCE = 32;
-const WHY_NOT = whyNoKafka() ?? await obtainJava(console.error).catch((error: unknown) => String(error).split("\n", 1)[0]!);
+const WHY_NOT =
+  whyNoKafka() ?? (await obtainJava(console.error).catch((error: unknown) => String(error).split("\n", 1)[0]!));
 if (WHY_NOT !== null) console.error(`skipped: streams groups on both brokers: ${WHY_NOT}`);
 
 /** Nobody waits long for a heartbeat, nor for a killed instance to be missed. */
@@ -64,7 +65,11 @@ const LATER: ReadonlySet<number> = new Set([
 
 type Started = Millrace | Kafka;
 
-async function start(kind: ServingKind, dataDir: string, properties: Record<string, string> = PROPERTIES): Promise<Started> {
+async function start(
+  kind: ServingKind,
+  dataDir: string,
+  properties: Record<string, string> = PROPERTIES,
+): Promise<Started> {
   if (kind === "kafka") return Kafka.start({ dataDir, properties });
   const args = Object.entries(properties).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
   return Millrace.start({ dataDir, args });
@@ -90,10 +95,15 @@ async function until<T>(what: string, find: () => Promise<T | null>): Promise<T>
 
 /** What a group says that does not hang on chance or time: members are told apart by what they have. */
 function essence({ authorizedOperations, errorCode, groupState, members, topology }: Described) {
-  const told = members.map(({ assignment, instanceId, isClassic, rackId, targetAssignment, topologyEpoch, userEndpoint }) =>
-    JSON.stringify({ assignment, targetAssignment, topologyEpoch, instanceId, rackId, userEndpoint, isClassic }));
+  const told = members.map(
+    ({ assignment, instanceId, isClassic, rackId, targetAssignment, topologyEpoch, userEndpoint }) =>
+      JSON.stringify({ assignment, targetAssignment, topologyEpoch, instanceId, rackId, userEndpoint, isClassic }),
+  );
   const topicsOf = <Topic extends { topicConfigs: { key: string }[] }>(topics: readonly Topic[]) =>
-    topics.map((topic) => ({ ...topic, topicConfigs: [...topic.topicConfigs].sort((one, other) => (one.key < other.key ? -1 : 1)) }));
+    topics.map((topic) => ({
+      ...topic,
+      topicConfigs: [...topic.topicConfigs].sort((one, other) => (one.key < other.key ? -1 : 1)),
+    }));
   const subtopologies = topology!.subtopologies!.map((one) => ({
     ...one,
     repartitionSourceTopics: topicsOf(one.repartitionSourceTopics),
@@ -104,16 +114,20 @@ function essence({ authorizedOperations, errorCode, groupState, members, topolog
 
 /** What a tool printed, without what is another in each run: ids, ports, epochs, and the order of rows. */
 function toolEssence(text: string): string[] {
-  return text.split("|").map((line) =>
-    line
-      .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, "PROCESS")
-      .replace(/127\.0\.0\.1:\d+ +\(\d+\)/, "COORDINATOR")
-      .replace(/(?<=word-count +)\d+ /, "EPOCH ")
-      .replace(/[\w-]{22}(?= +streams)/, "MEMBER")
-      .replace(/(?<=streams +)\d+/, "EPOCH")
-      .replace(/(?<=Stable +)\d+ +\d+/, "EPOCHS")
-      .replace(/ +/g, " ")
-      .trim()).sort();
+  return text
+    .split("|")
+    .map((line) =>
+      line
+        .replace(/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, "PROCESS")
+        .replace(/127\.0\.0\.1:\d+ +\(\d+\)/, "COORDINATOR")
+        .replace(/(?<=word-count +)\d+ /, "EPOCH ")
+        .replace(/[\w-]{22}(?= +streams)/, "MEMBER")
+        .replace(/(?<=streams +)\d+/, "EPOCH")
+        .replace(/(?<=Stable +)\d+ +\d+/, "EPOCHS")
+        .replace(/ +/g, " ")
+        .trim(),
+    )
+    .sort();
 }
 
 const scratch = mkdtempSync(join(tmpdir(), "millrace-streams-"));
@@ -129,7 +143,8 @@ async function wordCount(kind: ServingKind): Promise<{ told: unknown[]; verdict:
   const broker = await start(kind, dataDir);
   const client = await connect(broker.port);
   const address = `127.0.0.1:${broker.port}`;
-  const java = (...args: string[]) => Program.start([...javaCommand("WordCount", HEAP_MEGABYTES), ...args], { stdin: "pipe" });
+  const java = (...args: string[]) =>
+    Program.start([...javaCommand("WordCount", HEAP_MEGABYTES), ...args], { stdin: "pipe" });
   const instance = (name: string) => java("instance", address, join(scratch, kind, name));
   const told: unknown[] = [];
   const settled = async (memberCount: number): Promise<void> => {
@@ -187,12 +202,16 @@ async function wordCount(kind: ServingKind): Promise<{ told: unknown[]; verdict:
   return { told, verdict };
 }
 
-test.skipIf(WHY_NOT !== null)("an application counts right on both, and both describe its group alike", async () => {
-  const [ours, theirs] = await Promise.all([wordCount("millrace"), wordCount("kafka")]);
-  expect(ours.verdict).toBe("verdict 3600 3600 0 ");
-  expect(theirs.verdict).toBe(ours.verdict);
-  expect(ours.told).toEqual(theirs.told);
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "an application counts right on both, and both describe its group alike",
+  async () => {
+    const [ours, theirs] = await Promise.all([wordCount("millrace"), wordCount("kafka")]);
+    expect(ours.verdict).toBe("verdict 3600 3600 0 ");
+    expect(theirs.verdict).toBe(ours.verdict);
+    expect(ours.told).toEqual(theirs.told);
+  },
+  TIMEOUT_MS,
+);
 
 type Beat = Partial<InputOf<typeof streamsGroupHeartbeatRequest>>;
 
@@ -209,7 +228,13 @@ async function standing(client: Client, groupId: string) {
   const group = await groupOf(client, groupId);
   const { assignmentEpoch, groupEpoch } = group;
   const epochs = group.members.map(({ memberEpoch, memberId }) => [memberId, memberEpoch] as const).sort();
-  return { ...essence(group), subtopologies: group.topology!.subtopologies!.length, groupEpoch, assignmentEpoch, epochs };
+  return {
+    ...essence(group),
+    subtopologies: group.topology!.subtopologies!.length,
+    groupEpoch,
+    assignmentEpoch,
+    epochs,
+  };
 }
 
 /** Two members of a group of their own, each with its half. */
@@ -224,7 +249,12 @@ async function fill(client: Client, groupId: string): Promise<void> {
   const members = new Map(["m1", "m2"].map((memberId) => [memberId, { epoch: 0, owned: nothing as Beat }]));
   await until(`${groupId} is stable`, async () => {
     for (const [memberId, member] of members) {
-      const joining = { topology, rebalanceTimeoutMs: 120_000, processId: memberId, clientTags: [{ key: "zone", value: "a" }] };
+      const joining = {
+        topology,
+        rebalanceTimeoutMs: 120_000,
+        processId: memberId,
+        clientTags: [{ key: "zone", value: "a" }],
+      };
       const fields = { ...(member.epoch === 0 ? joining : {}), ...member.owned };
       const answer = await beat(client, groupId, memberId, member.epoch, fields);
       expect([memberId, answer.errorCode, answer.errorMessage]).toEqual([memberId, 0, null]);
@@ -256,36 +286,47 @@ async function during<T>(broker: Started, work: (client: Client) => Promise<T>):
   }
 }
 
-test.skipIf(WHY_NOT !== null)("members live on while both take turns on one directory", async () => {
-  const dataDir = join(scratch, "turns", "data");
-  const patient = { ...PROPERTIES, "group.streams.session.timeout.ms": "60000" };
-  const ours = await during(await start("millrace", dataDir, patient), async (client) => {
-    await fill(client, "ours");
-    return standing(client, "ours");
-  });
-  const theirs = await during(await start("kafka", dataDir, patient), async (client) => {
-    await goesOn(client, "ours", ours);
-    await fill(client, "theirs");
-    return standing(client, "theirs");
-  });
-  await during(await start("millrace", dataDir, patient), async (client) => {
-    await goesOn(client, "ours", ours);
-    await goesOn(client, "theirs", theirs);
-  });
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "members live on while both take turns on one directory",
+  async () => {
+    const dataDir = join(scratch, "turns", "data");
+    const patient = { ...PROPERTIES, "group.streams.session.timeout.ms": "60000" };
+    const ours = await during(await start("millrace", dataDir, patient), async (client) => {
+      await fill(client, "ours");
+      return standing(client, "ours");
+    });
+    const theirs = await during(await start("kafka", dataDir, patient), async (client) => {
+      await goesOn(client, "ours", ours);
+      await fill(client, "theirs");
+      return standing(client, "theirs");
+    });
+    await during(await start("millrace", dataDir, patient), async (client) => {
+      await goesOn(client, "ours", ours);
+      await goesOn(client, "theirs", theirs);
+    });
+  },
+  TIMEOUT_MS,
+);
 
 const CASES = 1_500;
 const taskNames = (tasks: Tasks): string =>
-  listTasks(tasks).flatMap(({ partitions, subtopologyId }) => partitions.map((one) => `${subtopologyId}_${one}`)).join(" ");
+  listTasks(tasks)
+    .flatMap(({ partitions, subtopologyId }) => partitions.map((one) => `${subtopologyId}_${one}`))
+    .join(" ");
 const assignmentText = (assignment: Iterable<readonly [string, TasksByKind]>): string =>
-  [...assignment].sort(([one], [other]) => (one < other ? -1 : 1))
-    .map(([memberId, { active, standby }]) => `${memberId}=${taskNames(active)}/${taskNames(standby)}`).join(";");
+  [...assignment]
+    .sort(([one], [other]) => (one < other ? -1 : 1))
+    .map(([memberId, { active, standby }]) => `${memberId}=${taskNames(active)}/${taskNames(standby)}`)
+    .join(";");
 
 /** Groups that begin with one member and go on from assignment to assignment, as StickyTasks.java reads them. */
 function* assignments(chance: Chance): Generator<{ question: string; answer: string }, void> {
   for (;;) {
-    const subtopologies = Array.from({ length: 1 + chance.below(4) }, (_, index) =>
-      ({ subtopologyId: String(index), taskCount: 1 + chance.below(12), isStateful: true }));
+    const subtopologies = Array.from({ length: 1 + chance.below(4) }, (_, index) => ({
+      subtopologyId: String(index),
+      taskCount: 1 + chance.below(12),
+      isStateful: true,
+    }));
     const replicas = chance.below(3);
     let present = ["a.1"];
     let former: ReadonlyMap<string, TasksByKind> = new Map();
@@ -304,41 +345,52 @@ function* assignments(chance: Chance): Generator<{ question: string; answer: str
 
 /** How even an assignment is, and what it moved. */
 function measure(question: string, answer: string) {
-  const parse = (text: string) => text.split(";").map((member) => {
-    const [active, standby] = member.slice(member.indexOf("=") + 1).split("/").map((tasks) => tasks.split(" ").filter(Boolean));
-    return { active: active!, standby: standby! };
-  });
+  const parse = (text: string) =>
+    text.split(";").map((member) => {
+      const [active, standby] = member
+        .slice(member.indexOf("=") + 1)
+        .split("/")
+        .map((tasks) => tasks.split(" ").filter(Boolean));
+      return { active: active!, standby: standby! };
+    });
   const before = parse(question.split("|")[2]!);
   const after = parse(answer);
   const loads = after.map(({ active }) => active.length);
   return {
     unevenness: Math.max(...loads) - Math.min(...loads),
     copies: after.reduce((sum, { standby }) => sum + standby.length, 0),
-    moved: after.reduce((sum, { active }, index) => sum + active.filter((one) => !before[index]!.active.includes(one)).length, 0),
+    moved: after.reduce(
+      (sum, { active }, index) => sum + active.filter((one) => !before[index]!.active.includes(one)).length,
+      0,
+    ),
   };
 }
 
-test.skipIf(WHY_NOT !== null)("tasks are divided as evenly as by Kafka's assignor, and move as little", async () => {
-  const cases = assignments(new Chance(seedFromEnvironment())).take(CASES).toArray();
-  const input = cases.map(({ question }) => `${question}\n`).join("");
-  const { stdout } = await kafkaTool(join(import.meta.dir, "StickyTasks.java"), [], { input });
-  // Between them it warns of standbys for which there is no process.
-  const theirs = stdout.split("\n").filter((line) => /^\w\.\d=/.test(line));
-  expect(theirs.length).toBe(CASES);
-  const total = { same: 0, unevenness: 0, moved: 0 };
-  const usual = { unevenness: 0, moved: 0 };
-  for (const [index, { answer, question }] of cases.entries()) {
-    const our = measure(question, answer);
-    const their = measure(question, theirs[index]!);
-    expect([question, our.copies]).toEqual([question, their.copies]);
-    if (answer === theirs[index]) total.same++;
-    total.unevenness += our.unevenness;
-    total.moved += our.moved;
-    usual.unevenness += their.unevenness;
-    usual.moved += their.moved;
-  }
-  // Where two processes have as much to do, Kafka takes the one that its hash map gives first.
-  expect(total.same).toBeGreaterThan(CASES / 2);
-  expect(total.unevenness).toBeLessThanOrEqual(usual.unevenness * 1.02);
-  expect(total.moved).toBeLessThanOrEqual(usual.moved * 1.02);
-}, TIMEOUT_MS);
+test.skipIf(WHY_NOT !== null)(
+  "tasks are divided as evenly as by Kafka's assignor, and move as little",
+  async () => {
+    const cases = assignments(new Chance(seedFromEnvironment())).take(CASES).toArray();
+    const input = cases.map(({ question }) => `${question}\n`).join("");
+    const { stdout } = await kafkaTool(join(import.meta.dir, "StickyTasks.java"), [], { input });
+    // Between them it warns of standbys for which there is no process.
+    const theirs = stdout.split("\n").filter((line) => /^\w\.\d=/.test(line));
+    expect(theirs.length).toBe(CASES);
+    const total = { same: 0, unevenness: 0, moved: 0 };
+    const usual = { unevenness: 0, moved: 0 };
+    for (const [index, { answer, question }] of cases.entries()) {
+      const our = measure(question, answer);
+      const their = measure(question, theirs[index]!);
+      expect([question, our.copies]).toEqual([question, their.copies]);
+      if (answer === theirs[index]) total.same++;
+      total.unevenness += our.unevenness;
+      total.moved += our.moved;
+      usual.unevenness += their.unevenness;
+      usual.moved += their.moved;
+    }
+    // Where two processes have as much to do, Kafka takes the one that its hash map gives first.
+    expect(total.same).toBeGreaterThan(CASES / 2);
+    expect(total.unevenness).toBeLessThanOrEqual(usual.unevenness * 1.02);
+    expect(total.moved).toBeLessThanOrEqual(usual.moved * 1.02);
+  },
+  TIMEOUT_MS,
+);

@@ -27,17 +27,22 @@ const [controllerPort, ...ports] = freePorts(3) as [number, number, number];
 function writeConfig(id: 1 | 2): string {
   const listener = `PLAINTEXT://127.0.0.1:${ports[id - 1]}`;
   const file = join(root, `${id}.properties`);
-  writeFileSync(file, formatProperties(Object.entries({
-    "node.id": String(id),
-    "process.roles": id === 1 ? "broker,controller" : "broker",
-    listeners: id === 1 ? `${listener},CONTROLLER://127.0.0.1:${controllerPort}` : listener,
-    "advertised.listeners": listener,
-    "controller.listener.names": "CONTROLLER",
-    "controller.quorum.voters": `1@127.0.0.1:${controllerPort}`,
-    "log.dirs": join(root, `data-${id}`),
-    "metadata.log.dir": join(root, `metadata-${id}`),
-    "broker.heartbeat.interval.ms": "500",
-  })));
+  writeFileSync(
+    file,
+    formatProperties(
+      Object.entries({
+        "node.id": String(id),
+        "process.roles": id === 1 ? "broker,controller" : "broker",
+        listeners: id === 1 ? `${listener},CONTROLLER://127.0.0.1:${controllerPort}` : listener,
+        "advertised.listeners": listener,
+        "controller.listener.names": "CONTROLLER",
+        "controller.quorum.voters": `1@127.0.0.1:${controllerPort}`,
+        "log.dirs": join(root, `data-${id}`),
+        "metadata.log.dir": join(root, `metadata-${id}`),
+        "broker.heartbeat.interval.ms": "500",
+      }),
+    ),
+  );
   return file;
 }
 
@@ -61,32 +66,44 @@ async function says(line: string, input = ""): Promise<string> {
 }
 
 function untilInSync(topic: string): Promise<string> {
-  return eventually(() => says(`topics --describe --topic ${topic}`), (text) => /Isr: (1,2|2,1)/.test(text));
+  return eventually(
+    () => says(`topics --describe --topic ${topic}`),
+    (text) => /Isr: (1,2|2,1)/.test(text),
+  );
 }
 
-test.skipIf(!IS_POSSIBLE)("records stay, and partitions can be reassigned while the controller is still Kafka's", async () => {
-  await fetchJars("pom-3.9.xml", LIB);
-  const configs = [writeConfig(1), writeConfig(2)] as const;
-  const kafkas = await Promise.all([startKafka(configs[0]), startKafka(configs[1])]);
-  await says("topics --create --topic orders --replica-assignment 2:1");
-  await says("topics --create --topic grown --replica-assignment 1");
-  await says("produce --topic orders", "one\n");
+test.skipIf(!IS_POSSIBLE)(
+  "records stay, and partitions can be reassigned while the controller is still Kafka's",
+  async () => {
+    await fetchJars("pom-3.9.xml", LIB);
+    const configs = [writeConfig(1), writeConfig(2)] as const;
+    const kafkas = await Promise.all([startKafka(configs[0]), startKafka(configs[1])]);
+    await says("topics --create --topic orders --replica-assignment 2:1");
+    await says("topics --create --topic grown --replica-assignment 1");
+    await says("produce --topic orders", "one\n");
 
-  const second = await replace(kafkas[1], configs[1]);
-  await untilInSync("orders");
-  await says("produce --topic orders", "two\n");
-  const plan = join(root, "plan.json");
-  writeFileSync(plan, JSON.stringify({ version: 1, partitions: [{ topic: "grown", partition: 0, replicas: [1, 2] }] }));
-  await says(`reassign --execute --reassignment-json-file ${plan}`);
-  await untilInSync("grown");
+    const second = await replace(kafkas[1], configs[1]);
+    await untilInSync("orders");
+    await says("produce --topic orders", "two\n");
+    const plan = join(root, "plan.json");
+    writeFileSync(
+      plan,
+      JSON.stringify({ version: 1, partitions: [{ topic: "grown", partition: 0, replicas: [1, 2] }] }),
+    );
+    await says(`reassign --execute --reassignment-json-file ${plan}`);
+    await untilInSync("grown");
 
-  const first = await replace(kafkas[0], configs[0]);
-  await untilInSync("orders");
-  await says("produce --topic orders", "three\n");
-  expect(await says("consume --topic orders --from-beginning --exit-at-end")).toBe("one\ntwo\nthree\n");
-  for (const id of [1, 2]) {
-    expect(readdirSync(join(root, `metadata-${id}`)).filter((name) => name.endsWith("-0"))).toEqual(["__cluster_metadata-0"]);
-  }
-  expect(second.output + first.output).not.toMatch(/Z error /);
-  expect([await second.stop(), await first.stop()]).toEqual([0, 0]);
-}, TIMEOUT_MS);
+    const first = await replace(kafkas[0], configs[0]);
+    await untilInSync("orders");
+    await says("produce --topic orders", "three\n");
+    expect(await says("consume --topic orders --from-beginning --exit-at-end")).toBe("one\ntwo\nthree\n");
+    for (const id of [1, 2]) {
+      expect(readdirSync(join(root, `metadata-${id}`)).filter((name) => name.endsWith("-0"))).toEqual([
+        "__cluster_metadata-0",
+      ]);
+    }
+    expect(second.output + first.output).not.toMatch(/Z error /);
+    expect([await second.stop(), await first.stop()]).toEqual([0, 0]);
+  },
+  TIMEOUT_MS,
+);

@@ -32,7 +32,10 @@ const commonOf = (remote: string) => ({
   "log.retention.check.interval.ms": "500",
   "log.initial.task.delay.ms": "100",
 });
-const STAND_IN = { "remote.log.storage.manager.class.name": "FolderStorage", "remote.log.storage.manager.class.path": classes };
+const STAND_IN = {
+  "remote.log.storage.manager.class.name": "FolderStorage",
+  "remote.log.storage.manager.class.path": classes,
+};
 
 /** Whoever leads offloads more, and serves all. */
 async function writeAndRead(topic: TieredTopic, round: number): Promise<void> {
@@ -46,7 +49,15 @@ async function writeAndRead(topic: TieredTopic, round: number): Promise<void> {
 describe.skipIf(WHY_NOT !== null)("Kafka and Millrace", () => {
   beforeAll(async () => {
     await formatKafka({ dataDir: path() }); // fetches the jars
-    await mustRun(["javac", "-proc:none", "-d", classes, "-cp", `${kafkaLibraries()}/*`, join(import.meta.dir, "FolderStorage.java")]);
+    await mustRun([
+      "javac",
+      "-proc:none",
+      "-d",
+      classes,
+      "-cp",
+      `${kafkaLibraries()}/*`,
+      join(import.meta.dir, "FolderStorage.java"),
+    ]);
   }, 900_000);
   afterEach(() => Program.killAll());
 
@@ -76,7 +87,8 @@ describe.skipIf(WHY_NOT !== null)("Kafka and Millrace", () => {
       const topics = [{ name: "t", partitions: [{ partitionIndex: 0, replicas: [id] }] }];
       await ask(port, alterPartitionReassignmentsRequest, alterPartitionReassignmentsResponse, { topics });
       const leader = async () =>
-        (await ask(port, metadataRequest, metadataResponse, { topics: [{ name: "t" }] })).topics[0]!.partitions[0]!.leaderId;
+        (await ask(port, metadataRequest, metadataResponse, { topics: [{ name: "t" }] })).topics[0]!.partitions[0]!
+          .leaderId;
       await eventually(leader, (found) => found === id);
       expect(await eventually(() => topic.offset("earliest-local"))).toBeGreaterThan(ROUND * at);
       await writeAndRead(topic, at + 1);

@@ -40,44 +40,57 @@ async function expectEachOnce(load: SteadyLoad, node: Machine): Promise<void> {
 }
 
 describe.skipIf(WHY_NOT !== null)("under load", () => {
-  test("a cluster of the release before is upgraded node by node, restarted, and one node goes back", async () => {
-    const nodes = [machine(), machine(), machine()] as const;
-    const [first] = nodes;
-    const before = await release(BEFORE);
-    const start = (node: Machine, command: string[]) => {
-      node.command = command;
-      return node.start("--controller-port", String(node.port + 1), ...node === first ? [] : first.join);
-    };
-    for (const node of nodes) await start(node, before);
-    await first.says("topics --create --topic orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2");
-    await first.untilWell();
-    const load = await loadOn(first);
-    for (const [node, command] of [...[...nodes, ...nodes].map((each) => [each, NOW] as const), [nodes[1], before] as const]) {
-      expect(await node.program!.stop()).toBe(0);
-      await start(node, command);
-      await Promise.all([node.untilWell(), load.goesOn()]);
-    }
-    await expectEachOnce(load, first);
-  }, TIMEOUT_MS);
+  test(
+    "a cluster of the release before is upgraded node by node, restarted, and one node goes back",
+    async () => {
+      const nodes = [machine(), machine(), machine()] as const;
+      const [first] = nodes;
+      const before = await release(BEFORE);
+      const start = (node: Machine, command: string[]) => {
+        node.command = command;
+        return node.start("--controller-port", String(node.port + 1), ...(node === first ? [] : first.join));
+      };
+      for (const node of nodes) await start(node, before);
+      await first.says(
+        "topics --create --topic orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2",
+      );
+      await first.untilWell();
+      const load = await loadOn(first);
+      for (const [node, command] of [
+        ...[...nodes, ...nodes].map((each) => [each, NOW] as const),
+        [nodes[1], before] as const,
+      ]) {
+        expect(await node.program!.stop()).toBe(0);
+        await start(node, command);
+        await Promise.all([node.untilWell(), load.goesOn()]);
+      }
+      await expectEachOnce(load, first);
+    },
+    TIMEOUT_MS,
+  );
 
-  test("a directory of the first release grows to three nodes, which go on without it", async () => {
-    const [first, second, third] = [machine(), machine(), machine()];
-    first.command = await release(FIRST);
-    await first.start();
-    await first.says("topics --create --topic orders --partitions 3");
-    const load = await loadOn(first);
-    await first.until("groups --list", /^g$/m);
-    expect(await first.program!.stop()).toBe(0);
-    first.command = NOW;
-    await first.start();
-    await load.goesOn();
-    await Promise.all([second.start(...first.join), third.start(...first.join)]);
-    await first.says("topics --alter --topic orders --replication-factor 3");
-    await first.untilWell();
-    await first.says("cluster remove 1 --fewer-replicas");
-    expect(await first.program!.exited).toBe(0);
-    await load.goesOn();
-    await expectEachOnce(load, second);
-    expect(await problemsIn(first.dir)).toBe("");
-  }, TIMEOUT_MS);
+  test(
+    "a directory of the first release grows to three nodes, which go on without it",
+    async () => {
+      const [first, second, third] = [machine(), machine(), machine()];
+      first.command = await release(FIRST);
+      await first.start();
+      await first.says("topics --create --topic orders --partitions 3");
+      const load = await loadOn(first);
+      await first.until("groups --list", /^g$/m);
+      expect(await first.program!.stop()).toBe(0);
+      first.command = NOW;
+      await first.start();
+      await load.goesOn();
+      await Promise.all([second.start(...first.join), third.start(...first.join)]);
+      await first.says("topics --alter --topic orders --replication-factor 3");
+      await first.untilWell();
+      await first.says("cluster remove 1 --fewer-replicas");
+      expect(await first.program!.exited).toBe(0);
+      await load.goesOn();
+      await expectEachOnce(load, second);
+      expect(await problemsIn(first.dir)).toBe("");
+    },
+    TIMEOUT_MS,
+  );
 });

@@ -30,19 +30,22 @@ async function blackout(all: readonly Machine[]): Promise<void> {
 
 /** Clients reach both sides of a partition, but for "unplugged". */
 export const FAULTS: Readonly<Record<string, Fault>> = {
-  "kill": { isSurvived: true, strike: (victim) => victim.kill() },
+  kill: { isSurvived: true, strike: (victim) => victim.kill() },
   "two-way": { isSurvived: true, strike: part },
   "power-cut": { isSurvived: true, strike: (victim) => victim.cutPower() },
-  "freeze": { isSurvived: true, strike: (victim) => Promise.resolve(victim.freeze()) },
-  "deaf": { isSurvived: true, strike: (victim, others) => victim.block(hostsOf(others)) },
+  freeze: { isSurvived: true, strike: (victim) => Promise.resolve(victim.freeze()) },
+  deaf: { isSurvived: true, strike: (victim, others) => victim.block(hostsOf(others)) },
   "full-disk": { isSurvived: true, strike: (victim) => victim.fillDisk() },
-  "ring": { isSurvived: false, strike: ring },
-  "mute": { isSurvived: true, strike: (victim, others) => Promise.all(others.map((other) => other.block([victim.host]))) },
-  "unplugged": { isSurvived: true, strike: (victim, others) => victim.block([CLIENTS_HOST, ...hostsOf(others)]) },
+  ring: { isSurvived: false, strike: ring },
+  mute: {
+    isSurvived: true,
+    strike: (victim, others) => Promise.all(others.map((other) => other.block([victim.host]))),
+  },
+  unplugged: { isSurvived: true, strike: (victim, others) => victim.block([CLIENTS_HOST, ...hostsOf(others)]) },
   // It can call others, and its own ports refuse them: it seems dead, and is not.
-  "refusing": {
+  refusing: {
     isSurvived: false,
     strike: (victim, others) => victim.block(hostsOf(others), "tcp dport 9092-9093 reject with tcp reset"),
   },
-  "blackout": { isSurvived: false, strike: (victim, others) => blackout([victim, ...others]) },
+  blackout: { isSurvived: false, strike: (victim, others) => blackout([victim, ...others]) },
 };

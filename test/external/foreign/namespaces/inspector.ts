@@ -25,33 +25,51 @@ export class Inspector {
 
   constructor(machines: readonly Machine[]) {
     this.#machines = machines;
-    this.#caller = callerOf("inspector", machines.map(({ host }) => host));
+    this.#caller = callerOf(
+      "inspector",
+      machines.map(({ host }) => host),
+    );
   }
 
   async createTopic(): Promise<void> {
-    const assignments = PARTITIONS.map((index) => ({ partitionIndex: index, brokerIds: this.#replicasOf(index).map(({ id }) => id) }));
+    const assignments = PARTITIONS.map((index) => ({
+      partitionIndex: index,
+      brokerIds: this.#replicasOf(index).map(({ id }) => id),
+    }));
     // These clients stamp all records with one day long ago.
-    const configs = [{ name: "message.timestamp.type", value: "LogAppendTime" }, { name: "segment.ms", value: "20000" }];
+    const configs = [
+      { name: "message.timestamp.type", value: "LogAppendTime" },
+      { name: "segment.ms", value: "20000" },
+    ];
     const body = { topics: [{ name: TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs }] };
     await eventually(
       () => this.#caller.anybody({ request: createTopicsRequest, response: createTopicsResponse }, body),
-      ({ topics }) => topics[0]!.errorCode === ErrorCode.NONE || topics[0]!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
+      ({ topics }) =>
+        topics[0]!.errorCode === ErrorCode.NONE || topics[0]!.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS,
     );
   }
 
   async activeController(): Promise<number> {
     const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
-    return eventually(async () => {
-      const response = await this.#caller.anybody({ request: describeQuorumRequest, response: describeQuorumResponse }, { topics });
-      return response.topics[0]?.partitions[0]?.leaderId ?? -1;
-    }, (id) => id > 0);
+    return eventually(
+      async () => {
+        const response = await this.#caller.anybody(
+          { request: describeQuorumRequest, response: describeQuorumResponse },
+          { topics },
+        );
+        return response.topics[0]?.partitions[0]?.leaderId ?? -1;
+      },
+      (id) => id > 0,
+    );
   }
 
   /** Until every node says that all nodes are in service, and all replicas in sync. */
   async untilWhole(): Promise<void> {
     do {
       await Bun.sleep(LOOK_MS);
-      const said = await Promise.all(this.#machines.map(({ host }) => this.#missingAt(host).catch((error: Error) => [error.message])));
+      const said = await Promise.all(
+        this.#machines.map(({ host }) => this.#missingAt(host).catch((error: Error) => [error.message])),
+      );
       this.missing = said.flat().join("; ");
     } while (this.missing !== "");
   }
@@ -60,9 +78,17 @@ export class Inspector {
   async read(partition: number): Promise<Seen[]> {
     const all: Seen[] = [];
     for (let offset = 0; ;) {
-      const found = await eventually(() => this.#fetch(partition, offset), ({ errorCode }) => !COME_AGAIN.has(errorCode));
-      if (found.errorCode !== ErrorCode.NONE) throw new Violation(`${partition}:${offset} cannot be read: error ${found.errorCode}`);
-      const { next, records } = readCommitted(found.records ?? new Uint8Array(), found.abortedTransactions ?? [], offset);
+      const found = await eventually(
+        () => this.#fetch(partition, offset),
+        ({ errorCode }) => !COME_AGAIN.has(errorCode),
+      );
+      if (found.errorCode !== ErrorCode.NONE)
+        throw new Violation(`${partition}:${offset} cannot be read: error ${found.errorCode}`);
+      const { next, records } = readCommitted(
+        found.records ?? new Uint8Array(),
+        found.abortedTransactions ?? [],
+        offset,
+      );
       all.push(...records);
       offset = next;
       if (offset >= found.highWatermark) return all;
@@ -79,7 +105,9 @@ export class Inspector {
     for (const partition of PARTITIONS) {
       const logs = this.#replicasOf(partition).map(({ dataDir }) => logBytes(join(dataDir, `${TOPIC}-${partition}`)));
       if (logs.every((log) => log.equals(logs[0]!))) continue;
-      throw new Violation(`the replicas of partition ${partition} differ: ${logs.map(({ length }) => length).join(", ")} bytes`);
+      throw new Violation(
+        `the replicas of partition ${partition} differ: ${logs.map(({ length }) => length).join(", ")} bytes`,
+      );
     }
   }
 
@@ -88,11 +116,21 @@ export class Inspector {
   }
 
   async #missingAt(host: string): Promise<string[]> {
-    const { brokers, topics } = await this.#caller.ask(host, { request: metadataRequest, response: metadataResponse }, { topics: null });
-    if (brokers.length < this.#machines.length) return [`${host} knows of nodes ${brokers.map(({ nodeId }) => nodeId).join()} alone`];
-    return topics.flatMap(({ name, partitions }) => partitions
-      .filter(({ isrNodes, leaderId, replicaNodes }) => leaderId < 0 || isrNodes.length < replicaNodes.length)
-      .map(({ isrNodes, leaderId, partitionIndex }) => `${host}: ${name}-${partitionIndex} led by ${leaderId}, in sync ${isrNodes.join()}`));
+    const { brokers, topics } = await this.#caller.ask(
+      host,
+      { request: metadataRequest, response: metadataResponse },
+      { topics: null },
+    );
+    if (brokers.length < this.#machines.length)
+      return [`${host} knows of nodes ${brokers.map(({ nodeId }) => nodeId).join()} alone`];
+    return topics.flatMap(({ name, partitions }) =>
+      partitions
+        .filter(({ isrNodes, leaderId, replicaNodes }) => leaderId < 0 || isrNodes.length < replicaNodes.length)
+        .map(
+          ({ isrNodes, leaderId, partitionIndex }) =>
+            `${host}: ${name}-${partitionIndex} led by ${leaderId}, in sync ${isrNodes.join()}`,
+        ),
+    );
   }
 
   async #fetch(partition: number, fetchOffset: number) {
@@ -100,12 +138,19 @@ export class Inspector {
     const host = await this.#caller.leaderOf(TOPIC, partition);
     const topics = [{ topic: TOPIC, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }];
     const body = { maxWaitMs: 100, minBytes: 1, isolationLevel: 1, topics };
-    const response = await this.#caller.ask(host, { request: fetchRequest, response: fetchResponse }, body, FETCH_BY_NAME);
+    const response = await this.#caller.ask(
+      host,
+      { request: fetchRequest, response: fetchResponse },
+      body,
+      FETCH_BY_NAME,
+    );
     return response.responses[0]!.partitions[0]!;
   }
 }
 
 function logBytes(dir: string): Buffer {
-  const names = readdirSync(dir).filter((name) => name.endsWith(".log")).sort();
+  const names = readdirSync(dir)
+    .filter((name) => name.endsWith(".log"))
+    .sort();
   return Buffer.concat(names.map((name) => readFileSync(join(dir, name))));
 }

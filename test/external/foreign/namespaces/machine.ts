@@ -32,14 +32,19 @@ export class Machine {
     this.id = id;
     this.host = hostOf(id);
     this.#config = join(tmpdir(), `node-${id}.properties`);
-    writeFileSync(this.#config, formatProperties(Object.entries({
-      ...properties,
-      "process.roles": "broker,controller",
-      "node.id": String(id),
-      "controller.listener.names": "CONTROLLER",
-      "listeners": `PLAINTEXT://${this.host}:${PORT},CONTROLLER://${this.host}:${CONTROLLER_PORT}`,
-      "log.dirs": this.dataDir,
-    })));
+    writeFileSync(
+      this.#config,
+      formatProperties(
+        Object.entries({
+          ...properties,
+          "process.roles": "broker,controller",
+          "node.id": String(id),
+          "controller.listener.names": "CONTROLLER",
+          listeners: `PLAINTEXT://${this.host}:${PORT},CONTROLLER://${this.host}:${CONTROLLER_PORT}`,
+          "log.dirs": this.dataDir,
+        }),
+      ),
+    );
   }
 
   get log(): string {

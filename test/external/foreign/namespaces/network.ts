@@ -25,11 +25,13 @@ export async function makeBridge(): Promise<void> {
   // In a new namespace not even the loopback device is up.
   const { stdout } = await mustRun(["ip", "-oneline", "link", "show", "up"]);
   if (stdout.trim() !== "") throw new Error(`this network is in use: start with ${APART.join(" ")}`);
-  await ip([],
+  await ip(
+    [],
     "link set lo up",
     `link add name ${BRIDGE} address 02:00:00:00:01:00 type bridge`,
     `address add ${CLIENTS_HOST}/24 dev ${BRIDGE}`,
-    `link set ${BRIDGE} up`);
+    `link set ${BRIDGE} up`,
+  );
 }
 
 /** The network of one machine, from when it is switched on until it loses power. */
@@ -43,9 +45,11 @@ export class Namespace {
     const holder = Program.start(["unshare", "--net", "sh", "-c", "echo made; exec sleep infinity"]);
     await holder.waitFor(/made/, START_MS_MAX);
     const made = new Namespace(holder, `cable${id}`);
-    await ip([],
+    await ip(
+      [],
       `link add name ${made.#cable} type veth peer name eth0 address 02:00:00:00:00:0${id} netns ${holder.pid}`,
-      `link set ${made.#cable} master ${BRIDGE} up`);
+      `link set ${made.#cable} master ${BRIDGE} up`,
+    );
     await ip(made.inside, "link set lo up", `address add ${hostOf(id)}/24 dev eth0`, "link set eth0 up");
     return made;
   }

@@ -26,12 +26,18 @@ const JUDGE_EVERY = 20;
 const FAULT_MS_MAX = 3_500;
 const LOG_LINES_SHOWN = 100;
 const PROPERTIES = {
-  "broker.heartbeat.interval.ms": "300", "broker.session.timeout.ms": "1500", "replica.lag.time.max.ms": "2000",
-  "controller.quorum.fetch.timeout.ms": "1000", "controller.quorum.election.timeout.ms": "500",
-  "replica.socket.timeout.ms": "3000", "leader.imbalance.check.interval.seconds": "5",
+  "broker.heartbeat.interval.ms": "300",
+  "broker.session.timeout.ms": "1500",
+  "replica.lag.time.max.ms": "2000",
+  "controller.quorum.fetch.timeout.ms": "1000",
+  "controller.quorum.election.timeout.ms": "500",
+  "replica.socket.timeout.ms": "3000",
+  "leader.imbalance.check.interval.seconds": "5",
   "metadata.log.max.record.bytes.between.snapshots": "20000",
-  "auto.create.topics.enable": "false", "min.insync.replicas": "2",
-  "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
+  "auto.create.topics.enable": "false",
+  "min.insync.replicas": "2",
+  "offsets.topic.num.partitions": "2",
+  "transaction.state.log.num.partitions": "2",
   "share.coordinator.state.topic.num.partitions": "2",
   "transaction.abort.timed.out.transaction.cleanup.interval.ms": "1000",
 };
@@ -40,7 +46,9 @@ const plan = JSON.parse(process.argv[2]!) as Plan;
 await makeBridge();
 const ids = Array.from({ length: plan.nodes }, (_, index) => index + 1);
 const voters = ids.map((id) => `${id}@${hostOf(id)}:${CONTROLLER_PORT}`).join();
-const machines = ids.map((id) => new Machine(id, { ...PROPERTIES, "controller.quorum.voters": voters, ...plan.properties }));
+const machines = ids.map(
+  (id) => new Machine(id, { ...PROPERTIES, "controller.quorum.voters": voters, ...plan.properties }),
+);
 const chance = new Chance(plan.seed);
 const clients = new Clients(ids.map(hostOf), new Chance(plan.seed + 1));
 const inspector = new Inspector(machines);
@@ -60,7 +68,8 @@ async function step<Result>(what: string, work: Promise<Result>): Promise<Result
       failed.reject(error);
     }
     if (clients.wrong !== null) failed.reject(clients.wrong);
-    if (performance.now() > deadline) failed.reject(new Error(`never: ${what}: ${inspector.missing} ${[...clients.waiting].join()}`));
+    if (performance.now() > deadline)
+      failed.reject(new Error(`never: ${what}: ${inspector.missing} ${[...clients.waiting].join()}`));
   }, 50);
   return Promise.race([work, failed.promise]).finally(() => clearInterval(watch));
 }
@@ -108,7 +117,9 @@ async function judge(): Promise<void> {
   history.judge(await step("transactions end", Promise.all(PARTITIONS.map((partition) => inspector.read(partition)))));
   if (clients.wrong !== null) throw clients.wrong;
   const read = [...history.read.values()].reduce((sum, { size }) => sum + size, 0);
-  tell(`sound: ${history.acknowledged.size} records acknowledged, ${history.transactions.length} transactions, ${read} records read`);
+  tell(
+    `sound: ${history.acknowledged.size} records acknowledged, ${history.transactions.length} transactions, ${read} records read`,
+  );
 }
 
 async function play(): Promise<void> {
@@ -132,6 +143,7 @@ try {
   console.log("no anomaly");
 } catch (error) {
   console.log(error instanceof Violation ? `anomaly: ${error.message}` : `failure: ${(error as Error).stack}`);
-  for (const { id, log } of machines) console.log(`\nnode ${id}\n${log.split("\n").slice(-LOG_LINES_SHOWN).join("\n")}`);
+  for (const { id, log } of machines)
+    console.log(`\nnode ${id}\n${log.split("\n").slice(-LOG_LINES_SHOWN).join("\n")}`);
 }
 process.exit();

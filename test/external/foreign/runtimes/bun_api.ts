@@ -20,7 +20,8 @@ expect.extend({
 });
 // To Bun, a Buffer equals a Uint8Array of the same bytes.
 expect.addEqualityTesters([
-  (one: unknown, other: unknown) => one instanceof Uint8Array && other instanceof Uint8Array ? Buffer.compare(one, other) === 0 : undefined,
+  (one: unknown, other: unknown) =>
+    one instanceof Uint8Array && other instanceof Uint8Array ? Buffer.compare(one, other) === 0 : undefined,
 ]);
 
 export { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test };

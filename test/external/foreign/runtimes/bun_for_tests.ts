@@ -7,7 +7,9 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { inspect, isDeepStrictEqual } from "node:util";
 
-type Handlers = Partial<Record<"open" | "handshake" | "data" | "end" | "error" | "close", (...args: unknown[]) => void>>;
+type Handlers = Partial<
+  Record<"open" | "handshake" | "data" | "end" | "error" | "close", (...args: unknown[]) => void>
+>;
 
 interface Options {
   readonly hostname: string;
@@ -38,7 +40,9 @@ function handled(socket: net.Socket, handlers: Handlers, data?: unknown) {
     resume: () => socket.resume(),
   };
   socket.on("data", (bytes) => handlers.data?.(own, bytes)).on("end", () => handlers.end?.(own));
-  socket.on("error", (error) => handlers.error?.(own, error)).on("close", (hadError) => handlers.close?.(own, hadError || undefined));
+  socket
+    .on("error", (error) => handlers.error?.(own, error))
+    .on("close", (hadError) => handlers.close?.(own, hadError || undefined));
   return own;
 }
 
@@ -47,7 +51,9 @@ function connect({ allowHalfOpen, hostname: host, port, socket: handlers, tls: s
     const socket = secure ? tls.connect({ host, port, ...secure }) : net.connect({ host, port, allowHalfOpen });
     const own = handled(socket, handlers);
     // Bun has the socket open when a reset comes right behind the handshake.
-    socket.on("error", (error: NodeJS.ErrnoException) => (error.code === "ECONNRESET" ? resolve(own) : reject(error))).on("secureConnect", () => handlers.handshake?.(own, true, null));
+    socket
+      .on("error", (error: NodeJS.ErrnoException) => (error.code === "ECONNRESET" ? resolve(own) : reject(error)))
+      .on("secureConnect", () => handlers.handshake?.(own, true, null));
     socket.on("connect", () => (handlers.open?.(own), resolve(own)));
   });
 }
@@ -75,7 +81,8 @@ function serve({ fetch, hostname, port, tls: secure }: Options & { fetch(request
   const respond = async (request: IncomingMessage, response: ServerResponse) => {
     const answer: Response = await fetch(new Request(`http://${request.headers.host}${request.url}`));
     response.writeHead(answer.status, Object.fromEntries(answer.headers));
-    for await (const chunk of (answer.body ?? []) as AsyncIterable<Uint8Array>) if (!response.destroyed) response.write(chunk);
+    for await (const chunk of (answer.body ?? []) as AsyncIterable<Uint8Array>)
+      if (!response.destroyed) response.write(chunk);
     response.end();
   };
   const onRequest = (request: IncomingMessage, response: ServerResponse) => void respond(request, response);

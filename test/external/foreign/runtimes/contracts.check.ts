@@ -12,15 +12,26 @@ const FILES = [
   ...["disk", "disk_threads"].map((name) => `system/io/${name}`),
   ...["dial", "direct_reader", "jwks", "net_tls", "reactor_dialer"].map((name) => `integration/io/${name}`),
   ...["net", "net_files", "net_together"].map((name) => `integration/server/net/${name}`),
-  ...["append", "listeners", "positions", "read", "secured_broker", "share", "testing/test_broker"].map((name) => `integration/embed/${name}`),
+  ...["append", "listeners", "positions", "read", "secured_broker", "share", "testing/test_broker"].map(
+    (name) => `integration/embed/${name}`,
+  ),
 ].map((name) => `${name}.test.ts`);
 
 /** They start processes of Bun, or reach into it. installed.check.ts has processes of each runtime. */
 const ABOUT_BUN = [
-  "a short write is told as the count", "a process lives until it has heard", "the thread follows a loop", "TinyCC compiles the shim",
-  "reads nothing beyond the bytes it was given", "a process without descriptors", "a name is resolved anew",
-  "outlives the process that is killed", "is the committed offset of a group", "formats a new directory and creates the topic",
-  "a directory of another process", "follows a log that another process appends to", "a closed port refuses",
+  "a short write is told as the count",
+  "a process lives until it has heard",
+  "the thread follows a loop",
+  "TinyCC compiles the shim",
+  "reads nothing beyond the bytes it was given",
+  "a process without descriptors",
+  "a name is resolved anew",
+  "outlives the process that is killed",
+  "is the committed offset of a group",
+  "formats a new directory and creates the topic",
+  "a directory of another process",
+  "follows a log that another process appends to",
+  "a closed port refuses",
 ];
 /** Their OpenSSL has no RC2: docs/embedding.md. */
 const LIMITS = ["key store employee\\.p12"];
@@ -28,7 +39,8 @@ const LIMITS_OF_DENO = [
   // Such a listener is refused: installed.check.ts.
   "the runtime's TLS",
   // The test's own client, Deno's node:tls, neither resumes a session nor takes a leaf as an anchor.
-  "a client resumes his session", "client alone is an anchor",
+  "a client resumes his session",
+  "client alone is an anchor",
   // Deno's servers do not tell their descriptor.
   "the queue of a listening socket",
 ];
@@ -39,10 +51,18 @@ beforeAll(async () => {
 }, TIMEOUT_MS);
 
 for (const runtime of OTHER_RUNTIMES) {
-  test(runtime.name, async () => {
-    const { failures, passed } = await runTests(runtime, [...ABOUT_BUN, ...LIMITS, ...runtime === DENO ? LIMITS_OF_DENO : []]);
-    console.error(`${runtime.name}: ${passed} tests passed`);
-    expect(failures).toEqual([]);
-    expect(passed).toBeGreaterThan(900);
-  }, TIMEOUT_MS);
+  test(
+    runtime.name,
+    async () => {
+      const { failures, passed } = await runTests(runtime, [
+        ...ABOUT_BUN,
+        ...LIMITS,
+        ...(runtime === DENO ? LIMITS_OF_DENO : []),
+      ]);
+      console.error(`${runtime.name}: ${passed} tests passed`);
+      expect(failures).toEqual([]);
+      expect(passed).toBeGreaterThan(900);
+    },
+    TIMEOUT_MS,
+  );
 }

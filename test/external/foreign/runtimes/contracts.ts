@@ -16,7 +16,10 @@ const standIns: BunPlugin = {
     building.onResolve({ filter: /^bun:test$/ }, () => ({ path: join(import.meta.dir, "bun_api.ts") }));
     building.onLoad({ filter: /\/test\/(unit|integration|system|support)\/.*\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8").replaceAll(/\bimport\.meta\.dir\b/g, JSON.stringify(dirname(path)));
-      return { contents: `import { Bun } from ${JSON.stringify(join(import.meta.dir, "bun_for_tests.ts"))};${text}`, loader: "ts" };
+      return {
+        contents: `import { Bun } from ${JSON.stringify(join(import.meta.dir, "bun_for_tests.ts"))};${text}`,
+        loader: "ts",
+      };
     });
   },
 };
@@ -26,7 +29,11 @@ export async function bundleTests(files: readonly string[]): Promise<void> {
   mkdirSync(FOLDER, { recursive: true });
   for (const file of files) {
     const name = file.replace(/(\.test)?\.ts$/, "").replaceAll("/", "-");
-    await bundleForNodejs({ entry: join(ROOT, "test", file), outFile: join(FOLDER, `${name}.cjs`), plugins: [standIns] });
+    await bundleForNodejs({
+      entry: join(ROOT, "test", file),
+      outFile: join(FOLDER, `${name}.cjs`),
+      plugins: [standIns],
+    });
     const load = `import { createRequire } from "node:module";\ncreateRequire(import.meta.url)("./${name}.cjs");\n`;
     writeFileSync(join(FOLDER, `${name}.test.mjs`), load);
   }
@@ -51,17 +58,34 @@ export interface Outcome {
 export async function runTests(runtime: Runtime, except: readonly string[]): Promise<Outcome> {
   const report = join(FOLDER, "report.json");
   rmSync(report, { force: true });
-  const { stderr, stdout } = await run([
-    ...(runtime === DENO ? [runtime.binary, "run", "--allow-all"] : runtime.command), join(PACKAGES, "vitest/vitest.mjs"), "run",
-    "--root", FOLDER, "--globals", "--maxWorkers=1", "--testTimeout=120000", "--hookTimeout=120000",
-    "--reporter=json", "--reporter=dot", `--outputFile.json=${report}`, "-t", `^(?!.*(${["$^", ...except].join("|")}))`,
-  ], { cwd: FOLDER, env: RUNTIME_ENV, timeoutMs: 1_200_000 });
+  const { stderr, stdout } = await run(
+    [
+      ...(runtime === DENO ? [runtime.binary, "run", "--allow-all"] : runtime.command),
+      join(PACKAGES, "vitest/vitest.mjs"),
+      "run",
+      "--root",
+      FOLDER,
+      "--globals",
+      "--maxWorkers=1",
+      "--testTimeout=120000",
+      "--hookTimeout=120000",
+      "--reporter=json",
+      "--reporter=dot",
+      `--outputFile.json=${report}`,
+      "-t",
+      `^(?!.*(${["$^", ...except].join("|")}))`,
+    ],
+    { cwd: FOLDER, env: RUNTIME_ENV, timeoutMs: 1_200_000 },
+  );
   const { numPassedTests, testResults } = JSON.parse(readFileSync(report, "utf8")) as Report;
-  const failures = testResults.flatMap(({ assertionResults, message, name }) => [
-    ...(message ? [message] : []),
-    ...assertionResults.filter(({ status }) => status === "failed")
-      .map(({ failureMessages, fullName }) => `${fullName}: ${failureMessages[0].split("\n", 2).join(" ")}`),
-  ].map((text) => `${relative(FOLDER, name)}: ${text}`));
+  const failures = testResults.flatMap(({ assertionResults, message, name }) =>
+    [
+      ...(message ? [message] : []),
+      ...assertionResults
+        .filter(({ status }) => status === "failed")
+        .map(({ failureMessages, fullName }) => `${fullName}: ${failureMessages[0].split("\n", 2).join(" ")}`),
+    ].map((text) => `${relative(FOLDER, name)}: ${text}`),
+  );
   const unhandled = /Unhandled Errors[\s\S]{0,2000}/.exec(stdout + stderr) ?? [];
   return { passed: numPassedTests, failures: [...failures, ...unhandled] };
 }

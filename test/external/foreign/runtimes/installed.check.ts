@@ -10,7 +10,18 @@ import { Load } from "../../../support/programs/load.ts";
 import { problemsIn } from "../../../support/programs/millrace.ts";
 import { Program, mustRun, run } from "../../../support/programs/process.ts";
 import {
-  BUN, DENO, DENO_PERMISSIONS, NODE_22, NODE_24, OTHER_RUNTIMES, PACKAGES, ROOT, RUNTIME_ENV, installProject, installRuntimes, pack,
+  BUN,
+  DENO,
+  DENO_PERMISSIONS,
+  NODE_22,
+  NODE_24,
+  OTHER_RUNTIMES,
+  PACKAGES,
+  ROOT,
+  RUNTIME_ENV,
+  installProject,
+  installRuntimes,
+  pack,
 } from "../../../support/runtimes/runtimes.ts";
 import type { Runtime } from "../../../support/runtimes/runtimes.ts";
 import { SeededRandom, seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
@@ -40,25 +51,38 @@ afterAll(() => rmSync(base, { recursive: true, force: true }), TIMEOUT_MS);
 type Environment = Record<string, string>;
 
 /** Without the shim, Deno starts Bun for the lock. */
-const commandOf = ({ command }: Runtime, env: Environment) => (command === DENO.command && env === PORTABLE ? [...command, "--allow-run"] : command);
+const commandOf = ({ command }: Runtime, env: Environment) =>
+  command === DENO.command && env === PORTABLE ? [...command, "--allow-run"] : command;
 
 /** It has to end by itself. */
 function program(runtime: Runtime, args: readonly string[], env: Environment = {}, folder = cwd) {
-  return mustRun([...commandOf(runtime, env), ...args], { cwd: folder, env: { ...RUNTIME_ENV, ...env }, timeoutMs: WAIT_MS_MAX });
+  return mustRun([...commandOf(runtime, env), ...args], {
+    cwd: folder,
+    env: { ...RUNTIME_ENV, ...env },
+    timeoutMs: WAIT_MS_MAX,
+  });
 }
 
 async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
-  const broker = Program.start([...commandOf(runtime, env), "serve.mjs", dir], { cwd, env: { ...RUNTIME_ENV, ...env } });
+  const broker = Program.start([...commandOf(runtime, env), "serve.mjs", dir], {
+    cwd,
+    env: { ...RUNTIME_ENV, ...env },
+  });
   return { broker, port: Number((await broker.waitFor(/ready on (\d+)/, WAIT_MS_MAX))[1]) };
 }
 
-const lines = (writers: readonly string[]) => writers.flatMap((writer) => CODECS.map((codec) => `${writer} ${codec} true\n`)).join("");
+const lines = (writers: readonly string[]) =>
+  writers.flatMap((writer) => CODECS.map((codec) => `${writer} ${codec} true\n`)).join("");
 
 test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", async (runtime) => {
   const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
   await Bun.build({
     entrypoints: ["embedding.ts", "test_kit.ts"].map((name) => join(promises, name)),
-    outdir, naming: "[name].mjs", target: "node", external: ["millrace"], define: { "Bun.deepEquals": "globalThis.deepEquals" },
+    outdir,
+    naming: "[name].mjs",
+    target: "node",
+    external: ["millrace"],
+    define: { "Bun.deepEquals": "globalThis.deepEquals" },
   });
   cpSync(join(promises, "nodejs.mjs"), join(outdir, "nodejs.mjs"));
   expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
@@ -69,32 +93,58 @@ test("each runtime reads what the others have written, in every codec, with and 
   for (const env of [{}, PORTABLE]) {
     for (const runtime of ALL) {
       writers.push(`${runtime.name} ${writers.length}`);
-      expect(await program(runtime, ["codecs.cjs", dir, writers.at(-1)!], env)).toMatchObject({ stdout: lines(writers), stderr: "" });
+      expect(await program(runtime, ["codecs.cjs", dir, writers.at(-1)!], env)).toMatchObject({
+        stdout: lines(writers),
+        stderr: "",
+      });
     }
   }
   expect(await problemsIn(dir)).toBe("");
 });
 
-describe.each([["with", {}], ["without", PORTABLE]] as const)("%s the native library", (_, env) => {
-  test.each(ALL.map((one) => [one.name, one] as const))("%s locks the others out, and ends after close", async (__, holder) => {
-    const dir = newDir();
-    const { broker } = await serve(holder, dir, env);
-    for (const other of [BUN, NODE_22, DENO]) {
-      for (const its of [{}, PORTABLE]) expect((await program(other, ["serve.mjs", dir], its)).stdout, other.name).toMatch(/^refused: .*in use/);
-    }
-    expect(await broker.stop()).toBe(0);
-  });
+describe.each([
+  ["with", {}],
+  ["without", PORTABLE],
+] as const)("%s the native library", (_, env) => {
+  test.each(ALL.map((one) => [one.name, one] as const))(
+    "%s locks the others out, and ends after close",
+    async (__, holder) => {
+      const dir = newDir();
+      const { broker } = await serve(holder, dir, env);
+      for (const other of [BUN, NODE_22, DENO]) {
+        for (const its of [{}, PORTABLE])
+          expect((await program(other, ["serve.mjs", dir], its)).stdout, other.name).toMatch(/^refused: .*in use/);
+      }
+      expect(await broker.stop()).toBe(0);
+    },
+  );
 });
 
 describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, runtime) => {
   test("loses nothing acknowledged to kill -9", async () => {
     const [dir, random] = [newDir(), new SeededRandom(seedFromEnvironment())];
     const load = new Load({
-      topics: [{ name: "plain", partitions: 3, configs: {} }, { name: "rolled", partitions: 1, configs: { "segment.ms": "50" } }],
-      idempotentProducers: 2, plainProducers: 1, inFlightMax: 5, recordsPerBatchMax: 10, valueBytesMax: 20_000, random, pauseMs: 1,
+      topics: [
+        { name: "plain", partitions: 3, configs: {} },
+        { name: "rolled", partitions: 1, configs: { "segment.ms": "50" } },
+      ],
+      idempotentProducers: 2,
+      plainProducers: 1,
+      inFlightMax: 5,
+      recordsPerBatchMax: 10,
+      valueBytesMax: 20_000,
+      random,
+      pauseMs: 1,
       onStorageError: "end",
     });
-    for (const [round, env] of [{}, { MILLRACE_IO: "threads" }, PORTABLE, {}, { MILLRACE_IO: "threads" }, PORTABLE].entries()) {
+    for (const [round, env] of [
+      {},
+      { MILLRACE_IO: "threads" },
+      PORTABLE,
+      {},
+      { MILLRACE_IO: "threads" },
+      PORTABLE,
+    ].entries()) {
       const { broker, port } = await serve(runtime, dir, env);
       if (round === 0) await load.createTopics(port);
       await load.settle(port);
@@ -116,13 +166,20 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
 
   test("says once that it has no native library, and works", async () => {
     const prebuilt = join(cwd, "node_modules/millrace/prebuilt");
-    const libraries = readdirSync(prebuilt).filter((name) => name.endsWith(".so")).map((name) => join(prebuilt, name));
+    const libraries = readdirSync(prebuilt)
+      .filter((name) => name.endsWith(".so"))
+      .map((name) => join(prebuilt, name));
     for (const path of libraries) renameSync(path, `${path}.away`);
     try {
       const bare = { PATH: "/nowhere", XDG_CACHE_HOME: join(base, "no-cache"), TMPDIR: base };
-      const twice = 'const { openLog } = require("millrace"); for (const dir of process.argv.slice(2)) openLog({ dir, topic: "t" }).then((log) => log.close());';
+      const twice =
+        'const { openLog } = require("millrace"); for (const dir of process.argv.slice(2)) openLog({ dir, topic: "t" }).then((log) => log.close());';
       writeFileSync(join(cwd, "twice.cjs"), twice);
-      const { stderr } = await program(runtime, [...runtime === DENO ? ["--allow-run"] : [], "twice.cjs", newDir(), newDir()], bare);
+      const { stderr } = await program(
+        runtime,
+        [...(runtime === DENO ? ["--allow-run"] : []), "twice.cjs", newDir(), newDir()],
+        bare,
+      );
       expect(stderr.match(/millrace has no native library.*no C compiler/g)).toHaveLength(1);
     } finally {
       for (const path of libraries) renameSync(`${path}.away`, path);
@@ -133,17 +190,26 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
 test.skipIf(whyNoSeaweed() !== null)("each runtime keeps a tiered log on S3", async () => {
   await using s3 = await new Seaweed().start();
   for (const runtime of ALL) {
-    expect(await program(runtime, ["tiered.mjs", newDir()], s3.env), runtime.name).toMatchObject({ stdout: "4000\n", stderr: "" });
+    expect(await program(runtime, ["tiered.mjs", newDir()], s3.env), runtime.name).toMatchObject({
+      stdout: "4000\n",
+      stderr: "",
+    });
   }
 });
 
 describe("Deno", () => {
   const deno = (flags: readonly string[], args: readonly string[], env: Environment = {}) =>
-    run([DENO.binary, "run", ...flags, "serve.mjs", ...args], { cwd, env: { ...RUNTIME_ENV, ...env }, timeoutMs: WAIT_MS_MAX });
+    run([DENO.binary, "run", ...flags, "serve.mjs", ...args], {
+      cwd,
+      env: { ...RUNTIME_ENV, ...env },
+      timeoutMs: WAIT_MS_MAX,
+    });
 
   test("is told in one line which permissions are missing", async () => {
-    const told = async (flags: readonly string[], env: Environment = {}) => (await deno(flags, [newDir()], env)).stdout.split("run deno again with ")[1];
-    for (const flag of DENO_PERMISSIONS) expect(await told(DENO_PERMISSIONS.filter((other) => other !== flag))).toBe(`${flag}\n`);
+    const told = async (flags: readonly string[], env: Environment = {}) =>
+      (await deno(flags, [newDir()], env)).stdout.split("run deno again with ")[1];
+    for (const flag of DENO_PERMISSIONS)
+      expect(await told(DENO_PERMISSIONS.filter((other) => other !== flag))).toBe(`${flag}\n`);
     expect((await told([]))!.trim().split(" ").sort()).toEqual(DENO_PERMISSIONS.toSorted());
     expect(await told(DENO_PERMISSIONS, PORTABLE)).toBe("--allow-run\n");
   });
@@ -157,8 +223,10 @@ describe("Deno", () => {
   });
 
   test("refuses a TLS listener that OpenSSL cannot serve", async () => {
-    const properties = { "listeners": "SSL://127.0.0.1:9093", "ssl.keystore.location": certificatePath("server") };
-    const { stdout } = await deno(DENO_PERMISSIONS, [newDir(), JSON.stringify(properties)], { MILLRACE_TLS: "runtime" });
+    const properties = { listeners: "SSL://127.0.0.1:9093", "ssl.keystore.location": certificatePath("server") };
+    const { stdout } = await deno(DENO_PERMISSIONS, [newDir(), JSON.stringify(properties)], {
+      MILLRACE_TLS: "runtime",
+    });
     expect(stdout).toStartWith("refused: under Deno a TLS listener needs OpenSSL 3");
   });
 });
@@ -179,7 +247,13 @@ describe("the examples of docs/testing.md", () => {
     });
 
     test("jest", async () => {
-      const command = [node, "node_modules/jest/bin/jest.js", "--runInBand", `--testTimeout=${WAIT_MS_MAX}`, "realm.test.js"];
+      const command = [
+        node,
+        "node_modules/jest/bin/jest.js",
+        "--runInBand",
+        `--testTimeout=${WAIT_MS_MAX}`,
+        "realm.test.js",
+      ];
       expect(await example(jest!, "orders.test.js", command)).toMatch(/Tests: +3 passed/);
     });
 
@@ -199,7 +273,12 @@ test("installed from a git URL, it has its bundle and its library", async () => 
   await installProject(folder, `git+file://${ROOT}`);
   cpSync(join(import.meta.dir, "programs"), folder, { recursive: true });
   for (const runtime of [NODE_22, DENO]) {
-    const outcome = await program(runtime, ["codecs.cjs", newDir(), "a"], { MILLRACE_NATIVE: "cc", PATH: "/nowhere", XDG_CACHE_HOME: base, TMPDIR: base }, folder);
+    const outcome = await program(
+      runtime,
+      ["codecs.cjs", newDir(), "a"],
+      { MILLRACE_NATIVE: "cc", PATH: "/nowhere", XDG_CACHE_HOME: base, TMPDIR: base },
+      folder,
+    );
     expect(outcome).toMatchObject({ stdout: lines(["a"]), stderr: "" });
   }
 });

@@ -56,16 +56,23 @@ async function compare(ensembles: readonly Ensemble[], count: number): Promise<S
   const sides = await Promise.all(ensembles.map((ensemble) => Side.of(ensemble)));
   for (let number = 0; number < count; number++) {
     const [index, closes, call] = [random.between(0, 2), random.between(0, 199) === 0, calls.next()];
-    const replies = await Promise.all(sides.map(({ clients }) => (closes ? clients[index]!.call(Op.CLOSE_SESSION) : clients[index]!.call(call.op, call.write))));
-    const outcomes = await Promise.all(sides.map(async (side, at) => {
-      const { body, error, zxid } = replies[at]!;
-      side.note(zxid, number);
-      const result = error === 0 && !closes ? call.read(body, side.named) : null;
-      if (closes) side.clients[index] = await clientOf(ensembles[at]!, index);
-      return { error, result, bytesLeft: body.end - body.at, events: await side.events(!closes) };
-    }));
+    const replies = await Promise.all(
+      sides.map(({ clients }) =>
+        closes ? clients[index]!.call(Op.CLOSE_SESSION) : clients[index]!.call(call.op, call.write),
+      ),
+    );
+    const outcomes = await Promise.all(
+      sides.map(async (side, at) => {
+        const { body, error, zxid } = replies[at]!;
+        side.note(zxid, number);
+        const result = error === 0 && !closes ? call.read(body, side.named) : null;
+        if (closes) side.clients[index] = await clientOf(ensembles[at]!, index);
+        return { error, result, bytesLeft: body.end - body.at, events: await side.events(!closes) };
+      }),
+    );
     errors.add(outcomes[0]!.error);
-    if (!Bun.deepEquals(outcomes.at(-1), outcomes[0])) expect(outcomes.at(-1), `call ${number} of client ${index}: ${closes || call.text}`).toEqual(outcomes[0]!);
+    if (!Bun.deepEquals(outcomes.at(-1), outcomes[0]))
+      expect(outcomes.at(-1), `call ${number} of client ${index}: ${closes || call.text}`).toEqual(outcomes[0]!);
   }
   return errors;
 }
@@ -88,13 +95,15 @@ function startApache(ensemble: Ensemble): Promise<Ensemble> {
 }
 
 describe.skipIf(WHY_NOT !== null)("beside Apache ZooKeeper", () => {
-  const settings = { "znode.container.checkIntervalMs": 2 ** 31 - 1, "forceSync": "no" };
+  const settings = { "znode.container.checkIntervalMs": 2 ** 31 - 1, forceSync: "no" };
 
   test(`${CALLS} random calls give equal results, Stat fields and events`, async () => {
     await using apache = new Ensemble("apache", 1, settings);
     await using ours = new Ensemble("millrace", 1, settings);
     const errors = await compare(await Promise.all([startApache(apache), ours.start()]), CALLS);
-    expect([...errors].sort((one, other) => other - one)).toEqual([0, -5, -8, -101, -102, -103, -108, -110, -111, -114, -121]);
+    expect([...errors].sort((one, other) => other - one)).toEqual([
+      0, -5, -8, -101, -102, -103, -108, -110, -111, -114, -121,
+    ]);
   });
 
   test("its snapshot and log are imported, once", async () => {
@@ -110,7 +119,9 @@ describe.skipIf(WHY_NOT !== null)("beside Apache ZooKeeper", () => {
     for (const next of [1, 2]) {
       await ensemble.programs[0]!.kill();
       await ensemble.start();
-      expect((await ZooClient.connect(ensemble.ports[0]!, { session: client.session, lastZxid: zxid })).session.timeoutMs).toBe(0);
+      expect(
+        (await ZooClient.connect(ensemble.ports[0]!, { session: client.session, lastZxid: zxid })).session.timeoutMs,
+      ).toBe(0);
       const later = await clientOf(ensemble, 0);
       if (next === 1) expect(await contents(later)).toEqual(before);
       const made = await later.create("/queue/", "", 2);
@@ -123,13 +134,23 @@ describe.skipIf(WHY_NOT !== null)("beside Apache ZooKeeper", () => {
     await using scratch = new Ensemble("millrace", 1);
     const jaas = (name: string, section: string, options: string) => {
       const path = join(scratch.root, name);
-      writeFileSync(path, `${section} {\n  org.apache.zookeeper.server.auth.DigestLoginModule required ${options};\n};\n`);
+      writeFileSync(
+        path,
+        `${section} {\n  org.apache.zookeeper.server.auth.DigestLoginModule required ${options};\n};\n`,
+      );
       return path;
     };
-    await using ours = await new Ensemble("millrace", 1, { "java.security.auth.login.config": jaas("server", "Server", 'user_kafka="se}cret"') }).start();
+    await using ours = await new Ensemble("millrace", 1, {
+      "java.security.auth.login.config": jaas("server", "Server", 'user_kafka="se}cret"'),
+    }).start();
     const shell = async (password: string, ...words: string[]) => {
       const login = `-Djava.security.auth.login.config=${jaas("client", "Client", `username="kafka" password="${password}"`)}`;
-      const { stderr, stdout } = await run([...await apacheCommand("ZooKeeperMain", login, "-Dzookeeper.fips-mode=false"), "-server", `127.0.0.1:${ours.ports[0]}`, ...words]);
+      const { stderr, stdout } = await run([
+        ...(await apacheCommand("ZooKeeperMain", login, "-Dzookeeper.fips-mode=false")),
+        "-server",
+        `127.0.0.1:${ours.ports[0]}`,
+        ...words,
+      ]);
       return stdout + stderr;
     };
     expect(await shell("se}cret", "create", "/own", "mine", "auth::cdrwa")).toContain("Created /own");

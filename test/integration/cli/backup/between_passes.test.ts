@@ -37,7 +37,9 @@ test.each([
   await commit(later, "late", compacts);
   const clock = Object.assign(new SystemClock(), {
     wallMs() {
-      for (const name of times.length === 0 ? [] : readdirSync(later).filter((one) => one !== lagging && !one.startsWith("recovery-point"))) {
+      for (const name of times.length === 0
+        ? []
+        : readdirSync(later).filter((one) => one !== lagging && !one.startsWith("recovery-point"))) {
         rmSync(`${dir}/${name}`, { recursive: true, force: true });
         cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
       }
@@ -45,7 +47,9 @@ test.each([
     },
   });
   const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
-  await withBackups(backups, "write", SILENT, (tools) => takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }));
+  await withBackups(backups, "write", SILENT, (tools) =>
+    takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }),
+  );
   await using copy = await restored(backups, path());
   expect(copy.values("t")).toEqual([value, value]);
 });

@@ -1,6 +1,17 @@
 /** What lies in a folder of backups, and what becomes of damage, full disks and kills. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { FolderPlace } from "../../../../engine/tools/backup/folder_place.ts";
 import { LiveNode } from "../../../../engine/tools/backup/live_node.ts";
@@ -26,7 +37,10 @@ setDefaultTimeout(120_000);
 const path = newPaths();
 const SEGMENT = "t-0/00000000000000000000.log";
 const below = (dir: string) => readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => join(dir, name));
-const chunksIn = (backups: string) => below(backups).filter((name) => /[0-9a-f]{64}$/.test(name)).sort();
+const chunksIn = (backups: string) =>
+  below(backups)
+    .filter((name) => /[0-9a-f]{64}$/.test(name))
+    .sort();
 
 function flip(file: string, at: number): void {
   const bytes = readFileSync(file);
@@ -42,10 +56,15 @@ test("only what is new is copied, old backups go, and all is private", async () 
   await until("the last file of a start", () => existsSync(`${node.dir}/__cluster_metadata-0/quorum-state`));
   await command("backup", node.dir, backups);
   await node.append("t", ["small"]);
-  expect(JSON.parse(await command("backup", node.dir, backups, "--keep", 1, "--json")))
-    .toMatchObject({ backup: 2, addedBytes: batchOf(["small"]).length, removed: [1] });
+  expect(JSON.parse(await command("backup", node.dir, backups, "--keep", 1, "--json"))).toMatchObject({
+    backup: 2,
+    addedBytes: batchOf(["small"]).length,
+    removed: [1],
+  });
   await command("restore", backups, dir);
-  expect([backups, dir, ...below(backups), ...below(dir)].filter((name) => (statSync(name).mode & 0o077) !== 0)).toEqual([]);
+  expect(
+    [backups, dir, ...below(backups), ...below(dir)].filter((name) => (statSync(name).mode & 0o077) !== 0),
+  ).toEqual([]);
   await using copy = await startNode(dir);
   expect(copy.values("t")).toEqual([large, "small"]);
   await deleteTopics(copy.store, [{ name: null, topicId: copy.store.image.topic("t")!.id }]);
@@ -79,9 +98,11 @@ test("a source that is damaged, or has records only in its journal, gives no bac
   const [flipped, cut, unpowered] = [path(), path(), path()];
   {
     await using node = await startNode(flipped, { t: 1, u: 1, v: 1, w: 1 });
-    const isInJournal = () => below(flipped).some((name) => /journal\/\d$/.test(name) && readFileSync(name).includes(SEGMENT));
+    const isInJournal = () =>
+      below(flipped).some((name) => /journal\/\d$/.test(name) && readFileSync(name).includes(SEGMENT));
     while (!isInJournal()) {
-      for (let round = 0; round < 30; round++) await Promise.all(["t", "u", "v", "w"].map((topic) => node.append(topic, ["x"])));
+      for (let round = 0; round < 30; round++)
+        await Promise.all(["t", "u", "v", "w"].map((topic) => node.append(topic, ["x"])));
     }
     cpSync(flipped, unpowered, { recursive: true });
   }
@@ -100,18 +121,24 @@ test("segments that are torn, cut, swapped or deleted while they are read", asyn
   const disk = systemDisk({ readOnly: false });
   const repository = new Repository(new FolderPlace(disk, path()));
   await (await repository.lock()).release();
-  const batches = (epoch: number, ...offsets: number[]) => Buffer.concat(offsets.map((offset) => {
-    const bytes = batchOf([{ value: Buffer.from("x"), timestamp: 1 }]);
-    stampBatch(bytes, 0, offset as Offset, epoch as LeaderEpoch);
-    return bytes;
-  }));
+  const batches = (epoch: number, ...offsets: number[]) =>
+    Buffer.concat(
+      offsets.map((offset) => {
+        const bytes = batchOf([{ value: Buffer.from("x"), timestamp: 1 }]);
+        stampBatch(bytes, 0, offset as Offset, epoch as LeaderEpoch);
+        return bytes;
+      }),
+    );
   const file = (base: number) => `${dir}/${String(base).padStart(20, "0")}.log`;
   let meanwhile: (() => void) | null = null;
   const copier = new SegmentCopier(disk, repository, () => {
     meanwhile?.();
     meanwhile = null;
   });
-  const copy = async () => Buffer.concat(await Array.fromAsync(repository.readEach((await copier.copy("log", dir)).flatMap(({ chunks }) => chunks))));
+  const copy = async () =>
+    Buffer.concat(
+      await Array.fromAsync(repository.readEach((await copier.copy("log", dir)).flatMap(({ chunks }) => chunks))),
+    );
   writeFileSync(file(0), batches(0, 0, 1, 2).subarray(0, -3));
   appendFileSync(file(0), Buffer.alloc(500));
   expect(await copy()).toEqual(batches(0, 0, 1));
@@ -157,9 +184,15 @@ test("a full disk or a kill at any write costs no backup, and the same command t
     let count = 0;
     for (; (await tools.repository.ids()).length === 1; count++) {
       const killed = path();
-      const repository = new Repository(new FolderPlace(fullDisk(count, () => cpSync(backups, killed, { recursive: true })), backups));
+      const repository = new Repository(
+        new FolderPlace(
+          fullDisk(count, () => cpSync(backups, killed, { recursive: true })),
+          backups,
+        ),
+      );
       const source = new LiveNode(systemDisk({ readOnly: true }), [node.dir]);
-      if (await refusal(takeBackup({ ...tools, repository }, source, { isFull: false, keep: 1 })) === "no refusal") break;
+      if ((await refusal(takeBackup({ ...tools, repository }, source, { isFull: false, keep: 1 }))) === "no refusal")
+        break;
       expect(chunksIn(backups)).toEqual(before);
       await command("backup", node.dir, killed);
       expect(await command("backup", "--verify", killed)).toMatch(/^1 .* sound\n2 .* sound$/m);
@@ -169,7 +202,7 @@ test("a full disk or a kill at any write costs no backup, and the same command t
     for (count = 0; ; count++) {
       const [dir, killed] = [path(), path()];
       const disk = fullDisk(count, () => cpSync(dir, killed, { recursive: true }));
-      if (await refusal(restore(tools, plan, [{ dir, disk }])) === "no refusal") break;
+      if ((await refusal(restore(tools, plan, [{ dir, disk }]))) === "no refusal") break;
       for (const left of [dir, killed]) expect(await refusal(startNode(left))).toContain("only partly restored");
       await using copy = await restored(backups, killed);
       expect(copy.values("t")).toEqual(["one", "two"]);
@@ -198,18 +231,23 @@ test("several directories come back as several, and wrong places are refused", a
   expect(copies.map((dir) => readdirSync(dir).filter((name) => /^[tu]-0$/.test(name)).length)).toEqual([1, 1]);
 });
 
-test.each(["killed", "trimmed", "transactions", "upgraded"] as const)("Apache Kafka's directory %s keeps its bytes", async (name) => {
-  const [golden, backups] = [unpackGolden(name), path()];
-  try {
-    await command("backup", golden.dir, backups);
-    await using copy = await restored(backups, path());
-    const logs = below(golden.dir).filter((file) => /-\d+\/\d+\.log$/.test(file) && !file.includes("__cluster"));
-    expect(logs.length).toBeGreaterThan(0);
-    for (const file of logs) {
-      const bytes = readFileSync(file);
-      expect(readFileSync(file.replace(golden.dir, copy.dir)).subarray(0, bytes.length).equals(bytes), file).toBe(true);
+test.each(["killed", "trimmed", "transactions", "upgraded"] as const)(
+  "Apache Kafka's directory %s keeps its bytes",
+  async (name) => {
+    const [golden, backups] = [unpackGolden(name), path()];
+    try {
+      await command("backup", golden.dir, backups);
+      await using copy = await restored(backups, path());
+      const logs = below(golden.dir).filter((file) => /-\d+\/\d+\.log$/.test(file) && !file.includes("__cluster"));
+      expect(logs.length).toBeGreaterThan(0);
+      for (const file of logs) {
+        const bytes = readFileSync(file);
+        expect(readFileSync(file.replace(golden.dir, copy.dir)).subarray(0, bytes.length).equals(bytes), file).toBe(
+          true,
+        );
+      }
+    } finally {
+      golden.remove();
     }
-  } finally {
-    golden.remove();
-  }
-});
+  },
+);

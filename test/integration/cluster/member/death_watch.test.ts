@@ -21,18 +21,24 @@ class StallingClock extends ManualClock {
   stalledMs = 0;
 
   override monotonicMs(): MonotonicMs {
-    return super.monotonicMs() + this.stalledMs as MonotonicMs;
+    return (super.monotonicMs() + this.stalledMs) as MonotonicMs;
   }
 }
 
 const BROKERS = [broker(1), broker(2), broker(3)];
 
 /** A controller that led from the start, and a watch that has seen all of the brokers unless one says no. */
-async function world(first: Response = "there", configs: Record<string, string> = {}, partitions = [partition([1, 2, 3])]) {
+async function world(
+  first: Response = "there",
+  configs: Record<string, string> = {},
+  partitions = [partition([1, 2, 3])],
+) {
   const clock = new StallingClock();
   let image: MetadataImage = clusterImage({ brokers: BROKERS, partitions, configs });
   const metadata = {
-    get latest() { return image; },
+    get latest() {
+      return image;
+    },
     nextOffset: 500 as Offset,
     append(records: readonly MetadataRecord[]) {
       image = replayed(image, records);
@@ -40,7 +46,12 @@ async function world(first: Response = "there", configs: Record<string, string> 
     },
   };
   const controller = new Controller({
-    metadata, clusterId: "c", clock, random: new SystemRandom(), logger: SILENT_LOGGER, configOf: () => BrokerConfig.defaults(),
+    metadata,
+    clusterId: "c",
+    clock,
+    random: new SystemRandom(),
+    logger: SILENT_LOGGER,
+    configOf: () => BrokerConfig.defaults(),
     settings: { sessionMs: 9_000, balanceMs: null, uncleanMs: 300_000 },
   });
   controller.start();
@@ -49,12 +60,27 @@ async function world(first: Response = "there", configs: Record<string, string> 
   const dialer = {
     connect(): Promise<TcpStream> {
       const response = responses.length > 1 ? responses.shift()! : responses[0]!;
-      if (response === "there") return Promise.resolve({ write() {}, pendingBytes: 0, drained: () => Promise.resolve(), close() {}, reset() {} });
+      if (response === "there")
+        return Promise.resolve({
+          write() {},
+          pendingBytes: 0,
+          drained: () => Promise.resolve(),
+          close() {},
+          reset() {},
+        });
       return Promise.reject(Object.assign(new Error(response), { code: response }));
     },
   };
   const role = { active: controller } as ControllerRole;
-  const watch = new DeathWatch({ clock, dialer, logger: SILENT_LOGGER, role, image: () => image, ownBrokerId: 3, preferredListener: "PLAINTEXT" });
+  const watch = new DeathWatch({
+    clock,
+    dialer,
+    logger: SILENT_LOGGER,
+    role,
+    image: () => image,
+    ownBrokerId: 3,
+    preferredListener: "PLAINTEXT",
+  });
   watch.follow(image);
   await Bun.sleep(0);
   return {
@@ -79,8 +105,23 @@ test("nobody listens any more, twice: others lead at once, and the next process 
   expect(image().brokers.get(1)!.fenced).toBe(true);
   expect(image().topic("t")!.partitions[0]).toMatchObject({ leader: 2, isr: [2, 3] });
   const { endpoints, features, logDirs } = broker(1);
-  const next = { brokerId: 1, clusterId: "c", incarnationId: broker(9).incarnationId, endpoints, features, logDirs, rack: null, previousEpoch: -1 };
-  const again = { ...next, features: [...features, { name: "eligible.leader.replicas.version", minSupportedVersion: 0, maxSupportedVersion: 1 }] };
+  const next = {
+    brokerId: 1,
+    clusterId: "c",
+    incarnationId: broker(9).incarnationId,
+    endpoints,
+    features,
+    logDirs,
+    rack: null,
+    previousEpoch: -1,
+  };
+  const again = {
+    ...next,
+    features: [
+      ...features,
+      { name: "eligible.leader.replicas.version", minSupportedVersion: 0, maxSupportedVersion: 1 },
+    ],
+  };
   expect(await controller.registerBroker(again)).toBeGreaterThanOrEqual(500);
 });
 
@@ -126,13 +167,20 @@ test.each<[string, Record<string, [alive: Response, later: Response]>, boolean]>
   const endpoints = Object.keys(responses).map((name) => ({ name, host: name, port: 1, securityProtocol: 0 }));
   const image = clusterImage({ brokers: [broker(1, { endpoints })], partitions: [] });
   let phase: 0 | 1 = 0;
-  const connect = (host: string): Promise<TcpStream> => responses[host]![phase] === "there"
-    ? Promise.resolve({ close() {} } as TcpStream)
-    : Promise.reject(Object.assign(new Error(host), { code: responses[host]![phase] }));
+  const connect = (host: string): Promise<TcpStream> =>
+    responses[host]![phase] === "there"
+      ? Promise.resolve({ close() {} } as TcpStream)
+      : Promise.reject(Object.assign(new Error(host), { code: responses[host]![phase] }));
   const role = { active: { declareDead: () => Promise.resolve(true) } } as unknown as ControllerRole;
   const clock = new ManualClock();
   const watch = new DeathWatch({
-    clock, dialer: { connect }, logger: SILENT_LOGGER, role, image: () => image, ownBrokerId: null, preferredListener: "PLAINTEXT",
+    clock,
+    dialer: { connect },
+    logger: SILENT_LOGGER,
+    role,
+    image: () => image,
+    ownBrokerId: null,
+    preferredListener: "PLAINTEXT",
   });
   watch.follow(image);
   await Bun.sleep(0);

@@ -12,7 +12,15 @@ import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.
 import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";
 import { contentOf, imageSnapshot } from "../../../support/images.ts";
 import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";
-import { CountingRandom, METADATA_SETTINGS, RecordingLogger, TickingClock, afterKill, afterPowerCut, openMetadataLog } from "../../../support/store_harness.ts";
+import {
+  CountingRandom,
+  METADATA_SETTINGS,
+  RecordingLogger,
+  TickingClock,
+  afterKill,
+  afterPowerCut,
+  openMetadataLog,
+} from "../../../support/store_harness.ts";
 
 const set = (value: string): MetadataRecord => configRecord(4, "", "a", value);
 const batch = (offset: number, epoch: number, ...records: MetadataRecord[]) =>
@@ -26,7 +34,8 @@ function open(disk: SimulatedDisk, cleanStop = false, settings = METADATA_SETTIN
   const told: (string | undefined)[] = [];
   const options = { environment, logger, dir: DATA_DIR, cleanStop, settings };
   const log = new FollowedLog(options, (image, delta) =>
-    told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`));
+    told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`),
+  );
   return { log, told, logger };
 }
 
@@ -223,7 +232,8 @@ describe("a snapshot", () => {
     await log.beginWith(ID, leadersSnapshot());
     const having = left.map((each) => open(each).log).filter(({ snapshots }) => snapshots.length > 0);
     expect(having.length).toBeGreaterThan(2);
-    for (const again of having) expect([again.startOffset, again.endOffset, again.lastEpoch]).toEqual([at(4), at(4), ID.epoch]);
+    for (const again of having)
+      expect([again.startOffset, again.endOffset, again.lastEpoch]).toEqual([at(4), at(4), ID.epoch]);
   });
 });
 

@@ -26,7 +26,7 @@ test("producer.id.expiration.ms is how long an idle producer is known, also when
   const timestamp = Number(store.image.position.timestamp);
   await appended(store, "t", batchOf(["x"], { timestamp, producerId: 5, producerEpoch: 0, baseSequence: 0 }));
   const { log } = store.partitions.find("t", 0)!;
-  const anHourLater = timestamp + 3_600_000 as TimestampMs;
+  const anHourLater = (timestamp + 3_600_000) as TimestampMs;
   expect(log.producers.expire(anHourLater)).toBe(0);
   const configs = [{ name: "producer.id.expiration.ms", configOperation: 0, value: "60000" }];
   await incrementalAlterConfigs(store, [{ resourceType: 4, resourceName: "", configs }], { validateOnly: false });
@@ -50,7 +50,11 @@ test.each([
 ])("%s keeps its state with %j and a broker's retention", async (name, configs, policy) => {
   const store = await openStore({ disk: simulatedDisk(), properties: { "log.retention.bytes": "1" } });
   await createTopics(store, topic(name, 1, configs));
-  expect(store.partitions.find(name, 0)!.log.config).toMatchObject({ cleanupPolicy: [policy], retentionMs: -1, retentionBytes: -1 });
+  expect(store.partitions.find(name, 0)!.log.config).toMatchObject({
+    cleanupPolicy: [policy],
+    retentionMs: -1,
+    retentionBytes: -1,
+  });
   expect(store.problems.list(9).count).toBe(Number("cleanup.policy" in configs));
   await store.close();
 });

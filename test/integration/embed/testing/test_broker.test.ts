@@ -9,7 +9,11 @@ setDefaultTimeout(120_000);
 const DAY_MS = 86_400_000;
 const message = (value: string, partition = 0) => ({ topic: "t", messages: [{ value, partition }] });
 const values = async (broker: TestBroker, topic = "t") => (await broker.records(topic)).map(({ value }) => value);
-const failure = (promise: Promise<unknown>) => promise.then(() => "no error", (error: Error & { type?: string }) => error.type ?? error.message);
+const failure = (promise: Promise<unknown>) =>
+  promise.then(
+    () => "no error",
+    (error: Error & { type?: string }) => error.type ?? error.message,
+  );
 
 describe.each([1, 3])("%d brokers", (brokers) => {
   test("have the topics of a literal, with keys where a client puts them", async () => {
@@ -25,7 +29,13 @@ describe.each([1, 3])("%d brokers", (brokers) => {
 
   test("expire records, compact, and abort a transaction when the clock has moved", async () => {
     const now = Date.UTC(2001, 0);
-    const table = { config: { "cleanup.policy": "compact", "max.compaction.lag.ms": DAY_MS }, records: [{ key: "k", value: "1" }, { key: "k", value: "2" }] };
+    const table = {
+      config: { "cleanup.policy": "compact", "max.compaction.lag.ms": DAY_MS },
+      records: [
+        { key: "k", value: "1" },
+        { key: "k", value: "2" },
+      ],
+    };
     await using broker = await testBroker({ brokers, now, topics: { t: 1, old: ["x"], table } });
     await using producer = await producerAt(broker.brokers, { transactionalId: "id", transactionTimeout: 900_000 });
     await (await producer.transaction()).send(message("open"));
@@ -45,7 +55,10 @@ describe.each([1, 3])("%d brokers", (brokers) => {
     broker.failNextProduce("INVALID_RECORD", { topic: "t", partition: 3 });
     await producer.send({ ...message("x"), topic: "other" });
     expect(broker.pendingFaults).toBe(1);
-    const messages = [{ value: "kept", partition: 0 }, { value: "x".repeat(900_000), partition: 3 }];
+    const messages = [
+      { value: "kept", partition: 0 },
+      { value: "x".repeat(900_000), partition: 3 },
+    ];
     expect(await failure(producer.send({ topic: "t", messages }))).toBe("INVALID_RECORD");
     broker.failNextProduce(19, { times: 2 });
     await producer.send(message("retried"));
@@ -96,7 +109,12 @@ test("a leader moves under a producer, also after a leap of the clock", async ()
 
 test("faults meet a client of the flexible versions, and one that wants no answer", async () => {
   await using broker = await testBroker({ topics: { t: 1 } });
-  const producer = new Producer({ clientId: "test", bootstrapBrokers: broker.brokers, serializers: stringSerializers, retryDelay: 5 });
+  const producer = new Producer({
+    clientId: "test",
+    bootstrapBrokers: broker.brokers,
+    serializers: stringSerializers,
+    retryDelay: 5,
+  });
   broker.failNextProduce("NOT_ENOUGH_REPLICAS", { topic: "t" });
   await producer.send({ messages: [{ topic: "t", value: "once" }], acks: -1 });
   await producer.close();
@@ -126,7 +144,9 @@ test("mistakes are told, and change nothing", async () => {
 
 test("a consumer group reads on across a leap, a lost commit and a new leader", async () => {
   await using broker = await testBroker({ brokers: 2, topics: { t: ["before"] } });
-  await using consumer = await connected(kafkaAt(broker.brokers).consumer({ groupId: "g", maxWaitTimeInMs: 50, heartbeatInterval: 50 }));
+  await using consumer = await connected(
+    kafkaAt(broker.brokers).consumer({ groupId: "g", maxWaitTimeInMs: 50, heartbeatInterval: 50 }),
+  );
   const seen = new Set<string>();
   let joins = 0;
   consumer.on(consumer.events.GROUP_JOIN, () => joins++);

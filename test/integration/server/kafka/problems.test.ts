@@ -17,7 +17,10 @@ import {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,
 } from "../../../../engine/core/wire/api/23_offset_for_leader_epoch.ts";
-import { describeProducersRequest, describeProducersResponse } from "../../../../engine/core/wire/api/61_describe_producers.ts";
+import {
+  describeProducersRequest,
+  describeProducersResponse,
+} from "../../../../engine/core/wire/api/61_describe_producers.ts";
 import { commit, findGroup } from "../../../support/group/wire_groups.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { RecordingLogger } from "../../../support/store_harness.ts";
@@ -54,21 +57,31 @@ async function filledDisk(): Promise<SimulatedDisk> {
 
 /** What each API that works on a partition says of t-0. */
 async function codesOf(client: Client): Promise<Record<string, number>> {
-  const produced = await client.call({ request: produceRequest, response: produceResponse }, {
-    acks: -1, timeoutMs: 60_000, topicData: [{ name: "t", partitionData: [{ index: 0, records: batchOf(["x"]) }] }],
-  }, 9);
-  const fetched = await client.call({ request: fetchRequest, response: fetchResponse }, {
-    maxWaitMs: 0, minBytes: 1, forgottenTopicsData: [],
-    topics: [{ topic: "t", partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] }],
-  }, 12);
-  const listed = await client.call({ request: listOffsetsRequest, response: listOffsetsResponse }, {
-    replicaId: -1, topics: [{ name: "t", partitions: [{ partitionIndex: 0, timestamp: -1 }] }],
-  });
+  const produced = await client.call(
+    { request: produceRequest, response: produceResponse },
+    { acks: -1, timeoutMs: 60_000, topicData: [{ name: "t", partitionData: [{ index: 0, records: batchOf(["x"]) }] }] },
+    9,
+  );
+  const fetched = await client.call(
+    { request: fetchRequest, response: fetchResponse },
+    {
+      maxWaitMs: 0,
+      minBytes: 1,
+      forgottenTopicsData: [],
+      topics: [{ topic: "t", partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] }],
+    },
+    12,
+  );
+  const listed = await client.call(
+    { request: listOffsetsRequest, response: listOffsetsResponse },
+    { replicaId: -1, topics: [{ name: "t", partitions: [{ partitionIndex: 0, timestamp: -1 }] }] },
+  );
   const epochs = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
   const ended = await client.call(epochs, { topics: [{ topic: "t", partitions: [{ partition: 0, leaderEpoch: 0 }] }] });
-  const deleted = await client.call({ request: deleteRecordsRequest, response: deleteRecordsResponse }, {
-    topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 0 }] }], timeoutMs: 60_000,
-  });
+  const deleted = await client.call(
+    { request: deleteRecordsRequest, response: deleteRecordsResponse },
+    { topics: [{ name: "t", partitions: [{ partitionIndex: 0, offset: 0 }] }], timeoutMs: 60_000 },
+  );
   const producers = { request: describeProducersRequest, response: describeProducersResponse };
   const described = await client.call(producers, { topics: [{ name: "t", partitionIndexes: [0] }] });
   return {
@@ -88,7 +101,7 @@ test("a node without problems lists none", async () => {
 
 test("a partition whose files may not be read is a storage error, and is named until it can be", async () => {
   const disk = await filledDisk();
-  disk.planRead = (path) => path.startsWith(`${DIR}/t-0/`) ? "EACCES" : null;
+  disk.planRead = (path) => (path.startsWith(`${DIR}/t-0/`) ? "EACCES" : null);
   const clock = new LeapingClock();
   const logger = new RecordingLogger();
   const running = await start({ disk, clock, logger });
@@ -101,10 +114,16 @@ test("a partition whose files may not be read is a storage error, and is named u
   expect(new Set(Object.values(codes))).toEqual(new Set([ErrorCode.KAFKA_STORAGE_ERROR]));
   const health = running.broker.health();
   expect(health.ok).toBe(true);
-  expect(problemsOf(health)).toEqual([{
-    kind: "partition_unreadable", level: "error", reason: expect.stringContaining("EACCES"), topic: "t", partition: 0,
-    path: null,
-  }]);
+  expect(problemsOf(health)).toEqual([
+    {
+      kind: "partition_unreadable",
+      level: "error",
+      reason: expect.stringContaining("EACCES"),
+      topic: "t",
+      partition: 0,
+      path: null,
+    },
+  ]);
   disk.planRead = null;
   clock.leap(5_001);
   expect(new Set(Object.values(await codesOf(client)))).toEqual(new Set([0]));
@@ -117,7 +136,7 @@ test("a failed disk is a problem, too", async () => {
   const disk = await filledDisk();
   const running = await start({ disk });
   const client = await running.connect();
-  disk.plan = ({ kind }) => kind === "write" ? "EIO" : "go";
+  disk.plan = ({ kind }) => (kind === "write" ? "EIO" : "go");
   expect((await codesOf(client))["produce"]).toBe(ErrorCode.KAFKA_STORAGE_ERROR);
   disk.plan = null;
   const health = running.broker.health();
@@ -139,34 +158,46 @@ describe("the page lists", () => {
     disk.flip(`${DIR}/__consumer_offsets-0/00000000000000000000.log`, BATCH_HEADER_BYTES + 5, 0xff);
     const running = await start({ disk });
     await until(() => problemsOf(running.broker.health()).length > 0, "it is tried");
-    expect(problemsOf(running.broker.health())).toEqual([{
-      kind: "coordinator_not_loaded", level: "error", reason: expect.stringContaining("CRC"),
-      topic: "__consumer_offsets", partition: 0, path: null,
-    }]);
+    expect(problemsOf(running.broker.health())).toEqual([
+      {
+        kind: "coordinator_not_loaded",
+        level: "error",
+        reason: expect.stringContaining("CRC"),
+        topic: "__consumer_offsets",
+        partition: 0,
+        path: null,
+      },
+    ]);
   });
 
   test("folders that the metadata does not know", async () => {
     const disk = await filledDisk();
     disk.makeDirectory(`${DIR}/lost-3`);
     const running = await start({ disk });
-    expect(problemsOf(running.broker.health())).toEqual([expect.objectContaining({
-      kind: "folder_not_used", level: "warn", path: expect.stringMatching(/\/lost-3\.[0-9a-f]{32}-stray$/),
-    })]);
+    expect(problemsOf(running.broker.health())).toEqual([
+      expect.objectContaining({
+        kind: "folder_not_used",
+        level: "warn",
+        path: expect.stringMatching(/\/lost-3\.[0-9a-f]{32}-stray$/),
+      }),
+    ]);
   });
 
   test("a limit for which new connections wait", async () => {
     const clock = new LeapingClock();
-    const running = await start({
-      disk: new SimulatedDisk(), clock, properties: { "max.connections": "1" },
-    });
+    const running = await start({ disk: new SimulatedDisk(), clock, properties: { "max.connections": "1" } });
     const client = await running.connect();
     const waiting = running.connect();
     await until(() => running.broker.waitingCount === 1, "it waits");
     expect(problemsOf(running.broker.health())).toEqual([]);
     clock.leap(1_001);
-    expect(problemsOf(running.broker.health())).toMatchObject([{
-      kind: "connections_wait", level: "warn", reason: "new connections to PLAINTEXT wait: max.connections is reached",
-    }]);
+    expect(problemsOf(running.broker.health())).toMatchObject([
+      {
+        kind: "connections_wait",
+        level: "warn",
+        reason: "new connections to PLAINTEXT wait: max.connections is reached",
+      },
+    ]);
     client.close();
     (await waiting).close();
     expect(problemsOf(running.broker.health())).toEqual([]);
@@ -180,7 +211,9 @@ describe("the page lists", () => {
     disk.install("/elsewhere", new Uint8Array(100 * 1024 * 1024));
     clock.leap(251);
     await until(() => problemsOf(running.broker.health()).length > 0, "the next look");
-    expect(problemsOf(running.broker.health())).toMatchObject([{ kind: "disk_nearly_full", level: "error", path: DIR }]);
+    expect(problemsOf(running.broker.health())).toMatchObject([
+      { kind: "disk_nearly_full", level: "error", path: DIR },
+    ]);
     expect(running.broker.health().ok).toBe(true);
   });
 });

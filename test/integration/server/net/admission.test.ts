@@ -38,10 +38,13 @@ function call(running: TestBroker, listener = 0): Caller {
   const { port } = running.broker.addresses[listener]!;
   const client = Client.connect({ host: "127.0.0.1", port, clientId: "t" });
   const caller = { client, isIn: false };
-  client.then((connected) => {
-    clients.push(connected);
-    caller.isIn = true;
-  }, () => {});
+  client.then(
+    (connected) => {
+      clients.push(connected);
+      caller.isIn = true;
+    },
+    () => {},
+  );
   return caller;
 }
 

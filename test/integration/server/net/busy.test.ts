@@ -28,11 +28,18 @@ async function start(count: number, properties = {}) {
 const batchWith = (bytes: number, codec: Codec = Codec.none) =>
   batchOf([{ value: crypto.getRandomValues(new Uint8Array(bytes)) }], { codec });
 
-const requestOf = (index: number, batch: Uint8Array, acks: number) =>
-  ({ acks, timeoutMs: 120_000, topicData: [{ name: "t", partitionData: [{ index, records: batch }] }] });
+const requestOf = (index: number, batch: Uint8Array, acks: number) => ({
+  acks,
+  timeoutMs: 120_000,
+  topicData: [{ name: "t", partitionData: [{ index, records: batch }] }],
+});
 
 async function produce(client: Client, index: number, batch: Uint8Array) {
-  const response = await client.call({ request: produceRequest, response: produceResponse }, requestOf(index, batch, -1), 9);
+  const response = await client.call(
+    { request: produceRequest, response: produceResponse },
+    requestOf(index, batch, -1),
+    9,
+  );
   const { baseOffset, errorCode } = response.responses[0]!.partitionResponses[0]!;
   expect(errorCode).toBe(0);
   return { index, batch, baseOffset };
@@ -70,14 +77,17 @@ describe.skipIf(native.build === "off")("a busy broker", () => {
       if (chance.is(0.1)) this.isBusy = !this.isBusy;
     });
     const stored: Stored[] = [];
-    await Promise.all([...clients, ...clients, ...clients, ...clients].map(async (client) => {
-      while (stored.length < 1_200) {
-        const bytes = chance.below(chance.is(0.02) ? 300_000 : chance.one([100, 2_000, 16_000, 40_000]));
-        const batch = batchWith(bytes, chance.one([Codec.none, Codec.none, Codec.gzip, Codec.lz4]));
-        stored.push(await produce(client, chance.below(PARTITIONS), batch));
-        if (chance.is(0.02)) await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [] });
-      }
-    }));
+    await Promise.all(
+      [...clients, ...clients, ...clients, ...clients].map(async (client) => {
+        while (stored.length < 1_200) {
+          const bytes = chance.below(chance.is(0.02) ? 300_000 : chance.one([100, 2_000, 16_000, 40_000]));
+          const batch = batchWith(bytes, chance.one([Codec.none, Codec.none, Codec.gzip, Codec.lz4]));
+          stored.push(await produce(client, chance.below(PARTITIONS), batch));
+          if (chance.is(0.02))
+            await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [] });
+        }
+      }),
+    );
     await Promise.all(stored.map((one, at) => expectStored(clients[at % clients.length]!, one)));
   });
 
@@ -98,10 +108,10 @@ describe.skipIf(native.build === "off")("a busy broker", () => {
       this.isBusy = isBusy;
     });
     const areThreads = async () => Array.from(await senders(), ({ shard }) => shard.isThread).join();
-    await until(async () => await areThreads() === "true,true,true,true,true", "five threads serve");
+    await until(async () => (await areThreads()) === "true,true,true,true,true", "five threads serve");
     expect(threadsNamed("network").length).toBeGreaterThanOrEqual(5);
     isBusy = false;
-    await until(async () => await areThreads() === "false", "the loop serves");
+    await until(async () => (await areThreads()) === "false", "the loop serves");
   });
 
   test("sends many responses of some size in one turn, each to who asked", async () => {

@@ -11,9 +11,24 @@ test.each([
 ])("a request header is read whose first piece ends within %s", async (_, clientId, tags) => {
   const running = await startTestBroker();
   const whole = Buffer.from([
-    ...API_VERSIONS_3, clientId.length >> 8, clientId.length & 0xff, ...Buffer.from(clientId), ...tags, 2, 97, 2, 49, 0,
+    ...API_VERSIONS_3,
+    clientId.length >> 8,
+    clientId.length & 0xff,
+    ...Buffer.from(clientId),
+    ...tags,
+    2,
+    97,
+    2,
+    49,
+    0,
   ]);
-  const frame = { bytes: whole.subarray(0, 1024), start: 0, end: 1024, rest: [whole.subarray(1024)], length: whole.length };
+  const frame = {
+    bytes: whole.subarray(0, 1024),
+    start: 0,
+    end: 1024,
+    rest: [whole.subarray(1024)],
+    length: whole.length,
+  };
   const call = new Router(running.broker, SERVED_APIS).dispatch({ answered() {} } as never, frame);
   expect(call?.header).toMatchObject({ clientId, correlationId: 7 });
   await running.stop();

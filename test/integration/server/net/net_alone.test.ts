@@ -45,7 +45,9 @@ class Client {
 }
 
 beforeAll(async () => {
-  const file = new NodeDisk({ native, descriptors: new DescriptorPool(16), readOnly: false }).file(join(folder, "data"));
+  const file = new NodeDisk({ native, descriptors: new DescriptorPool(16), readOnly: false }).file(
+    join(folder, "data"),
+  );
   file.create();
   file.write([new Uint8Array(RESPONSE_BYTES)], 0);
   const net = new SystemNet(native, { mode: "load", processors: 2 });
@@ -76,7 +78,7 @@ describe.skipIf(!native.capabilities.threads)("a large response from memory, on 
 
   test("goes by a thread while others ask now and then, too", async () => {
     const senders: string[] = [];
-    for (let round = 0; round < 5; round++) senders.push(...await clients[1]!.ask(1), ...await clients[0]!.ask(16));
+    for (let round = 0; round < 5; round++) senders.push(...(await clients[1]!.ask(1)), ...(await clients[0]!.ask(16)));
     expect(senders).toEqual(Array.from({ length: 85 }, () => "thread"));
   });
 });

@@ -9,12 +9,7 @@ import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
 import type { Socket, SocketHandler } from "../../../../engine/io/net.ts";
 import { NETS } from "../../../support/nets.ts";
 
-const IDLE: SocketHandler = {
-  onData() {},
-  onWritable() {},
-  onEnd() {},
-  onClose() {},
-};
+const IDLE: SocketHandler = { onData() {}, onWritable() {}, onEnd() {}, onClose() {} };
 
 interface Seen {
   readonly bytes: number;

@@ -45,7 +45,7 @@ class Answering implements SocketHandler {
   #next(): void {
     this.#isBlocked = false;
     if (this.#sent === TOTAL_BYTES) return this.#last(this.#socket);
-    const length = Math.min(1 + (this.#sent * 13) % 17_000, TOTAL_BYTES - this.#sent);
+    const length = Math.min(1 + ((this.#sent * 13) % 17_000), TOTAL_BYTES - this.#sent);
     const bytes = Uint8Array.from({ length }, (_, index) => byteAt(this.#reader, this.#sent + index));
     const taken = this.#socket.write(bytes, 0, length);
     if (taken === SOCKET_CLOSED) return;

@@ -14,9 +14,18 @@ import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/core/wire/api/37_create_partitions.ts";
-import { alterClientQuotasRequest, alterClientQuotasResponse } from "../../../../engine/core/wire/api/49_alter_client_quotas.ts";
-import { describeClusterRequest, describeClusterResponse } from "../../../../engine/core/wire/api/60_describe_cluster.ts";
+import {
+  createPartitionsRequest,
+  createPartitionsResponse,
+} from "../../../../engine/core/wire/api/37_create_partitions.ts";
+import {
+  alterClientQuotasRequest,
+  alterClientQuotasResponse,
+} from "../../../../engine/core/wire/api/49_alter_client_quotas.ts";
+import {
+  describeClusterRequest,
+  describeClusterResponse,
+} from "../../../../engine/core/wire/api/60_describe_cluster.ts";
 import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
@@ -50,11 +59,20 @@ async function start(options: TestBrokerOptions = {}): Promise<{ broker: TestBro
 
 async function addTopics({ store }: TestBroker, ...names: string[]): Promise<void> {
   const options = { numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
-  await store.createTopics(names.map((name) => ({ name, ...options })), { validateOnly: false });
+  await store.createTopics(
+    names.map((name) => ({ name, ...options })),
+    { validateOnly: false },
+  );
 }
 
 const rule = (operation: Operation, resourceName: string, resourceType: ResourceType = TOPIC): Acl => ({
-  resourceType, resourceName, patternType: 3, principal: "User:ANONYMOUS", host: "127.0.0.1", operation, permissionType: 3,
+  resourceType,
+  resourceName,
+  patternType: 3,
+  principal: "User:ANONYMOUS",
+  host: "127.0.0.1",
+  operation,
+  permissionType: 3,
 });
 
 async function allow({ store }: TestBroker, ...acls: Acl[]): Promise<void> {
@@ -62,10 +80,19 @@ async function allow({ store }: TestBroker, ...acls: Acl[]): Promise<void> {
 }
 
 async function revoke({ store }: TestBroker, resourceNameFilter: string): Promise<void> {
-  await store.change((context) => planAclDeletion(context, [{
-    resourceTypeFilter: 1, resourceNameFilter, patternTypeFilter: 1, principalFilter: null, hostFilter: null,
-    operation: 1, permissionType: 1,
-  }]));
+  await store.change((context) =>
+    planAclDeletion(context, [
+      {
+        resourceTypeFilter: 1,
+        resourceNameFilter,
+        patternTypeFilter: 1,
+        principalFilter: null,
+        hostFilter: null,
+        operation: 1,
+        permissionType: 1,
+      },
+    ]),
+  );
 }
 
 async function produce(client: Client, ...names: string[]): Promise<ErrorCode[]> {
@@ -82,7 +109,10 @@ interface Fetching {
 }
 
 function fetch(client: Client, names: readonly string[], { maxWaitMs = 0, ...session }: Fetching = {}) {
-  const topics = names.map((topic) => ({ topic, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] }));
+  const topics = names.map((topic) => ({
+    topic,
+    partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }],
+  }));
   const call = { request: fetchRequest, response: fetchResponse };
   return client.call(call, { maxWaitMs, minBytes: 1, topics, ...session }, 12);
 }
@@ -92,7 +122,11 @@ const codesOf = ({ responses }: Awaited<ReturnType<typeof fetch>>) =>
 
 function metadata(client: Client, names: readonly string[] | null, rest: object = {}, version = 9) {
   const topics = names === null ? null : names.map((name) => ({ name }));
-  return client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: true, ...rest }, version);
+  return client.call(
+    { request: metadataRequest, response: metadataResponse },
+    { topics, allowAutoTopicCreation: true, ...rest },
+    version,
+  );
 }
 
 describe("with an authorizer", () => {
@@ -136,8 +170,9 @@ describe("with an authorizer", () => {
     await allow(broker, rule(READ, "seen"));
     expect((await metadata(client, null)).topics.map(({ name }) => name)).toEqual(["seen"]);
     const { topics } = await metadata(client, ["hidden", "absent"], {}, 12);
-    expect(topics).toMatchObject(["hidden", "absent"].map((name) =>
-      ({ name, errorCode: DENIED, topicId: ZERO_UUID, partitions: [] })));
+    expect(topics).toMatchObject(
+      ["hidden", "absent"].map((name) => ({ name, errorCode: DENIED, topicId: ZERO_UUID, partitions: [] })),
+    );
     expect(broker.store.image.topic("absent")).toBeUndefined();
     const { id } = broker.store.image.topic("hidden")!;
     const byId = await client.call(
@@ -153,9 +188,8 @@ describe("with an authorizer", () => {
     await addTopics(broker, "a", "b-hidden", "c", "d");
     await allow(broker, rule(READ, "a"), rule(READ, "c"), rule(READ, "d"));
     const call = { request: describeTopicPartitionsRequest, response: describeTopicPartitionsResponse };
-    const from = (topicName: string) => client.call(call, {
-      topics: [], responsePartitionLimit: 1, cursor: { topicName, partitionIndex: 0 },
-    });
+    const from = (topicName: string) =>
+      client.call(call, { topics: [], responsePartitionLimit: 1, cursor: { topicName, partitionIndex: 0 } });
     for (const topicName of ["b-hidden", "b-absent"]) {
       const { nextCursor, topics } = await from(topicName);
       expect(topics.map(({ name }) => name)).toEqual(["c"]);
@@ -163,22 +197,34 @@ describe("with an authorizer", () => {
     }
     expect((await from("e")).topics).toEqual([]);
     const named = await client.call(call, { topics: [{ name: "b-hidden" }, { name: "a" }], cursor: null });
-    expect(named.topics.map(({ errorCode, name }) => [name, errorCode])).toEqual([["a", 0], ["b-hidden", DENIED]]);
+    expect(named.topics.map(({ errorCode, name }) => [name, errorCode])).toEqual([
+      ["a", 0],
+      ["b-hidden", DENIED],
+    ]);
   });
 
   test("a topic is created on its first use by who may create it", async () => {
     const { broker, client } = await start();
     await allow(broker, rule(DESCRIBE, "*"), rule(CREATE, "made"));
     const { topics } = await metadata(client, ["made", "refused"]);
-    expect(topics.map(({ errorCode, name }) => [name, errorCode])).toEqual([["made", 0], ["refused", DENIED]]);
+    expect(topics.map(({ errorCode, name }) => [name, errorCode])).toEqual([
+      ["made", 0],
+      ["refused", DENIED],
+    ]);
   });
 
   test("configs of a new topic are for who may describe them", async () => {
     const { broker, client } = await start();
     await allow(broker, rule(CREATE, "made"));
     const topic = { name: "made", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
-    const response = await client.call({ request: createTopicsRequest, response: createTopicsResponse }, { topics: [topic] }, 7);
-    expect(response.topics).toMatchObject([{ errorCode: 0, topicConfigErrorCode: DENIED, numPartitions: -1, configs: [] }]);
+    const response = await client.call(
+      { request: createTopicsRequest, response: createTopicsResponse },
+      { topics: [topic] },
+      7,
+    );
+    expect(response.topics).toMatchObject([
+      { errorCode: 0, topicConfigErrorCode: DENIED, numPartitions: -1, configs: [] },
+    ]);
   });
 
   test("authorized operations are those that are allowed", async () => {
@@ -188,7 +234,8 @@ describe("with an authorizer", () => {
     const ask = { includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true };
     const set = (...operations: number[]) => operations.reduce((sum, operation) => sum + 2 ** operation, 0);
     expect(await metadata(client, ["t"], ask)).toMatchObject({
-      topics: [{ topicAuthorizedOperations: set(READ, DESCRIBE) }], clusterAuthorizedOperations: 0,
+      topics: [{ topicAuthorizedOperations: set(READ, DESCRIBE) }],
+      clusterAuthorizedOperations: 0,
     });
     await allow(broker, rule(ALTER, "kafka-cluster", CLUSTER));
     const call = { request: describeClusterRequest, response: describeClusterResponse };
@@ -219,9 +266,16 @@ describe("with an authorizer", () => {
     await allow(broker, rule(READ, "app", GROUP), rule(DESCRIBE, "*"));
     const call = { request: streamsGroupHeartbeatRequest, response: streamsGroupHeartbeatResponse };
     const { status } = await client.call(call, {
-      groupId: "app", memberId: "m", memberEpoch: 0, endpointInformationEpoch: 0, rebalanceTimeoutMs: 60_000,
-      processId: "p", topology: topologyOf({ reads: ["in"], keeps: ["app-store-changelog"] }),
-      activeTasks: [], standbyTasks: [], warmupTasks: [],
+      groupId: "app",
+      memberId: "m",
+      memberEpoch: 0,
+      endpointInformationEpoch: 0,
+      rebalanceTimeoutMs: 60_000,
+      processId: "p",
+      topology: topologyOf({ reads: ["in"], keeps: ["app-store-changelog"] }),
+      activeTasks: [],
+      standbyTasks: [],
+      warmupTasks: [],
     });
     expect(JSON.stringify(status)).toContain("not authorized to CREATE app-store-changelog");
     expect(broker.store.image.topic("app-store-changelog")).toBeUndefined();
@@ -250,7 +304,10 @@ describe("with an authorizer", () => {
     const lines: string[] = [];
     const logger: Logger = { ...SILENT_LOGGER, info: (message) => void lines.push(message) };
     const { client } = await start({ logger });
-    await metadata(client, Array.from({ length: 500 }, (_, at) => `t${at}`));
+    await metadata(
+      client,
+      Array.from({ length: 500 }, (_, at) => `t${at}`),
+    );
     const denials = lines.filter((line) => line.startsWith("denied"));
     expect(denials[0]).toBe("denied: User:ANONYMOUS is not authorized to DESCRIBE TOPIC t0");
     expect(denials.length).toBeLessThan(10);
@@ -271,7 +328,10 @@ describe("a topic that is named twice, without the right,", () => {
     const { id } = broker.store.image.topic("closed")!;
     const ways = ["closed", id, null].flatMap((name) => [id, ZERO_UUID].map((topicId) => ({ name, topicId })));
     for (const topics of ways.flatMap((one) => ways.map((other) => [one, other]))) {
-      await client.call({ request: deleteTopicsRequest, response: deleteTopicsResponse }, { topics, timeoutMs: 30_000 });
+      await client.call(
+        { request: deleteTopicsRequest, response: deleteTopicsResponse },
+        { topics, timeoutMs: 30_000 },
+      );
       expect([topics, broker.store.image.topicCount]).toEqual([topics, 1]);
     }
   });
@@ -281,9 +341,10 @@ describe("a topic that is named twice, without the right,", () => {
     await addTopics(broker, "closed");
     await allow(broker, rule(Operation.ALTER_CONFIGS, "kafka-cluster", CLUSTER));
     const ops = [{ key: "controller_mutation_rate", value: 0.001, remove: false }];
-    await client.call({ request: alterClientQuotasRequest, response: alterClientQuotasResponse }, {
-      entries: [{ entity: [{ entityType: "user", entityName: null }], ops }], validateOnly: false,
-    });
+    await client.call(
+      { request: alterClientQuotasRequest, response: alterClientQuotasResponse },
+      { entries: [{ entity: [{ entityType: "user", entityName: null }], ops }], validateOnly: false },
+    );
     const twice = <Topic>(topic: Topic) => ({ topics: [topic, topic], timeoutMs: 30_000, validateOnly: false });
     if (change === "created") {
       const topic = { name: "new", numPartitions: 2, replicationFactor: 1, assignments: [], configs: [] };

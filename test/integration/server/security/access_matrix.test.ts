@@ -12,8 +12,13 @@ import { ask, servedVersions, startVersionWorld } from "../../../support/broker/
 import type { Value, VersionWorld } from "../../../support/broker/version_cases.ts";
 
 const EVERY_ACL = {
-  resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: null,
-  operation: 1, permissionType: 1,
+  resourceTypeFilter: 1,
+  resourceNameFilter: null,
+  patternTypeFilter: 1,
+  principalFilter: null,
+  hostFilter: null,
+  operation: 1,
+  permissionType: 1,
 };
 
 /** Where the answer differs from that of a broker without an authorizer. */
@@ -33,7 +38,9 @@ let world: VersionWorld;
 let client: Client;
 
 beforeAll(async () => {
-  world = await startVersionWorld({ "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer" });
+  world = await startVersionWorld({
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  });
   client = await world.running.connect();
 });
 

@@ -33,20 +33,35 @@ async function restart(properties: Record<string, string> = {}) {
 
 /** The message of a refusal, or null. */
 async function alter(values: Record<string, string | null>): Promise<string | null> {
-  const configs = Object.entries(values).map(([name, value]) => ({ name, value, configOperation: value === null ? 1 : 0 }));
-  const [result] = await incrementalAlterConfigs(running.store, [{ resourceType: 4, resourceName: "1", configs }], { validateOnly: false });
+  const configs = Object.entries(values).map(([name, value]) => ({
+    name,
+    value,
+    configOperation: value === null ? 1 : 0,
+  }));
+  const [result] = await incrementalAlterConfigs(running.store, [{ resourceType: 4, resourceName: "1", configs }], {
+    validateOnly: false,
+  });
   return result!.errorMessage;
 }
 
 /** As an earlier release, or Kafka, has stored them. */
-const store = (values: Record<string, string>) => running.store.change(() =>
-  ({ records: Object.entries(values).map(([name, value]) => configRecord(4, "1", name, value)), results: [] }));
+const store = (values: Record<string, string>) =>
+  running.store.change(() => ({
+    records: Object.entries(values).map(([name, value]) => configRecord(4, "1", name, value)),
+    results: [],
+  }));
 
 const getsIn = (listener: string, properties: Record<string, string>) =>
-  connectAs(running, listener, properties).then((client) => (client.close(), true), () => false);
+  connectAs(running, listener, properties).then(
+    (client) => (client.close(), true),
+    () => false,
+  );
 const SSL = { "security.protocol": "SSL", ...TRUST };
 const showing = (name: string) => ({ ...SSL, "ssl.keystore.location": certificatePath(name) });
-const plain = (user: string, password: string) => ({ "security.protocol": "SASL_PLAINTEXT", ...credentials("PLAIN", user, password) });
+const plain = (user: string, password: string) => ({
+  "security.protocol": "SASL_PLAINTEXT",
+  ...credentials("PLAIN", user, password),
+});
 
 function shownName(listener: string): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -57,14 +72,23 @@ function shownName(listener: string): Promise<string> {
   });
 }
 
-const problems = () => running.store.problems.list(100).problems.map(({ kind, reason }) => `${kind}: ${reason}`).join("\n");
+const problems = () =>
+  running.store.problems
+    .list(100)
+    .problems.map(({ kind, reason }) => `${kind}: ${reason}`)
+    .join("\n");
 
 describe("a change is in force for the next connection", () => {
   test("users of PLAIN, and mechanisms", async () => {
     await start();
     expect(await getsIn("LOGIN", plain("alice", "wonder land"))).toBe(true);
-    expect(await alter({ "listener.name.login.plain.sasl.jaas.config": USERS.replace("user_alice", "user_carol") })).toBeNull();
-    expect([await getsIn("LOGIN", plain("alice", "wonder land")), await getsIn("LOGIN", plain("carol", "wonder land"))]).toEqual([false, true]);
+    expect(
+      await alter({ "listener.name.login.plain.sasl.jaas.config": USERS.replace("user_alice", "user_carol") }),
+    ).toBeNull();
+    expect([
+      await getsIn("LOGIN", plain("alice", "wonder land")),
+      await getsIn("LOGIN", plain("carol", "wonder land")),
+    ]).toEqual([false, true]);
     expect(await alter({ "listener.name.login.sasl.enabled.mechanisms": "SCRAM-SHA-512" })).toBeNull();
     expect(await getsIn("LOGIN", plain("carol", "wonder land"))).toBe(false);
   });
@@ -76,7 +100,11 @@ describe("a change is in force for the next connection", () => {
       "ssl.keystore.password": "secret",
       "ssl.truststore.location": certificatePath("stranger"),
     });
-    const all = async () => [await getsIn("TLS", SSL), await getsIn("TLS", showing("client")), await getsIn("TLS", showing("stranger"))];
+    const all = async () => [
+      await getsIn("TLS", SSL),
+      await getsIn("TLS", showing("client")),
+      await getsIn("TLS", showing("stranger")),
+    ];
     expect(await all()).toEqual([true, true, true]);
     expect(await alter({ "listener.name.tls.ssl.client.auth": "required" })).toBeNull();
     expect(await all()).toEqual([false, false, true]);
@@ -87,7 +115,13 @@ describe("a change is in force for the next connection", () => {
 
 test.each([
   [{ "listener.name.tls.ssl.keystore.location": "/sevrer.pem" }, "cannot be read (ENOENT)"],
-  [{ "listener.name.tls.ssl.keystore.location": certificatePath("locked"), "listener.name.tls.ssl.key.password": "hidden" }, "password is wrong or missing"],
+  [
+    {
+      "listener.name.tls.ssl.keystore.location": certificatePath("locked"),
+      "listener.name.tls.ssl.key.password": "hidden",
+    },
+    "password is wrong or missing",
+  ],
   [{ "listener.name.tls.ssl.truststore.location": certificatePath("trusted.p12") }, "password is wrong or missing"],
   [{ "listener.name.tls.ssl.keystore.type": "BKS" }, "there are PEM, PKCS12 and JKS"],
   [{ "ssl.cipher.suites": "TLS_NONE" }, "is not available"],
@@ -95,7 +129,10 @@ test.each([
   [{ "listener.name.login.sasl.enabled.mechanisms": "GSSAPI" }, "there is no GSSAPI"],
   [{ "listener.name.tls.ssl.principal.mapping.rules": "RULE:(.*)/${user}/" }, "no group named user"],
   [{ "listener.name.tls.ssl.clientauth": "required" }, "did you mean listener.name.tls.ssl.client.auth?"],
-  [{ "listener.name.login.plain.sasl.jaas.config": USERS.replace("wonder land", "${file:/secrets:alice}") }, "set the value itself"],
+  [
+    { "listener.name.login.plain.sasl.jaas.config": USERS.replace("wonder land", "${file:/secrets:alice}") },
+    "set the value itself",
+  ],
 ])("%j is refused, and nothing is stored", async (values, reason) => {
   await start({ "config.providers": "file" });
   const message = await alter(values);
@@ -116,7 +153,11 @@ describe("a stored value that is of no use", () => {
       "listener.name.tls.ssl.truststore.location": certificatePath("stranger"),
     });
     await restart();
-    expect([await getsIn("TLS", SSL), await getsIn("TLS", showing("client")), await getsIn("TLS", showing("stranger"))]).toEqual([false, false, true]);
+    expect([
+      await getsIn("TLS", SSL),
+      await getsIn("TLS", showing("client")),
+      await getsIn("TLS", showing("stranger")),
+    ]).toEqual([false, false, true]);
     expect(lines.join("\n")).toContain(reason);
     expect(problems()).toContain(reason);
     expect(await alter({ "listener.name.tls.ssl.truststore.location": certificatePath("authority") })).toBeNull();
@@ -132,7 +173,7 @@ describe("a stored value that is of no use", () => {
     await restart(none);
     for (const client of [SSL, showing("client"), showing("server")]) expect(await getsIn("TLS", client)).toBe(false);
     copyFileSync(certificatePath("authority"), path);
-    while (!await getsIn("TLS", showing("client")));
+    while (!(await getsIn("TLS", showing("client"))));
     expect(await getsIn("TLS", SSL)).toBe(false);
   }, 30_000);
 });
@@ -160,16 +201,28 @@ test("an expired certificate is named until it is replaced", async () => {
 
 test.each([
   [{ "listener.name.tls.ssl.clientauth": "required" }, "did you mean listener.name.tls.ssl.client.auth?"],
-  [{ "listener.name.tsl.ssl.client.auth": "required" }, 'there is no listener "tsl", in small letters; did you mean tls?'],
+  [
+    { "listener.name.tsl.ssl.client.auth": "required" },
+    'there is no listener "tsl", in small letters; did you mean tls?',
+  ],
   [{ "listener.name.TLS.ssl.client.auth": "required" }, "did you mean tls?"],
   [{ "listener.name.open.ssl.client.auth": "required" }, "the listener's protocol is PLAINTEXT"],
   [{ "listener.name.both.plain.ssl.client.auth": "required" }, "write listener.name.both.ssl.client.auth"],
   [{ "listener.name.login.sasl.jaas.config": USERS }, "write listener.name.login.MECHANISM.sasl.jaas.config"],
   [{ "listener.name.login.super.users": "User:a" }, "cannot be set for one listener"],
   [{ "ssl.client.auth": "required" }, "no effect on the SASL_SSL listener BOTH"],
-  [{ "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384" }, "cannot restrict TLS 1.3, which also allows TLS_AES_128_GCM_SHA256"],
-  [{ "ssl.cipher.suites": "TLS_OTHER,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" }, "not available, and skipped: TLS_OTHER"],
-  [{ "listeners": "OPEN://127.0.0.1:0" }, "ssl.keystore.location has no effect: no listener has the protocol SSL or SASL_SSL"],
+  [
+    { "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384" },
+    "cannot restrict TLS 1.3, which also allows TLS_AES_128_GCM_SHA256",
+  ],
+  [
+    { "ssl.cipher.suites": "TLS_OTHER,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" },
+    "not available, and skipped: TLS_OTHER",
+  ],
+  [
+    { listeners: "OPEN://127.0.0.1:0" },
+    "ssl.keystore.location has no effect: no listener has the protocol SSL or SASL_SSL",
+  ],
   [{ "ssl.key.password": "${file:/secrets:key}" }, "name its provider in config.providers"],
 ])("the operator is told that %j is not in force", async (properties, text) => {
   await start(properties);
@@ -182,11 +235,23 @@ test.each([
   ["127.0.0.1", "127.0.0.1", "server", "127.0.0.1"],
   // Not a name that the certificate lacks.
   ["127.0.0.1", "localhost", "elsewhere", "127.0.0.1"],
-])("a TLS listener on %s, reached as %s with the certificate %s, advertises %s", async (bound, host, certificate, told) => {
-  await start({ "listeners": `TLS://${bound}:0`, "inter.broker.listener.name": "TLS", "ssl.keystore.location": certificatePath(certificate) });
-  const properties: Record<string, string> = { ...SSL, "ssl.endpoint.identification.algorithm": "" };
-  const client = await Client.connect({ host, port: running.port, clientId: "test", ...readClientSecurity((name) => properties[name] ?? null) });
-  const { brokers } = await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [] });
-  client.close();
-  expect(brokers.map((broker) => broker.host)).toEqual([told]);
-});
+])(
+  "a TLS listener on %s, reached as %s with the certificate %s, advertises %s",
+  async (bound, host, certificate, told) => {
+    await start({
+      listeners: `TLS://${bound}:0`,
+      "inter.broker.listener.name": "TLS",
+      "ssl.keystore.location": certificatePath(certificate),
+    });
+    const properties: Record<string, string> = { ...SSL, "ssl.endpoint.identification.algorithm": "" };
+    const client = await Client.connect({
+      host,
+      port: running.port,
+      clientId: "test",
+      ...readClientSecurity((name) => properties[name] ?? null),
+    });
+    const { brokers } = await client.call({ request: metadataRequest, response: metadataResponse }, { topics: [] });
+    client.close();
+    expect(brokers.map((broker) => broker.host)).toEqual([told]);
+  },
+);

@@ -12,7 +12,10 @@ import { ErrorCode, errorName } from "../../../../engine/core/model/error_code.t
 import { formatPrincipal } from "../../../../engine/core/model/principal.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/core/wire/api/17_sasl_handshake.ts";
-import { describeConfigsRequest, describeConfigsResponse } from "../../../../engine/core/wire/api/32_describe_configs.ts";
+import {
+  describeConfigsRequest,
+  describeConfigsResponse,
+} from "../../../../engine/core/wire/api/32_describe_configs.ts";
 import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
@@ -39,14 +42,21 @@ const SESSION_MS = 600_000;
 const METADATA = { request: metadataRequest, response: metadataResponse };
 
 beforeAll(async () => {
-  running = await startSecured({
-    "listener.name.login.scram-sha-512.connections.max.reauth.ms": String(SESSION_MS),
-  }, { logger, clock });
+  running = await startSecured(
+    { "listener.name.login.scram-sha-512.connections.max.reauth.ms": String(SESSION_MS) },
+    { logger, clock },
+  );
   const admin = await connectAs(running, "OPEN", {});
   const upsertions = (["sha256", "sha512"] as const).map((hash, index) => {
     const salt = new Uint8Array(20).fill(index);
     const user = index === 0 ? "carol" : "d=a,v é";
-    return { name: user, mechanism: index + 1, iterations: 4096, salt, saltedPassword: saltedPassword(hash, "s3cret", salt, 4096) };
+    return {
+      name: user,
+      mechanism: index + 1,
+      iterations: 4096,
+      salt,
+      saltedPassword: saltedPassword(hash, "s3cret", salt, 4096),
+    };
   });
   const call = { request: alterUserScramCredentialsRequest, response: alterUserScramCredentialsResponse };
   const { results } = await admin.call(call, { deletions: [], upsertions });
@@ -75,15 +85,38 @@ async function principalOf(client: Client): Promise<string> {
 describe("gets in", () => {
   test.each([
     ["anybody on a PLAINTEXT listener", "OPEN", {}, "User:ANONYMOUS"],
-    ["anybody with TLS, where a certificate is only requested", "TLS", { "security.protocol": "SSL", ...TRUST }, "User:ANONYMOUS"],
-    ["whom a certificate names, as the rules say", "TLS", {
-      "security.protocol": "SSL", ...TRUST, "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("client"),
-    }, "User:ALICE"],
+    [
+      "anybody with TLS, where a certificate is only requested",
+      "TLS",
+      { "security.protocol": "SSL", ...TRUST },
+      "User:ANONYMOUS",
+    ],
+    [
+      "whom a certificate names, as the rules say",
+      "TLS",
+      {
+        "security.protocol": "SSL",
+        ...TRUST,
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": certificatePath("client"),
+      },
+      "User:ALICE",
+    ],
     ["with PLAIN", "LOGIN", { ...PLAIN, ...credentials("PLAIN", "alice", "wonder land") }, "User:alice"],
-    ["with PLAIN and a quote in the password", "LOGIN", { ...PLAIN, ...credentials("PLAIN", "bob", 'b"ob') }, "User:bob"],
+    [
+      "with PLAIN and a quote in the password",
+      "LOGIN",
+      { ...PLAIN, ...credentials("PLAIN", "bob", 'b"ob') },
+      "User:bob",
+    ],
     ["with PLAIN over TLS", "BOTH", { ...BOTH, ...credentials("PLAIN", "alice", "wonder land") }, "User:alice"],
     ["with SCRAM-SHA-256", "BOTH", { ...BOTH, ...credentials("SCRAM-SHA-256", "carol", "s3cret") }, "User:carol"],
-    ["with SCRAM-SHA-512 and an odd name", "LOGIN", { ...PLAIN, ...credentials("SCRAM-SHA-512", "d=a,v é", "s3cret") }, "User:d=a,v é"],
+    [
+      "with SCRAM-SHA-512 and an odd name",
+      "LOGIN",
+      { ...PLAIN, ...credentials("SCRAM-SHA-512", "d=a,v é", "s3cret") },
+      "User:d=a,v é",
+    ],
   ])("%s", async (_, listener, properties, principal) => {
     expect(await principalOf(await connectAs(running, listener, properties))).toBe(principal);
   });
@@ -91,12 +124,42 @@ describe("gets in", () => {
 
 describe("is told why not", () => {
   test.each([
-    ["a wrong password", "LOGIN", { ...PLAIN, ...credentials("PLAIN", "alice", "other") }, /Invalid username or password/],
-    ["a user that nobody knows", "LOGIN", { ...PLAIN, ...credentials("PLAIN", "eve", "other") }, /Invalid username or password/],
-    ["a wrong password of SCRAM", "BOTH", { ...BOTH, ...credentials("SCRAM-SHA-256", "carol", "other") }, /invalid credentials/],
-    ["a user whom only the other SCRAM knows", "BOTH", { ...BOTH, ...credentials("SCRAM-SHA-512", "carol", "s3cret") }, /invalid credentials/],
-    ["a listener without logins", "OPEN", { ...PLAIN, ...credentials("PLAIN", "alice", "wonder land") }, /no SASL mechanism/],
-    ["an authority that is not trusted", "BOTH", { "security.protocol": "SASL_SSL", ...credentials("PLAIN", "alice", "other") }, /not trusted/],
+    [
+      "a wrong password",
+      "LOGIN",
+      { ...PLAIN, ...credentials("PLAIN", "alice", "other") },
+      /Invalid username or password/,
+    ],
+    [
+      "a user that nobody knows",
+      "LOGIN",
+      { ...PLAIN, ...credentials("PLAIN", "eve", "other") },
+      /Invalid username or password/,
+    ],
+    [
+      "a wrong password of SCRAM",
+      "BOTH",
+      { ...BOTH, ...credentials("SCRAM-SHA-256", "carol", "other") },
+      /invalid credentials/,
+    ],
+    [
+      "a user whom only the other SCRAM knows",
+      "BOTH",
+      { ...BOTH, ...credentials("SCRAM-SHA-512", "carol", "s3cret") },
+      /invalid credentials/,
+    ],
+    [
+      "a listener without logins",
+      "OPEN",
+      { ...PLAIN, ...credentials("PLAIN", "alice", "wonder land") },
+      /no SASL mechanism/,
+    ],
+    [
+      "an authority that is not trusted",
+      "BOTH",
+      { "security.protocol": "SASL_SSL", ...credentials("PLAIN", "alice", "other") },
+      /not trusted/,
+    ],
   ])("%s", async (_, listener, properties, reason) => {
     await expect(connectAs(running, listener, properties)).rejects.toThrow(reason);
   });
@@ -144,7 +207,10 @@ class Stranger {
   }
 
   async answer(): Promise<Buffer> {
-    await until(() => this.#received.length >= 4 && this.#received.length >= 4 + this.#received.readUInt32BE(0), "an answer");
+    await until(
+      () => this.#received.length >= 4 && this.#received.length >= 4 + this.#received.readUInt32BE(0),
+      "an answer",
+    );
     const end = 4 + this.#received.readUInt32BE(0);
     const answer = this.#received.subarray(4, end);
     this.#received = this.#received.subarray(end);
@@ -167,10 +233,13 @@ describe("a stranger", () => {
     ["asks for something else", (stranger: Stranger) => stranger.ask(3, 0, Buffer.alloc(4))],
     ["sends a token before a handshake", (stranger: Stranger) => stranger.ask(36, 0, Buffer.alloc(4))],
     ["announces a large request", (stranger: Stranger) => stranger.raw(Buffer.from([0, 1, 0, 1]))],
-    ["sends much at once", (stranger: Stranger) => {
-      for (let index = 0; index < 40; index++) stranger.ask(18, 0, new Uint8Array(4000));
-      stranger.raw(new Uint8Array(200_000));
-    }],
+    [
+      "sends much at once",
+      (stranger: Stranger) => {
+        for (let index = 0; index < 40; index++) stranger.ask(18, 0, new Uint8Array(4000));
+        stranger.raw(new Uint8Array(200_000));
+      },
+    ],
     ["sends what is no request", (stranger: Stranger) => stranger.send(Buffer.from([1]))],
   ])("who %s is shown out", async (_, act) => {
     const stranger = new Stranger("LOGIN");
@@ -229,7 +298,8 @@ describe("a session that ends", () => {
   test("cannot be renewed at once, nor where it has no end", async () => {
     const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
     for (const [listener, mechanism, user, password] of [
-      ["LOGIN", "SCRAM-SHA-512", "d=a,v é", "s3cret"], ["LOGIN", "PLAIN", "alice", "wonder land"],
+      ["LOGIN", "SCRAM-SHA-512", "d=a,v é", "s3cret"],
+      ["LOGIN", "PLAIN", "alice", "wonder land"],
     ] as const) {
       const client = await connectAs(running, listener, { ...PLAIN, ...credentials(mechanism, user, password) });
       const { errorCode } = await client.call(handshake, { mechanism });
@@ -245,11 +315,23 @@ describe("a start is refused with one line", () => {
     ["without a key", { "ssl.keystore.location": "" }, /listeners: TLS asks for SSL: set ssl.keystore.location/],
     ["with a key that is not there", { "ssl.keystore.location": "/none.pem" }, /none.pem: it cannot be read/],
     ["without users", { "listener.name.both.plain.sasl.jaas.config": "a.B required;" }, /login module of PLAIN is/],
-    ["with users in a text that is wrong", { "listener.name.both.plain.sasl.jaas.config": 'a.B required x="hidden"' }, /the ; at its end/],
-    ["with a mechanism that is not there", { "sasl.enabled.mechanisms": "GSSAPI" }, /there is no GSSAPI; set some of PLAIN/],
+    [
+      "with users in a text that is wrong",
+      { "listener.name.both.plain.sasl.jaas.config": 'a.B required x="hidden"' },
+      /the ; at its end/,
+    ],
+    [
+      "with a mechanism that is not there",
+      { "sasl.enabled.mechanisms": "GSSAPI" },
+      /there is no GSSAPI; set some of PLAIN/,
+    ],
     ["with a wrong word for certificates", { "listener.name.tls.ssl.client.auth": "yes" }, /ssl.client.auth/],
     ["asking for certificates of nobody", { "ssl.truststore.location": "" }, /name the authorities of your clients/],
-    ["with rules that are none", { "listener.name.tls.ssl.principal.mapping.rules": "RULE:(/x/" }, /no regular expression/],
+    [
+      "with rules that are none",
+      { "listener.name.tls.ssl.principal.mapping.rules": "RULE:(/x/" },
+      /no regular expression/,
+    ],
   ])("%s", async (_, properties, reason) => {
     const started = startSecured({ "ssl.keystore.location": key, ...properties });
     await expect(started).rejects.toThrow(reason);
@@ -257,7 +339,9 @@ describe("a start is refused with one line", () => {
   });
 
   test("though nobody minds them where all is in the clear", async () => {
-    const plain = await startTestBroker({ properties: { "ssl.client.auth": "yes", "ssl.keystore.location": "/none.pem" } });
+    const plain = await startTestBroker({
+      properties: { "ssl.client.auth": "yes", "ssl.keystore.location": "/none.pem" },
+    });
     await plain.stop();
   });
 });
@@ -265,7 +349,10 @@ describe("a start is refused with one line", () => {
 test("a certificate that no rule is about names nobody", async () => {
   const strict = await startSecured({ "listener.name.tls.ssl.principal.mapping.rules": "RULE:^CN=x$/x/" });
   const properties = {
-    "security.protocol": "SSL", ...TRUST, "ssl.keystore.type": "PEM", "ssl.keystore.location": certificatePath("client"),
+    "security.protocol": "SSL",
+    ...TRUST,
+    "ssl.keystore.type": "PEM",
+    "ssl.keystore.location": certificatePath("client"),
   };
   await expect(connectAs(strict, "TLS", properties)).rejects.toThrow("is closed");
   await strict.stop();
@@ -295,12 +382,18 @@ test("a key store is changed as tools change configs, and stays changed", async 
     const admin = await connectAs(running, "OPEN", {});
     const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
     const configs = [{ name: "listener.name.tls.ssl.keystore.location", configOperation, value }];
-    const { responses } = await admin.call(call, { resources: [{ resourceType: 4, resourceName: "1", configs }], validateOnly: false });
+    const { responses } = await admin.call(call, {
+      resources: [{ resourceType: 4, resourceName: "1", configs }],
+      validateOnly: false,
+    });
     admin.close();
     expect(responses[0]!.errorCode).toBe(0);
   };
-  const isGood = (running: TestBroker) => connectAs(running, "TLS", { "security.protocol": "SSL", ...TRUST })
-    .then((client) => (client.close(), true), (error: Error) => !error.message.includes("is not for 127.0.0.1"));
+  const isGood = (running: TestBroker) =>
+    connectAs(running, "TLS", { "security.protocol": "SSL", ...TRUST }).then(
+      (client) => (client.close(), true),
+      (error: Error) => !error.message.includes("is not for 127.0.0.1"),
+    );
   expect(await isGood(first)).toBe(true);
   await alter(first, 0, certificatePath("elsewhere"));
   await until(async () => !(await isGood(first)), "the other certificate");
@@ -320,7 +413,9 @@ test("who speaks in the clear where TLS is spoken is hung up on, and told of", a
 test("who only looks whether a TLS port is open is not told of", async () => {
   const lines: string[] = [];
   const quiet = await startSecured({}, { logger: { ...SILENT_LOGGER, warn: (line) => void lines.push(line) } });
-  await new Promise((resolve) => connect(portOf(quiet, "TLS"), "127.0.0.1").end().on("error", resolve).on("close", resolve).resume());
+  await new Promise((resolve) =>
+    connect(portOf(quiet, "TLS"), "127.0.0.1").end().on("error", resolve).on("close", resolve).resume(),
+  );
   await expect(connectAs(quiet, "TLS", {})).rejects.toThrow("is closed");
   await quiet.stop();
   expect(lines.filter((line) => line.includes("a TLS handshake failed"))).toHaveLength(1);
@@ -330,12 +425,15 @@ test("passwords are in no log line and no description", async () => {
   const admin = await connectAs(running, "OPEN", {});
   const call = { request: describeConfigsRequest, response: describeConfigsResponse };
   const { results } = await admin.call(call, {
-    resources: [{ resourceType: 4, resourceName: "1", configurationKeys: null }], includeSynonyms: true,
+    resources: [{ resourceType: 4, resourceName: "1", configurationKeys: null }],
+    includeSynonyms: true,
   });
   admin.close();
   const described = results[0]!.configs;
-  expect(described.find(({ name }) => name === "listener.name.login.plain.sasl.jaas.config"))
-    .toMatchObject({ value: null, isSensitive: true });
+  expect(described.find(({ name }) => name === "listener.name.login.plain.sasl.jaas.config")).toMatchObject({
+    value: null,
+    isSensitive: true,
+  });
   expect(`${JSON.stringify(described)}${logged.join("\n")}`).not.toMatch(/wonder|s3cret|b.?"ob/);
   expect(logged.join("\n")).toContain("a login failed");
 });

@@ -20,22 +20,36 @@ import { identityProvider, keysAt } from "../../../support/identity_provider.ts"
 
 const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 1_000);
 const SEED = Number(process.env["MILLRACE_SEED"] ?? 1);
-const SIGNS = [..."\0\x01,=.;\"'\\/*$()[]{}|^+? \n7aZé😀", "=2C", "=3D", "/*", "//", "RULE:", "DEFAULT", ",p=", "__proto__"];
+const SIGNS = [
+  ..."\0\x01,=.;\"'\\/*$()[]{}|^+? \n7aZé😀",
+  "=2C",
+  "=3D",
+  "/*",
+  "//",
+  "RULE:",
+  "DEFAULT",
+  ",p=",
+  "__proto__",
+];
 const RULES = { issuer: null, audiences: [], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 0 };
 
 const dir = mkdtempSync(join(tmpdir(), "millrace-fuzz-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
 function fuzz(title: string, round: (chance: Chance) => void | Promise<void>): void {
-  test(title, async () => {
-    for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
-      try {
-        await round(new Chance(seed));
-      } catch (error) {
-        throw new Error(`MILLRACE_SEED=${seed} MILLRACE_ROUNDS=1: ${String(error)}`, { cause: error });
+  test(
+    title,
+    async () => {
+      for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
+        try {
+          await round(new Chance(seed));
+        } catch (error) {
+          throw new Error(`MILLRACE_SEED=${seed} MILLRACE_ROUNDS=1: ${String(error)}`, { cause: error });
+        }
       }
-    }
-  }, 60_000 + 100 * ROUNDS);
+    },
+    60_000 + 100 * ROUNDS,
+  );
 }
 
 function anyText(chance: Chance): string {
@@ -47,7 +61,12 @@ function changed(chance: Chance, good: string | Buffer): Buffer {
   let bytes = Buffer.from(good);
   for (let left = chance.below(4); left > 0; left--) {
     const [at, from] = [chance.below(bytes.length + 1), chance.below(bytes.length)];
-    const put = chance.one([Buffer.alloc(0), Buffer.from(chance.one(SIGNS)), Buffer.of(chance.below(256)), bytes.subarray(from, from + 9)]);
+    const put = chance.one([
+      Buffer.alloc(0),
+      Buffer.from(chance.one(SIGNS)),
+      Buffer.of(chance.below(256)),
+      bytes.subarray(from, from + 9),
+    ]);
     bytes = Buffer.concat([bytes.subarray(0, at), put, bytes.subarray(at + chance.one([0, 1, 1, 5, 50]))]);
   }
   return bytes;
@@ -71,7 +90,12 @@ fuzz("SCRAM lets in a user of any name, and nobody after a change on the way", (
   if (step.kind !== "goesOn") return expect([step.kind, isFirstRight]).toEqual(["failed", false]);
   const challenge = Buffer.from(step.token).toString();
   const head = `c=biws,${challenge.split(",")[0]}`;
-  const proof = maskedKey("sha256", credential.storedKey, `${bare},${challenge},${head}`, clientKeyOf("sha256", salted));
+  const proof = maskedKey(
+    "sha256",
+    credential.storedKey,
+    `${bare},${challenge},${head}`,
+    clientKeyOf("sha256", salted),
+  );
   const right = `${head},p=${Buffer.from(proof).toString("base64")}`;
   const final = changed(chance, right);
   const isIn = exchange.take(final).kind === "done";
@@ -85,9 +109,16 @@ test("SCRAM takes its nonce, also behind the client's as old librdkafka sends it
   const credential = { ...keptKeysOf("sha256", salted), salt: salted, iterations: 4096 };
   const outcome = (nonceOf: (combined: string) => string, key = salted): string => {
     const exchange = new ScramExchange("SCRAM-SHA-256", () => credential);
-    const challenge = Buffer.from((exchange.take(Buffer.from("n,,n=a,r=own")) as { token: Uint8Array }).token).toString();
+    const challenge = Buffer.from(
+      (exchange.take(Buffer.from("n,,n=a,r=own")) as { token: Uint8Array }).token,
+    ).toString();
     const head = `c=biws,r=${nonceOf(challenge.split(",")[0]!.slice("r=".length))}`;
-    const proof = maskedKey("sha256", credential.storedKey, `n=a,r=own,${challenge},${head}`, clientKeyOf("sha256", key));
+    const proof = maskedKey(
+      "sha256",
+      credential.storedKey,
+      `n=a,r=own,${challenge},${head}`,
+      clientKeyOf("sha256", key),
+    );
     return exchange.take(Buffer.from(`${head},p=${Buffer.from(proof).toString("base64")}`)).kind;
   };
   let earlier = "";
@@ -115,7 +146,8 @@ fuzz("OAUTHBEARER lets in by what was signed alone", async (chance) => {
 fuzz("claims of any type name somebody for a time to come, or are refused", (chance) => {
   const values = [undefined, null, true, -1, 0, 2_000, 1e308, "", " ", "2000", anyText(chance), [], ["a"], [1], {}];
   const claims: Record<string, unknown> = { sub: "alice", iat: 1, exp: 2_000 };
-  for (const name of ["sub", "iat", "exp", "nbf", "aud", "iss", "scope"]) if (chance.is(0.2)) claims[name] = chance.one(values);
+  for (const name of ["sub", "iat", "exp", "nbf", "aud", "iss", "scope"])
+    if (chance.is(0.2)) claims[name] = chance.one(values);
   const holder = validateClaims(claims, RULES, 1_000_000);
   if (typeof holder === "string") return;
   expect(holder.subject.trim()).not.toBe("");
@@ -125,7 +157,9 @@ fuzz("claims of any type name somebody for a time to come, or are refused", (cha
 fuzz("a JAAS line gives back any password, and no complaint holds it", (chance) => {
   const [password, quote] = [`SECRET${anyText(chance)}`, chance.one(["'", '"'])];
   const quoted = quote + password.replace(/["'\\]/g, "\\$&").replaceAll("\n", "\\n") + quote;
-  const line = ["m.M", "required", "password", "=", quoted, ";"].join(chance.one([" ", "\n\t", " /* ; */ ", " // '\n"]));
+  const line = ["m.M", "required", "password", "=", quoted, ";"].join(
+    chance.one([" ", "\n\t", " /* ; */ ", " // '\n"]),
+  );
   expect(parseJaas(line)).toEqual({ module: "m.M", options: new Map([["password", password]]) });
   const other = parseJaas(changed(chance, line).toString());
   if (typeof other === "string") expect(other).not.toContain("SECRET");

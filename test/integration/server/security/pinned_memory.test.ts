@@ -10,16 +10,29 @@ import type { TestBroker } from "../../../support/broker/harness.ts";
 
 let running: TestBroker;
 beforeAll(async () => {
-  running = await startTestBroker({ properties: { "authorizer": "acl", "super.users": "User:admin" } });
+  running = await startTestBroker({ properties: { authorizer: "acl", "super.users": "User:admin" } });
 });
 afterAll(() => running.stop());
 
 const MIB = 1 << 20;
-const names = (tag: string, count: number, length: number) => Array.from({ length: count }, (_, index) => `${tag}-${index}-`.padEnd(length, "x"));
+const names = (tag: string, count: number, length: number) =>
+  Array.from({ length: count }, (_, index) => `${tag}-${index}-`.padEnd(length, "x"));
 
-function fetch(client: Client, topics: readonly string[], session = { sessionId: 0, sessionEpoch: 0 }, partitions = [0]) {
-  const asked = topics.map((topic) => ({ topic, partitions: partitions.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 })) }));
-  return client.call({ request: fetchRequest, response: fetchResponse }, { maxWaitMs: 0, minBytes: 0, maxBytes: 1, ...session, topics: asked }, 12);
+function fetch(
+  client: Client,
+  topics: readonly string[],
+  session = { sessionId: 0, sessionEpoch: 0 },
+  partitions = [0],
+) {
+  const asked = topics.map((topic) => ({
+    topic,
+    partitions: partitions.map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1 })),
+  }));
+  return client.call(
+    { request: fetchRequest, response: fetchResponse },
+    { maxWaitMs: 0, minBytes: 0, maxBytes: 1, ...session, topics: asked },
+    12,
+  );
 }
 
 async function keptMib(work: () => Promise<void>): Promise<number> {
@@ -45,27 +58,37 @@ test("a fetch session takes in few partitions that its client cannot read, and n
 test("nor topics without partitions", async () => {
   const client = await running.connect();
   const { sessionId } = await fetch(client, ["t"]);
-  expect(await keptMib(async () => {
-    for (let epoch = 1; epoch <= 20; epoch++) await fetch(client, names(`e${epoch}`, 100, 30_000), { sessionId, sessionEpoch: epoch }, []);
-  })).toBeLessThan(30);
+  expect(
+    await keptMib(async () => {
+      for (let epoch = 1; epoch <= 20; epoch++)
+        await fetch(client, names(`e${epoch}`, 100, 30_000), { sessionId, sessionEpoch: epoch }, []);
+    }),
+  ).toBeLessThan(30);
   client.close();
 }, 60_000);
 
 test("an idle connection remembers no verdict on such names", async () => {
   const clients = [await running.connect(), await running.connect()];
-  expect(await keptMib(async () => {
-    for (let part = 0; part < 20; part++) {
-      const topics = names(`m${part}`, 99, 30_000).map((name) => ({ name }));
-      await clients[part % 2]!.call({ request: metadataRequest, response: metadataResponse }, { topics });
-    }
-  })).toBeLessThan(30);
+  expect(
+    await keptMib(async () => {
+      for (let part = 0; part < 20; part++) {
+        const topics = names(`m${part}`, 99, 30_000).map((name) => ({ name }));
+        await clients[part % 2]!.call({ request: metadataRequest, response: metadataResponse }, { topics });
+      }
+    }),
+  ).toBeLessThan(30);
   for (const client of clients) client.close();
 }, 60_000);
 
 test("quotas keep no long client ids", async () => {
   const ops = [{ key: "request_percentage", value: 1e6, remove: false }];
-  await running.store.change((context) => planClientQuotas(context, [{ entity: [{ entityType: "client-id", entityName: null }], ops }]));
-  expect(await keptMib(async () => {
-    for (const clientId of names("id", 1_000, 30_000)) (await Client.connect({ host: "127.0.0.1", port: running.port, clientId })).close();
-  })).toBeLessThan(15);
+  await running.store.change((context) =>
+    planClientQuotas(context, [{ entity: [{ entityType: "client-id", entityName: null }], ops }]),
+  );
+  expect(
+    await keptMib(async () => {
+      for (const clientId of names("id", 1_000, 30_000))
+        (await Client.connect({ host: "127.0.0.1", port: running.port, clientId })).close();
+    }),
+  ).toBeLessThan(15);
 }, 60_000);

@@ -9,7 +9,10 @@ import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { listGroupsRequest, listGroupsResponse } from "../../../../engine/core/wire/api/16_list_groups.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
-import { createPartitionsRequest, createPartitionsResponse } from "../../../../engine/core/wire/api/37_create_partitions.ts";
+import {
+  createPartitionsRequest,
+  createPartitionsResponse,
+} from "../../../../engine/core/wire/api/37_create_partitions.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../../../engine/core/wire/api/78_share_fetch.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
@@ -28,7 +31,9 @@ const TOPIC = { numPartitions: 1, replicationFactor: 1, assignments: [], configs
 const BUSY = { entityType: "client-id", entityName: "busy" };
 
 async function limited(
-  quotas: Readonly<Record<string, number>>, entity = BUSY, properties: Readonly<Record<string, string>> = {},
+  quotas: Readonly<Record<string, number>>,
+  entity = BUSY,
+  properties: Readonly<Record<string, string>> = {},
 ) {
   const clock = new LeapingClock();
   const broker = await startTestBroker({ clock, properties });
@@ -90,8 +95,12 @@ test("who shares a quota shares its rate", async () => {
 test("without an answer the producer is slowed down all the same", async () => {
   const { clock, connect } = await limited({ producer_byte_rate: 100_000 });
   const busy = await connect("busy");
-  const records = batchOf([{ value: new Uint8Array(3 * MB / 4) }]);
-  const unanswered = { acks: 0, timeoutMs: 600_000, topicData: [{ name: "t", partitionData: [{ index: 0, records }] }] };
+  const records = batchOf([{ value: new Uint8Array((3 * MB) / 4) }]);
+  const unanswered = {
+    acks: 0,
+    timeoutMs: 600_000,
+    topicData: [{ name: "t", partitionData: [{ index: 0, records }] }],
+  };
   for (let turn = 0; turn < 2; turn++) busy.tell(produceRequest, unanswered, 9);
   const next = produce(busy, 10);
   const state = pending(next);
@@ -107,7 +116,9 @@ test("a consumer over its rate gets its records after the wait", async () => {
   const [busy, calm] = [await connect("busy"), await connect("calm")];
   for (let turn = 0; turn < 4; turn++) await produce(calm, 400_000);
   const bytesOf = ({ responses }: Awaited<ReturnType<typeof fetch>>) =>
-    responses.flatMap(({ partitions }) => partitions).reduce((sum, { records }) => sum + (records as Uint8Array).length, 0);
+    responses
+      .flatMap(({ partitions }) => partitions)
+      .reduce((sum, { records }) => sum + (records as Uint8Array).length, 0);
   // No more at a time than the windows let through.
   const first = await fetch(busy);
   expect(first.throttleTimeMs).toBe(0);
@@ -162,7 +173,11 @@ test("changes of topics over their rate are refused, or done and paid for where 
   clock.leap(2_000);
   const other = await connect("busy");
   const grow = { request: createPartitionsRequest, response: createPartitionsResponse };
-  const grown = await other.call(grow, { topics: [{ name: "a", count: 9, assignments: null }], timeoutMs: 1, validateOnly: false }, 3);
+  const grown = await other.call(
+    grow,
+    { topics: [{ name: "a", count: 9, assignments: null }], timeoutMs: 1, validateOnly: false },
+    3,
+  );
   expect(grown.results[0]!.errorCode).toBe(ErrorCode.THROTTLING_QUOTA_EXCEEDED);
   expect(broker.store.image.topic("a")!.partitions.length).toBe(8);
 });
@@ -171,7 +186,10 @@ test("topics that Metadata creates count against the rate of changes", async () 
   const { broker, clock, connect } = await limited({ controller_mutation_rate: 0.1 });
   const create = async (client: Client, prefix: string) => {
     const topics = Array.from({ length: 10 }, (_, index) => ({ name: `${prefix}${index}` }));
-    const response = await client.call({ request: metadataRequest, response: metadataResponse }, { topics, allowAutoTopicCreation: true });
+    const response = await client.call(
+      { request: metadataRequest, response: metadataResponse },
+      { topics, allowAutoTopicCreation: true },
+    );
     return response.topics.map(({ errorCode }) => errorCode).join("");
   };
   expect(await create(await connect("busy"), "a")).toBe("0033333333");
@@ -182,7 +200,9 @@ test("topics that Metadata creates count against the rate of changes", async () 
 });
 
 test("a share consumer pays for all that it gets, and gets nothing by a new connection meanwhile", async () => {
-  const { broker, clock, connect } = await limited({ consumer_byte_rate: 100_000 }, BUSY, { "share.coordinator.state.topic.num.partitions": "1" });
+  const { broker, clock, connect } = await limited({ consumer_byte_rate: 100_000 }, BUSY, {
+    "share.coordinator.state.topic.num.partitions": "1",
+  });
   const producer = await connect("calm");
   for (let batch = 0; batch < 8; batch++) await produce(producer, 600_000);
   const topicId = broker.store.image.topic("t")!.id;
@@ -191,21 +211,39 @@ test("a share consumer pays for all that it gets, and gets nothing by a new conn
   await coordinator.initialize({ groupId: "g", topicId, partition: 0 }, 0, 0 as Offset);
   let members = 0;
   const take = async () => {
-    const { responses, throttleTimeMs } = await (await connect("busy")).call({ request: shareFetchRequest, response: shareFetchResponse }, {
-      groupId: "g", memberId: `m${members++}`, shareSessionEpoch: 0, maxWaitMs: 0, minBytes: 0, maxBytes: 50 * MB, maxRecords: 1, batchSize: 1,
-      topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }], forgottenTopicsData: [],
-    });
+    const { responses, throttleTimeMs } = await (
+      await connect("busy")
+    ).call(
+      { request: shareFetchRequest, response: shareFetchResponse },
+      {
+        groupId: "g",
+        memberId: `m${members++}`,
+        shareSessionEpoch: 0,
+        maxWaitMs: 0,
+        minBytes: 0,
+        maxBytes: 50 * MB,
+        maxRecords: 1,
+        batchSize: 1,
+        topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }] }],
+        forgottenTopicsData: [],
+      },
+    );
     return { count: responses[0]!.partitions[0]!.acquiredRecords.length, isThrottled: throttleTimeMs > 0 };
   };
   expect([await take(), await take(), await take()]).toEqual([
-    { count: 1, isThrottled: false }, { count: 1, isThrottled: true }, { count: 0, isThrottled: true },
+    { count: 1, isThrottled: false },
+    { count: 1, isThrottled: true },
+    { count: 0, isThrottled: true },
   ]);
   clock.leap(12_000);
   expect((await take()).count).toBe(1);
 });
 
 test("an address that connects too often is held, and turned away", async () => {
-  const { clock, connect } = await limited({ connection_creation_rate: 1 }, { entityType: "ip", entityName: "127.0.0.1" });
+  const { clock, connect } = await limited(
+    { connection_creation_rate: 1 },
+    { entityType: "ip", entityName: "127.0.0.1" },
+  );
   const welcome = await Promise.all(Array.from({ length: 10 }, (_, at) => connect(`${at}`)));
   expect(welcome.length).toBe(10);
   const refused = connect("late");
@@ -218,8 +256,10 @@ test("an address that connects too often is held, and turned away", async () => 
 
 test("the windows say how long a burst may be", async () => {
   const properties = {
-    "quota.window.num": "3", "quota.window.size.seconds": "2",
-    "controller.quota.window.num": "2", "controller.quota.window.size.seconds": "3",
+    "quota.window.num": "3",
+    "quota.window.size.seconds": "2",
+    "controller.quota.window.num": "2",
+    "controller.quota.window.size.seconds": "3",
   };
   const { connect } = await limited({ producer_byte_rate: 100_000, controller_mutation_rate: 1 }, BUSY, properties);
   const busy = await connect("busy");

@@ -10,7 +10,10 @@ import { OauthExchange } from "../../../../engine/server/security/oauth_exchange
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../../../engine/core/wire/api/17_sasl_handshake.ts";
-import { saslAuthenticateRequest, saslAuthenticateResponse } from "../../../../engine/core/wire/api/36_sasl_authenticate.ts";
+import {
+  saslAuthenticateRequest,
+  saslAuthenticateResponse,
+} from "../../../../engine/core/wire/api/36_sasl_authenticate.ts";
 import { keysAt } from "../../../support/identity_provider.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
 import { connectAs, portOf, startSecured } from "../../../support/broker/secured.ts";
@@ -21,8 +24,12 @@ const OTHER = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const jwk = (key: KeyObject, kid: string) => ({ ...key.export({ format: "jwk" }), kid, use: "sig" });
 
 const provider = Bun.serve({
-  port: 0, hostname: "127.0.0.1",
-  fetch: (request) => new URL(request.url).pathname === "/token" ? makeToken(request) : Response.json({ keys: [{ kty: "oct", k: "c2VjcmV0" }, jwk(RSA.publicKey, "r"), jwk(EC.publicKey, "e")] }),
+  port: 0,
+  hostname: "127.0.0.1",
+  fetch: (request) =>
+    new URL(request.url).pathname === "/token"
+      ? makeToken(request)
+      : Response.json({ keys: [{ kty: "oct", k: "c2VjcmV0" }, jwk(RSA.publicKey, "r"), jwk(EC.publicKey, "e")] }),
 });
 let running: TestBroker;
 
@@ -46,13 +53,20 @@ afterAll(async () => {
 async function makeToken(request: Request): Promise<Response> {
   const isGood = request.headers.get("authorization") === `Basic ${btoa("app:s3cret")}`;
   const body = await request.formData();
-  if (!isGood || body.get("grant_type") !== "client_credentials" || body.get("scope") !== "kafka") return new Response("", { status: 401 });
+  if (!isGood || body.get("grant_type") !== "client_credentials" || body.get("scope") !== "kafka")
+    return new Response("", { status: 401 });
   return Response.json({ access_token: rsa({ ...claims(), sub: "app" }), token_type: "Bearer" });
 }
 
 const now = () => Math.floor(Date.now() / 1000);
-const claims = () =>
-  ({ sub: "alice", iss: "https://issuer.example", aud: ["x", "kafka"], iat: now(), exp: now() + 3600, scope: "a b" });
+const claims = () => ({
+  sub: "alice",
+  iss: "https://issuer.example",
+  aud: ["x", "kafka"],
+  iat: now(),
+  exp: now() + 3600,
+  scope: "a b",
+});
 
 function token(header: object, body: object, signer: (signed: Buffer) => Buffer): string {
   const parts = [header, body].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
@@ -63,7 +77,11 @@ const rsa = (body: object, header: object = { alg: "RS256", kid: "r" }, key = RS
   token(header, body, (signed) => sign("sha256", signed, key));
 
 /** What SaslAuthenticate answers to the token, and to the byte that a client then sends when it is refused. */
-async function logIn(value: string, user = "", at = running): Promise<{ code: number; text: string; lifetimeMs: number }> {
+async function logIn(
+  value: string,
+  user = "",
+  at = running,
+): Promise<{ code: number; text: string; lifetimeMs: number }> {
   const client = await Client.connect({ host: "127.0.0.1", port: portOf(at, "LOGIN"), clientId: "t" });
   const handshake = { request: saslHandshakeRequest, response: saslHandshakeResponse };
   const step = { request: saslAuthenticateRequest, response: saslAuthenticateResponse };
@@ -83,8 +101,13 @@ describe("is taken", () => {
     ["signed with RSA", () => rsa(claims())],
     ["of 500 KB", () => rsa({ ...claims(), groups: "g".repeat(375_000) })],
     ["that does not name its key", () => rsa(claims(), { alg: "RS256" })],
-    ["signed with an elliptic curve", () => token({ alg: "ES256", kid: "e" }, claims(), (signed) =>
-      sign("sha256", signed, { key: EC.privateKey, dsaEncoding: "ieee-p1363" }))],
+    [
+      "signed with an elliptic curve",
+      () =>
+        token({ alg: "ES256", kid: "e" }, claims(), (signed) =>
+          sign("sha256", signed, { key: EC.privateKey, dsaEncoding: "ieee-p1363" }),
+        ),
+    ],
   ])("a token %s", async (_, make) => {
     const { code, lifetimeMs } = await logIn(make());
     expect(code).toBe(0);
@@ -135,21 +158,49 @@ describe("is taken", () => {
 
 describe("is refused", () => {
   const RULES = {
-    issuer: "https://issuer.example", audiences: ["kafka"], subjectClaim: "sub", scopeClaim: "scope", clockSkewMs: 30_000,
+    issuer: "https://issuer.example",
+    audiences: ["kafka"],
+    subjectClaim: "sub",
+    scopeClaim: "scope",
+    clockSkewMs: 30_000,
   };
   const keys = keysAt(new URL(`http://127.0.0.1:${provider.port}/keys`));
 
   test.each([
     ["signed by somebody else", () => rsa(claims(), undefined, OTHER.privateKey), "not signed by a trusted key"],
     ["signed by nobody", () => `${token({ alg: "none" }, claims(), () => Buffer.alloc(0))}`, "no signed token"],
-    ["that calls its signature none", () => token({ alg: "none", kid: "r" }, claims(), () => Buffer.from("x")), "not signed by a trusted key"],
-    ["signed with the public key as a secret", () => token({ alg: "HS256", kid: "r" }, claims(), (signed) =>
-      createHmac("sha256", RSA.publicKey.export({ type: "spki", format: "pem" })).update(signed).digest()), "not signed by a trusted key"],
-    ["whose claims were changed", () => {
-      const [header, , signature] = rsa(claims()).split(".");
-      return [header, Buffer.from(JSON.stringify({ ...claims(), sub: "admin" })).toString("base64url"), signature].join(".");
-    }, "not signed by a trusted key"],
-    ["with rules that nobody knows", () => rsa(claims(), { alg: "RS256", kid: "r", crit: ["x"], x: 1 }), "no signed token"],
+    [
+      "that calls its signature none",
+      () => token({ alg: "none", kid: "r" }, claims(), () => Buffer.from("x")),
+      "not signed by a trusted key",
+    ],
+    [
+      "signed with the public key as a secret",
+      () =>
+        token({ alg: "HS256", kid: "r" }, claims(), (signed) =>
+          createHmac("sha256", RSA.publicKey.export({ type: "spki", format: "pem" }))
+            .update(signed)
+            .digest(),
+        ),
+      "not signed by a trusted key",
+    ],
+    [
+      "whose claims were changed",
+      () => {
+        const [header, , signature] = rsa(claims()).split(".");
+        return [
+          header,
+          Buffer.from(JSON.stringify({ ...claims(), sub: "admin" })).toString("base64url"),
+          signature,
+        ].join(".");
+      },
+      "not signed by a trusted key",
+    ],
+    [
+      "with rules that nobody knows",
+      () => rsa(claims(), { alg: "RS256", kid: "r", crit: ["x"], x: 1 }),
+      "no signed token",
+    ],
     ["that has ended", () => rsa({ ...claims(), exp: now() - 60 }), "it has expired"],
     ["that ended within the skew of clocks", () => rsa({ ...claims(), exp: now() - 5 }), "the credential has expired"],
     ["that does not end", () => rsa({ ...claims(), exp: undefined }), "expiry time"],
@@ -191,7 +242,13 @@ test("unsigned tokens are taken where their handler is named", async () => {
       "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
   });
   const body = { ...claims(), aud: undefined };
-  expect(await logIn(token({ alg: "none" }, body, () => Buffer.alloc(0)), "", open)).toMatchObject({ code: 0 });
+  expect(
+    await logIn(
+      token({ alg: "none" }, body, () => Buffer.alloc(0)),
+      "",
+      open,
+    ),
+  ).toMatchObject({ code: 0 });
   expect(await logIn(rsa(body), "", open)).toMatchObject({ code: 58 });
   await open.stop();
 });

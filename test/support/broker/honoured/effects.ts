@@ -41,13 +41,15 @@ const metadata = (world: World, topic = "plain"): Promise<Value> =>
 const brokersOf = async (world: World): Promise<unknown> =>
   ((await metadata(world))["brokers"] as Value[]).map(({ host, nodeId, rack }) => [host, nodeId, rack]);
 
-const created = (fields: Value) => async (world: World): Promise<unknown> => {
-  const response = await world.ask("CreateTopics", {
-    topics: [{ name: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...fields }],
-    timeoutMs: 1000,
-  });
-  return (response["topics"] as Value[]).map(({ errorCode, numPartitions }) => [errorCode, numPartitions]);
-};
+const created =
+  (fields: Value) =>
+  async (world: World): Promise<unknown> => {
+    const response = await world.ask("CreateTopics", {
+      topics: [{ name: "new", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...fields }],
+      timeoutMs: 1000,
+    });
+    return (response["topics"] as Value[]).map(({ errorCode, numPartitions }) => [errorCode, numPartitions]);
+  };
 
 const LOADING: readonly number[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE];
 
@@ -63,18 +65,29 @@ async function coordinated(world: World, api: string, keyType: number, request: 
   return response;
 }
 
-const joined = (sessionTimeoutMs: number) => async (world: World): Promise<unknown> => {
-  const protocols = [{ name: "p", metadata: new Uint8Array(0) }];
-  const request = { groupId: "k", memberId: "", protocolType: "consumer", protocols };
-  const response = await coordinated(world, "JoinGroup", 0, { ...request, sessionTimeoutMs, rebalanceTimeoutMs: 1000 });
-  return response["errorCode"];
-};
+const joined =
+  (sessionTimeoutMs: number) =>
+  async (world: World): Promise<unknown> => {
+    const protocols = [{ name: "p", metadata: new Uint8Array(0) }];
+    const request = { groupId: "k", memberId: "", protocolType: "consumer", protocols };
+    const response = await coordinated(world, "JoinGroup", 0, {
+      ...request,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs: 1000,
+    });
+    return response["errorCode"];
+  };
 
 async function committed(world: World): Promise<unknown> {
   const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: "long" }];
   const topics = [{ topicId: world.topicId, partitions }];
   await joined(10_000)(world);
-  const response = await world.ask("OffsetCommit", { groupId: "k2", generationIdOrMemberEpoch: -1, memberId: "", topics });
+  const response = await world.ask("OffsetCommit", {
+    groupId: "k2",
+    generationIdOrMemberEpoch: -1,
+    memberId: "",
+    topics,
+  });
   return firstErrorCode(response, "topics", "partitions");
 }
 
@@ -114,27 +127,41 @@ const absentTopic = async (world: World): Promise<unknown> =>
   ((await metadata(world, "absent"))["topics"] as Value[])[0]!["errorCode"];
 
 async function deleted(world: World): Promise<unknown> {
-  const response = await world.ask("DeleteTopics", { topics: [{ name: "compacted", topicId: ZERO_UUID }], timeoutMs: 1000 });
+  const response = await world.ask("DeleteTopics", {
+    topics: [{ name: "compacted", topicId: ZERO_UUID }],
+    timeoutMs: 1000,
+  });
   return (response["responses"] as Value[])[0]!["errorCode"];
 }
 
 const described = async (world: World): Promise<unknown> =>
-  (await world.ask("DescribeTopicPartitions", {
-    topics: [{ name: "plain" }], responsePartitionLimit: 2000, cursor: null,
-  }))["nextCursor"];
+  (
+    await world.ask("DescribeTopicPartitions", {
+      topics: [{ name: "plain" }],
+      responsePartitionLimit: 2000,
+      cursor: null,
+    })
+  )["nextCursor"];
 
 const telemetry = async (world: World): Promise<unknown> =>
-  (await world.ask("GetTelemetrySubscriptions", { clientInstanceId: "AAAAAAAAAAAAAAAAAAAAKg" }, 0))["telemetryMaxBytes"];
+  (await world.ask("GetTelemetrySubscriptions", { clientInstanceId: "AAAAAAAAAAAAAAAAAAAAKg" }, 0))[
+    "telemetryMaxBytes"
+  ];
 
-const hasRequestMemory = (bytes: number) => (world: World): Promise<unknown> =>
-  Promise.resolve(world.running.broker.memory.budget.requestBytes === bytes);
+const hasRequestMemory =
+  (bytes: number) =>
+  (world: World): Promise<unknown> =>
+    Promise.resolve(world.running.broker.memory.budget.requestBytes === bytes);
 
 /** A request of some kilobytes: the connection ends when that is too much. */
 async function largeRequest(world: World): Promise<unknown> {
   const client = await world.running.connect();
   const topics = Array.from({ length: 100 }, () => ({ name: "x".repeat(200) }));
   const response = world.ask("Metadata", { topics, allowAutoTopicCreation: false }, 12, client);
-  const isAnswered = await response.then(() => true, () => false);
+  const isAnswered = await response.then(
+    () => true,
+    () => false,
+  );
   client.close();
   return isAnswered;
 }
@@ -143,20 +170,45 @@ const VOTERS = { "controller.quorum.voters": "1@a.example:9093" };
 
 /** The first of `properties` is the one that is meant. */
 export const EFFECTS: readonly Effect[] = [
-  { properties: { "advertised.listeners": "PLAINTEXT://b.example:7" }, ask: brokersOf, usual: [["127.0.0.1", 1, null]], then: [["b.example", 1, null]] },
+  {
+    properties: { "advertised.listeners": "PLAINTEXT://b.example:7" },
+    ask: brokersOf,
+    usual: [["127.0.0.1", 1, null]],
+    then: [["b.example", 1, null]],
+  },
   { properties: { "auto.create.topics.enable": "true" }, ask: absentTopic, usual: 3, then: 0 },
   { properties: { "broker.id": "7" }, ask: brokersOf, usual: [["127.0.0.1", 1, null]], then: [["127.0.0.1", 7, null]] },
   { properties: { "node.id": "7" }, ask: brokersOf, usual: [["127.0.0.1", 1, null]], then: [["127.0.0.1", 7, null]] },
-  { properties: { "broker.rack": "r1" }, ask: brokersOf, usual: [["127.0.0.1", 1, null]], then: [["127.0.0.1", 1, "r1"]] },
+  {
+    properties: { "broker.rack": "r1" },
+    ask: brokersOf,
+    usual: [["127.0.0.1", 1, null]],
+    then: [["127.0.0.1", 1, "r1"]],
+  },
   { properties: VOTERS, ask: controllers, usual: [], then: [{ name: "CONTROLLER", host: "a.example", port: 9093 }] },
-  { properties: { "controller.listener.names": "C", ...VOTERS }, ask: controllers, usual: [], then: [{ name: "C", host: "a.example", port: 9093 }] },
-  { properties: { "default.replication.factor": "3" }, ask: created({ replicationFactor: -1 }), usual: [[0, 1]], then: [[38, -1]] },
+  {
+    properties: { "controller.listener.names": "C", ...VOTERS },
+    ask: controllers,
+    usual: [],
+    then: [{ name: "C", host: "a.example", port: 9093 }],
+  },
+  {
+    properties: { "default.replication.factor": "3" },
+    ask: created({ replicationFactor: -1 }),
+    usual: [[0, 1]],
+    then: [[38, -1]],
+  },
   { properties: { "delete.topic.enable": "false" }, ask: deleted, usual: 0, then: 73 },
   { properties: { "num.partitions": "3" }, ask: created({ numPartitions: -1 }), usual: [[0, 1]], then: [[0, 3]] },
   { properties: { "group.min.session.timeout.ms": "6002" }, ask: joined(6001), usual: 79, then: 26 },
   { properties: { "group.max.session.timeout.ms": "6500" }, ask: joined(10_000), usual: 79, then: 26 },
   { properties: { "max.incremental.fetch.session.cache.slots": "0" }, ask: hasFetchSession, usual: true, then: false },
-  { properties: { "max.request.partition.size.limit": "1" }, ask: described, usual: null, then: { topicName: "plain", partitionIndex: 1 } },
+  {
+    properties: { "max.request.partition.size.limit": "1" },
+    ask: described,
+    usual: null,
+    then: { topicName: "plain", partitionIndex: 1 },
+  },
   { properties: { "offset.metadata.max.bytes": "3" }, ask: committed, usual: 0, then: 12 },
   { properties: { "memory.budget.bytes": "20000000" }, ask: hasRequestMemory(8_750_000), usual: false, then: true },
   { properties: { "queued.max.request.bytes": "5000" }, ask: hasRequestMemory(5_000), usual: false, then: true },
@@ -192,7 +244,13 @@ export async function wakeCoordinators(world: World): Promise<void> {
 /** A first member, of a group that waits for more. */
 export async function firstRebalance(world: World): Promise<unknown> {
   const protocols = [{ name: "p", metadata: new Uint8Array(0) }];
-  const request = { groupId: "k", protocolType: "consumer", protocols, sessionTimeoutMs: 1_000_000, rebalanceTimeoutMs: 1_000_000 };
+  const request = {
+    groupId: "k",
+    protocolType: "consumer",
+    protocols,
+    sessionTimeoutMs: 1_000_000,
+    rebalanceTimeoutMs: 1_000_000,
+  };
   const { memberId } = await coordinated(world, "JoinGroup", 0, { ...request, memberId: "" });
   return world.ask("JoinGroup", { ...request, memberId });
 }

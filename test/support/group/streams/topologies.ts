@@ -20,7 +20,10 @@ export function topologyOf(...sketches: readonly Sketch[]): Topology {
   return { epoch: 0, subtopologies: sketches.map((sketch, index) => subtopologyOf(String(index), sketch)) };
 }
 
-function subtopologyOf(subtopologyId: string, { keeps = [], reads = [], shuffled = {}, together = [], writes = [] }: Sketch): Subtopology {
+function subtopologyOf(
+  subtopologyId: string,
+  { keeps = [], reads = [], shuffled = {}, together = [], writes = [] }: Sketch,
+): Subtopology {
   const repartition = Object.keys(shuffled);
   const indexes = (topics: readonly string[], all: readonly string[]) =>
     topics.map((topic) => all.indexOf(topic)).filter((index) => index >= 0);

@@ -9,11 +9,18 @@ const RULE = { stealShareMax: 0.01, foreignShareMax: 0.12, processors: 2 };
 function round(requests: number, beside: Partial<Measured> = {}, readers: Partial<Measured> = {}) {
   const calm = { seconds: 1, requests, stealSeconds: 0 } as Measured;
   const busy = { busySeconds: 2, brokerSystemSeconds: 1.2, generatorCpuSeconds: 0.1 };
-  return { alone: calm, beside: { ...calm, ...busy, ...beside }, readers: { ...calm, generatorCpuSeconds: 0.7, ...readers } };
+  return {
+    alone: calm,
+    beside: { ...calm, ...busy, ...beside },
+    readers: { ...calm, generatorCpuSeconds: 0.7, ...readers },
+  };
 }
 
 function counting(ours: ReturnType<typeof round>[], theirs: ReturnType<typeof round>[], calmest = 0): number[][] {
-  const results = [{ name: "millrace", rounds: ours }, { name: "kafka", rounds: theirs }];
+  const results = [
+    { name: "millrace", rounds: ours },
+    { name: "kafka", rounds: theirs },
+  ];
   return countingRounds(results, RULE, calmest).map(({ rounds }) => rounds.map(({ alone }) => alone.requests));
 }
 

@@ -9,7 +9,10 @@ test("sides alternate, each warms up for as long as it needs, and a run ends whe
     (side, round) => Promise.resolve(order.push(`${side}${round}`)),
   );
   expect(order).toEqual(["b-2", "b-1", "a-1", "a0", "b0", "b1", "a1"]);
-  expect(samples).toEqual([[4, 7], [5, 6]]);
+  expect(samples).toEqual([
+    [4, 7],
+    [5, 6],
+  ]);
 });
 
 test("a ratio is the quotient of the medians, and what slows both sides does not widen its interval", () => {

@@ -15,8 +15,10 @@ test("the servers are those of the command line, else of the file under either n
 });
 
 test("librdkafka's names become Java's", () => {
-  const { settings, warnings } = plan(`${TOKEN}sasl.oauthbearer.method=oidc\nsasl.oauthbearer.client.id=app\n` +
-    "ssl.endpoint.identification.algorithm=none\nssl.ca.location=probe\nenable.ssl.certificate.verification=true");
+  const { settings, warnings } = plan(
+    `${TOKEN}sasl.oauthbearer.method=oidc\nsasl.oauthbearer.client.id=app\n` +
+      "ssl.endpoint.identification.algorithm=none\nssl.ca.location=probe\nenable.ssl.certificate.verification=true",
+  );
   expect(Object.fromEntries(settings)).toMatchObject({
     "sasl.mechanism": "OAUTHBEARER",
     "sasl.oauthbearer.client.credentials.client.id": "app",
@@ -50,7 +52,10 @@ test.each([
   ["security.protocol=SSL\nssl.enabled.protocol=TLSv1.2", "did you mean ssl.enabled.protocols?"],
   ["sasl.mechanism=PLAIN", "sasl.mechanism has no effect with security.protocol=PLAINTEXT"],
   ["security.protocol=SASL_PLAINTEXT\nssl.ca.location=ca.pem", "the connection is not encrypted"],
-  ["security.protocol=SSL\nssl.ca.location=a\nssl.truststore.location=b", "has no effect beside ssl.truststore.location"],
+  [
+    "security.protocol=SSL\nssl.ca.location=a\nssl.truststore.location=b",
+    "has no effect beside ssl.truststore.location",
+  ],
   ["acks=1\nMIIEvhidden/AQ==\nmy.hidden.password", "2 lines are no client property"],
 ])("%j works with a warning", (text, warning) => {
   const { warnings } = plan(text, "b:2");

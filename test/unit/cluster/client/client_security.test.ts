@@ -3,20 +3,22 @@ import { expect, test } from "bun:test";
 import { readClientSecurity } from "../../../../engine/cluster/client/client_security.ts";
 import { certificatePath } from "../../../support/certificates.ts";
 
-const read = (properties: Readonly<Record<string, string>>) =>
-  readClientSecurity((name) => properties[name] ?? null);
+const read = (properties: Readonly<Record<string, string>>) => readClientSecurity((name) => properties[name] ?? null);
 
 const PLAIN = {
   "security.protocol": "SASL_PLAINTEXT",
   "sasl.mechanism": "PLAIN",
-  "sasl.jaas.config": 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="hidden";',
+  "sasl.jaas.config":
+    'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="hidden";',
 };
 
 test("a file without security goes in the clear, and others say who logs in and whom to trust", () => {
   expect(read({ "request.timeout.ms": "1" })).toEqual({});
   expect(read(PLAIN)).toEqual({ login: { mechanism: "PLAIN", user: "a", password: "hidden" } });
   const encrypted = read({
-    "security.protocol": "SSL", "ssl.truststore.type": "PEM", "ssl.truststore.location": certificatePath("authority"),
+    "security.protocol": "SSL",
+    "ssl.truststore.type": "PEM",
+    "ssl.truststore.location": certificatePath("authority"),
   });
   expect(Object.keys(encrypted)).toEqual(["dialer"]);
 });

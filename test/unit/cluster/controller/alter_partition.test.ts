@@ -12,8 +12,12 @@ const view = clusterView({
 });
 const member = (brokerId: number, brokerEpoch = 100 + brokerId) => ({ brokerId, brokerEpoch });
 const GOOD: IsrProposal = {
-  topicId: TOPIC_ID, partitionIndex: 0, leaderEpoch: 3, partitionEpoch: 5,
-  newIsr: [member(1), member(2), member(3)], leaderRecoveryState: 0,
+  topicId: TOPIC_ID,
+  partitionIndex: 0,
+  leaderEpoch: 3,
+  partitionEpoch: 5,
+  newIsr: [member(1), member(2), member(3)],
+  leaderRecoveryState: 0,
 };
 
 const REFUSED: readonly [what: string, proposal: Partial<IsrProposal>, code: ErrorCode, leader?: number][] = [
@@ -34,19 +38,27 @@ const REFUSED: readonly [what: string, proposal: Partial<IsrProposal>, code: Err
 ];
 
 test.each(REFUSED)("refuses %s", (_what, proposal, code, leader = 1) => {
-  expect(planIsr(view, leader, { ...GOOD, ...proposal })).toEqual({ record: null, answer: { errorCode: code, partition: null } });
+  expect(planIsr(view, leader, { ...GOOD, ...proposal })).toEqual({
+    record: null,
+    answer: { errorCode: code, partition: null },
+  });
 });
 
 test("grants a set of brokers in service, also when an epoch is not known", () => {
   const { answer, record } = planIsr(view, 1, { ...GOOD, newIsr: [member(1), member(2), member(3, -1)] });
-  expect(answer).toMatchObject({ errorCode: ErrorCode.NONE, partition: { isr: [1, 2, 3], partitionEpoch: 6, leaderEpoch: 3 } });
+  expect(answer).toMatchObject({
+    errorCode: ErrorCode.NONE,
+    partition: { isr: [1, 2, 3], partitionEpoch: 6, leaderEpoch: 3 },
+  });
   expect<unknown>(partitionsAfter(view, [record!])[0]).toEqual(answer.partition!);
 });
 
 test("a leader that recovers is alone until it says that it has", () => {
   const recovering = { ...GOOD, partitionIndex: 1, leaderRecoveryState: 1, newIsr: [member(1)] };
   expect(planIsr(view, 1, recovering)).toMatchObject({ record: null, answer: { errorCode: ErrorCode.NONE } });
-  expect(planIsr(view, 1, { ...recovering, leaderRecoveryState: 0 }).answer.partition).toMatchObject({ leaderRecoveryState: 0 });
+  expect(planIsr(view, 1, { ...recovering, leaderRecoveryState: 0 }).answer.partition).toMatchObject({
+    leaderRecoveryState: 0,
+  });
 });
 
 test("a reassignment that becomes complete may take the leader away", () => {

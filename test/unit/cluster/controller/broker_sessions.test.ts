@@ -6,10 +6,21 @@ import type { Heartbeat, HeartbeatContext } from "../../../../engine/cluster/con
 import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
 
 const at = (ms: number) => ms as MonotonicMs;
-const beat = (brokerId: number, more: Partial<Heartbeat> = {}): Heartbeat =>
-  ({ brokerId, brokerEpoch: 5, metadataOffset: 50 as Offset, wantsFence: false, wantsShutdown: false, ...more });
-const context = (more: Partial<HeartbeatContext> = {}): HeartbeatContext =>
-  ({ nowMs: at(0), registeredAt: 40 as Offset, isLeading: false, nextOffset: 60 as Offset, ...more });
+const beat = (brokerId: number, more: Partial<Heartbeat> = {}): Heartbeat => ({
+  brokerId,
+  brokerEpoch: 5,
+  metadataOffset: 50 as Offset,
+  wantsFence: false,
+  wantsShutdown: false,
+  ...more,
+});
+const context = (more: Partial<HeartbeatContext> = {}): HeartbeatContext => ({
+  nowMs: at(0),
+  registeredAt: 40 as Offset,
+  isLeading: false,
+  nextOffset: 60 as Offset,
+  ...more,
+});
 
 test("every combination of facts meets exactly one row", () => {
   expect(oddCombinations(HEARTBEAT_TABLE)).toEqual([]);

@@ -6,7 +6,13 @@ import { Impairment } from "../../../../engine/core/model/impairment.ts";
 import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 
 type Report = readonly [impairment: Impairment, isBlocked: boolean];
-type Case = [name: string, before: Partial<PartitionImage>, reports: Record<number, Report>, leader: number, isr: number[]];
+type Case = [
+  name: string,
+  before: Partial<PartitionImage>,
+  reports: Record<number, Report>,
+  leader: number,
+  isr: number[],
+];
 
 const DAMAGED: Report = [Impairment.DAMAGED, false];
 const FULL: Report = [Impairment.DISK_FULL, false];
@@ -26,7 +32,11 @@ const CASES: Case[] = [
 
 test.each(CASES)("%s", (_, before, reports, leader, isr) => {
   const configs = { "min.insync.replicas": "2", "unclean.leader.election.enable": "true" };
-  const view = clusterView({ brokers: [1, 2, 3].map((id) => broker(id)), partitions: [partition([1, 2, 3], before)], configs });
+  const view = clusterView({
+    brokers: [1, 2, 3].map((id) => broker(id)),
+    partitions: [partition([1, 2, 3], before)],
+    configs,
+  });
   const topicId = view.image.topic("t")!.id;
   const impaired = new ImpairedReplicas();
   for (const [id, [impairment, isBlocked]] of Object.entries(reports)) {

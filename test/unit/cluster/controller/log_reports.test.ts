@@ -10,7 +10,10 @@ const WAIT_MS = 9_000;
 const topicId = "topic" as Uuid;
 const image = {
   topicById: () => ({ partitions: [{ leader: -1, leaderEpoch: 4, replicas: [1, 2] }] }),
-  brokers: new Map([[1, { epoch: 7 }], [2, { epoch: 7 }]]),
+  brokers: new Map([
+    [1, { epoch: 7 }],
+    [2, { epoch: 7 }],
+  ]),
 } as unknown as MetadataImage;
 
 /** Broker 1 has reported. Whether the election still waits after each registration of broker 2. */

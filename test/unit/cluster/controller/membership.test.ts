@@ -1,6 +1,13 @@
 /** What brokers that come and go mean for partitions. */
 import { describe, expect, test } from "bun:test";
-import { beginShutdown, fenceBroker, leadsSomething, replaceIncarnation, unfenceBroker, unregisterBroker } from "../../../../engine/cluster/controller/membership.ts";
+import {
+  beginShutdown,
+  fenceBroker,
+  leadsSomething,
+  replaceIncarnation,
+  unfenceBroker,
+  unregisterBroker,
+} from "../../../../engine/cluster/controller/membership.ts";
 import { replayed } from "../../../support/images.ts";
 import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 
@@ -9,7 +16,10 @@ const MIN_ISR_2 = { "min.insync.replicas": "2" };
 
 describe("a broker", () => {
   test("that dies is followed as a leader and leaves the in-sync sets", () => {
-    const view = clusterView({ brokers: BROKERS, partitions: [partition([1, 2, 3]), partition([2, 1, 3]), partition([2, 3])] });
+    const view = clusterView({
+      brokers: BROKERS,
+      partitions: [partition([1, 2, 3]), partition([2, 1, 3]), partition([2, 3])],
+    });
     const records = fenceBroker(view, 1);
     const [first, second, third] = partitionsAfter(view, records);
     expect(first).toMatchObject({ leader: 2, isr: [2, 3], leaderEpoch: 4 });
@@ -23,7 +33,11 @@ describe("a broker", () => {
     const dead = replayed(view.image, fenceBroker(view, 1));
     expect(dead.topic("t")!.partitions[0]).toMatchObject({ leader: -1, isr: [], eligibleLeaderReplicas: [1] });
     const later = clusterView({ brokers: [...dead.brokers.values()], partitions: dead.topic("t")!.partitions });
-    expect(partitionsAfter(later, unfenceBroker(later, 1))[0]).toMatchObject({ leader: 1, isr: [1], leaderRecoveryState: 0 });
+    expect(partitionsAfter(later, unfenceBroker(later, 1))[0]).toMatchObject({
+      leader: 1,
+      isr: [1],
+      leaderRecoveryState: 0,
+    });
   });
 
   test("that is about to stop hands over before it goes, and may ask again", () => {
@@ -45,7 +59,11 @@ describe("a broker", () => {
   });
 
   test("that goes for good is in no set", () => {
-    const view = clusterView({ brokers: BROKERS, partitions: [partition([1, 2]), partition([2, 1], { isr: [2], eligibleLeaderReplicas: [1] })], configs: MIN_ISR_2 });
+    const view = clusterView({
+      brokers: BROKERS,
+      partitions: [partition([1, 2]), partition([2, 1], { isr: [2], eligibleLeaderReplicas: [1] })],
+      configs: MIN_ISR_2,
+    });
     const records = unregisterBroker(view, 1);
     for (const { eligibleLeaderReplicas, isr, leader } of partitionsAfter(view, records)) {
       expect({ isr, eligibleLeaderReplicas, leader }).toEqual({ isr: [2], eligibleLeaderReplicas: [], leader: 2 });

@@ -47,7 +47,11 @@ describe("a partition after a change", () => {
   test("has no eligible replicas left when an elected one may commit alone", () => {
     const offline = { ...BEFORE, leader: -1, isr: [], eligibleLeaderReplicas: [2, 3], lastKnownElr: [2] };
     expect(nextPartition(offline, {}, rules([3]))).toMatchObject({ leader: 3, isr: [3], eligibleLeaderReplicas: [2] });
-    expect(nextPartition(offline, {}, rules([3], { minIsr: 1 }))).toMatchObject({ leader: 3, isr: [3], eligibleLeaderReplicas: [] });
+    expect(nextPartition(offline, {}, rules([3], { minIsr: 1 }))).toMatchObject({
+      leader: 3,
+      isr: [3],
+      eligibleLeaderReplicas: [],
+    });
   });
 
   test("has another leader and a new epoch when the leader dies", () => {
@@ -93,7 +97,13 @@ describe("a partition after a change", () => {
 
   test("has a new epoch when a replica is taken away, also with the same leader", () => {
     const replicas = [1, 2, 3, 4];
-    const moving = { ...BEFORE, replicas, directories: replicas.map(directoryOf), addingReplicas: [4], removingReplicas: [3] };
+    const moving = {
+      ...BEFORE,
+      replicas,
+      directories: replicas.map(directoryOf),
+      addingReplicas: [4],
+      removingReplicas: [3],
+    };
     const after = nextPartition(moving, { isr: [1, 2, 4] }, rules([1, 2, 3, 4]));
     expect(after).toMatchObject({ replicas: [1, 2, 4], isr: [1, 2, 4], leader: 1, leaderEpoch: 5 });
     expect(after.addingReplicas.length + after.removingReplicas.length).toBe(0);
@@ -108,7 +118,8 @@ test("whatever changes, the record replays to it, and the rules of in-sync sets 
     const before = given.partition;
     const after = nextPartition(before, given.edit, rulesOf(given));
     const record = partitionChange(TOPIC, 0, before, after, LATEST);
-    const replayed = record === null || record.kind !== "partitionChange" ? before : changedPartition(before, record.value);
+    const replayed =
+      record === null || record.kind !== "partitionChange" ? before : changedPartition(before, record.value);
     expect(replayed).toEqual(after);
     expect(after.isr.every((id) => after.replicas.includes(id))).toBe(true);
     expect(after.isr.some((id) => after.eligibleLeaderReplicas.includes(id))).toBe(false);

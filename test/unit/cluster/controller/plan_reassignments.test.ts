@@ -19,7 +19,11 @@ function reassign(image: MetadataImage, wanted: readonly (readonly number[] | nu
   const wishes = wanted.map((replicas) => ({ topic: "t", partitionIndex: 0, replicas }));
   const { records, results } = planReassignments(planContext(image), wishes, allowsOtherFactor);
   const after = replayed(image, records);
-  return { after, codes: results.map(({ errorCode }) => errorCode), partition: after.topicById(TOPIC_ID)!.partitions[0]! };
+  return {
+    after,
+    codes: results.map(({ errorCode }) => errorCode),
+    partition: after.topicById(TOPIC_ID)!.partitions[0]!,
+  };
 }
 
 const edited = (image: MetadataImage, more: Partial<PartitionImage>) =>
@@ -31,14 +35,23 @@ describe("a reassignment", () => {
     const waiting = reassign(cluster([partition([2, 3, 1])], { brokers }), [[1]]);
     expect(waiting.partition).toMatchObject({ leader: 2, replicas: [1, 2, 3], removingReplicas: [2, 3] });
     const view = clusterView({ brokers, partitions: [waiting.partition] });
-    expect(partitionsAfter(view, unfenceBroker(view, 1))[0]).toMatchObject({ leader: 1, replicas: [1], removingReplicas: [] });
+    expect(partitionsAfter(view, unfenceBroker(view, 1))[0]).toMatchObject({
+      leader: 1,
+      replicas: [1],
+      removingReplicas: [],
+    });
   });
 
   test("has the old replicas and the new ones until these are in sync", () => {
     const { codes, partition: moving } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 3]]);
     expect(codes).toEqual([ErrorCode.NONE]);
     expect(moving).toMatchObject({
-      replicas: [4, 5, 3, 1, 2], addingReplicas: [4, 5], removingReplicas: [1, 2], isr: [1, 2, 3], leader: 1, leaderEpoch: 3,
+      replicas: [4, 5, 3, 1, 2],
+      addingReplicas: [4, 5],
+      removingReplicas: [1, 2],
+      isr: [1, 2, 3],
+      leader: 1,
+      leaderEpoch: 3,
     });
   });
 
@@ -51,20 +64,33 @@ describe("a reassignment", () => {
     const { after } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 6]]);
     const { codes, partition: back } = reassign(edited(after, { isr: [1, 2, 3, 4], leader: 4 }), [null]);
     expect(codes).toEqual([ErrorCode.NONE]);
-    expect(back).toMatchObject({ replicas: [1, 2, 3], isr: [1, 2, 3], leader: 1, addingReplicas: [], removingReplicas: [] });
+    expect(back).toMatchObject({
+      replicas: [1, 2, 3],
+      isr: [1, 2, 3],
+      leader: 1,
+      addingReplicas: [],
+      removingReplicas: [],
+    });
   });
 
   test("goes back, too, when the old replicas are named", () => {
     const { after } = reassign(cluster([partition([1, 2, 3])]), [[4, 2, 3]]);
-    expect(reassign(after, [[1, 2, 3]]).partition)
-      .toMatchObject({ replicas: [1, 2, 3], addingReplicas: [], removingReplicas: [], isr: [1, 2, 3] });
+    expect(reassign(after, [[1, 2, 3]]).partition).toMatchObject({
+      replicas: [1, 2, 3],
+      addingReplicas: [],
+      removingReplicas: [],
+      isr: [1, 2, 3],
+    });
   });
 
   test("that is changed on its way gives up who is not wanted any more", () => {
     const { after } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 6]]);
     const changed = reassign(after, [[4, 5, 7]]);
-    expect(changed.partition)
-      .toMatchObject({ replicas: [4, 5, 7, 1, 2, 3], addingReplicas: [4, 5, 7], removingReplicas: [1, 2, 3] });
+    expect(changed.partition).toMatchObject({
+      replicas: [4, 5, 7, 1, 2, 3],
+      addingReplicas: [4, 5, 7],
+      removingReplicas: [1, 2, 3],
+    });
     expect(reassign(changed.after, [null]).partition.replicas).toEqual([1, 2, 3]);
   });
 
@@ -78,17 +104,27 @@ describe("a reassignment", () => {
   test.each([
     ["the only eligible leader", { eligibleLeaderReplicas: [4], lastKnownElr: [4] }],
     ["the last leader, when nobody is eligible", { eligibleLeaderReplicas: [], lastKnownElr: [4] }],
-    ["the last leader, though another is eligible, which may lose records", { eligibleLeaderReplicas: [2], lastKnownElr: [4] }],
+    [
+      "the last leader, though another is eligible, which may lose records",
+      { eligibleLeaderReplicas: [2], lastKnownElr: [4] },
+    ],
   ])("keeps a new replica that is %s while nobody leads", (_, left) => {
     const { after } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 6]]);
     const nobodyLeads = { isr: [], leader: -1, ...left };
-    expect(reassign(edited(after, nobodyLeads), [[5, 2, 3]]).partition)
-      .toMatchObject({ replicas: [5, 2, 3, 1, 4, 6], addingReplicas: [5], removingReplicas: [1, 4, 6] });
+    expect(reassign(edited(after, nobodyLeads), [[5, 2, 3]]).partition).toMatchObject({
+      replicas: [5, 2, 3, 1, 4, 6],
+      addingReplicas: [5],
+      removingReplicas: [1, 4, 6],
+    });
   });
 
   test("of a partition that is named twice ends with the last wish", () => {
-    expect(reassign(cluster([partition([1, 2])]), [[3, 4], [5, 2]]).partition)
-      .toMatchObject({ replicas: [5, 2, 1], addingReplicas: [5], removingReplicas: [1] });
+    expect(
+      reassign(cluster([partition([1, 2])]), [
+        [3, 4],
+        [5, 2],
+      ]).partition,
+    ).toMatchObject({ replicas: [5, 2, 1], addingReplicas: [5], removingReplicas: [1] });
   });
 
   test.each([
@@ -104,7 +140,13 @@ describe("a reassignment", () => {
 
   test("takes from the eligible who is no replica any more, and is without its log when it comes back", () => {
     const minIsr = { configs: { "min.insync.replicas": "2" } };
-    const moving = partition([4, 2, 1], { addingReplicas: [4], removingReplicas: [1], isr: [4], leader: 4, eligibleLeaderReplicas: [1, 2] });
+    const moving = partition([4, 2, 1], {
+      addingReplicas: [4],
+      removingReplicas: [1],
+      isr: [4],
+      leader: 4,
+      eligibleLeaderReplicas: [1, 2],
+    });
     const moved = reassign(cluster([moving], minIsr), [[4, 2]]);
     expect(moved.partition).toMatchObject({ replicas: [4, 2], isr: [4], eligibleLeaderReplicas: [2] });
     const stranger = { ...partition([4, 2]), isr: [4], eligibleLeaderReplicas: [1, 2] }; // as Apache Kafka leaves it
@@ -126,18 +168,27 @@ describe("an election", () => {
 
   test("of the preferred leader needs it in sync", () => {
     const led = { leader: 2 };
-    expect(elect(cluster([partition([1, 2, 3], led)]), "preferred")).toMatchObject({ code: 0, partition: { leader: 1, leaderEpoch: 4 } });
-    expect(elect(cluster([partition([1, 2, 3], { ...led, isr: [2, 3] })]), "preferred").code).toBe(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE);
+    expect(elect(cluster([partition([1, 2, 3], led)]), "preferred")).toMatchObject({
+      code: 0,
+      partition: { leader: 1, leaderEpoch: 4 },
+    });
+    expect(elect(cluster([partition([1, 2, 3], { ...led, isr: [2, 3] })]), "preferred").code).toBe(
+      ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+    );
     expect(elect(cluster([partition([1, 2, 3])]), "preferred").code).toBe(ErrorCode.ELECTION_NOT_NEEDED);
   });
 
   test("that may lose records is for partitions without a leader", () => {
     const headless = { leader: -1, isr: [], eligibleLeaderReplicas: [1] };
     const brokers = BROKERS.map((each) => (each.id === 1 ? { ...each, fenced: true } : each));
-    expect(elect(cluster([partition([1, 2, 3], headless)], { brokers }), "unclean"))
-      .toMatchObject({ code: 0, partition: { leader: 2, isr: [2], leaderRecoveryState: 1 } });
+    expect(elect(cluster([partition([1, 2, 3], headless)], { brokers }), "unclean")).toMatchObject({
+      code: 0,
+      partition: { leader: 2, isr: [2], leaderRecoveryState: 1 },
+    });
     expect(elect(cluster([partition([1, 2, 3])]), "unclean").code).toBe(ErrorCode.ELECTION_NOT_NEEDED);
     const dead = BROKERS.map((each) => ({ ...each, fenced: true }));
-    expect(elect(cluster([partition([1, 2, 3], headless)], { brokers: dead }), "unclean").code).toBe(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    expect(elect(cluster([partition([1, 2, 3], headless)], { brokers: dead }), "unclean").code).toBe(
+      ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+    );
   });
 });

@@ -14,18 +14,34 @@ const FEATURES = [
   { name: "eligible.leader.replicas.version", minSupportedVersion: 0, maxSupportedVersion: 1 },
 ];
 const NEW: BrokerRegistration = {
-  brokerId: 1, clusterId: "c", incarnationId: numberedId(1), endpoints: brokers[0]!.endpoints, features: FEATURES,
-  rack: "a", logDirs: [directoryOf(1)], previousEpoch: 101,
+  brokerId: 1,
+  clusterId: "c",
+  incarnationId: numberedId(1),
+  endpoints: brokers[0]!.endpoints,
+  features: FEATURES,
+  rack: "a",
+  logDirs: [directoryOf(1)],
+  previousEpoch: 101,
 };
 const CONTEXT: RegistrationContext = { clusterId: "c", isAlive: false, nextOffset: 200 };
 
-const REFUSED: readonly [what: string, change: Partial<BrokerRegistration>, context: Partial<RegistrationContext>, code: ErrorCode][] = [
+const REFUSED: readonly [
+  what: string,
+  change: Partial<BrokerRegistration>,
+  context: Partial<RegistrationContext>,
+  code: ErrorCode,
+][] = [
   ["another cluster", { clusterId: "d" }, {}, ErrorCode.INCONSISTENT_CLUSTER_ID],
   ["a second broker of an id whose first one lives", {}, { isAlive: true }, ErrorCode.DUPLICATE_BROKER_REGISTRATION],
   ["no directory", { logDirs: [] }, {}, ErrorCode.INVALID_REGISTRATION],
   ["one directory twice", { logDirs: [directoryOf(1), directoryOf(1)] }, {}, ErrorCode.INVALID_REGISTRATION],
   ["a copy of another broker's directory", { logDirs: [directoryOf(2)] }, {}, ErrorCode.INVALID_REGISTRATION],
-  ["a release that does not know a feature in force", { features: FEATURES.slice(0, 1) }, {}, ErrorCode.UNSUPPORTED_VERSION],
+  [
+    "a release that does not know a feature in force",
+    { features: FEATURES.slice(0, 1) },
+    {},
+    ErrorCode.UNSUPPORTED_VERSION,
+  ],
   ["a release without metadata.version", { features: FEATURES.slice(1) }, {}, ErrorCode.INVALID_REGISTRATION],
 ];
 

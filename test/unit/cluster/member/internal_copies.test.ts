@@ -15,8 +15,22 @@ function image(brokers: ReturnType<typeof broker>[], replicas: readonly number[]
 
 test.each<[string, Parameters<typeof image>, number[][]]>([
   ["none on a node that is alone", [[broker(1)], [[1]]], []],
-  ["two with two brokers", [[broker(1), broker(2)], [[1], [1, 2]]], [[1, 2]]],
-  ["three with more", [[1, 2, 3, 4].map((id) => broker(id)), [[1], [2, 3]]], [[1, 4, 2], [2, 3, 4]]],
+  [
+    "two with two brokers",
+    [
+      [broker(1), broker(2)],
+      [[1], [1, 2]],
+    ],
+    [[1, 2]],
+  ],
+  [
+    "three with more",
+    [[1, 2, 3, 4].map((id) => broker(id)), [[1], [2, 3]]],
+    [
+      [1, 4, 2],
+      [2, 3, 4],
+    ],
+  ],
   ["none on a broker that is out of service", [[broker(1), broker(2, { fenced: true })], [[1]]], []],
   ["none while they move", [[broker(1), broker(2)], [[1]], { addingReplicas: [2] }], []],
 ])("%s", (_, parts, expected) => {

@@ -14,17 +14,33 @@ import type { Question } from "../../../support/metadata/random_acls.ts";
 import { judge, judgeAny, randomAcl, randomQuestion } from "../../../support/metadata/random_acls.ts";
 
 const ANYTHING: AclFilter = {
-  resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null, hostFilter: null,
-  operation: 1, permissionType: 1,
+  resourceTypeFilter: 1,
+  resourceNameFilter: null,
+  patternTypeFilter: 1,
+  principalFilter: null,
+  hostFilter: null,
+  operation: 1,
+  permissionType: 1,
 };
 
 const READ_ORDERS: Acl = {
-  resourceType: 2, resourceName: "orders", patternType: 3, principal: "User:alice", host: "*", operation: 3, permissionType: 3,
+  resourceType: 2,
+  resourceName: "orders",
+  patternType: 3,
+  principal: "User:alice",
+  host: "*",
+  operation: 3,
+  permissionType: 3,
 };
 
 const filterOf = (acl: Acl): AclFilter => ({
-  resourceTypeFilter: acl.resourceType, resourceNameFilter: acl.resourceName, patternTypeFilter: acl.patternType,
-  principalFilter: acl.principal, hostFilter: acl.host, operation: acl.operation, permissionType: acl.permissionType,
+  resourceTypeFilter: acl.resourceType,
+  resourceNameFilter: acl.resourceName,
+  patternTypeFilter: acl.patternType,
+  principalFilter: acl.principal,
+  hostFilter: acl.host,
+  operation: acl.operation,
+  permissionType: acl.permissionType,
 });
 
 const created = (image: MetadataImage, ...acls: Acl[]): MetadataImage =>
@@ -44,9 +60,10 @@ describe("decisions", () => {
       let image = EMPTY_IMAGE;
       for (let step = 0; step < 12; step++) {
         const stored = findAcls(image, ANYTHING);
-        image = stored.length > 0 && chance.is(0.35)
-          ? deleted(image, filterOf(chance.one(stored)))
-          : created(image, ...Array.from({ length: 1 + chance.below(5) }, () => randomAcl(chance)));
+        image =
+          stored.length > 0 && chance.is(0.35)
+            ? deleted(image, filterOf(chance.one(stored)))
+            : created(image, ...Array.from({ length: 1 + chance.below(5) }, () => randomAcl(chance)));
         index.follow(image);
         const acls = findAcls(image, ANYTHING);
         for (let question = 0; question < 60; question++) {
@@ -92,7 +109,10 @@ describe("decisions", () => {
   });
 
   test("leave the other ACLs of a resource in force when one goes", () => {
-    const others = [{ ...READ_ORDERS, principal: "User:bob" }, { ...READ_ORDERS, operation: 4 }];
+    const others = [
+      { ...READ_ORDERS, principal: "User:bob" },
+      { ...READ_ORDERS, operation: 4 },
+    ];
     const image = deleted(created(EMPTY_IMAGE, READ_ORDERS, ...others), filterOf(READ_ORDERS));
     const index = new AclIndex({ isAllowedWithoutAcl: false });
     index.follow(image);
@@ -123,7 +143,11 @@ describe("CreateAcls", () => {
 
   test("writes an ACL once", () => {
     const image = created(EMPTY_IMAGE, READ_ORDERS);
-    const plan = planAclCreation(planContext(image), [READ_ORDERS, { ...READ_ORDERS, host: "h" }, { ...READ_ORDERS, host: "h" }]);
+    const plan = planAclCreation(planContext(image), [
+      READ_ORDERS,
+      { ...READ_ORDERS, host: "h" },
+      { ...READ_ORDERS, host: "h" },
+    ]);
     expect(plan.results.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0]);
     expect(plan.records.length).toBe(1);
   });
@@ -160,8 +184,11 @@ describe("filters", () => {
   ];
   test.each(cases)("by %s", (_, fields, expected) => {
     const found = findAcls(image, { ...ANYTHING, ...fields });
-    expect(acls.flatMap((acl, at) => found.some((one) => Bun.deepEquals({ ...acl, id: "" }, { ...one, id: "" })) ? [at] : []))
-      .toEqual(expected);
+    expect(
+      acls.flatMap((acl, at) =>
+        found.some((one) => Bun.deepEquals({ ...acl, id: "" }, { ...one, id: "" })) ? [at] : [],
+      ),
+    ).toEqual(expected);
     expect(found.length).toBe(expected.length);
   });
 

@@ -3,7 +3,11 @@ import { describe, expect, test } from "bun:test";
 import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
-import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
+import {
+  AlterOperation,
+  planAlterConfigs,
+  planIncrementalAlterConfigs,
+} from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
@@ -19,11 +23,17 @@ type Values = Readonly<Record<string, string>>;
 /** What a start says to these properties. */
 const problemsOf = (values: Values) => parseBrokerConfig(new Map(Object.entries(values))).problems.join("; ");
 const warningsOf = (values: Values) =>
-  parseBrokerConfig(new Map(Object.entries(values))).config!.contradictions().map(({ text }) => text).join("; ");
+  parseBrokerConfig(new Map(Object.entries(values)))
+    .config!.contradictions()
+    .map(({ text }) => text)
+    .join("; ");
 
 /** With values that an earlier release took. */
 const having = (type: number, resourceName: string, values: Values, image = EMPTY): MetadataImage =>
-  replayed(image, Object.entries(values).map(([name, value]) => configRecord(type, resourceName, name, value)));
+  replayed(
+    image,
+    Object.entries(values).map(([name, value]) => configRecord(type, resourceName, name, value)),
+  );
 
 interface Change {
   readonly type?: number;
@@ -36,8 +46,11 @@ function alter(image: MetadataImage, changes: readonly Change[], properties: Val
   const resources = changes.map(({ name = "", operation = SET, type = BROKER, values }) => ({
     resourceType: type,
     resourceName: name,
-    configs: Object.entries(values).map(([key, value]) =>
-      ({ name: key, configOperation: operation, value: operation === DELETE ? null : value })),
+    configs: Object.entries(values).map(([key, value]) => ({
+      name: key,
+      configOperation: operation,
+      value: operation === DELETE ? null : value,
+    })),
   }));
   const { results } = planIncrementalAlterConfigs(planContext(image, properties), resources);
   return results.map(({ errorCode, errorMessage }) => [errorCode, errorMessage ?? ""] as const);
@@ -47,14 +60,20 @@ function alter(image: MetadataImage, changes: readonly Change[], properties: Val
 const HARMFUL: readonly (readonly [Values, string])[] = [
   [{ "max.connections": "0" }, "no client could connect, not even to change it back: set at least 1"],
   [{ "max.connection.creation.rate": "0" }, "set at least 1"],
-  [{ "max.connections.per.ip": "0" }, "set at least 1, or list the allowed addresses in max.connections.per.ip.overrides"],
+  [
+    { "max.connections.per.ip": "0" },
+    "set at least 1, or list the allowed addresses in max.connections.per.ip.overrides",
+  ],
   [{ "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:0" }, "set at least 1"],
   [{ "max.connections.per.ip.overrides": "10.0.0.1:5, localhost" }, '"localhost" is not ADDRESS:COUNT'],
   [{ "max.connections.per.ip.overrides": "10.0.0.1:-5" }, "is not ADDRESS:COUNT"],
   [{ "max.connections.per.ip.overrides": "[::1:5" }, "is not ADDRESS:COUNT"],
   [{ "max.connections.per.ip.overrides": "10.0.0.1:5,127.0.0.1:0" }, "only this machine can connect"],
   [{ "max.connections.per.ip.overrides": "localhost:0" }, "only this machine can connect"],
-  [{ "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:5" }, "only this machine can connect"],
+  [
+    { "max.connections.per.ip": "0", "max.connections.per.ip.overrides": "10.0.0.1:5" },
+    "only this machine can connect",
+  ],
   [{ "log.cleaner.dedupe.buffer.size": "1" }, "must be more than 1048576 for each of 1 threads"],
   [{ "log.cleaner.dedupe.buffer.size": "2000000", "log.cleaner.threads": "2" }, "for each of 2 threads"],
   [{ "log.retention.ms": "0" }, "log.retention.ms must be unlimited (-1) or"],
@@ -76,7 +95,10 @@ describe("a whole broker configuration", () => {
   test("may limit and shut out single addresses, as long as the listeners can be reached from another", () => {
     const overrides = "max.connections.per.ip.overrides";
     const everywhere = { listeners: "PLAINTEXT://:9092" };
-    const twoLocal = { listeners: "PLAINTEXT://127.0.0.1:9092,CONTROL://[::1]:9093", "listener.security.protocol.map": "CONTROL:PLAINTEXT" };
+    const twoLocal = {
+      listeners: "PLAINTEXT://127.0.0.1:9092,CONTROL://[::1]:9093",
+      "listener.security.protocol.map": "CONTROL:PLAINTEXT",
+    };
     for (const values of [
       { [overrides]: "10.0.0.1:50,[::1]:5,build-host:9,::1:5" },
       { [overrides]: "10.0.0.1:0, 127.0.0.1:1" },
@@ -84,7 +106,8 @@ describe("a whole broker configuration", () => {
       { [overrides]: "127.0.0.1:0", ...twoLocal },
       { [overrides]: "10.0.0.1:5", "max.connections.per.ip": "0", ...everywhere },
       { [overrides]: "localhost:5", "max.connections.per.ip": "0" },
-    ]) expect(problemsOf(values)).toBe("");
+    ])
+      expect(problemsOf(values)).toBe("");
     const named = { [overrides]: "127.0.0.1:0", listeners: "PLAINTEXT://localhost:9092" };
     for (const values of [{ [overrides]: "127.0.0.1:0,[::1]:0", ...twoLocal }, named]) {
       expect(problemsOf(values)).toContain("only this machine can connect");
@@ -103,13 +126,15 @@ describe("a whole broker configuration", () => {
       expect(problemsOf({ [session]: "5000" })).toContain(`${heartbeat}=5000 must be less than ${session}=5000`);
       expect(problemsOf({ [`group.${kind}.min.session.timeout.ms`]: "70000" })).toContain("must be at most");
     }
-    expect(problemsOf({ "group.min.session.timeout.ms": "9", "group.max.session.timeout.ms": "8" }))
-      .toContain("no member could join a classic group");
+    expect(problemsOf({ "group.min.session.timeout.ms": "9", "group.max.session.timeout.ms": "8" })).toContain(
+      "no member could join a classic group",
+    );
   });
 
   test("that works although Kafka would not start with it starts, and can be told", () => {
-    expect(warningsOf({ "group.consumer.session.timeout.ms": "10000" }))
-      .toBe("group.consumer.session.timeout.ms=10000 must be at least group.consumer.min.session.timeout.ms=45000: set both");
+    expect(warningsOf({ "group.consumer.session.timeout.ms": "10000" })).toBe(
+      "group.consumer.session.timeout.ms=10000 must be at least group.consumer.min.session.timeout.ms=45000: set both",
+    );
     expect(warningsOf({ "group.share.max.share.sessions": "1" })).toContain("group.share.max.size=200");
     expect(warningsOf({})).toBe("");
   });
@@ -171,15 +196,27 @@ describe("a whole broker configuration", () => {
     expect(dynamic.number("log.cleaner.dedupe.buffer.size")).toBe(134_217_728);
     expect(dynamic.number("group.consumer.assignment.interval.ms")).toBe(1000);
     expect(dynamic.leftOut.map((line) => /[a-z]+(\.[a-z]+)+/.exec(line)![0])).toEqual([
-      "num.partitions", "log.retention.ms", "log.cleaner.dedupe.buffer.size", "group.consumer.assignment.interval.ms",
+      "num.partitions",
+      "log.retention.ms",
+      "log.cleaner.dedupe.buffer.size",
+      "group.consumer.assignment.interval.ms",
     ]);
-    expect(config.withDynamic(new Map(Object.entries(forAll)), new Map()).number("max.connections")).toBe(2_147_483_647);
+    expect(config.withDynamic(new Map(Object.entries(forAll)), new Map()).number("max.connections")).toBe(
+      2_147_483_647,
+    );
   });
 });
 
 describe("configs of a group", () => {
-  const wrong = having(GROUP, "g", { "consumer.session.timeout.ms": "46000", "consumer.heartbeat.interval.ms": "12000" });
-  const bounds = { "group.consumer.max.session.timeout.ms": "11000", "group.consumer.min.session.timeout.ms": "6000", "group.consumer.session.timeout.ms": "10000" };
+  const wrong = having(GROUP, "g", {
+    "consumer.session.timeout.ms": "46000",
+    "consumer.heartbeat.interval.ms": "12000",
+  });
+  const bounds = {
+    "group.consumer.max.session.timeout.ms": "11000",
+    "group.consumer.min.session.timeout.ms": "6000",
+    "group.consumer.session.timeout.ms": "10000",
+  };
 
   test("go on with the broker's times when its bounds make heartbeats come too late", () => {
     const { config } = parseBrokerConfig(new Map(Object.entries(bounds)));
@@ -202,7 +239,9 @@ describe("configs of a topic", () => {
 
   test("are judged with what the topic has of the broker", () => {
     const { results } = planCreateTopics(planContext(EMPTY, properties), [{ ...request, configs: lag }]);
-    expect(results[0]!.errorMessage).toBe("conflict topic config setting min.compaction.lag.ms (1000) > max.compaction.lag.ms (500)");
+    expect(results[0]!.errorMessage).toBe(
+      "conflict topic config setting min.compaction.lag.ms (1000) > max.compaction.lag.ms (500)",
+    );
     const { records } = planCreateTopics(planContext(EMPTY), [{ ...request, configs: lag }]);
     const image = replayed(EMPTY, records);
     const set = (values: Values, operation: number = SET) =>

@@ -20,9 +20,14 @@ function altered(image: MetadataImage, entity: Sides, value: number | null, key:
 test("the closest rule holds, and the next one when it goes", () => {
   // From the closest to the farthest, for alice with client id "app".
   const rules: Sides[] = [
-    { user: "alice", "client-id": "app" }, { user: "alice", "client-id": ANY }, { user: "alice" },
-    { user: ANY, "client-id": "app" }, { user: ANY, "client-id": ANY }, { user: ANY },
-    { "client-id": "app" }, { "client-id": ANY },
+    { user: "alice", "client-id": "app" },
+    { user: "alice", "client-id": ANY },
+    { user: "alice" },
+    { user: ANY, "client-id": "app" },
+    { user: ANY, "client-id": ANY },
+    { user: ANY },
+    { "client-id": "app" },
+    { "client-id": ANY },
   ];
   const pair = JSON.stringify(["alice", "app"]);
   const [user, client] = [JSON.stringify(["alice"]), JSON.stringify([null, "app"])];

@@ -44,7 +44,10 @@ describe("replicas", () => {
     for (const replicas of placed(9, 3, given)) expect([replicas[0], replicas.length]).toEqual([1, 3]);
   });
 
-  test.each([[0, [1]], [3, [1, 2]]])("factor %p for brokers %p is refused", (factor, ids) => {
+  test.each([
+    [0, [1]],
+    [3, [1, 2]],
+  ])("factor %p for brokers %p is refused", (factor, ids) => {
     expect(() => placed(1, factor, brokers({ a: ids }))).toThrow(Refusal);
   });
 

@@ -2,17 +2,27 @@ import { expect, test } from "bun:test";
 import { type Client, ConnectionLost } from "../../../../engine/cluster/client/client.ts";
 import { ControllerChannel } from "../../../../engine/cluster/quorum/controller_channel.ts";
 import { QuorumLeader } from "../../../../engine/cluster/quorum/quorum_leader.ts";
-import { allocateProducerIdsRequest, allocateProducerIdsResponse } from "../../../../engine/core/wire/api/67_allocate_producer_ids.ts";
+import {
+  allocateProducerIdsRequest,
+  allocateProducerIdsResponse,
+} from "../../../../engine/core/wire/api/67_allocate_producer_ids.ts";
 import { NOW, outcomeOf } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const CALL = { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse };
-const [FROZEN, NEXT] = [{ host: "frozen", port: 1 }, { host: "next", port: 1 }];
+const [FROZEN, NEXT] = [
+  { host: "frozen", port: 1 },
+  { host: "next", port: 1 },
+];
 
 function connection(responses: boolean): Promise<Client> {
   const response = Promise.withResolvers<object>();
   if (responses) response.resolve({ errorCode: 0 });
-  const client = { isLost: false, call: () => response.promise, close: () => response.reject(new ConnectionLost("closed")) };
+  const client = {
+    isLost: false,
+    call: () => response.promise,
+    close: () => response.reject(new ConnectionLost("closed")),
+  };
   return Promise.resolve(client as unknown as Client);
 }
 
@@ -23,7 +33,10 @@ test.each([
   const clock = new ManualClock(NOW);
   const leader = new QuorumLeader();
   const channel = new ControllerChannel({
-    clock, leader, answerMsMax: 30_000, connect: (address) => (address === NEXT ? connection(true) : frozen()),
+    clock,
+    leader,
+    answerMsMax: 30_000,
+    connect: (address) => (address === NEXT ? connection(true) : frozen()),
   });
   leader.confirm(FROZEN);
   const asked = channel.call(CALL, { brokerId: 1, brokerEpoch: 1 });

@@ -3,7 +3,14 @@ import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
-import { HEARINGS, VERDICTS, decideVote, isSameReplica, restored, step } from "../../../../engine/cluster/raft/election.ts";
+import {
+  HEARINGS,
+  VERDICTS,
+  decideVote,
+  isSameReplica,
+  restored,
+  step,
+} from "../../../../engine/cluster/raft/election.ts";
 import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/raft/election.ts";
 import { commitPoint } from "../../../../engine/cluster/raft/log_agreement.ts";
 import { numberedId } from "../../../support/images.ts";
@@ -18,7 +25,12 @@ function after(first: Election, ...events: ElectionEvent[]): Election {
 }
 
 const heard = (epoch: number, leaderId = -1): ElectionEvent => ({ kind: "heard", epoch, leaderId });
-const vote = (from: number, isGranted: boolean, isPreVote = false): ElectionEvent => ({ kind: "vote", from, isGranted, isPreVote });
+const vote = (from: number, isGranted: boolean, isPreVote = false): ElectionEvent => ({
+  kind: "vote",
+  from,
+  isGranted,
+  isPreVote,
+});
 const timeout: ElectionEvent = { kind: "timeout" };
 const CANDIDATE = after(BEGIN, timeout, vote(2, true, true));
 const LEADER = after(CANDIDATE, vote(3, true));
@@ -32,7 +44,11 @@ test("every combination of facts meets exactly one row", () => {
 /** By role and event: the other roles that can come of it. What is not named leaves the role as it is. */
 const TRANSITIONS = {
   unattached: { heard: ["follower", "resigned"], timeout: ["prospective"] },
-  prospective: { heard: ["follower", "resigned", "unattached"], vote: ["candidate", "follower", "unattached"], timeout: ["follower", "unattached"] },
+  prospective: {
+    heard: ["follower", "resigned", "unattached"],
+    vote: ["candidate", "follower", "unattached"],
+    timeout: ["follower", "unattached"],
+  },
   candidate: { heard: ["follower", "resigned", "unattached"], vote: ["leader"], timeout: ["prospective"] },
   follower: { heard: ["resigned", "unattached"], timeout: ["prospective"] },
   leader: { heard: ["follower", "resigned", "unattached"], timeout: ["resigned"], resign: ["resigned"] },
@@ -40,23 +56,40 @@ const TRANSITIONS = {
 } satisfies Record<Role, Partial<Record<ElectionEvent["kind"], Role[]>>>;
 
 test("every event has an outcome in every state that a voter can come to, and none takes a promise back", () => {
-  const [ids, both, epochs] = [[1, 2, 3], [false, true], [3, 4, 5, 6]];
+  const [ids, both, epochs] = [
+    [1, 2, 3],
+    [false, true],
+    [3, 4, 5, 6],
+  ];
   const events: Record<ElectionEvent["kind"], ElectionEvent[]> = {
     heard: epochs.flatMap((epoch) => [-1, ...ids].map((id) => heard(epoch, id))),
-    vote: [...ids, 4].flatMap((id) => both.flatMap((isGranted) => both.map((isPreVote) => vote(id, isGranted, isPreVote)))),
-    served: [{ kind: "served" }], deserted: [{ kind: "deserted" }], timeout: [timeout], resign: [{ kind: "resign" }],
+    vote: [...ids, 4].flatMap((id) =>
+      both.flatMap((isGranted) => both.map((isPreVote) => vote(id, isGranted, isPreVote))),
+    ),
+    served: [{ kind: "served" }],
+    deserted: [{ kind: "deserted" }],
+    timeout: [timeout],
+    resign: [{ kind: "resign" }],
   };
-  const requests = [2, 3].flatMap((id) => both.flatMap((isPreVote) => both.map((isUpToDate) => ({ candidate: key(id), isPreVote, isUpToDate }))));
+  const requests = [2, 3].flatMap((id) =>
+    both.flatMap((isPreVote) => both.map((isUpToDate) => ({ candidate: key(id), isPreVote, isUpToDate }))),
+  );
   const states = new Map([["", BEGIN]]);
   const found: Record<string, Record<string, Role[]>> = {};
   for (const before of states.values()) {
-    const stepped = Object.values(events).flat().map((event) => {
-      const next = step(before, event, THREE);
-      const row = found[before.role] ??= {};
-      if (next.role !== before.role) row[event.kind] = [...new Set(row[event.kind]).add(next.role)].sort();
-      return next;
-    });
-    for (const next of [...stepped, restored(before, THREE), ...requests.map((request) => decideVote(before, request).next)]) {
+    const stepped = Object.values(events)
+      .flat()
+      .map((event) => {
+        const next = step(before, event, THREE);
+        const row = (found[before.role] ??= {});
+        if (next.role !== before.role) row[event.kind] = [...new Set(row[event.kind]).add(next.role)].sort();
+        return next;
+      });
+    for (const next of [
+      ...stepped,
+      restored(before, THREE),
+      ...requests.map((request) => decideVote(before, request).next),
+    ]) {
       if (!keepsPromises(before, next)) throw new Error(`from ${JSON.stringify(before)} to ${JSON.stringify(next)}`);
       if (epochs.includes(next.epoch)) states.set(JSON.stringify(next), next);
     }
@@ -152,11 +185,15 @@ describe("among all that three voters can come to", () => {
   test.each([
     { epochs: 2, records: 1, crashes: 1 },
     { epochs: 3, records: 0, crashes: 0 },
-  ])("no epoch has two leaders, and nothing committed is lost: %j", (limits) => {
-    const { states, violation } = search(limits);
-    expect(violation).toBeNull();
-    expect(states).toBeGreaterThan(20_000);
-  }, 60_000);
+  ])(
+    "no epoch has two leaders, and nothing committed is lost: %j",
+    (limits) => {
+      const { states, violation } = search(limits);
+      expect(violation).toBeNull();
+      expect(states).toBeGreaterThan(20_000);
+    },
+    60_000,
+  );
 
   test("a vote that was told before it was stored is found", () => {
     const { violation } = search({ epochs: 1, records: 0, crashes: 1 }, { ...RULES, stored: (before) => before });
@@ -166,7 +203,17 @@ describe("among all that three voters can come to", () => {
   test("a commit that was counted over an old epoch is found", () => {
     const wrong: typeof commitPoint = (ends) => commitPoint(ends, -1 as Offset);
     // Two leaders have come and gone, each with a record that nobody else has.
-    const way = ["0 stands", "0 asks 1", "2 stands", "2 stands", "2 asks 1", "2 tells 0", "0 stands", "0 asks 2", "0 asks 1"];
+    const way = [
+      "0 stands",
+      "0 asks 1",
+      "2 stands",
+      "2 stands",
+      "2 asks 1",
+      "2 tells 0",
+      "0 stands",
+      "0 asks 2",
+      "0 asks 1",
+    ];
     const limits = { epochs: 4, records: 0, crashes: 0 };
     expect(search(limits, { ...RULES, commitPoint: wrong }, way).violation!.at(-1)).toMatch(/is committed/);
     expect(search(limits, RULES, way).violation).toBeNull();

@@ -10,7 +10,12 @@ import type { EpochEntry } from "../../../../engine/storage/log/epoch_history.ts
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import { decideVote, restored, step } from "../../../../engine/cluster/raft/election.ts";
 import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/raft/election.ts";
-import { commitPoint, truncationOffset, isUpToDate, placeOfFollower } from "../../../../engine/cluster/raft/log_agreement.ts";
+import {
+  commitPoint,
+  truncationOffset,
+  isUpToDate,
+  placeOfFollower,
+} from "../../../../engine/cluster/raft/log_agreement.ts";
 
 export interface Limits {
   readonly epochs: number;
@@ -26,10 +31,7 @@ export interface Rules {
   readonly stored: (before: Ballot, now: Ballot) => Ballot;
 }
 
-export const RULES: Rules = {
-  commitPoint,
-  stored: (_, now) => now,
-};
+export const RULES: Rules = { commitPoint, stored: (_, now) => now };
 
 interface Fetch {
   readonly epoch: number;
@@ -80,13 +82,21 @@ class Violation extends Error {}
 /** `way`: what has happened before, by the names of the moves. */
 export function search(limits: Limits, rules = RULES, way: readonly string[] = []): Found {
   const node: Node = {
-    election: restored(BEGIN, electorateOf(0)), stored: BEGIN,
-    log: [], syncedCount: 0, fetch: null, promised: [], ends: [0, 0, 0], epochStart: 0,
+    election: restored(BEGIN, electorateOf(0)),
+    stored: BEGIN,
+    log: [],
+    syncedCount: 0,
+    fetch: null,
+    promised: [],
+    ends: [0, 0, 0],
+    epochStart: 0,
   };
   let first: World = { nodes: [node, node, node], leaders: [], committed: [], committedIn: [], records: 0, crashes: 0 };
   for (const what of way) first = [...movesOf(first, limits, rules)].find(([name]) => name === what)![1]();
   const seen = new Set([textOf(first)]);
-  const queue: { readonly world: World; readonly from: number; readonly what: string }[] = [{ world: first, from: -1, what: "" }];
+  const queue: { readonly world: World; readonly from: number; readonly what: string }[] = [
+    { world: first, from: -1, what: "" },
+  ];
   const wayTo = (at: number): string[] => (at <= 0 ? [] : [...wayTo(queue[at]!.from), queue[at]!.what]);
   for (let at = 0; at < queue.length; at++) {
     for (const [what, next] of movesOf(queue[at]!.world, limits, rules)) {
@@ -114,7 +124,10 @@ function* movesOf(world: World, limits: Limits, rules: Rules): Generator<Move> {
     const { epoch, role } = node.election;
     if (role !== "leader" && epoch < limits.epochs) yield [`${id} stands`, () => stand(world, id, rules)];
     if (role === "leader" && world.records < limits.records) {
-      yield [`${id} writes`, () => changed({ ...world, records: world.records + 1 }, id, { log: [...node.log, epoch] })];
+      yield [
+        `${id} writes`,
+        () => changed({ ...world, records: world.records + 1 }, id, { log: [...node.log, epoch] }),
+      ];
     }
     if (role === "leader") yield [`${id} resigns`, () => take(world, id, { kind: "timeout" }, rules)];
     if (node.syncedCount < node.log.length) yield [`${id} syncs`, () => synced(world, id, rules)];
@@ -125,7 +138,8 @@ function* movesOf(world: World, limits: Limits, rules: Rules): Generator<Move> {
       if (role === "candidate") {
         yield [`${id} asks ${other}`, () => answered(ask(world, id, other, rules), id, other, rules)];
         yield [`${id} asks ${other}, and waits`, () => ask(world, id, other, rules)];
-        if (node.promised.includes(other)) yield [`the vote of ${other} reaches ${id}`, () => answered(world, id, other, rules)];
+        if (node.promised.includes(other))
+          yield [`the vote of ${other} reaches ${id}`, () => answered(world, id, other, rules)];
       }
       if (role !== "leader") continue;
       if (peer.election.epoch < epoch || peer.election.leaderId < 0) {
@@ -135,7 +149,8 @@ function* movesOf(world: World, limits: Limits, rules: Rules): Generator<Move> {
         yield [`${other} fetches from ${id}`, () => fetched(sent(world, other), id, other, rules, true)];
         yield [`${other} fetches from ${id} in vain`, () => fetched(sent(world, other), id, other, rules, false)];
       }
-      if (peer.fetch?.epoch === epoch) yield [`an old fetch of ${other} reaches ${id}`, () => fetched(world, id, other, rules, false)];
+      if (peer.fetch?.epoch === epoch)
+        yield [`an old fetch of ${other} reaches ${id}`, () => fetched(world, id, other, rules, false)];
     }
   }
 }
@@ -148,10 +163,17 @@ function decided(world: World, id: number, election: Election, rules: Rules): Wo
   const before = world.nodes[id]!;
   const { epoch, leaderId, voted } = election;
   const promised = epoch === before.election.epoch ? before.promised : [];
-  const next = changed(world, id, { election, promised, stored: rules.stored(before.stored, { epoch, leaderId, voted }) });
+  const next = changed(world, id, {
+    election,
+    promised,
+    stored: rules.stored(before.stored, { epoch, leaderId, voted }),
+  });
   if (election.role !== "leader" || before.election.role === "leader") return next;
-  if (world.leaders[epoch] !== undefined) throw new Violation(`${world.leaders[epoch]} and ${id} lead in epoch ${epoch}`);
-  const isWhole = world.committed.every((each, offset) => before.log[offset] === each || world.committedIn[offset]! > epoch);
+  if (world.leaders[epoch] !== undefined)
+    throw new Violation(`${world.leaders[epoch]} and ${id} lead in epoch ${epoch}`);
+  const isWhole = world.committed.every(
+    (each, offset) => before.log[offset] === each || world.committedIn[offset]! > epoch,
+  );
   if (!isWhole) throw new Violation(`${id} leads with ${before.log.join()}; ${world.committed.join()} is committed`);
   const leaders = world.leaders.slice();
   leaders[epoch] = id;
@@ -171,12 +193,20 @@ function stand(world: World, id: number, rules: Rules): World {
 }
 
 function ask(world: World, id: number, other: number, rules: Rules): World {
-  const { election: { epoch }, log, promised } = world.nodes[id]!;
+  const {
+    election: { epoch },
+    log,
+    promised,
+  } = world.nodes[id]!;
   const heard = take(world, other, { kind: "heard", epoch, leaderId: -1 }, rules);
   const peer = heard.nodes[other]!;
   if (peer.election.epoch > epoch) return heard;
   const isBetter = isUpToDate(placeOf(log), placeOf(peer.log));
-  const { isGranted, next } = decideVote(peer.election, { candidate: keyOf(id), isPreVote: false, isUpToDate: isBetter });
+  const { isGranted, next } = decideVote(peer.election, {
+    candidate: keyOf(id),
+    isPreVote: false,
+    isUpToDate: isBetter,
+  });
   const voted = next === peer.election ? heard : decided(heard, other, next, rules);
   return isGranted ? changed(voted, id, { promised: [...promised, other] }) : voted;
 }
@@ -185,7 +215,12 @@ function ask(world: World, id: number, other: number, rules: Rules): World {
 function answered(world: World, id: number, other: number, rules: Rules): World {
   const { epoch, leaderId } = world.nodes[other]!.election;
   const isGranted = world.nodes[id]!.promised.includes(other);
-  return take(world, id, isGranted ? { kind: "vote", from: other, isGranted, isPreVote: false } : { kind: "heard", epoch, leaderId }, rules);
+  return take(
+    world,
+    id,
+    isGranted ? { kind: "vote", from: other, isGranted, isPreVote: false } : { kind: "heard", epoch, leaderId },
+    rules,
+  );
 }
 
 function placeOf(log: readonly number[]) {
@@ -193,7 +228,10 @@ function placeOf(log: readonly number[]) {
 }
 
 function sent(world: World, id: number): World {
-  const { election: { epoch }, log } = world.nodes[id]!;
+  const {
+    election: { epoch },
+    log,
+  } = world.nodes[id]!;
   return changed(world, id, { fetch: { epoch, count: log.length, lastEpoch: log.at(-1) ?? 0 } });
 }
 
@@ -202,7 +240,9 @@ function fetched(world: World, id: number, other: number, rules: Rules, isAnswer
   const [leader, follower] = [world.nodes[id]!, world.nodes[other]!];
   const { count, lastEpoch } = follower.fetch!;
   const epochs = historyOf(leader.log);
-  const view = { ...placeOf(leader.log), epochs, startOffset: 0, snapshots: [] } as unknown as Parameters<typeof placeOfFollower>[0];
+  const view = { ...placeOf(leader.log), epochs, startOffset: 0, snapshots: [] } as unknown as Parameters<
+    typeof placeOfFollower
+  >[0];
   const place = placeOfFollower(view, count as Offset, lastEpoch as LeaderEpoch);
   if (place.kind === "parted") {
     if (!isAnswered) return world;
@@ -232,7 +272,11 @@ function advanced(world: World, id: number, rules: Rules): World {
     throw new Violation(`${own.join()} is committed after ${world.committed.join()}`);
   }
   const epochs = own.map((_, offset) => Math.min(election.epoch, world.committedIn[offset] ?? Infinity));
-  return { ...world, committed: [...own, ...world.committed.slice(point)], committedIn: [...epochs, ...world.committedIn.slice(point)] };
+  return {
+    ...world,
+    committed: [...own, ...world.committed.slice(point)],
+    committedIn: [...epochs, ...world.committedIn.slice(point)],
+  };
 }
 
 function crash(world: World, id: number): World {

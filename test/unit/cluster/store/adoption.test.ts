@@ -47,7 +47,8 @@ async function changes(disk: SimulatedDisk, action: () => Promise<void>): Promis
 }
 
 describe("without its metadata log a directory", () => {
-  const ADVICE = "restore __cluster_metadata-0 from a backup, or recreate the topics from their directories with " +
+  const ADVICE =
+    "restore __cluster_metadata-0 from a backup, or recreate the topics from their directories with " +
     "`millrace serve --adopt`";
 
   test("is refused and left as it was", async () => {
@@ -74,38 +75,43 @@ describe("without its metadata log a directory", () => {
     }
   });
 
-  test.each(["kill", "clean stop"])("damaged in its middle, it is refused after a %s, too, and --adopt goes on", async (end) => {
-    const disk = simulatedDisk();
-    const running = await openStore({ disk });
-    const log = `${METADATA}/00000000000000000000.log`;
-    const written = () => disk.readAll(log)!.findLastIndex((byte) => byte !== 0);
-    await createTopics(running, topic("before"));
-    const damagedAt = written() + 80;
-    for (const name of ["first", "second"]) {
-      await createTopics(running, topic(name));
-      await append(running.partitions.find(name, 0)!, `in ${name}`);
-    }
-    const killed = afterKill(disk);
-    await running.close();
-    const left = end === "kill" ? killed : disk;
-    left.flip(log, damagedAt, 0xff);
-    const files = () => [left.list(DATA_DIR).filter((name) => name !== ".lock"), left.readAll(log)];
-    const before = files();
-    const line = "has the topic first and 1 more, but its metadata log is damaged";
-    await expect(openStore({ disk: left })).rejects.toThrow(line);
-    expect(files()).toEqual(before);
-    const store = await adopting(left).opened;
-    expect([...store.image.topics()].map(({ name }) => name).sort()).toEqual(["before", "first", "second"]);
-    expect(valuesOf(store.partitions.find("second", 0)!)).toEqual(["in second"]);
-    await store.close();
-  });
+  test.each(["kill", "clean stop"])(
+    "damaged in its middle, it is refused after a %s, too, and --adopt goes on",
+    async (end) => {
+      const disk = simulatedDisk();
+      const running = await openStore({ disk });
+      const log = `${METADATA}/00000000000000000000.log`;
+      const written = () => disk.readAll(log)!.findLastIndex((byte) => byte !== 0);
+      await createTopics(running, topic("before"));
+      const damagedAt = written() + 80;
+      for (const name of ["first", "second"]) {
+        await createTopics(running, topic(name));
+        await append(running.partitions.find(name, 0)!, `in ${name}`);
+      }
+      const killed = afterKill(disk);
+      await running.close();
+      const left = end === "kill" ? killed : disk;
+      left.flip(log, damagedAt, 0xff);
+      const files = () => [left.list(DATA_DIR).filter((name) => name !== ".lock"), left.readAll(log)];
+      const before = files();
+      const line = "has the topic first and 1 more, but its metadata log is damaged";
+      await expect(openStore({ disk: left })).rejects.toThrow(line);
+      expect(files()).toEqual(before);
+      const store = await adopting(left).opened;
+      expect([...store.image.topics()].map(({ name }) => name).sort()).toEqual(["before", "first", "second"]);
+      expect(valuesOf(store.partitions.find("second", 0)!)).toEqual(["in second"]);
+      await store.close();
+    },
+  );
 
   test("damaged behind its last topic it is refused, and --adopt goes on with what is whole", async () => {
     const disk = await filled();
     const log = `${METADATA}/00000000000000000000.log`;
     disk.flip(log, disk.fileSize(log) - 3, 0xff);
     const before = [disk.list(DATA_DIR), disk.readAll(log)];
-    await expect(openStore({ disk })).rejects.toThrow(/is damaged at byte \d+ .* affects offsets \d+ to \d+: restore it from a backup/);
+    await expect(openStore({ disk })).rejects.toThrow(
+      /is damaged at byte \d+ .* affects offsets \d+ to \d+: restore it from a backup/,
+    );
     expect([disk.list(DATA_DIR), disk.readAll(log)]).toEqual(before);
     const store = await adopting(disk).opened;
     expect(store.image.topic("sparse")!.partitions.length).toBe(6);
@@ -137,8 +143,10 @@ describe("--adopt", () => {
     expect(valuesOf(store.partitions.find("sparse", 4)!)).toEqual(["in 4"]);
     expect(valuesOf(store.partitions.find("sparse", 0)!)).toEqual([]);
     const told = logger.lines.join("\n");
-    expect(told).toContain("warn topic adopted from directories: partitions without one start empty " +
-      '{"topic":"sparse","partitions":5,"without":"0,2-3"}');
+    expect(told).toContain(
+      "warn topic adopted from directories: partitions without one start empty " +
+        '{"topic":"sparse","partitions":5,"without":"0,2-3"}',
+    );
     expect(told).toMatch(/have no trace of .*configs .*quotas, ACLs and SCRAM credentials/);
     await store.close();
     const again = await openStore({ disk, firstId: 900 });
@@ -176,7 +184,9 @@ describe("--adopt", () => {
     disk.removeTree(METADATA);
     for (const name of disk.list(DATA_DIR)) if (!/-\d+$/.test(name)) disk.remove(`${DATA_DIR}/${name}`);
     const before = disk.list(DATA_DIR);
-    await expect(openStore({ disk })).rejects.toThrow("no meta.properties: restore it from a backup, or recreate the topics");
+    await expect(openStore({ disk })).rejects.toThrow(
+      "no meta.properties: restore it from a backup, or recreate the topics",
+    );
     expect(disk.list(DATA_DIR)).toEqual(before);
     const store = await adopting(disk).opened;
     expect(valuesOf(store.partitions.find("orders", 0)!)).toEqual(["a", "b"]);

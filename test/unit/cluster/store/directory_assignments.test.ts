@@ -17,21 +17,33 @@ import { TickingClock } from "../../../support/store_harness.ts";
 const [TOPIC, OLD, NEW] = [numberedId(1), numberedId(2), numberedId(3)] as [Uuid, Uuid, Uuid];
 
 const partition = (replicas: number[], directories: Uuid[]): PartitionImage => ({
-  replicas, directories, isr: replicas, removingReplicas: [], addingReplicas: [], leader: replicas[0]!, leaderRecoveryState: 0,
-  leaderEpoch: 0 as never, partitionEpoch: 0, eligibleLeaderReplicas: [], lastKnownElr: [],
+  replicas,
+  directories,
+  isr: replicas,
+  removingReplicas: [],
+  addingReplicas: [],
+  leader: replicas[0]!,
+  leaderRecoveryState: 0,
+  leaderEpoch: 0 as never,
+  partitionEpoch: 0,
+  eligibleLeaderReplicas: [],
+  lastKnownElr: [],
 });
 
 test("the controller hears of replicas that are elsewhere than it thinks, again if need be", async () => {
   const { image: base } = bootstrapped();
   const image = replayed(base, [
     { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
-    ...[partition([NODE_ID, 7], [NEW, OLD]), partition([7, NODE_ID], [OLD, OLD]), partition([7], [OLD])]
-      .map((state, index) => partitionRecord(TOPIC, index, state, 30)),
+    ...[partition([NODE_ID, 7], [NEW, OLD]), partition([7, NODE_ID], [OLD, OLD]), partition([7], [OLD])].map(
+      (state, index) => partitionRecord(TOPIC, index, state, 30),
+    ),
   ]);
   const clock = new TickingClock(NOW);
   const told: (readonly ReplicaPlace[])[] = [];
   const assignments = new DirectoryAssignments({
-    nodeId: NODE_ID, placeOf: () => NEW, clock,
+    nodeId: NODE_ID,
+    placeOf: () => NEW,
+    clock,
     assign(id, replicas) {
       expect(id).toBe(NEW);
       told.push(replicas);
@@ -54,12 +66,14 @@ test("a broker with several directories tells which replicas lie in each", async
   const places = [NEW, OLD, NEW, OLD];
   const image = replayed(base, [
     { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
-    ...[numberedId(9), numberedId(9), numberedId(9), OLD]
-      .map((named, index) => partitionRecord(TOPIC, index, partition([NODE_ID], [named]), 30)),
+    ...[numberedId(9), numberedId(9), numberedId(9), OLD].map((named, index) =>
+      partitionRecord(TOPIC, index, partition([NODE_ID], [named]), 30),
+    ),
   ]);
   const told: [Uuid, number[]][] = [];
   const assignments = new DirectoryAssignments({
-    nodeId: NODE_ID, clock: new TickingClock(NOW),
+    nodeId: NODE_ID,
+    clock: new TickingClock(NOW),
     placeOf: (_, index) => places[index]!,
     assign(id, replicas) {
       told.push([id, replicas.map(({ partitionIndex }) => partitionIndex)]);
@@ -68,18 +82,24 @@ test("a broker with several directories tells which replicas lie in each", async
   });
   assignments.begin(image);
   await microtasks();
-  expect(told).toEqual([[NEW, [0, 2]], [OLD, [1]]]);
+  expect(told).toEqual([
+    [NEW, [0, 2]],
+    [OLD, [1]],
+  ]);
 });
 
 test("a replica of a tiered topic is reported as lost, so that no controller elects it", async () => {
   const tiered = (value: string) => configRecord(ConfigResourceType.TOPIC, "t", "remote.storage.enable", value);
-  const assigned = (directory: Uuid) => replayed(bootstrapped().image, [
-    { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
-    partitionRecord(TOPIC, 0, partition([NODE_ID, 7], [directory, OLD]), 30),
-  ]);
+  const assigned = (directory: Uuid) =>
+    replayed(bootstrapped().image, [
+      { kind: "topic", version: 0, value: { name: "t", topicId: TOPIC } },
+      partitionRecord(TOPIC, 0, partition([NODE_ID, 7], [directory, OLD]), 30),
+    ]);
   const told: Uuid[] = [];
   const assignments = new DirectoryAssignments({
-    nodeId: NODE_ID, clock: new TickingClock(NOW), placeOf: () => NEW,
+    nodeId: NODE_ID,
+    clock: new TickingClock(NOW),
+    placeOf: () => NEW,
     assign: (id) => Promise.resolve(void told.push(id)),
   });
   assignments.begin(replayed(assigned(NEW), [tiered("true")]));
@@ -97,7 +117,12 @@ test("nothing is assigned until metadata.version can record directories", async 
   ]);
   const told: (readonly ReplicaPlace[])[] = [];
   const assign = (_: Uuid, replicas: readonly ReplicaPlace[]) => Promise.resolve(void told.push(replicas));
-  const assignments = new DirectoryAssignments({ nodeId: NODE_ID, placeOf: () => NEW, clock: new TickingClock(NOW), assign });
+  const assignments = new DirectoryAssignments({
+    nodeId: NODE_ID,
+    placeOf: () => NEW,
+    clock: new TickingClock(NOW),
+    assign,
+  });
   assignments.begin(image);
   await microtasks();
   expect(told).toEqual([]);

@@ -8,7 +8,15 @@ import type { Partition } from "../../../../engine/storage/partition/partition.t
 import { directoryOf } from "../../../../engine/cluster/store/replica_moves.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { NOW, codecs, makeBatch, microtasks } from "../../../support/log_harness.ts";
-import { TickingClock, afterKill, append, createTopics, openStore, topic, valuesOf } from "../../../support/store_harness.ts";
+import {
+  TickingClock,
+  afterKill,
+  append,
+  createTopics,
+  openStore,
+  topic,
+  valuesOf,
+} from "../../../support/store_harness.ts";
 
 type Disks = readonly [SimulatedDisk, SimulatedDisk];
 
@@ -37,8 +45,10 @@ async function filled(store: Store, configs: Readonly<Record<string, string>> = 
   return partition;
 }
 
-const problemsOf = (disks: Disks) => disks.flatMap((disk, at) =>
-  checkDirectory(disk, ["/a", "/b"][at]!, { codecs }).filter(({ severity }) => severity === "error"));
+const problemsOf = (disks: Disks) =>
+  disks.flatMap((disk, at) =>
+    checkDirectory(disk, ["/a", "/b"][at]!, { codecs }).filter(({ severity }) => severity === "error"),
+  );
 
 const foldersOf = (disk: SimulatedDisk, dir: string) => disk.list(dir).filter((name) => name.startsWith("t-0"));
 
@@ -54,7 +64,13 @@ test("a replica moves, is written to meanwhile and afterwards, and stays there",
   while (directoryOf(partition) === "/a") {
     const value = `more ${values.length}`;
     // Refused for the moment in which it changes places.
-    if (await append(partition, value).then(() => true, () => false)) values.push(value);
+    if (
+      await append(partition, value).then(
+        () => true,
+        () => false,
+      )
+    )
+      values.push(value);
     await new Promise((resolve) => setImmediate(resolve));
   }
   expect(values.length).toBeGreaterThan(10);
@@ -198,7 +214,10 @@ test("a disk that fails at any step, on either side, loses no record", async () 
       await until(() => [...store.moves.wanted()].length === 0);
       isOver = points < step;
       disks[ill]!.plan = null;
-      const isMore = await append(partition, "10").then(() => true, () => false);
+      const isMore = await append(partition, "10").then(
+        () => true,
+        () => false,
+      );
       const left: Disks = [afterKill(disks[0]), afterKill(disks[1])];
       await store.close();
       const again = await openOn(left).catch((error: Error) => error.message);
@@ -221,7 +240,11 @@ test("a disk that fails at any step, on either side, loses no record", async () 
 
 describe("cut short at every step", () => {
   const yes = () => true;
-  const CUTS = { "a kill": { sector: yes, size: yes, name: yes }, "a power cut": {}, "a power cut that kept names": { name: yes } };
+  const CUTS = {
+    "a kill": { sector: yes, size: yes, name: yes },
+    "a power cut": {},
+    "a power cut that kept names": { name: yes },
+  };
   for (const [turn, [what, choice]] of Object.entries(CUTS).entries()) {
     test(`by ${what}: no record is lost, and the move is carried out`, async () => {
       const disks = newDisks();

@@ -29,14 +29,15 @@ const newDisks = (count: number) => Array.from({ length: count }, () => new Simu
 /** Directory `/a` on the first disk, and so on. Ids are drawn anew each time. */
 let starts = 0;
 function openOn(
-  disks: readonly SimulatedDisk[], dirs: readonly string[] = DIRS, logger: Logger = SILENT_LOGGER,
+  disks: readonly SimulatedDisk[],
+  dirs: readonly string[] = DIRS,
+  logger: Logger = SILENT_LOGGER,
 ): Promise<Store> {
   const [first, ...others] = disks.map((disk, at) => ({ disk, dir: dirs[at]! }));
   return openStore({ ...first!, others, logger, firstId: 1 + 1000 * starts++ });
 }
 
-const foldersOf = (disk: SimulatedDisk, dir: string) =>
-  disk.list(dir).filter((name) => /^t\d*-\d+$/.test(name));
+const foldersOf = (disk: SimulatedDisk, dir: string) => disk.list(dir).filter((name) => /^t\d*-\d+$/.test(name));
 
 /** The directory ids of a topic's partitions, as the metadata has them. */
 const placesOf = (store: Store, name: string) =>
@@ -55,7 +56,10 @@ function expectFilled(store: Store, name: string): void {
 }
 
 async function refusal(opening: Promise<Store>): Promise<string> {
-  const error = await opening.then(() => null, (reason: unknown) => reason);
+  const error = await opening.then(
+    () => null,
+    (reason: unknown) => reason,
+  );
   expect(error).toBeInstanceOf(DataDirectoryError);
   return (error as Error).message;
 }
@@ -66,7 +70,10 @@ describe("placing", () => {
     const store = await openOn(disks);
     await createTopics(store, topic("t", 4), topic("t2", 2));
     await createTopics(store, topic("t3", 3));
-    const counts = Map.groupBy(["t", "t2", "t3"].flatMap((name) => placesOf(store, name)), (id) => id);
+    const counts = Map.groupBy(
+      ["t", "t2", "t3"].flatMap((name) => placesOf(store, name)),
+      (id) => id,
+    );
     expect(Array.from(counts.values(), ({ length }) => length)).toEqual([3, 3, 3]);
     expect([...counts.keys()].sort()).toEqual([...store.image.brokers.get(1)!.logDirs].sort());
     for (const name of ["t", "t2", "t3"]) await fill(store, name);
@@ -118,7 +125,10 @@ describe("placing", () => {
 });
 
 describe("stops", () => {
-  for (const [what, after] of [["kill", afterKill], ["power cut", afterPowerCut]] as const) {
+  for (const [what, after] of [
+    ["kill", afterKill],
+    ["power cut", afterPowerCut],
+  ] as const) {
     test(`a ${what} loses nothing that was acknowledged`, async () => {
       const disks = newDisks(3);
       const store = await openOn(disks);
@@ -163,7 +173,9 @@ describe("refusals leave everything as it was", () => {
   test("a partition that lies in two directories", async () => {
     const disks = await filled(2);
     disks[1]!.makeDirectory("/b/t-0");
-    expect(await refusal(openOn(disks))).toBe("t-0 is in /a and in /b: move the older of the two directories elsewhere");
+    expect(await refusal(openOn(disks))).toBe(
+      "t-0 is in /a and in /b: move the older of the two directories elsewhere",
+    );
     disks[1]!.removeTree("/b/t-0");
     const store = await openOn(disks);
     expect(store.lastStop).toBe("clean");
@@ -281,7 +293,11 @@ describe("a disk that fails", () => {
     expect(without.problems.list(10).problems).toContainEqual(
       expect.objectContaining({ kind: "disk_failed", path: "/b", reason: expect.stringContaining("could not open") }),
     );
-    expect(without.directories.map(({ dir, disk }) => [dir, disk.fault === null])).toEqual([["/a", true], ["/b", false], ["/c", true]]);
+    expect(without.directories.map(({ dir, disk }) => [dir, disk.fault === null])).toEqual([
+      ["/a", true],
+      ["/b", false],
+      ["/c", true],
+    ]);
     for (const [index, place] of places.entries()) {
       const partition = without.partitions.find("t", index);
       if (place === lost) expect(partition).toBeUndefined();

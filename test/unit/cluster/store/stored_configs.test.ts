@@ -32,22 +32,42 @@ test("configs that would do harm are left out and told at the start, and can be 
   expect(groupConfig(store.image, store.config, "g").number("consumer.session.timeout.ms")).toBe(45_000);
   expect(store.logConfigOf(store.image.topic("t")!).segmentBytes).toBe(1_073_741_824);
   const told = logger.lines.join("\n");
-  for (const name of ["max.connections=0", "log.cleaner.dedupe.buffer.size=1", "consumer.session.timeout.ms=1", "segment.bytes"]) {
+  for (const name of [
+    "max.connections=0",
+    "log.cleaner.dedupe.buffer.size=1",
+    "consumer.session.timeout.ms=1",
+    "segment.bytes",
+  ]) {
     expect(told).toContain(name);
   }
   const wrong = () => store.problems.list(10).problems.map(({ kind, topic: name }) => [kind, name]);
-  const [ofOthers, ofTopic] = [["config_not_in_force", null], ["config_not_in_force", "t"]];
+  const [ofOthers, ofTopic] = [
+    ["config_not_in_force", null],
+    ["config_not_in_force", "t"],
+  ];
   expect(wrong()).toEqual([ofOthers, ofOthers, ofOthers, ofTopic]);
-  const taken = await incrementalAlterConfigs(store, [{
-    resourceType: BROKER, resourceName: "", configs: [{ name: "max.connections", configOperation: 1, value: null }],
-  }], { validateOnly: false });
+  const taken = await incrementalAlterConfigs(
+    store,
+    [
+      {
+        resourceType: BROKER,
+        resourceName: "",
+        configs: [{ name: "max.connections", configOperation: 1, value: null }],
+      },
+    ],
+    { validateOnly: false },
+  );
   expect(taken[0]).toMatchObject({ errorCode: 0 });
   expect(store.image.configs(BROKER, "").has("max.connections")).toBe(false);
   expect(wrong()).toEqual([ofOthers, ofOthers, ofTopic]);
   await store.close();
 });
 
-test.each([[1, true], [2, true], [3, false]])("ZooKeeper migration state %d is refused: %p", async (zkMigrationState, isRefused) => {
+test.each([
+  [1, true],
+  [2, true],
+  [3, false],
+])("ZooKeeper migration state %d is refused: %p", async (zkMigrationState, isRefused) => {
   const disk = simulatedDisk();
   await (await openStore({ disk })).close();
   const { log } = openMetadataLog(disk, {}, true);
@@ -76,12 +96,17 @@ test("configs that only Apache Kafka honours are reported, and do not keep a top
   const reasons = (): string[] => store.problems.list(10).problems.map(({ reason }) => reason);
   const alter = async (name: string, value: string | null): Promise<number> => {
     const configs = [{ name, configOperation: value === null ? 1 : 0, value }];
-    const [result] = await incrementalAlterConfigs(store, [{ resourceType: TOPIC, resourceName: "t", configs }], { validateOnly: false });
+    const [result] = await incrementalAlterConfigs(store, [{ resourceType: TOPIC, resourceName: "t", configs }], {
+      validateOnly: false,
+    });
     return result!.errorCode;
   };
   expect(await alter("retention.ms", "1000")).toBe(0);
   expect(await alter("message.format.version", "3")).toBe(ErrorCode.INVALID_CONFIG);
-  expect(reasons()).toEqual([expect.stringContaining("cordoned.log.dirs"), expect.stringContaining("message.format.version")]);
+  expect(reasons()).toEqual([
+    expect.stringContaining("cordoned.log.dirs"),
+    expect.stringContaining("message.format.version"),
+  ]);
   for (const name of removedInKafka4) expect(await alter(name, null)).toBe(0);
   expect(reasons()).toHaveLength(1);
   await store.close();

@@ -23,9 +23,7 @@ test.each(CASES)("ranges are read, and each frame is downloaded once (%#)", asyn
   for (const length of [77, 200, 1100, ORIGINAL.length]) {
     const reader = new FrameReader({ get } as ObjectStore);
     const ranges = [...rangesOf(ORIGINAL.length, length)];
-    const parts = await Promise.all(
-      ranges.map((range) => reader.read("key", framesFor(table, range), range)),
-    );
+    const parts = await Promise.all(ranges.map((range) => reader.read("key", framesFor(table, range), range)));
     expect(Buffer.concat(parts.map(({ bytes }) => bytes)).toString()).toBe(ORIGINAL);
     expect(parts.reduce((sum, { downloadedBytes }) => sum + downloadedBytes, 0)).toBe(stored.length);
   }
@@ -45,10 +43,6 @@ test.each([
 
 test("decompression is bounded", () => {
   expect(() => decompress("key", zstdCompressSync(new Uint8Array(1 << 20)), 1000)).toThrow("key is damaged");
-  const manifest = manifestOf({
-    ...CASES[2]!.chunkIndex,
-    originalChunkSize: 1 << 30,
-    originalFileSize: 1 << 30,
-  });
+  const manifest = manifestOf({ ...CASES[2]!.chunkIndex, originalChunkSize: 1 << 30, originalFileSize: 1 << 30 });
   expect(() => parseFrameTable("key", manifest, 1 << 30)).toThrow("compressed in chunks of 1073741824 bytes");
 });

@@ -54,7 +54,7 @@ describe("a properties file", () => {
 
 test("secrets that Java reads otherwise are told of without them", () => {
   const secrets = [
-    "listener.name.x.plain.sasl.jaas.config=a.B required user_a=\"hïdden\";",
+    'listener.name.x.plain.sasl.jaas.config=a.B required user_a="hïdden";',
     "ssl.key.password=hïdden",
     "ssl.keystore.key=hïdden",
     "SCRAM-SHA-256=[password=hïdden]",

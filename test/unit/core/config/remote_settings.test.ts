@@ -15,8 +15,17 @@ const OF_PLUGIN = {
 const parse = (more: Record<string, string>) => parseBrokerConfig(new Map(Object.entries({ ...OF_PLUGIN, ...more })));
 
 test("the plugin's properties are taken, and none of them is described to clients", () => {
-  const { config, unknown, withoutEffect } = parse({ "rsm.config.fetch.chunk.cache.path": "/c", "rsm.config.fetch.chunk.cache.retention.ms": "1", "rsm.config.chunk.sise": "1" });
-  expect(config!.remote).toMatchObject({ keyPrefix: "one/", chunkBytes: 1000, cacheDir: "/c", address: { name: "logs", credentials: { secretAccessKey: "hidden" } } });
+  const { config, unknown, withoutEffect } = parse({
+    "rsm.config.fetch.chunk.cache.path": "/c",
+    "rsm.config.fetch.chunk.cache.retention.ms": "1",
+    "rsm.config.chunk.sise": "1",
+  });
+  expect(config!.remote).toMatchObject({
+    keyPrefix: "one/",
+    chunkBytes: 1000,
+    cacheDir: "/c",
+    address: { name: "logs", credentials: { secretAccessKey: "hidden" } },
+  });
   expect([...config!.setNames].filter((name) => name.startsWith("rsm."))).toEqual([]);
   expect(unknown).toEqual(["rsm.config.chunk.sise"]);
   expect(withoutEffect).toContain("rsm.config.fetch.chunk.cache.retention.ms");
@@ -52,8 +61,16 @@ test.each([
 test.each([
   ["s3.storage.class", "GLACIER_IR", { storageClass: "GLACIER_IR" }],
   ["aws.credentials.file", "/keys", { credentialsFile: "/keys" }],
-  ["aws.credentials.provider.class", "software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider", { credentialsProvider: null }],
-  ["aws.credentials.provider.class", "software.amazon.awssdk.auth.credentials.ContainerCredentialsProvider", { credentialsProvider: "container" }],
+  [
+    "aws.credentials.provider.class",
+    "software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider",
+    { credentialsProvider: null },
+  ],
+  [
+    "aws.credentials.provider.class",
+    "software.amazon.awssdk.auth.credentials.ContainerCredentialsProvider",
+    { credentialsProvider: "container" },
+  ],
 ])("%s=%s is taken", (name, value, address) => {
   const noKeys = { "rsm.config.storage.aws.access.key.id": "", "rsm.config.storage.aws.secret.access.key": "" };
   expect(parse({ ...noKeys, [`rsm.config.storage.${name}`]: value }).config!.remote).toMatchObject({ address });
@@ -61,6 +78,10 @@ test.each([
 
 test("an S3 URL has a bucket and a prefix", () => {
   expect(["s3://b", "s3://b/", "s3://b/x/y//", "s3://", "gs://b"].map(parseS3Url)).toEqual([
-    { bucket: "b", prefix: "" }, { bucket: "b", prefix: "" }, { bucket: "b", prefix: "x/y/" }, null, null,
+    { bucket: "b", prefix: "" },
+    { bucket: "b", prefix: "" },
+    { bucket: "b", prefix: "x/y/" },
+    null,
+    null,
   ]);
 });

@@ -4,7 +4,10 @@ import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 
 /** One digit for each record's leader epoch; a dot for a record before the log start. */
 const log = (text: string) => ({
-  topicId: ZERO_UUID, partitionIndex: 0, leaderEpoch: 9, isLost: false,
+  topicId: ZERO_UUID,
+  partitionIndex: 0,
+  leaderEpoch: 9,
+  isLost: false,
   endOffset: text === "?" ? -1 : text.length,
   epochs: [...text.matchAll(/(\d)\1*/g)].map((run) => ({ epoch: Number(run[1]), startOffset: run.index })),
 });

@@ -32,23 +32,41 @@ describe("a date and time", () => {
   });
 
   test.each([
-    "2026-02-30T00:00:00.000", "2026-11-31T00:00:00.000Z", "2026-02-29T00:00:00.000", "2026-00-10T00:00:00.000",
-    "2026-13-01T00:00:00.000", "2026-01-01T24:00:00.000", "2026-01-01T10:60:00.000", "2026-01-01T10:00:60.000",
-    "2026-01-01T00:00:00.000+24:00", "01.02.2026T00:00", "yesterday", "",
-    "01/02/2026 10:00", "Mon Feb 30 10:00:00 UTC 2026", "Sun Mar 1 13:00:00 PM UTC 2026", "2026-03-01 10:00 XYZ",
+    "2026-02-30T00:00:00.000",
+    "2026-11-31T00:00:00.000Z",
+    "2026-02-29T00:00:00.000",
+    "2026-00-10T00:00:00.000",
+    "2026-13-01T00:00:00.000",
+    "2026-01-01T24:00:00.000",
+    "2026-01-01T10:60:00.000",
+    "2026-01-01T10:00:60.000",
+    "2026-01-01T00:00:00.000+24:00",
+    "01.02.2026T00:00",
+    "yesterday",
+    "",
+    "01/02/2026 10:00",
+    "Mon Feb 30 10:00:00 UTC 2026",
+    "Sun Mar 1 13:00:00 PM UTC 2026",
+    "2026-03-01 10:00 XYZ",
   ])("is none: %s", (text) => {
     expect(parseDateTime(text)).toBeNull();
   });
 
   test("or milliseconds date a record, from 1970 on", () => {
     expect(["1700000000000", "0", "1970-01-01T00:00:01Z"].map(parseTimestamp)).toEqual([1700000000000, 0, 1000]);
-    expect(["", "-1", "1.5", "1969-12-31T23:59:59.999Z", "2026-02-30T00:00Z"].map(parseTimestamp))
-      .toEqual([null, null, null, null, null]);
+    expect(["", "-1", "1.5", "1969-12-31T23:59:59.999Z", "2026-02-30T00:00Z"].map(parseTimestamp)).toEqual([
+      null,
+      null,
+      null,
+      null,
+      null,
+    ]);
   });
 
   test("ten digits are Unix seconds, unless a unit says otherwise", () => {
-    expect(["1700000000", "1700000000.123456789", "5s", "1700000000ms", "999999999", "1e3"].map(parseTimestamp))
-      .toEqual([1700000000000, 1700000000123, 5000, 1700000000, 999999999, 1000]);
+    expect(
+      ["1700000000", "1700000000.123456789", "5s", "1700000000ms", "999999999", "1e3"].map(parseTimestamp),
+    ).toEqual([1700000000000, 1700000000123, 5000, 1700000000, 999999999, 1000]);
   });
 
   test("an abbreviation of several zones is known only in one of them", () => {
@@ -65,8 +83,13 @@ describe("a duration", () => {
   });
 
   test("typed with a unit has a text that is read", () => {
-    expect(["7d", "90 min", "1.5h", "2w", "10s"].map((text) => durationText(typedMs(text)!)))
-      .toEqual(["P7D", "PT90M", "PT90M", "P14D", "PT10S"]);
+    expect(["7d", "90 min", "1.5h", "2w", "10s"].map((text) => durationText(typedMs(text)!))).toEqual([
+      "P7D",
+      "PT90M",
+      "PT90M",
+      "P14D",
+      "PT10S",
+    ]);
     expect(["7", "d", "7 apples", "7constructor"].map(typedMs)).toEqual([null, null, null, null]);
   });
 });

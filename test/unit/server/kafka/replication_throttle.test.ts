@@ -9,7 +9,8 @@ function throttled(replicas: string, rate: string | null = "1000") {
     image: { configs: () => new Map([["leader.replication.throttled.replicas", replicas]]) },
   };
   const throttle = new ReplicationThrottle(store as never, { monotonicMs: () => world.nowMs } as never);
-  const partition = (index: number) => ({ topic: "moved", index, traffic: { replicationBytesOut: 0 }, leadership: { isr: [1, 2] } }) as never;
+  const partition = (index: number) =>
+    ({ topic: "moved", index, traffic: { replicationBytesOut: 0 }, leadership: { isr: [1, 2] } }) as never;
   return { throttle, partition, world };
 }
 

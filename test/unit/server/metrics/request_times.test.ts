@@ -15,14 +15,20 @@ function textOf(times: RequestTimes, clock: ManualClock): string {
 }
 
 function quantilesIn(times: RequestTimes, clock: ManualClock): Map<string, number> {
-  return new Map([...textOf(times, clock).matchAll(/quantile="([\d.]+)"} (.+)/g)].map(([, quantile, value]) => [quantile!, Number(value)]));
+  return new Map(
+    [...textOf(times, clock).matchAll(/quantile="([\d.]+)"} (.+)/g)].map(([, quantile, value]) => [
+      quantile!,
+      Number(value),
+    ]),
+  );
 }
 
 test("are at most an eighth too low, for times from a microsecond to hours", () => {
   for (const scale of [0.001, 0.05, 1, 700, 3_600_000]) {
     const clock = new ManualClock(0);
     const times = new RequestTimes(clock);
-    for (let index = 1; index <= 1000; index++) times.answered({ api, weight: 1, beganAt: clock.monotonicMs() - index * scale / 1000 } as Call);
+    for (let index = 1; index <= 1000; index++)
+      times.answered({ api, weight: 1, beganAt: clock.monotonicMs() - (index * scale) / 1000 } as Call);
     for (const [quantile, told] of quantilesIn(times, clock)) {
       const real = Math.min(Number(quantile) * scale, 2 ** 32 / 1000);
       expect(told).toBeLessThanOrEqual(real * 1.001);
@@ -70,6 +76,7 @@ test("numbers of every size, and labels in every script, are written as they are
   const page = new Exposition();
   const family = page.gauge("a", "b");
   for (const value of values) family.add(value, { group: "그룹\n".repeat(100) });
-  expect(Buffer.concat(page.pieces()).toString().split("\n").slice(2, -1))
-    .toEqual(values.map((value) => `a{group="${"그룹\\n".repeat(100)}"} ${value}`));
+  expect(Buffer.concat(page.pieces()).toString().split("\n").slice(2, -1)).toEqual(
+    values.map((value) => `a{group="${"그룹\\n".repeat(100)}"} ${value}`),
+  );
 });

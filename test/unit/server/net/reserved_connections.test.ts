@@ -12,17 +12,29 @@ function open(properties: [string, string][] = []) {
   const [net, clock, { config }] = [new SimulatedNet(), new ManualClock(), parseBrokerConfig(new Map(properties))];
   net.connectionsMax = 16;
   const admission: Admission = new Admission({
-    net, clock, logger: SILENT_LOGGER, config: () => config!, listeners: ["A"], closeIdlest() {},
+    net,
+    clock,
+    logger: SILENT_LOGGER,
+    config: () => config!,
+    listeners: ["A"],
+    closeIdlest() {},
     peers: { connectionsMax: () => 2, isPeer },
     serve: (socket, visitor) => ({
-      onData: (bytes) => void socket.write(bytes, 0, bytes.length), onWritable() {}, onEnd() {}, onClose: () => admission.left(visitor),
+      onData: (bytes) => void socket.write(bytes, 0, bytes.length),
+      onWritable() {},
+      onEnd() {},
+      onClose: () => admission.left(visitor),
     }),
   });
   net.listen({ host: "", port: 1, buffers: SYSTEM_BUFFERS, accept: (socket) => admission.arrive(socket, "A") });
   const arrive = (clientId: string) => {
     const peer = net.connect(1);
-    for (const byte of [...Buffer.alloc(13), clientId.length, ...Buffer.from(clientId)]) peer?.send(Uint8Array.of(byte));
-    return { peer, state: peer?.isClosed !== false ? "closed" : peer.available === 14 + clientId.length ? "served" : "waits" };
+    for (const byte of [...Buffer.alloc(13), clientId.length, ...Buffer.from(clientId)])
+      peer?.send(Uint8Array.of(byte));
+    return {
+      peer,
+      state: peer?.isClosed !== false ? "closed" : peer.available === 14 + clientId.length ? "served" : "waits",
+    };
   };
   return { admission, arrive, clock, net };
 }
@@ -43,5 +55,10 @@ test("brokers get in when clients have all other descriptors, also past silent o
 
 test("brokers do not wait for max.connections", () => {
   const { arrive } = open([["max.connections", "1"]]);
-  expect(["app", "app", "broker-2", "broker-app"].map((id) => arrive(id).state)).toEqual(["served", "waits", "served", "waits"]);
+  expect(["app", "app", "broker-2", "broker-app"].map((id) => arrive(id).state)).toEqual([
+    "served",
+    "waits",
+    "served",
+    "waits",
+  ]);
 });

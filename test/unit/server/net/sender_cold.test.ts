@@ -25,7 +25,11 @@ async function read(missingFrom: number, missingTo: number): Promise<{ cold: num
     },
   } as unknown as Socket;
   let at = 0;
-  const sender = new Sender(socket, { onIdle() {}, onBroken: (error) => expect.unreachable(String(error)), onCold: () => cold.push(at / MIB) });
+  const sender = new Sender(socket, {
+    onIdle() {},
+    onBroken: (error) => expect.unreachable(String(error)),
+    onCold: () => cold.push(at / MIB),
+  });
   for (; at < FILE_BYTES; at += MIB) {
     sender.addFile({ file, position: at, length: MIB });
     sender.send();

@@ -20,8 +20,14 @@ class Protocol extends Connection {
   protected onClosed() {}
   protected dispatch({ length }: Frame) {
     const call = {
-      header: { frameBytes: length + 4 }, takenUpAt: this.activeAt, reply: null as object | null, isDoneWithBytes: true,
-      holdsBytes: true, streamAt: 0, onAbandoned: null, writeAnswer: (writer: Writer) => writer.raw(Uint8Array.of(1)),
+      header: { frameBytes: length + 4 },
+      takenUpAt: this.activeAt,
+      reply: null as object | null,
+      isDoneWithBytes: true,
+      holdsBytes: true,
+      streamAt: 0,
+      onAbandoned: null,
+      writeAnswer: (writer: Writer) => writer.raw(Uint8Array.of(1)),
       onHurry: (): void => {
         call.reply = {};
         this.answered(call);
@@ -41,7 +47,12 @@ test.each([
   const [net, clock] = [new SimulatedNet(), new ManualClock()];
   const { config } = parseBrokerConfig(new Map([["queued.max.request.bytes", "1048576"]]));
   const server = new Server({
-    net, clock, logger: SILENT_LOGGER, config: () => config!, listeners: ["A"], onSweep() {},
+    net,
+    clock,
+    logger: SILENT_LOGGER,
+    config: () => config!,
+    listeners: ["A"],
+    onSweep() {},
     connect: (host, socket) => new Protocol(host, socket),
   });
   server.listen("A", { host: "", port: 1, buffers: SYSTEM_BUFFERS });

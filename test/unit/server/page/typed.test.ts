@@ -5,11 +5,45 @@ import { moment } from "../../../../engine/tools/ui/browser/format.ts";
 import { parseHeaders } from "../../../../engine/tools/ui/browser/headers_text.ts";
 
 test.each([
-  ["a=b\n\n c : d ", [["a", "b"], ["c", "d"]]],
-  ["url=http://x?y=1\nsum: a=b\nflag", [["url", "http://x?y=1"], ["sum", "a=b"], ["flag", ""]]],
-  ['{\n "a:b": " c ", "id": 9007199254740993, "ok": true, "no": null, "id": "2" }', [["a:b", " c "], ["id", "9007199254740993"], ["ok", "true"], ["no", null], ["id", "2"]]],
-  ['[["x","1"],["x",null]]', [["x", "1"], ["x", null]]],
-  ['"a": "b",\n"c": "{",', [["a", "b"], ["c", "{"]]],
+  [
+    "a=b\n\n c : d ",
+    [
+      ["a", "b"],
+      ["c", "d"],
+    ],
+  ],
+  [
+    "url=http://x?y=1\nsum: a=b\nflag",
+    [
+      ["url", "http://x?y=1"],
+      ["sum", "a=b"],
+      ["flag", ""],
+    ],
+  ],
+  [
+    '{\n "a:b": " c ", "id": 9007199254740993, "ok": true, "no": null, "id": "2" }',
+    [
+      ["a:b", " c "],
+      ["id", "9007199254740993"],
+      ["ok", "true"],
+      ["no", null],
+      ["id", "2"],
+    ],
+  ],
+  [
+    '[["x","1"],["x",null]]',
+    [
+      ["x", "1"],
+      ["x", null],
+    ],
+  ],
+  [
+    '"a": "b",\n"c": "{",',
+    [
+      ["a", "b"],
+      ["c", "{"],
+    ],
+  ],
   ["{ }", []],
   ["", []],
 ])("headers %j", (typed, pairs) => {

@@ -12,8 +12,11 @@ const RECORDS = 200;
 test.each(["none", "lz4"] as const)("with codec %s it is compacted part by part", async (codec) => {
   const config = { cleanupPolicy: ["compact"], flushMode: "os", messageTimestampAfterMaxMs: INT64_MAX } as const;
   const { clock, environment, log } = openLog({ config });
-  const records = Array.from({ length: RECORDS }, (_, index) =>
-    ({ key: utf8.encode(`k${index % KEYS}`), value: utf8.encode(`v${index}`), timestamp: NOW }));
+  const records = Array.from({ length: RECORDS }, (_, index) => ({
+    key: utf8.encode(`k${index % KEYS}`),
+    value: utf8.encode(`v${index}`),
+    timestamp: NOW,
+  }));
   appended(log, makeBatch(records, { codec: Codec[codec] }));
   await log.roll();
   clock.endTick();
@@ -29,9 +32,10 @@ test.each(["none", "lz4"] as const)("with codec %s it is compacted part by part"
   }
 
   expect(passes).toBeGreaterThan(KEYS / 11);
-  expect(readSeen(log).map(({ key, offset, value }) => [key, offset, value]))
-    .toEqual(Array.from({ length: KEYS }, (_, index) => {
+  expect(readSeen(log).map(({ key, offset, value }) => [key, offset, value])).toEqual(
+    Array.from({ length: KEYS }, (_, index) => {
       const last = RECORDS - KEYS + index;
       return [`k${index}`, last, `v${last}`];
-    }));
+    }),
+  );
 });

@@ -5,7 +5,14 @@ import { Codec } from "../../../../engine/core/model/compression.ts";
 import * as batch from "../../../../engine/core/model/record_batch.ts";
 import { clean, readSeen } from "../../../support/clean_harness.ts";
 import {
-  LOG_DIR, NOW, appended, makeBatch, openLog, readBatches, readBytes, simulatedDisk,
+  LOG_DIR,
+  NOW,
+  appended,
+  makeBatch,
+  openLog,
+  readBatches,
+  readBytes,
+  simulatedDisk,
 } from "../../../support/log_harness.ts";
 import type { OldRecord } from "../../../support/legacy_messages.ts";
 import { oldLog } from "../../../support/old_log.ts";

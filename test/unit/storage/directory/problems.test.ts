@@ -28,7 +28,7 @@ test("a checkpoint that cannot be written is a problem until it is", async () =>
   const opened = openDirectory({ disk });
   opened.directory.start(SOURCE);
   await append(opened, "one");
-  disk.plan = ({ path }) => path.includes("replication-offset-checkpoint") ? "ENOSPC" : "go";
+  disk.plan = ({ path }) => (path.includes("replication-offset-checkpoint") ? "ENOSPC" : "go");
   expect(await pass(opened, 5_000)).toEqual([expect.stringMatching(/^checkpoint_not_written: .*ENOSPC$/)]);
   disk.plan = null;
   expect(await pass(opened, 5_000)).toEqual([]);
@@ -39,7 +39,7 @@ test("a log that recovery could not open is unreadable until somebody opens it",
   const disk = formattedDisk();
   await append(openDirectory({ disk }), "one");
   const killed = disk.kill();
-  killed.planRead = (path) => path.includes("/a-0/") ? "EACCES" : null;
+  killed.planRead = (path) => (path.includes("/a-0/") ? "EACCES" : null);
   const opened = openDirectory({ disk: killed });
   opened.directory.start(SOURCE);
   expect(await pass(opened, 0)).toEqual([expect.stringMatching(/^partition_unreadable: .*EACCES$/)]);
@@ -54,7 +54,7 @@ test("a log that retention cannot look at is a problem until the next look", asy
   const first = openDirectory({ disk });
   await append(first, "one");
   await first.directory.close();
-  disk.planRead = (path) => path.includes("/a-0/") ? "EACCES" : null;
+  disk.planRead = (path) => (path.includes("/a-0/") ? "EACCES" : null);
   const opened = openDirectory({ disk });
   opened.directory.start(SOURCE);
   expect(await pass(opened, 30_000)).toEqual([expect.stringMatching(/^upkeep_failed: retention: .*EACCES$/)]);

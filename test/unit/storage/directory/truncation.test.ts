@@ -12,7 +12,13 @@ import { crashVariants, enumerateCrashes } from "../../../support/crash_states.t
 import { DATA, formattedDisk, openDirectory } from "../../../support/directory_harness.ts";
 import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import {
-  EAGER_JOURNAL, appended, batchOfSize, codecs, makeBatch, marker, readBatches,
+  EAGER_JOURNAL,
+  appended,
+  batchOfSize,
+  codecs,
+  makeBatch,
+  marker,
+  readBatches,
 } from "../../../support/log_harness.ts";
 
 const SMALL: Partial<LogConfig> = { segmentBytes: 3000, indexIntervalBytes: 400, segmentIndexBytes: 4096 };
@@ -26,7 +32,12 @@ async function fill(opened: OpenedDirectory, log: Log, epoch: number, rounds = 8
     send(makeBatch([`${epoch} a${round}`, "b", "c"], { producerId: 7 + epoch, baseSequence: round * 3 }));
     send(batchOfSize(300 + round * 100));
     if (round % 3 === 1) {
-      const transaction = { producerId: 20 + epoch, producerEpoch: round, baseSequence: 0, attributes: TRANSACTIONAL_BIT };
+      const transaction = {
+        producerId: 20 + epoch,
+        producerEpoch: round,
+        baseSequence: 0,
+        attributes: TRANSACTIONAL_BIT,
+      };
       send(makeBatch(["aborted"], transaction));
       send(marker(20 + epoch, round, true), "coordinator");
     }
@@ -42,13 +53,17 @@ function contentOf(log: Log) {
     end: log.logEndOffset,
     start: log.logStartOffset,
     epochs: log.epochs.entries,
-    producers: log.producers.activeProducers().map(({ producerId, producerEpoch, lastSequence }) => ({ producerId, producerEpoch, lastSequence })),
+    producers: log.producers
+      .activeProducers()
+      .map(({ producerId, producerEpoch, lastSequence }) => ({ producerId, producerEpoch, lastSequence })),
     aborted: log.abortedTransactions(log.logStartOffset, log.logEndOffset),
   };
 }
 
 const problems = (disk: Disk) =>
-  checkDirectory(disk, DATA, { codecs }).filter(({ severity }) => severity === "error").map(({ message, path }) => `${path}: ${message}`);
+  checkDirectory(disk, DATA, { codecs })
+    .filter(({ severity }) => severity === "error")
+    .map(({ message, path }) => `${path}: ${message}`);
 
 describe("a log that is cut", () => {
   test("is at every offset what it was when it ended there, in memory and on disk", async () => {
@@ -141,35 +156,43 @@ interface Model {
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64");
 
 describe("power cuts", () => {
-  test.each([false, true])("bring nothing back that was cut, and take nothing that was not (journal: %p)", async (journal) => {
-    const opening = (disk: Disk) => openDirectory({ disk, ...(journal ? { journal: EAGER_JOURNAL } : {}) });
-    const report = await enumerateCrashes<Model, Log>({
-      makeDisk: () => formattedDisk(),
-      makeModel: () => ({ settled: [], cut: [] }),
-      copyModel: ({ cut, settled }) => ({ cut: [...cut], settled: [...settled] }),
-      workload: async (disk, model) => {
-        const opened = opening(disk);
-        let log = opened.log("t", 0, SMALL);
-        await fill(opened, log, 0, 5);
-        model.settled.push(...readBatches(log).map(({ bytes }) => textOf(bytes)));
-        const before = readBatches(log);
-        const cutAt = before[6]!.baseOffset as Offset;
-        model.settled.length = 6; // from here on the rest may be gone
-        log = await opened.directory.truncateLog(log, cutAt);
-        model.cut = before.slice(6).map(({ bytes }) => textOf(bytes));
-        await fill(opened, log, 1, 3);
-        model.settled.push(...readBatches(log).slice(6).map(({ bytes }) => textOf(bytes)));
-      },
-      recover: (disk) => opening(disk).log("t", 0, SMALL),
-      verify: (log, { cut, settled }) => {
-        const found = readBatches(log).map(({ bytes }) => textOf(bytes));
-        expect(found.slice(0, settled.length)).toEqual(settled);
-        expect(found.filter((each) => cut.includes(each))).toEqual([]);
-      },
-      variants: crashVariants(3, 4),
-      variantsPerPoint: 4,
-      againEvery: 23,
-    });
-    expect(report.points).toBeGreaterThan(60);
-  }, 180_000);
+  test.each([false, true])(
+    "bring nothing back that was cut, and take nothing that was not (journal: %p)",
+    async (journal) => {
+      const opening = (disk: Disk) => openDirectory({ disk, ...(journal ? { journal: EAGER_JOURNAL } : {}) });
+      const report = await enumerateCrashes<Model, Log>({
+        makeDisk: () => formattedDisk(),
+        makeModel: () => ({ settled: [], cut: [] }),
+        copyModel: ({ cut, settled }) => ({ cut: [...cut], settled: [...settled] }),
+        workload: async (disk, model) => {
+          const opened = opening(disk);
+          let log = opened.log("t", 0, SMALL);
+          await fill(opened, log, 0, 5);
+          model.settled.push(...readBatches(log).map(({ bytes }) => textOf(bytes)));
+          const before = readBatches(log);
+          const cutAt = before[6]!.baseOffset as Offset;
+          model.settled.length = 6; // from here on the rest may be gone
+          log = await opened.directory.truncateLog(log, cutAt);
+          model.cut = before.slice(6).map(({ bytes }) => textOf(bytes));
+          await fill(opened, log, 1, 3);
+          model.settled.push(
+            ...readBatches(log)
+              .slice(6)
+              .map(({ bytes }) => textOf(bytes)),
+          );
+        },
+        recover: (disk) => opening(disk).log("t", 0, SMALL),
+        verify: (log, { cut, settled }) => {
+          const found = readBatches(log).map(({ bytes }) => textOf(bytes));
+          expect(found.slice(0, settled.length)).toEqual(settled);
+          expect(found.filter((each) => cut.includes(each))).toEqual([]);
+        },
+        variants: crashVariants(3, 4),
+        variantsPerPoint: 4,
+        againEvery: 23,
+      });
+      expect(report.points).toBeGreaterThan(60);
+    },
+    180_000,
+  );
 });

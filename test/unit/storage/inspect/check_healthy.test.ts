@@ -8,13 +8,24 @@ import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { CheckOptions } from "../../../../engine/tools/inspect/check.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import { META } from "../../../support/directory_harness.ts";
-import { DATA_DIR, LOG_DIR, TOPIC_ID, append, batchOfSize, codecs, logProblems, makeBatch, openLog } from "../../../support/log_harness.ts";
+import {
+  DATA_DIR,
+  LOG_DIR,
+  TOPIC_ID,
+  append,
+  batchOfSize,
+  codecs,
+  logProblems,
+  makeBatch,
+  openLog,
+} from "../../../support/log_harness.ts";
 
 const fileOf = (base: number, suffix: string): string => `${LOG_DIR}/${String(base).padStart(20, "0")}.${suffix}`;
 
 function errors(disk: SimulatedDisk, options: Partial<CheckOptions> = {}): string[] {
   return checkDirectory(disk, DATA_DIR, { codecs, ...options })
-    .filter(({ path, severity }) => severity === "error" && path.startsWith(LOG_DIR)).map(({ message }) => message);
+    .filter(({ path, severity }) => severity === "error" && path.startsWith(LOG_DIR))
+    .map(({ message }) => message);
 }
 
 /** The disk after a kill. */
@@ -26,13 +37,17 @@ async function written(fill: (log: Log) => unknown): Promise<SimulatedDisk> {
   return disk.kill();
 }
 
-const threeBatches = (): Promise<SimulatedDisk> => written((log) => [1, 2, 3].map(() => append(log, batchOfSize(2_000))));
+const threeBatches = (): Promise<SimulatedDisk> =>
+  written((log) => [1, 2, 3].map(() => append(log, batchOfSize(2_000))));
 const fsyncedTo = (disk: SimulatedDisk, offset: number): void =>
   disk.install(`${DATA_DIR}/recovery-point-offset-checkpoint`, Buffer.from(`0\n1\nt 0 ${offset}\n`));
 const send = (log: Log, producerId: number, baseSequence = 0): unknown =>
   append(log, makeBatch(["v"], { producerId, baseSequence, attributes: TRANSACTIONAL_BIT }));
 const abort = (log: Log, producerId: number): unknown =>
-  log.appendMarker({ producerId, producerEpoch: 0, coordinatorEpoch: 0, committed: false, transactionVersion: 0 }, log.epochs.latestEpoch);
+  log.appendMarker(
+    { producerId, producerEpoch: 0, coordinatorEpoch: 0, committed: false, transactionVersion: 0 },
+    log.epochs.latestEpoch,
+  );
 
 test("gaps in a compacted topic that this replica has not cleaned itself", async () => {
   const disk = await threeBatches();

@@ -9,7 +9,13 @@ import { journaledRuns } from "../../../../engine/storage/journal/journal_replay
 import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import {
-  EAGER_JOURNAL, appended, codecs, makeBatch, microtasks, outcomeOf, readValues,
+  EAGER_JOURNAL,
+  appended,
+  codecs,
+  makeBatch,
+  microtasks,
+  outcomeOf,
+  readValues,
 } from "../../../support/log_harness.ts";
 
 const COMMIT = { flushMode: "commit" } as const;
@@ -85,14 +91,14 @@ test("the journal, which keeps Kafka out, goes only when the segment is durable"
   expect(valuesWithoutJournal(disk.crash({}))).toEqual(sent);
 });
 
-test.each([["without memory", { heldBytesMax: 0 }, "t"], ["in an internal topic", {}, "__t"]])(
-  "%s, each batch is written before its ack",
-  async (_, settings, topic) => {
-    const { send, writes } = await world(settings, topic);
-    await send();
-    expect(writes.count).toBe(1);
-  },
-);
+test.each([
+  ["without memory", { heldBytesMax: 0 }, "t"],
+  ["in an internal topic", {}, "__t"],
+])("%s, each batch is written before its ack", async (_, settings, topic) => {
+  const { send, writes } = await world(settings, topic);
+  await send();
+  expect(writes.count).toBe(1);
+});
 
 test("a change to flush.mode=os acknowledges nothing that is only in memory", async () => {
   const { clock, disk, log } = await world();
@@ -183,9 +189,13 @@ test("a replay knows a log by its records when partition.metadata was removed", 
 });
 
 test.each([
-  ["an entry of the first block", 100], ["the magic of the first block", 0], ["the length of the first block", 33],
-  ["the generation of the first block", 15], ["the key of the first block", 20],
-  ["the magic of a later block", PAGE_BYTES], ["the key of a later block", PAGE_BYTES + 20],
+  ["an entry of the first block", 100],
+  ["the magic of the first block", 0],
+  ["the length of the first block", 33],
+  ["the generation of the first block", 15],
+  ["the key of the first block", 20],
+  ["the magic of a later block", PAGE_BYTES],
+  ["the key of a later block", PAGE_BYTES + 20],
 ])("a replay goes on behind corruption in %s, and warns of it", async (_, position) => {
   const { disk, pass, send, sent } = await world();
   await send();

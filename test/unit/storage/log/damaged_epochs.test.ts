@@ -24,19 +24,39 @@ async function written(segments: readonly (readonly number[])[], hasPeers = fals
 /** After a kill, with one bit flipped in the field that ends at `fieldEnd`. */
 function flipped(whole: SimulatedDisk, batch: number, fieldEnd: number, bit: number): SimulatedDisk {
   const disk = whole.kill();
-  const { bytes, path, start } = disk.list(LOG_DIR).filter((name) => name.endsWith(".log")).flatMap((name) => {
-    const all = disk.readAll(`${LOG_DIR}/${name}`)!;
-    return Array.from(batchesIn(all, 0, all.length), (span) => ({ ...span, bytes: all, path: `${LOG_DIR}/${name}` }));
-  })[batch]!;
-  bytes[start + fieldEnd - 1 - (bit >> 3)]! ^= 1 << bit % 8;
+  const { bytes, path, start } = disk
+    .list(LOG_DIR)
+    .filter((name) => name.endsWith(".log"))
+    .flatMap((name) => {
+      const all = disk.readAll(`${LOG_DIR}/${name}`)!;
+      return Array.from(batchesIn(all, 0, all.length), (span) => ({ ...span, bytes: all, path: `${LOG_DIR}/${name}` }));
+    })[batch]!;
+  bytes[start + fieldEnd - 1 - (bit >> 3)]! ^= 1 << (bit % 8);
   disk.install(path, bytes);
   return disk;
 }
 
 test.each([
-  ["a single node", [[0, 0, 1, 1, 1], [1, 2, 4], [5, 5]], false, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]],
+  [
+    "a single node",
+    [
+      [0, 0, 1, 1, 1],
+      [1, 2, 4],
+      [5, 5],
+    ],
+    false,
+    [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
+  ],
   ["a log of one batch", [[3]], false, [0]],
-  ["a replica whose file lags", [[1, 2, 2], [2, 2, 5, 5, 5, 5]], true, [0, 1, 2, 3, 7]],
+  [
+    "a replica whose file lags",
+    [
+      [1, 2, 2],
+      [2, 2, 5, 5, 5, 5],
+    ],
+    true,
+    [0, 1, 2, 3, 7],
+  ],
 ] as const)("%s: any bit of an epoch is put right, and nothing is lost", async (_, segments, hasPeers, batches) => {
   const { bytes, disk: whole, entries } = await written(segments, hasPeers);
   for (const batch of batches) {
@@ -69,7 +89,10 @@ test.each([
   ["has a wrong offset", "0\n3\n2 0\n5 1\n8 6\n"],
   ["has an epoch without records, as Kafka's after an election", "0\n4\n2 0\n5 3\n8 6\n9 9\n"],
 ])("a file of epochs that %s changes no batch", async (_, text) => {
-  const { bytes, disk: whole } = await written([[2, 2, 2, 5], [5, 5, 8, 8, 8]]);
+  const { bytes, disk: whole } = await written([
+    [2, 2, 2, 5],
+    [5, 5, 8, 8, 8],
+  ]);
   const disk = whole.kill();
   disk.install(`${LOG_DIR}/leader-epoch-checkpoint`, Buffer.from(text));
   expect(readBytes(openLog({ disk }).log, 0, 9)).toEqual(bytes);
@@ -91,7 +114,10 @@ test("nor is the last batch of a replica, whichever bit of its offset it is", as
 });
 
 test("nor the last of a sealed segment", async () => {
-  const { disk } = await written([[0, 0, 0], [0, 0]]);
+  const { disk } = await written([
+    [0, 0, 0],
+    [0, 0],
+  ]);
   const { log } = openLog({ disk: flipped(disk, 2, BATCH_LENGTH_AT, 3) });
   expect(log.segments.map(({ baseOffset }) => Number(baseOffset))).toEqual([0]);
   expect<number>(log.logEndOffset).toBe(2);
@@ -121,7 +147,14 @@ test.each([
 });
 
 test("records that are back before the start of the history get their own epochs, and keep them", async () => {
-  const { bytes, disk: whole, entries } = await written([[1, 1, 2], [4, 4, 4]]);
+  const {
+    bytes,
+    disk: whole,
+    entries,
+  } = await written([
+    [1, 1, 2],
+    [4, 4, 4],
+  ]);
   const disk = whole.kill();
   disk.install(`${LOG_DIR}/leader-epoch-checkpoint`, Buffer.from("0\n1\n4 4\n"));
   expect(openLog({ disk }).log.epochs.entries).toEqual(entries);

@@ -8,7 +8,16 @@ import { UNPACKED_BYTES_MAX, batchesIn, recordsOfBatch } from "../../../../engin
 import { upgradedRun } from "../../../../engine/io/codecs/legacy_upgrade.ts";
 import type { Log } from "../../../../engine/storage/log/log.ts";
 import {
-  LOG_DIR, NOW, appended, codecs, crc32c, makeBatch, openLog, readBytes, simulatedDisk, verifyAfterEach,
+  LOG_DIR,
+  NOW,
+  appended,
+  codecs,
+  crc32c,
+  makeBatch,
+  openLog,
+  readBytes,
+  simulatedDisk,
+  verifyAfterEach,
 } from "../../../support/log_harness.ts";
 
 verifyAfterEach();
@@ -30,8 +39,12 @@ async function recordsFrom(log: Log, from: number, maxBytes = 1e9) {
   const { bytes: run } = await upgradedRun(bytes, { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX });
   const text = (field: Uint8Array | null) => (field === null ? null : Buffer.from(field).toString());
   return [...batchesIn(run, 0, run.length)].flatMap((span) =>
-    [...recordsOfBatch(run, span, offset(from), codecs)].map(({ key, offset: at, timestamp, value }) =>
-      ({ offset: at as number, timestamp: timestamp as number, key: text(key), value: text(value) }))
+    [...recordsOfBatch(run, span, offset(from), codecs)].map(({ key, offset: at, timestamp, value }) => ({
+      offset: at as number,
+      timestamp: timestamp as number,
+      key: text(key),
+      value: text(value),
+    })),
   );
 }
 
@@ -104,7 +117,10 @@ describe("a log that began before format 2", () => {
     // Format 0 alone, a minute after its last change; format 1 holds the broker's time of 50 s ago.
     expect(await retainedFrom(NOW - 60_001)).toBe(bases[1]!);
     expect(await retainedFrom(NOW - 59_000)).toBe(0);
-    const { log } = openLog({ disk: installed(old), config: { ...dense, retentionBytes: old.segments.get(bases[4]!)!.length } });
+    const { log } = openLog({
+      disk: installed(old),
+      config: { ...dense, retentionBytes: old.segments.get(bases[4]!)!.length },
+    });
     await log.retention.enforce(NOW, log.stableOffset);
     expect<number>(log.logStartOffset).toBe(bases[4]!);
   });

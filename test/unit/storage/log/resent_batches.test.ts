@@ -13,7 +13,12 @@ test("after a clean stop each of them is there once", async () => {
   const disk = simulatedDisk();
   const clock = new ManualClock(NOW);
   const open = (cleanStop: boolean) =>
-    openLog({ disk, clock, cleanStop, environment: createLogEnvironment({ disk, clock, random: noRandom, codecs, hasPeers: true }) }).log;
+    openLog({
+      disk,
+      clock,
+      cleanStop,
+      environment: createLogEnvironment({ disk, clock, random: noRandom, codecs, hasPeers: true }),
+    }).log;
   const batch = (at: number) => makeBatch([`${at}`], { producerId: 7, producerEpoch: 0, baseSequence: at });
   const log = open(false);
   for (let at = 0; at <= IN_FLIGHT; at++) expect(append(log, batch(at))).toMatchObject({ ok: true });

@@ -5,15 +5,29 @@ import { Leadership } from "../../../../engine/storage/partition/leadership.ts";
 import type { LeadershipOptions } from "../../../../engine/storage/partition/leadership.ts";
 
 const LAG = 30_000;
-const ends = (written: number, nowMs = 0, durable = written) =>
-  ({ nowMs: nowMs as MonotonicMs, written: written as Offset, durable: durable as Offset });
-const fetch = (brokerId: number, offset: number, brokerEpoch = 50) =>
-  ({ brokerId, brokerEpoch, offset: offset as Offset, logStartOffset: 0 as Offset });
+const ends = (written: number, nowMs = 0, durable = written) => ({
+  nowMs: nowMs as MonotonicMs,
+  written: written as Offset,
+  durable: durable as Offset,
+});
+const fetch = (brokerId: number, offset: number, brokerEpoch = 50) => ({
+  brokerId,
+  brokerEpoch,
+  offset: offset as Offset,
+  logStartOffset: 0 as Offset,
+});
 
 function leading(more: Partial<LeadershipOptions> = {}): Leadership {
   return new Leadership({
-    nodeId: 1, replicas: [1, 2, 3], isr: [1, 2, 3], partitionEpoch: 5, minIsr: 2,
-    epochStart: 0 as Offset, highWatermark: 0 as Offset, nowMs: 0 as MonotonicMs, lagMsMax: LAG,
+    nodeId: 1,
+    replicas: [1, 2, 3],
+    isr: [1, 2, 3],
+    partitionEpoch: 5,
+    minIsr: 2,
+    epochStart: 0 as Offset,
+    highWatermark: 0 as Offset,
+    nowMs: 0 as MonotonicMs,
+    lagMsMax: LAG,
     isEligible: (_, epoch) => epoch === 50 || epoch === -1,
     ...more,
   });
@@ -134,7 +148,10 @@ test("a restarted follower holds up no write while it copies its backlog, howeve
   expect(leader.propose(ends(1_001, 6_000))!.isr).toEqual([1, 2, 3]);
 });
 
-test.each([[20, null], [40, [1, 3]]])("a follower that is always %d s behind a steady load: the ISR becomes %p", (behind, isr) => {
+test.each([
+  [20, null],
+  [40, [1, 3]],
+])("a follower that is always %d s behind a steady load: the ISR becomes %p", (behind, isr) => {
   const leader = leading();
   let proposed = null;
   for (let second = 1; second <= 120 && proposed === null; second++) {

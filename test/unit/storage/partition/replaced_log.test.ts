@@ -21,8 +21,16 @@ test("an epoch that begins while the log is cut starts where the log ends then",
   const { clock, log } = logWith(5, "/data/t-0");
   const partition = new Partition(log, epoch(3));
   const leading: LeadingOptions = {
-    nodeId: 1, clock, lagMsMax: 1_000, replicas: [1, 2], isr: [1, 2], partitionEpoch: 1, minIsr: 1,
-    isEligible: () => true, highWatermark: null, onOutsider: () => {},
+    nodeId: 1,
+    clock,
+    lagMsMax: 1_000,
+    replicas: [1, 2],
+    isr: [1, 2],
+    partitionEpoch: 1,
+    minIsr: 1,
+    isEligible: () => true,
+    highWatermark: null,
+    onOutsider: () => {},
   };
   partition.follow(epoch(4), offset(2));
   partition.lead(epoch(5), leading);

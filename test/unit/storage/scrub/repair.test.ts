@@ -4,7 +4,12 @@ import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import type { LogConfig } from "../../../../engine/core/config/log_config.ts";
 import type { Offset } from "../../../../engine/core/model/offsets.ts";
-import { BATCH_LENGTH_AT, MAGIC_AT, RECORDS_AT, TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
+import {
+  BATCH_LENGTH_AT,
+  MAGIC_AT,
+  RECORDS_AT,
+  TRANSACTIONAL_BIT,
+} from "../../../../engine/core/model/record_batch.ts";
 import { readSeen } from "../../../support/clean_harness.ts";
 import { crashVariants } from "../../../support/crash_states.ts";
 import { DATA } from "../../../support/directory_harness.ts";
@@ -14,13 +19,19 @@ import { Replica, replicasOf } from "./replicas.ts";
 const BATCHES = 12;
 const SMALL_SEGMENTS: Partial<LogConfig> = { segmentBytes: 12_000 };
 const COMPACTED: Partial<LogConfig> = { cleanupPolicy: ["compact"], deleteRetentionMs: 1, minCleanableDirtyRatio: 0 };
-const FIELDS = [["a record", RECORDS_AT + 3], ["the length", BATCH_LENGTH_AT], ["the offset", 7], ["the epoch", MAGIC_AT - 1]] as const;
+const FIELDS = [
+  ["a record", RECORDS_AT + 3],
+  ["the length", BATCH_LENGTH_AT],
+  ["the offset", 7],
+  ["the epoch", MAGIC_AT - 1],
+] as const;
 
 const utf8 = new TextEncoder();
 const keyed = (key: string, value: string | null, options = {}): Uint8Array =>
   makeBatch([{ key: utf8.encode(key), value: value === null ? null : utf8.encode(value) }], options);
 const bytesOf = ({ log }: Replica): Uint8Array => readBytes(log, log.logStartOffset, log.logEndOffset);
-const committedOf = ({ log }: Replica): string[] => readSeen(log, "committed").map(({ key, value }) => `${key}=${value}`);
+const committedOf = ({ log }: Replica): string[] =>
+  readSeen(log, "committed").map(({ key, value }) => `${key}=${value}`);
 
 function filled(count: number, config: Partial<LogConfig> = SMALL_SEGMENTS): Replica[] {
   const replicas = replicasOf(count, config);
@@ -49,7 +60,10 @@ test.each(FIELDS)("two replicas with a bit of %s flipped in neighbouring batches
   }
 });
 
-test.each([[3, "down"], [2, "up"]])("offset %d of the other replica has flipped %s onto the wanted one: it is not copied", (offset) => {
+test.each([
+  [3, "down"],
+  [2, "up"],
+])("offset %d of the other replica has flipped %s onto the wanted one: it is not copied", (offset) => {
   const [one, other, third] = filled(3) as [Replica, Replica, Replica];
   const whole = bytesOf(one);
   const { path, position } = one.placeOf(offset ^ 1);
@@ -77,7 +91,9 @@ test("a batch that is damaged everywhere stays as it is and is reported; other d
   one.flip([3], RECORDS_AT);
   one.startScrub();
   one.until(() => one.repairs > 0);
-  expect(one.problems).toEqual([expect.stringMatching(/offsets 1 to 1 .*not repaired: no other replica has a valid copy/)]);
+  expect(one.problems).toEqual([
+    expect.stringMatching(/offsets 1 to 1 .*not repaired: no other replica has a valid copy/),
+  ]);
   expect(one.disk.readAll(path)).toEqual(lost);
 });
 
@@ -91,7 +107,10 @@ test("a replica with another history is not copied from", () => {
   expect(one.repairs).toBe(0);
 });
 
-test.each([["a sealed", 2], ["the active", BATCHES - 1]])("%s segment with an unreadable block is written anew", (_, offset) => {
+test.each([
+  ["a sealed", 2],
+  ["the active", BATCHES - 1],
+])("%s segment with an unreadable block is written anew", (_, offset) => {
   const [one, other] = filled(2) as [Replica, Replica];
   for (const replica of [one, other]) {
     replica.append(keyed("k", "aborted", { producerId: 7, attributes: TRANSACTIONAL_BIT }));
@@ -101,7 +120,7 @@ test.each([["a sealed", 2], ["the active", BATCHES - 1]])("%s segment with an un
   const { path, position } = one.placeOf(offset);
   one.disk.chill(path);
   one.disk.planRead = (read, at, length) =>
-    (read === path && one.repairs === 0 && at <= position && position < at + length ? "EIO" : null);
+    read === path && one.repairs === 0 && at <= position && position < at + length ? "EIO" : null;
   untilRepaired(one);
   expect([bytesOf(one), committedOf(one), one.disk.fault, logProblems(one.disk)]).toEqual([whole, committed, null, []]);
 });

@@ -86,7 +86,8 @@ export class Replica {
 
   /** Flips a bit in each of these batches. */
   flip(offsets: readonly number[], byte: number): void {
-    for (const { path, position } of offsets.map((offset) => this.placeOf(offset))) this.disk.flip(path, position + byte, 1);
+    for (const { path, position } of offsets.map((offset) => this.placeOf(offset)))
+      this.disk.flip(path, position + byte, 1);
   }
 
   startScrub(): void {
@@ -95,7 +96,8 @@ export class Replica {
 
   until(isSo: () => boolean): void {
     const endMs = this.time.nowMs + WAIT_MS_MAX;
-    while (!isSo()) if (!this.time.step(endMs)) throw new Error(`not in time: ${isSo.toString()} ${this.problems.join()}`);
+    while (!isSo())
+      if (!this.time.step(endMs)) throw new Error(`not in time: ${isSo.toString()} ${this.problems.join()}`);
   }
 }
 

@@ -12,7 +12,10 @@ import { diskOf, goldenFiles } from "../../../support/golden_disk.ts";
 import { batchOfSize, makeBatch, native } from "../../../support/log_harness.ts";
 
 const BASE = 100;
-const EPOCHS = [{ epoch: 2 as LeaderEpoch, startOffset: 0 as Offset }, { epoch: 5 as LeaderEpoch, startOffset: 103 as Offset }];
+const EPOCHS = [
+  { epoch: 2 as LeaderEpoch, startOffset: 0 as Offset },
+  { epoch: 5 as LeaderEpoch, startOffset: 103 as Offset },
+];
 
 interface Segment {
   readonly bytes: Uint8Array;
@@ -32,7 +35,11 @@ function segmentOf(batches: readonly Uint8Array[], step = 1): Segment {
   return { bytes: new Uint8Array(Buffer.concat(batches)), starts, endOffset: BASE + batches.length * step };
 }
 
-function scan({ bytes, endOffset, starts }: Segment, read?: ReadBytes, epochs = EPOCHS): Promise<readonly DamagedRange[]> {
+function scan(
+  { bytes, endOffset, starts }: Segment,
+  read?: ReadBytes,
+  epochs = EPOCHS,
+): Promise<readonly DamagedRange[]> {
   const target = { baseOffset: BASE as Offset, endOffset: endOffset as Offset, sizeBytes: starts.at(-1)!, epochs };
   return scanSegment(native, target, read ?? ((at, length) => Promise.resolve(bytes.subarray(at, at + length))));
 }
@@ -66,7 +73,9 @@ test("of two batches behind damage that claim one offset, neither is believed", 
 
 test("gaps between offsets, and an epoch history that is wrong as a whole, are no damage", async () => {
   expect(await scan(segmentOf(small(), 7))).toEqual([]);
-  expect(await scan(segmentOf(small()), undefined, [{ epoch: 9 as LeaderEpoch, startOffset: 0 as Offset }])).toEqual([]);
+  expect(await scan(segmentOf(small()), undefined, [{ epoch: 9 as LeaderEpoch, startOffset: 0 as Offset }])).toEqual(
+    [],
+  );
 });
 
 test("lost writes, batches larger than a read, and a file that ends early", async () => {
@@ -83,24 +92,28 @@ test("lost writes, batches larger than a read, and a file that ends early", asyn
 test("a block that the disk cannot read costs only the batches in it", async () => {
   const segment = segmentOf(Array.from({ length: 8 }, () => batchOfSize(10_000)));
   const bad = 8 * 4096;
-  const read: ReadBytes = (at, length) => (at < bad + 4096 && at + length > bad
-    ? Promise.reject(new DiskFault("read", "segment", "EIO"))
-    : Promise.resolve(segment.bytes.subarray(at, at + length)));
+  const read: ReadBytes = (at, length) =>
+    at < bad + 4096 && at + length > bad
+      ? Promise.reject(new DiskFault("read", "segment", "EIO"))
+      : Promise.resolve(segment.bytes.subarray(at, at + length));
   expect(await scan(segment, read)).toMatchObject([{ ...rangeOf(segment, 3), isUnreadable: true }]);
 });
 
-test.each(["clean", "trimmed", "transactions", "upgraded"] as const)("Kafka's directory %s has no damage", async (name) => {
-  const disk = diskOf(goldenFiles(name));
-  let scannedBytes = 0;
-  for (const folder of disk.list("/data").map(parsePartitionDirectory)) {
-    if (folder?.kind !== "live") continue;
-    const entry = { ...folder, log: null, needsRecovery: false };
-    for (let target = targetAt(disk, "/data", entry, 0 as Offset); target !== null;) {
-      const reader = disk.directReader(target.path);
-      expect(await scanSegment(native, target, (at, length) => reader.read(at, length))).toEqual([]);
-      scannedBytes += target.sizeBytes;
-      target = target.isActive ? null : targetAt(disk, "/data", entry, target.endOffset);
+test.each(["clean", "trimmed", "transactions", "upgraded"] as const)(
+  "Kafka's directory %s has no damage",
+  async (name) => {
+    const disk = diskOf(goldenFiles(name));
+    let scannedBytes = 0;
+    for (const folder of disk.list("/data").map(parsePartitionDirectory)) {
+      if (folder?.kind !== "live") continue;
+      const entry = { ...folder, log: null, needsRecovery: false };
+      for (let target = targetAt(disk, "/data", entry, 0 as Offset); target !== null;) {
+        const reader = disk.directReader(target.path);
+        expect(await scanSegment(native, target, (at, length) => reader.read(at, length))).toEqual([]);
+        scannedBytes += target.sizeBytes;
+        target = target.isActive ? null : targetAt(disk, "/data", entry, target.endOffset);
+      }
     }
-  }
-  expect(scannedBytes).toBeGreaterThan(0);
-});
+    expect(scannedBytes).toBeGreaterThan(0);
+  },
+);

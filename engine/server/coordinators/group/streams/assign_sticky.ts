@@ -91,11 +91,7 @@ class StickyAssignment {
   readonly #activeShare: Share;
   readonly #share: Share;
 
-  constructor(
-    members: readonly TaskMember[],
-    subtopologies: readonly SubtopologyTasks[],
-    standbyReplicas: number,
-  ) {
+  constructor(members: readonly TaskMember[], subtopologies: readonly SubtopologyTasks[], standbyReplicas: number) {
     // Sorting makes the result independent of join order.
     this.#members = [...members].sort((one, other) => (one.memberId < other.memberId ? -1 : 1));
     this.#subtopologies = subtopologies;
@@ -202,7 +198,8 @@ class StickyAssignment {
 
   #tasksOf(subtopologies: readonly SubtopologyTasks[]): Task[] {
     return subtopologies.flatMap(({ subtopologyId, taskCount }) =>
-      Array.from({ length: taskCount }, (_, partition) => ({ subtopologyId, partition })));
+      Array.from({ length: taskCount }, (_, partition) => ({ subtopologyId, partition })),
+    );
   }
 
   #formerStandbysOf({ partition, subtopologyId }: Task): readonly number[] {
@@ -237,8 +234,7 @@ class StickyAssignment {
    */
   #spreader(): (isPossible: (process: { tasks: Map<string, Set<number>> }) => boolean) => number | null {
     const processes = new MemberHeap([...this.#processes.keys()], (index) => this.#loadOfProcess(index));
-    const members = this.#processes.map((process) =>
-      new MemberHeap(process.members, (member) => this.#loads[member]!));
+    const members = this.#processes.map((process) => new MemberHeap(process.members, (member) => this.#loads[member]!));
     let last: number | null = null;
     return (isPossible) => {
       if (last !== null) {
@@ -259,16 +255,18 @@ class StickyAssignment {
   }
 
   result(): ReadonlyMap<string, TasksByKind> {
-    return new Map(this.#members.map(({ memberId }, index): [string, TasksByKind] => {
-      const tasks = this.#tasks[index]!;
-      return [memberId, byKind((kind) => kind === "warmup" ? new Map() : tasks[kind])];
-    }));
+    return new Map(
+      this.#members.map(({ memberId }, index): [string, TasksByKind] => {
+        const tasks = this.#tasks[index]!;
+        return [memberId, byKind((kind) => (kind === "warmup" ? new Map() : tasks[kind]))];
+      }),
+    );
   }
 }
 
 function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {
   let value = map.get(key);
-  if (value === undefined) map.set(key, value = make());
+  if (value === undefined) map.set(key, (value = make()));
   return value;
 }
 

@@ -62,7 +62,8 @@ export function configureTopology(topology: Topology, existing: PartitionCountOf
   const subtopologies = inJavaOrder(topology.subtopologies, ({ subtopologyId }) => subtopologyId);
   const external = new Set(subtopologies.flatMap(({ sourceTopics }) => sourceTopics));
   const absent = [...external].filter((topic) => existing(topic) === undefined).sort();
-  if (absent.length > 0) { // 1
+  if (absent.length > 0) {
+    // 1
     return failed(Status.MISSING_SOURCE_TOPICS, `Source topics ${namesText(absent)} are missing.`);
   }
   const counts = repartitionCounts(subtopologies, existing); // 2
@@ -77,10 +78,7 @@ function failed(statusCode: number, statusDetail: string): ConfiguredTopology {
   return { problem: { statusCode, statusDetail }, subtopologies: new Map(), missing: [] };
 }
 
-function repartitionCounts(
-  subtopologies: readonly Subtopology[],
-  existing: PartitionCountOf,
-): Map<string, number> {
+function repartitionCounts(subtopologies: readonly Subtopology[], existing: PartitionCountOf): Map<string, number> {
   const counts = new Map<string, number>();
   const read = subtopologies.flatMap(({ repartitionSourceTopics }) => repartitionSourceTopics);
   for (const { name, partitions } of read) if (partitions !== 0) counts.set(name, partitions);
@@ -138,8 +136,10 @@ function copartition(
       for (const topic of topics) {
         if (!all.has(topic)) continue;
         if (fixed.has(topic) && countOf(topic) !== count) {
-          return `Repartition topic ${topic} has ${countOf(topic)} partitions, but what it is read together `
-            + `with has ${count}.`;
+          return (
+            `Repartition topic ${topic} has ${countOf(topic)} partitions, but what it is read together ` +
+            `with has ${count}.`
+          );
         }
         counts.set(topic, count);
       }
@@ -159,18 +159,21 @@ function withCounts(
     ...subtopology,
     taskCount,
     repartitionSourceTopics: subtopology.repartitionSourceTopics.map((topic) =>
-      topic.partitions === 0 ? { ...topic, partitions: counts.get(topic.name)! } : topic),
+      topic.partitions === 0 ? { ...topic, partitions: counts.get(topic.name)! } : topic,
+    ),
     stateChangelogTopics: stateChangelogTopics.map((topic) => ({ ...topic, partitions: taskCount })),
   };
 }
 
-function compared(
-  configured: readonly ConfiguredSubtopology[],
-  existing: PartitionCountOf,
-): ConfiguredTopology {
-  const wanted = new Map(configured.flatMap(({ repartitionSourceTopics, stateChangelogTopics }) =>
-    [...repartitionSourceTopics, ...stateChangelogTopics].map((topic): [string, InternalTopic] =>
-      [topic.name, topic])));
+function compared(configured: readonly ConfiguredSubtopology[], existing: PartitionCountOf): ConfiguredTopology {
+  const wanted = new Map(
+    configured.flatMap(({ repartitionSourceTopics, stateChangelogTopics }) =>
+      [...repartitionSourceTopics, ...stateChangelogTopics].map((topic): [string, InternalTopic] => [
+        topic.name,
+        topic,
+      ]),
+    ),
+  );
   const missing: InternalTopic[] = [];
   for (const topic of wanted.values()) {
     const count = existing(topic.name);
@@ -202,5 +205,8 @@ function namesText(names: readonly string[]): string {
 }
 
 function countsText(topics: readonly string[], countOf: (topic: string) => number): string {
-  return [...topics].sort().map((topic) => `${topic} has ${countOf(topic)}`).join(", ");
+  return [...topics]
+    .sort()
+    .map((topic) => `${topic} has ${countOf(topic)}`)
+    .join(", ");
 }

@@ -63,13 +63,15 @@ export class InternalTopics {
   /** A remote controller may return the results in any order. */
   async #outcomes(topics: readonly InternalTopic[], create: CreateTopics): Promise<readonly Created[]> {
     try {
-      return await create(topics.map(({ name, partitions, replicationFactor, topicConfigs }) => ({
-        name,
-        numPartitions: partitions,
-        replicationFactor: replicationFactor === 0 ? DEFAULT_REPLICATION : replicationFactor,
-        assignments: [],
-        configs: topicConfigs.map(({ key, value }) => ({ name: key, value })),
-      })));
+      return await create(
+        topics.map(({ name, partitions, replicationFactor, topicConfigs }) => ({
+          name,
+          numPartitions: partitions,
+          replicationFactor: replicationFactor === 0 ? DEFAULT_REPLICATION : replicationFactor,
+          assignments: [],
+          configs: topicConfigs.map(({ key, value }) => ({ name: key, value })),
+        })),
+      );
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       return topics.map(({ name }) => ({ name, errorCode: error.errorCode, errorMessage: error.message }));

@@ -77,7 +77,8 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
       const owner = this.members.get(ownerId)!;
       if (owner.processId === member.processId) return false;
       const isActive = [owner.assigned, owner.revoking].some(({ active }) =>
-        hasPartition(active, subtopologyId, partition));
+        hasPartition(active, subtopologyId, partition),
+      );
       if (kind === "active" && isActive) return false;
     }
     return true;
@@ -107,10 +108,11 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
     if (!isTransactional && apiVersion < COMMIT_VERSION_MIN) return ErrorCode.UNSUPPORTED_VERSION; // d
     if (epoch === member.epoch) return ErrorCode.NONE; // e
     if (epoch > member.epoch) return ErrorCode.STALE_MEMBER_EPOCH; // f
-    return (_, partition, topic) => { // g
+    return (_, partition, topic) => {
+      // g
       const reader = this.#readers.get(topic);
       const since = [member.assigned, member.revoking]
-        .map(({ active }) => reader === undefined ? undefined : active.get(reader)?.get(partition))
+        .map(({ active }) => (reader === undefined ? undefined : active.get(reader)?.get(partition)))
         .find((one) => one !== undefined);
       return since !== undefined && since <= epoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH;
     };
@@ -146,8 +148,11 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
 
   setTopology(topology: Topology | null): void {
     this.#topology = topology;
-    this.#readers = new Map((topology?.subtopologies ?? []).flatMap((subtopology) =>
-      inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId])));
+    this.#readers = new Map(
+      (topology?.subtopologies ?? []).flatMap((subtopology) =>
+        inputsOf(subtopology).map((topic): [string, string] => [topic, subtopology.subtopologyId]),
+      ),
+    );
   }
 
   protected unassigned(memberId: string): Partial<StreamsMember> {
@@ -158,7 +163,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMember, TasksByKind> imp
   protected index({ assigned, memberId, revoking }: StreamsMember): void {
     for (const [subtopologyId, partition] of tasksIn(assigned, revoking)) {
       let owners = this.#owners.get(subtopologyId);
-      if (owners === undefined) this.#owners.set(subtopologyId, owners = new Map());
+      if (owners === undefined) this.#owners.set(subtopologyId, (owners = new Map()));
       const present = owners.get(partition);
       if (present === undefined) owners.set(partition, new Set([memberId]));
       else present.add(memberId);

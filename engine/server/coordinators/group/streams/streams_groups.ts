@@ -169,9 +169,7 @@ export class StreamsGroups {
     if (tasks !== null && member.userEndpoint !== null) transient.endpointEpoch++;
     const knowsEndpoints = request.endpointEpoch === transient.endpointEpoch;
     const { members } = this.get(groupId);
-    const endpoints = knowsEndpoints
-      ? null
-      : endpointPartitions(members.values(), configured, this.#context.image());
+    const endpoints = knowsEndpoints ? null : endpointPartitions(members.values(), configured, this.#context.image());
     const reportedStatuses = this.#withFailures(statuses, configured, heartbeatIntervalMs, request);
     return {
       memberId: member.memberId,
@@ -192,15 +190,15 @@ export class StreamsGroups {
   ): readonly HeartbeatStatus[] {
     if (missing.length === 0) return statuses;
     const denied = mayCreate === undefined ? [] : missing.filter(({ name }) => !mayCreate(name));
-    const failures = denied.length === 0
-      ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs, createTopics)
-      : `not authorized to CREATE ${denied.map(({ name }) => name).join(", ")}`;
+    const failures =
+      denied.length === 0
+        ? this.#internalTopics.ensure(missing, HEARTBEATS_BEFORE_RETRY * heartbeatIntervalMs, createTopics)
+        : `not authorized to CREATE ${denied.map(({ name }) => name).join(", ")}`;
     if (failures === null) return statuses;
     return statuses.map(({ statusCode, statusDetail }) => ({
       statusCode,
-      statusDetail: statusCode === Status.MISSING_INTERNAL_TOPICS
-        ? `${statusDetail}; creation failed: ${failures}`
-        : statusDetail,
+      statusDetail:
+        statusCode === Status.MISSING_INTERNAL_TOPICS ? `${statusDetail}; creation failed: ${failures}` : statusDetail,
     }));
   }
 
@@ -291,11 +289,13 @@ export class StreamsGroups {
   // Timers and metadata changes
 
   #newTransient(groupId: string): StreamsTransient {
-    return new StreamsTransient(new Upkeep(
-      this.#context.clock,
-      (memberIds) => this.#removeAll(groupId, "session", memberIds, "their sessions expired"),
-      (timer, memberId, epoch) => this.#onTimeout(groupId, timer, memberId, epoch),
-    ));
+    return new StreamsTransient(
+      new Upkeep(
+        this.#context.clock,
+        (memberIds) => this.#removeAll(groupId, "session", memberIds, "their sessions expired"),
+        (timer, memberId, epoch) => this.#onTimeout(groupId, timer, memberId, epoch),
+      ),
+    );
   }
 
   /** Removes a member that has not revoked its tasks within the rebalance timeout and is still at the same epoch. */
@@ -306,8 +306,7 @@ export class StreamsGroups {
 
   #removeAll(groupId: string, timer: TimerKind, memberIds: readonly string[], reason: string): void {
     const group = this.find(groupId);
-    const members = memberIds.map((memberId) => group?.member(memberId) ?? null)
-      .filter((member) => member !== null);
+    const members = memberIds.map((memberId) => group?.member(memberId) ?? null).filter((member) => member !== null);
     if (group === null || members.length === 0) return;
     const fields = { group: groupId, members: members.map(({ memberId }) => memberId).join(), reason };
     this.#context.logger.info("members are removed from their streams group", fields);

@@ -19,13 +19,7 @@ import {
 } from "./streams_member.ts";
 import type { StreamsMember, UserEndpoint } from "./streams_member.ts";
 import { reconcileTasks } from "./streams_reconcile.ts";
-import {
-  currentRecord,
-  groupEpochRecord,
-  memberRecord,
-  memberTombstones,
-  topologyRecord,
-} from "./streams_records.ts";
+import { currentRecord, groupEpochRecord, memberRecord, memberTombstones, topologyRecord } from "./streams_records.ts";
 import { assignmentConfigsOf } from "./streams_rules.ts";
 import type { StreamsRules } from "./streams_rules.ts";
 import type { MemberTarget } from "./streams_target.ts";
@@ -134,8 +128,8 @@ export function planStreamsHeartbeat(
   if (configured.problem !== null) statuses.push(configured.problem);
   // A member whose reported tasks differ from its assignment missed the last response. Kafka does not resend them.
   const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
-  const sendsTasks = request.memberEpoch === JOIN_EPOCH || isBehind ||
-    !sameOwnedTasks(member.assigned, settled.assigned);
+  const sendsTasks =
+    request.memberEpoch === JOIN_EPOCH || isBehind || !sameOwnedTasks(member.assigned, settled.assigned);
   const answer = { member: settled, tasks: sendsTasks ? settled.assigned : null, statuses, configured };
   return { records, timers, answer };
 }
@@ -173,7 +167,8 @@ function findSender(
 ): StreamsMember {
   const member = group.member(memberId);
   if (memberEpoch === JOIN_EPOCH) {
-    if (member === null && group.members.size >= membersMax) { // a
+    if (member === null && group.members.size >= membersMax) {
+      // a
       const message = `The streams group has reached its maximum capacity of ${membersMax} members.`;
       refuse(ErrorCode.GROUP_MAX_SIZE_REACHED, message);
     }
@@ -184,10 +179,11 @@ function findSender(
   const isOneBehind = memberEpoch < member.epoch && memberEpoch === member.previousEpoch;
   if (isOneBehind && reported !== null && ownsAll(member.assigned, reported)) return member; // e
   const relation = memberEpoch > member.epoch ? "greater" : "smaller";
-  return refuse( // f
+  return refuse(
+    // f
     ErrorCode.FENCED_MEMBER_EPOCH,
-    `The streams group member has a ${relation} member epoch (${memberEpoch}) than the one known by the `
-    + `group coordinator (${member.epoch}). The member must abandon all its tasks and rejoin.`,
+    `The streams group member has a ${relation} member epoch (${memberEpoch}) than the one known by the ` +
+      `group coordinator (${member.epoch}). The member must abandon all its tasks and rejoin.`,
   );
 }
 
@@ -258,9 +254,10 @@ function planEpoch(
 ): number {
   const validatedTopologyEpoch = configured.problem === null ? topology.epoch : -1;
   const assignmentConfigs = assignmentConfigsOf(rules);
-  const mustBump = isMemberChanged
-    || validatedTopologyEpoch !== group.validatedTopologyEpoch
-    || !sameTexts(assignmentConfigs, group.assignmentConfigs);
+  const mustBump =
+    isMemberChanged ||
+    validatedTopologyEpoch !== group.validatedTopologyEpoch ||
+    !sameTexts(assignmentConfigs, group.assignmentConfigs);
   if (!mustBump && known !== null) return group.epoch;
   const hash = metadataHash(topicsOf(topology), topics);
   if (!mustBump && hashNumber(hash) === group.metadataHash) return group.epoch;
@@ -314,8 +311,9 @@ function planStep(
   if (sameAssignment(settled, updated)) return { settled, timers: [] };
   records.push(currentRecord(group.groupId, settled));
   const { epoch, rebalanceTimeoutMs: delayMs, state } = settled;
-  const timer: TimerChange = state === MemberState.UNREVOKED_TASKS
-    ? { kind: "start", timer: "rebalance", memberId, delayMs, epoch }
-    : { kind: "stop", timer: "rebalance", memberId };
+  const timer: TimerChange =
+    state === MemberState.UNREVOKED_TASKS
+      ? { kind: "start", timer: "rebalance", memberId, delayMs, epoch }
+      : { kind: "stop", timer: "rebalance", memberId };
   return { settled, timers: [timer] };
 }

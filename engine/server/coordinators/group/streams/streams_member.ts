@@ -2,11 +2,7 @@ import { NO_OWNED_TASKS, sameOwnedTasks } from "./tasks.ts";
 import type { OwnedTasks } from "./tasks.ts";
 
 /** The state codes stored in records. Any other value comes from a later release. */
-export const MemberState = {
-  STABLE: 1,
-  UNREVOKED_TASKS: 2,
-  UNRELEASED_TASKS: 3,
-} as const;
+export const MemberState = { STABLE: 1, UNREVOKED_TASKS: 2, UNRELEASED_TASKS: 3 } as const;
 
 /** The address where other instances of the application can query a member's state. */
 export interface UserEndpoint {
@@ -73,25 +69,29 @@ export function isReconciled(member: StreamsMember, targetEpoch: number): boolea
 
 /** Whether both would be described by the same record. */
 export function sameDescription(one: StreamsMemberDescription, other: StreamsMemberDescription): boolean {
-  return one.instanceId === other.instanceId
-    && one.rackId === other.rackId
-    && one.clientId === other.clientId
-    && one.clientHost === other.clientHost
-    && one.rebalanceTimeoutMs === other.rebalanceTimeoutMs
-    && one.topologyEpoch === other.topologyEpoch
-    && one.processId === other.processId
-    && one.userEndpoint?.host === other.userEndpoint?.host
-    && one.userEndpoint?.port === other.userEndpoint?.port
-    && sameTexts(one.clientTags, other.clientTags);
+  return (
+    one.instanceId === other.instanceId &&
+    one.rackId === other.rackId &&
+    one.clientId === other.clientId &&
+    one.clientHost === other.clientHost &&
+    one.rebalanceTimeoutMs === other.rebalanceTimeoutMs &&
+    one.topologyEpoch === other.topologyEpoch &&
+    one.processId === other.processId &&
+    one.userEndpoint?.host === other.userEndpoint?.host &&
+    one.userEndpoint?.port === other.userEndpoint?.port &&
+    sameTexts(one.clientTags, other.clientTags)
+  );
 }
 
 /** Whether both have the same epochs, state and tasks. */
 export function sameAssignment(one: StreamsMember, other: StreamsMember): boolean {
-  return one.epoch === other.epoch
-    && one.previousEpoch === other.previousEpoch
-    && one.state === other.state
-    && sameOwnedTasks(one.assigned, other.assigned)
-    && sameOwnedTasks(one.revoking, other.revoking);
+  return (
+    one.epoch === other.epoch &&
+    one.previousEpoch === other.previousEpoch &&
+    one.state === other.state &&
+    sameOwnedTasks(one.assigned, other.assigned) &&
+    sameOwnedTasks(one.revoking, other.revoking)
+  );
 }
 
 export function sameTexts(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {

@@ -41,7 +41,8 @@ export function reconcileTasks(member: StreamsMember, goal: TaskGoal): StreamsMe
     case MemberState.UNRELEASED_TASKS:
       return advance(member, member.epoch, goal); // E
     default:
-      if (reported === null || TASK_KINDS.some((kind) => reported[kind].length > 0)) { // G
+      if (reported === null || TASK_KINDS.some((kind) => reported[kind].length > 0)) {
+        // G
         refuse(
           ErrorCode.FENCED_MEMBER_EPOCH,
           "The member is in a state that is not known here: it must give up its tasks and join again.",
@@ -64,13 +65,15 @@ function stillHas(revoking: OwnedTasks, reported: ReportedTasks | null): boolean
 function advance(member: StreamsMember, epoch: number, goal: TaskGoal): StreamsMember {
   const parts = byKind((kind) => divide(member, kind, goal));
   const surplus = byKind((kind) => parts[kind].surplus);
-  if (hasTasks(surplus) && stillHas(surplus, goal.reported)) { // H
+  if (hasTasks(surplus) && stillHas(surplus, goal.reported)) {
+    // H
     const assigned = byKind((kind) => parts[kind].kept);
     const state = MemberState.UNREVOKED_TASKS;
     return { ...member, epoch, previousEpoch: member.epoch, state, assigned, revoking: surplus };
   }
   const hasUnreleased = TASK_KINDS.some((kind) => parts[kind].hasUnreleased);
-  return { // I
+  return {
+    // I
     ...member,
     epoch: goal.targetEpoch,
     previousEpoch: member.epoch,

@@ -26,17 +26,12 @@ export interface GroupEpoch {
 const HASH_AT = 2 + 4;
 
 export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecord {
-  const record = groupRecord(
-    declared.streamsGroupMetadataKey,
-    { groupId },
-    declared.streamsGroupMetadataValue,
-    {
-      epoch: group.epoch,
-      metadataHash: 0,
-      validatedTopologyEpoch: group.validatedTopologyEpoch,
-      lastAssignmentConfigs: keyValues(group.assignmentConfigs),
-    },
-  );
+  const record = groupRecord(declared.streamsGroupMetadataKey, { groupId }, declared.streamsGroupMetadataValue, {
+    epoch: group.epoch,
+    metadataHash: 0,
+    validatedTopologyEpoch: group.validatedTopologyEpoch,
+    lastAssignmentConfigs: keyValues(group.assignmentConfigs),
+  });
   // The hash uses all 64 bits, which a JavaScript number cannot represent.
   const { buffer, byteLength, byteOffset } = record.value!;
   new DataView(buffer, byteOffset, byteLength).setBigInt64(HASH_AT, group.metadataHash);
@@ -44,12 +39,7 @@ export function groupEpochRecord(groupId: string, group: GroupEpoch): StateRecor
 }
 
 export function topologyRecord(groupId: string, topology: Topology): StateRecord {
-  return groupRecord(
-    declared.streamsGroupTopologyKey,
-    { groupId },
-    declared.streamsGroupTopologyValue,
-    topology,
-  );
+  return groupRecord(declared.streamsGroupTopologyKey, { groupId }, declared.streamsGroupTopologyValue, topology);
 }
 
 export function memberRecord(groupId: string, member: StreamsMember): StateRecord {
@@ -135,12 +125,7 @@ export function groupTombstones(groupId: string, memberIds: Iterable<string>): S
 }
 
 function memberTombstone(key: MemberKey): StateRecord {
-  return groupRecord(
-    declared.streamsGroupMemberMetadataKey,
-    key,
-    declared.streamsGroupMemberMetadataValue,
-    null,
-  );
+  return groupRecord(declared.streamsGroupMemberMetadataKey, key, declared.streamsGroupMemberMetadataValue, null);
 }
 
 function targetTombstone(key: MemberKey): StateRecord {

@@ -18,7 +18,10 @@ export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupReco
     case "streamsTopology":
       return group.setTopology(record.value);
     case "streamsMember": {
-      const { key: { memberId }, value } = record;
+      const {
+        key: { memberId },
+        value,
+      } = record;
       if (value === null) return group.removeMember(memberId);
       const known = group.member(memberId) ?? newStreamsMember(memberId);
       const clientTags = new Map(value.clientTags.map(({ key, value: text }) => [key, text]));
@@ -28,7 +31,10 @@ export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupReco
       if (record.value === null) return group.clearTargetEpoch();
       return group.setTargetEpoch(record.value.assignmentEpoch, record.value.assignmentTimestamp);
     case "streamsTargetMember": {
-      const { key: { memberId }, value } = record;
+      const {
+        key: { memberId },
+        value,
+      } = record;
       if (value === null) return group.setTarget(memberId, null);
       return group.setTarget(memberId, {
         active: tasksFrom(value.activeTasks),
@@ -37,7 +43,10 @@ export function applyStreamsRecord(group: StreamsGroup, record: StreamsGroupReco
       });
     }
     case "streamsCurrentMember": {
-      const { key: { memberId }, value } = record;
+      const {
+        key: { memberId },
+        value,
+      } = record;
       if (value === null) return group.clearAssignment(memberId);
       const { memberEpoch } = value;
       return group.putMember({

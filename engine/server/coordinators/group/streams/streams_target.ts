@@ -30,14 +30,21 @@ export function planStreamsTarget(
   const { groupId, targetTimestampMs } = group;
   const isDue = isAssignmentDue(targetTimestampMs, rules.assignmentIntervalMs, nowMs);
   if (group.targetEpoch >= epoch || !isDue) return null;
-  const takers = [...members.values()].map(({ memberId, processId }) =>
-    ({ memberId, processId, tasks: group.targetOf(memberId) }));
+  const takers = [...members.values()].map(({ memberId, processId }) => ({
+    memberId,
+    processId,
+    tasks: group.targetOf(memberId),
+  }));
   const tasks = problem === null ? [...subtopologies.values()] : [];
-  const targets = assignSticky(takers, tasks.map(({ stateChangelogTopics, subtopologyId, taskCount }) => ({
-    subtopologyId,
-    taskCount,
-    isStateful: stateChangelogTopics.length > 0,
-  })), rules.standbyReplicas);
+  const targets = assignSticky(
+    takers,
+    tasks.map(({ stateChangelogTopics, subtopologyId, taskCount }) => ({
+      subtopologyId,
+      taskCount,
+      isStateful: stateChangelogTopics.length > 0,
+    })),
+    rules.standbyReplicas,
+  );
   for (const [memberId, target] of targets) {
     const former = group.targets.get(memberId);
     if (former !== undefined && sameTasks(former, target)) continue;

@@ -43,28 +43,37 @@ export function sameOwnedTasks(one: OwnedTasks, other: OwnedTasks): boolean {
 
 /** Whether every reported task is in `owned`. */
 export function ownsAll(owned: OwnedTasks, reported: ReportedTasks): boolean {
-  return TASK_KINDS.every((kind) => reported[kind].every(({ partitions, subtopologyId }) =>
-    partitions.every((partition) => hasPartition(owned[kind], subtopologyId, partition))));
+  return TASK_KINDS.every((kind) =>
+    reported[kind].every(({ partitions, subtopologyId }) =>
+      partitions.every((partition) => hasPartition(owned[kind], subtopologyId, partition)),
+    ),
+  );
 }
 
 /** Whether the reported tasks equal `owned`. */
 export function isReported(owned: OwnedTasks, reported: ReportedTasks): boolean {
-  return ownsAll(owned, reported) && TASK_KINDS.every((kind) => {
-    const reportedTasks = tasksFrom(reported[kind]);
-    return [...owned[kind]].every(([subtopologyId, epochs]) => reportedTasks.get(subtopologyId)?.size === epochs.size);
-  });
+  return (
+    ownsAll(owned, reported) &&
+    TASK_KINDS.every((kind) => {
+      const reportedTasks = tasksFrom(reported[kind]);
+      return [...owned[kind]].every(
+        ([subtopologyId, epochs]) => reportedTasks.get(subtopologyId)?.size === epochs.size,
+      );
+    })
+  );
 }
 
 /** Whether any reported task is in `owned`. */
 export function ownsAny(owned: OwnedTasks, reported: ReportedTasks): boolean {
-  return TASK_KINDS.some((kind) => reported[kind].some(({ partitions, subtopologyId }) =>
-    partitions.some((partition) => hasPartition(owned[kind], subtopologyId, partition))));
+  return TASK_KINDS.some((kind) =>
+    reported[kind].some(({ partitions, subtopologyId }) =>
+      partitions.some((partition) => hasPartition(owned[kind], subtopologyId, partition)),
+    ),
+  );
 }
 
 /** Sorts by subtopology and partition, so that the encoding is deterministic. */
-export function listTasks(
-  tasks: Tasks | OwnedPartitions<string>,
-): { subtopologyId: string; partitions: number[] }[] {
+export function listTasks(tasks: Tasks | OwnedPartitions<string>): { subtopologyId: string; partitions: number[] }[] {
   const bySubtopology = [...tasks].sort(([one], [other]) => (one < other ? -1 : 1));
   return bySubtopology.map(([subtopologyId, numbers]) => ({
     subtopologyId,

@@ -25,8 +25,12 @@ export function inputsOf({ repartitionSourceTopics, sourceTopics }: Subtopology)
 
 /** Topics on which the assignment depends. */
 export function topicsOf({ subtopologies }: Topology): Set<string> {
-  return new Set(subtopologies.flatMap((subtopology) =>
-    [...inputsOf(subtopology), ...subtopology.stateChangelogTopics.map(({ name }) => name)]));
+  return new Set(
+    subtopologies.flatMap((subtopology) => [
+      ...inputsOf(subtopology),
+      ...subtopology.stateChangelogTopics.map(({ name }) => name),
+    ]),
+  );
 }
 
 /** Throws KafkaError for a structurally invalid topology. */
@@ -49,9 +53,11 @@ export function checkTopology({ epoch, subtopologies }: Topology): void {
     }
     const negative = repartitionSourceTopics.find(({ partitions }) => partitions < 0);
     if (negative !== undefined) invalidTopology(`Topic ${negative.name} has a negative partition count.`);
-    const isKnown = copartitionGroups.every((group) =>
-      group.sourceTopics.every((index) => sourceTopics[index] !== undefined) &&
-      group.repartitionSourceTopics.every((index) => repartitionSourceTopics[index] !== undefined));
+    const isKnown = copartitionGroups.every(
+      (group) =>
+        group.sourceTopics.every((index) => sourceTopics[index] !== undefined) &&
+        group.repartitionSourceTopics.every((index) => repartitionSourceTopics[index] !== undefined),
+    );
     if (!isKnown) invalidTopology(`Copartition groups of subtopology ${id} name topics that are not there.`);
   }
 }

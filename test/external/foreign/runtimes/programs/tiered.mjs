@@ -16,7 +16,8 @@ const log = await openLog({
   },
 });
 const valueAt = (offset) => String(offset).padEnd(1000);
-for (let at = 0; at < 4000; at += 100) await log.append(Array.from({ length: 100 }, (_, more) => ({ value: valueAt(at + more) })));
+for (let at = 0; at < 4000; at += 100)
+  await log.append(Array.from({ length: 100 }, (_, more) => ({ value: valueAt(at + more) })));
 while (readdirSync(`${dir}/t-0`).filter((name) => name.endsWith(".log")).length > 1) await sleep(50);
 let right = 0;
 for await (const { offset, value } of log.read()) right += Number(new TextDecoder().decode(value) === valueAt(offset));

@@ -8,7 +8,7 @@ if (isMainThread) {
   for (const closes of [true, false]) {
     const worker = new Worker(new URL(import.meta.url), { workerData: closes });
     const ended = once(worker, "exit");
-    console.log(...await once(worker, "message"));
+    console.log(...(await once(worker, "message")));
     await (closes ? ended : worker.terminate());
   }
 } else {

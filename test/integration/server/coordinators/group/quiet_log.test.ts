@@ -15,7 +15,10 @@ test("groups whose members fall silent together are a few lines", async () => {
   const clock = new LeapingClock();
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);
-  const running = await startTestBroker({ clock, logger: new LineLogger({ clock, level: "info", json: false, write }) });
+  const running = await startTestBroker({
+    clock,
+    logger: new LineLogger({ clock, level: "info", json: false, write }),
+  });
   const client = await running.connect();
   await findGroup(client, "any");
   await createTopic(client, "t", 1);

@@ -32,7 +32,10 @@ afterEach(() => running.stop());
 /** Of two groups: one as it comes, one with these configs. */
 async function readers(configs: Readonly<Record<string, string>>): Promise<ShareMemberClient[]> {
   const members: ShareMemberClient[] = [];
-  for (const [group, own] of [["usual", {}], ["own", configs]] as const) {
+  for (const [group, own] of [
+    ["usual", {}],
+    ["own", configs],
+  ] as const) {
     const all = { "share.auto.offset.reset": "earliest", ...own };
     const changes = Object.entries(all).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const resource = { resourceType: GROUP, resourceName: group, configs: changes };
@@ -71,28 +74,32 @@ test("share.session.timeout.ms is how long a silent member stays", async () => {
 test("share.partition.max.record.locks is how many records are in flight", async () => {
   await produce(300);
   const members = await readers({ "share.partition.max.record.locks": "100" });
-  const counts = await Promise.all(members.map(async (member) => {
-    let count = 0;
-    for (;;) {
-      const [got] = await member.fetch(topicId, {}, { maxRecords: 50 });
-      if (got === undefined || got.offsets.length === 0) return count;
-      count += got.offsets.length;
-    }
-  }));
+  const counts = await Promise.all(
+    members.map(async (member) => {
+      let count = 0;
+      for (;;) {
+        const [got] = await member.fetch(topicId, {}, { maxRecords: 50 });
+        if (got === undefined || got.offsets.length === 0) return count;
+        count += got.offsets.length;
+      }
+    }),
+  );
   expect(counts).toEqual([300, 100]);
 });
 
 test("share.delivery.count.limit is how often a record comes", async () => {
   await produce(1);
   const members = await readers({ "share.delivery.count.limit": "2" });
-  const counts = await Promise.all(members.map(async (member) => {
-    let count = 0;
-    while ((await member.fetch(topicId)).length > 0) {
-      count++;
-      await member.acknowledge(topicId, { 0: [[0, 0, RELEASE]] });
-    }
-    return count;
-  }));
+  const counts = await Promise.all(
+    members.map(async (member) => {
+      let count = 0;
+      while ((await member.fetch(topicId)).length > 0) {
+        count++;
+        await member.acknowledge(topicId, { 0: [[0, 0, RELEASE]] });
+      }
+      return count;
+    }),
+  );
   expect(counts).toEqual([5, 2]);
 });
 
@@ -110,7 +117,8 @@ test("share.renew.acknowledge.enable allows to keep a record for longer", async 
   const members = await readers({ "share.renew.acknowledge.enable": "false" });
   await Promise.all(members.map((member) => member.fetch(topicId)));
   const renewal = { isRenewAck: true };
-  const codes = await Promise.all(members.map((member) =>
-    member.acknowledge(topicId, { 0: [[0, 0, RENEW]] }, renewal)));
+  const codes = await Promise.all(
+    members.map((member) => member.acknowledge(topicId, { 0: [[0, 0, RENEW]] }, renewal)),
+  );
   expect(codes).toEqual([[ErrorCode.NONE], [ErrorCode.INVALID_RECORD_STATE]]);
 });

@@ -40,17 +40,19 @@ type Asking = (world: World) => Promise<Value>;
 const cases = (api: string, responses: Record<string, Asking>): ErrorCase[] =>
   Object.entries(responses).map(([code, answer]) => ({ api, code: code as ErrorCase["code"], answer }));
 
-const describeGroup = (groupId: string): Asking => (world) =>
-  world.ask("StreamsGroupDescribe", { groupIds: [groupId], includeAuthorizedOperations: false });
+const describeGroup =
+  (groupId: string): Asking =>
+  (world) =>
+    world.ask("StreamsGroupDescribe", { groupIds: [groupId], includeAuthorizedOperations: false });
 
 export const STREAMS_CASES: readonly ErrorCase[] = [
   ...cases("StreamsGroupHeartbeat", {
-    UNKNOWN_MEMBER_ID: async (world) =>
-      beat(world, await joined(world), { memberId: "nobody", memberEpoch: 1 }),
+    UNKNOWN_MEMBER_ID: async (world) => beat(world, await joined(world), { memberId: "nobody", memberEpoch: 1 }),
     FENCED_MEMBER_EPOCH: async (world) => beat(world, await joined(world), { memberEpoch: NEWER_EPOCH }),
     GROUP_MAX_SIZE_REACHED: () =>
       elsewhere({ properties: { "group.streams.max.size": "1" } }, async (world) =>
-        join(world, await joined(world), { memberId: "m2" })),
+        join(world, await joined(world), { memberId: "m2" }),
+      ),
     INVALID_REQUEST: async (world) => join(world, await freshGroup(world), { instanceId: "static" }),
     STREAMS_INVALID_TOPOLOGY: async (world) =>
       join(world, await freshGroup(world), { topology: topologyOf({ reads: ["__consumer_offsets"] }) }),

@@ -7,7 +7,13 @@ import { SystemNet } from "../../../../../engine/io/runtime/net_system.ts";
 import { SystemRandom } from "../../../../../engine/io/random.ts";
 import { World } from "../../../../support/broker/error_codes/world.ts";
 import { codecs, native, until } from "../../../../support/broker/harness.ts";
-import { EFFECTS, TIMERS, TimerClock, firstRebalance, wakeCoordinators } from "../../../../support/broker/honoured/effects.ts";
+import {
+  EFFECTS,
+  TIMERS,
+  TimerClock,
+  firstRebalance,
+  wakeCoordinators,
+} from "../../../../support/broker/honoured/effects.ts";
 
 async function seen(properties: Readonly<Record<string, string>>, ask: (world: World) => Promise<unknown>) {
   const world = await World.start({ properties });
@@ -48,7 +54,11 @@ test("group.initial.rebalance.delay.ms is how long the first member waits for ot
 });
 
 test("buffers of sockets and the length of the queue are asked for with each listener", async () => {
-  const properties = { "socket.send.buffer.bytes": "70000", "socket.receive.buffer.bytes": "80000", "socket.listen.backlog.size": "9" };
+  const properties = {
+    "socket.send.buffer.bytes": "70000",
+    "socket.receive.buffer.bytes": "80000",
+    "socket.listen.backlog.size": "9",
+  };
   const world = await World.start({ properties });
   const asked: ListenOptions[] = [];
   const system = new SystemNet(native);

@@ -28,7 +28,10 @@ async function produced(configs: Readonly<Record<string, string>>, batch: Uint8A
 }
 
 describe("levels of compression change how small records get:", () => {
-  const codecs = [["compression.gzip.level", "gzip", "1", "9"], ["compression.zstd.level", "zstd", "1", "19"]] as const;
+  const codecs = [
+    ["compression.gzip.level", "gzip", "1", "9"],
+    ["compression.zstd.level", "zstd", "1", "19"],
+  ] as const;
   test.each(codecs)("%s", async (name, codec, low, high) => {
     const sizeAt = async (level: string) => {
       const configs = { "compression.type": codec, [name]: level };

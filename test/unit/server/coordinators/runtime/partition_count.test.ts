@@ -25,6 +25,9 @@ test("the configured count is taken where nothing speaks against it", () => {
 });
 
 test("keys that no count explains leave the configured one", () => {
-  const keys = [{ key: "a", partition: 0 }, { key: "a", partition: 1 }];
+  const keys = [
+    { key: "a", partition: 0 },
+    { key: "a", partition: 1 },
+  ];
   expect(partitionCountOf(keys, 1, 50)).toBe(50);
 });

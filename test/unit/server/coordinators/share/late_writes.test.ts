@@ -14,14 +14,29 @@ const { ACKNOWLEDGED, AVAILABLE } = RecordState;
 const span = (first: number, last: number, state: RecordState, deliveryCount: number) =>
   ({ first, last, state, deliveryCount }) as StoredSpan;
 
-test.each([["updates", 500], ["snapshots", 0]])("what is done stays done, in %s", (_, updates) => {
+test.each([
+  ["updates", 500],
+  ["snapshots", 0],
+])("what is done stays done, in %s", (_, updates) => {
   const image = { topicById: () => ({ partitions: [{}] }) } as unknown as MetadataImage;
   const shard = new ShareStateShard(null as never, {
-    clock: new ManualClock(NOW), logger: SILENT_LOGGER, image: () => image, updatesPerSnapshot: () => updates, coldSnapshotMs: () => 1,
+    clock: new ManualClock(NOW),
+    logger: SILENT_LOGGER,
+    image: () => image,
+    updatesPerSnapshot: () => updates,
+    coldSnapshotMs: () => 1,
   });
   const store = (planned: unknown) => shard.replay((planned as StateRecord[])[0]!, { offset: 0 } as RecordContext);
   const write = (startOffset: number, deliveryCompleteCount: number, ...spans: StoredSpan[]) =>
-    store(shard.planWrite(KEY, { stateEpoch: 1, leaderEpoch: 0, startOffset: startOffset as Offset, deliveryCompleteCount, spans }));
+    store(
+      shard.planWrite(KEY, {
+        stateEpoch: 1,
+        leaderEpoch: 0,
+        startOffset: startOffset as Offset,
+        deliveryCompleteCount,
+        spans,
+      }),
+    );
   store(shard.planInitialize(KEY, 1, 0 as Offset));
   write(20, 10, span(30, 39, ACKNOWLEDGED, 1));
   write(10, 0, span(10, 24, AVAILABLE, 1), span(30, 39, AVAILABLE, 2), span(40, 41, AVAILABLE, 1));

@@ -23,8 +23,13 @@ function coordinated() {
     },
   };
   const states = new ShareStates({ nodeId: 1, peers: {} } as never, coordinator as never, clock);
-  const from = (startOffset: number): ShareWrite =>
-    ({ stateEpoch: 0, leaderEpoch: 0, startOffset: startOffset as Offset, deliveryCompleteCount: 0, spans: [] });
+  const from = (startOffset: number): ShareWrite => ({
+    stateEpoch: 0,
+    leaderEpoch: 0,
+    startOffset: startOffset as Offset,
+    deliveryCompleteCount: 0,
+    spans: [],
+  });
   return { clock, from, states, world };
 }
 

@@ -6,7 +6,11 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC } from "../../../../../engine/server/coordinators/runtime/internal_topic.ts";
+import {
+  OFFSETS_TOPIC,
+  SHARE_STATE_TOPIC,
+  TRANSACTION_STATE_TOPIC,
+} from "../../../../../engine/server/coordinators/runtime/internal_topic.ts";
 import { rulesOf } from "../../../../../engine/server/coordinators/group/consumer/rules.ts";
 import { groupConfig, groupConfigProblems } from "../../../../../engine/cluster/metadata/configs/group_configs.ts";
 import { parseBrokerConfig } from "../../../../../engine/core/config/broker_config.ts";
@@ -27,7 +31,7 @@ import { EFFECTS, TIMERS } from "../../../../support/broker/honoured/effects.ts"
 const ELSEWHERE: Readonly<Record<string, string>> = {
   "add.partitions.to.txn.retry.backoff.max.ms": "integration/server/kafka/error_codes/cases_transactions.ts",
   "allow.everyone.if.no.acl.found": "integration/server/security/access.test.ts",
-  "authorizer": "integration/server/security/access.test.ts",
+  authorizer: "integration/server/security/access.test.ts",
   "authorizer.class.name": "integration/server/security/access_matrix.test.ts",
   "connections.max.idle.ms": "system/clients/idle.test.ts",
   "controller.listener.enable": "system/node/standalone.test.ts",
@@ -42,7 +46,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "group.share.max.size": "integration/server/kafka/error_codes/cases_shares.ts",
   "group.streams.max.size": "integration/server/kafka/error_codes/cases_streams.ts",
   "listener.security.protocol.map": "unit/core/config/chosen_listener.test.ts",
-  "listeners": "system/server/serve.test.ts",
+  listeners: "system/server/serve.test.ts",
   "max.connection.creation.rate": "integration/server/net/admission.test.ts",
   "max.connections": "integration/server/net/admission.test.ts",
   "max.connections.per.ip": "integration/server/net/admission.test.ts",
@@ -83,7 +87,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "message.timestamp.type": "integration/server/kafka/produce.test.ts",
   "min.cleanable.dirty.ratio": "unit/storage/cleaner/clean_rules.test.ts",
   "min.compaction.lag.ms": "unit/storage/cleaner/clean_rules.test.ts",
-  "preallocate": "unit/storage/segment/zeros_ahead.test.ts",
+  preallocate: "unit/storage/segment/zeros_ahead.test.ts",
   "remote.log.copy.disable": "simulation/tier/tiered_lifecycle.test.ts",
   "remote.log.delete.on.disable": "simulation/tier/tiered_lifecycle.test.ts",
   "remote.storage.enable": "simulation/tier/tiered_lifecycle.test.ts",
@@ -113,8 +117,8 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "streams.session.timeout.ms": "integration/server/coordinators/group/streams/served.test.ts",
   // Of subscriptions to clients' metrics.
   "interval.ms": "unit/cluster/metadata/config_kinds.test.ts",
-  "match": "unit/cluster/metadata/config_kinds.test.ts",
-  "metrics": "unit/cluster/metadata/config_kinds.test.ts",
+  match: "unit/cluster/metadata/config_kinds.test.ts",
+  metrics: "unit/cluster/metadata/config_kinds.test.ts",
 };
 
 const { image } = bootstrapped();
@@ -129,8 +133,12 @@ function settingsOf(config: BrokerConfig): string {
     directorySettings(config),
     metadataLogSettings(config),
     config.logConfig(new Map()),
-    topics.map((topic) =>
-      [topic.partitionCount(config), topic.configs(config, true), topic.codec(config), topic.writeTimeoutMs(config)]),
+    topics.map((topic) => [
+      topic.partitionCount(config),
+      topic.configs(config, true),
+      topic.codec(config),
+      topic.writeTimeoutMs(config),
+    ]),
     numbers.map((name) => groupConfig(image, config, "g").number(name as GroupNumberName)),
     [rules, [...assignors.keys()]],
     // Which of the values between today's bounds a group may have.
@@ -139,8 +147,10 @@ function settingsOf(config: BrokerConfig): string {
 }
 
 const BOUNDS = [...GROUP_CONFIGS.values()].flatMap(({ maximum, minimum, name }) =>
-  [minimum, maximum].filter((bound) => bound !== null)
-    .map((bound) => [name, BROKER_CONFIGS.get(bound)!.fallback!] as const));
+  [minimum, maximum]
+    .filter((bound) => bound !== null)
+    .map((bound) => [name, BROKER_CONFIGS.get(bound)!.fallback!] as const),
+);
 
 /** Values that a config may have, none of them its default. */
 function otherValues({ fallback, type }: ConfigDefinition): string[] {
@@ -190,11 +200,19 @@ describe("every config that is honoured has a proof:", () => {
 });
 
 test("metadata.log.dir is the first directory, in log.dirs or apart from them", () => {
-  const parse = (dir: string) => parseBrokerConfig(new Map([["log.dirs", "/a,/b"], ["metadata.log.dir", dir]]));
+  const parse = (dir: string) =>
+    parseBrokerConfig(
+      new Map([
+        ["log.dirs", "/a,/b"],
+        ["metadata.log.dir", dir],
+      ]),
+    );
   expect(parse("/a").config!.dataDirectories).toEqual(["/a", "/b"]);
   expect(parse("/b").config!.dataDirectories).toEqual(["/b", "/a"]);
   expect(parse("").config!.dataDirectory).toBe("/a");
   expect(parse("/b/").config).toMatchObject({ dataDirectories: ["/b", "/a"], isMetadataApart: false });
   expect(parse("/c").config).toMatchObject({ dataDirectories: ["/c", "/a", "/b"], isMetadataApart: true });
-  expect(parseBrokerConfig(new Map([["metadata.log.dir", "/c"]])).problems[0]).toContain("name a directory for partitions");
+  expect(parseBrokerConfig(new Map([["metadata.log.dir", "/c"]])).problems[0]).toContain(
+    "name a directory for partitions",
+  );
 });

@@ -16,7 +16,15 @@ import type { InputOf } from "../../../../../../engine/core/wire/schema.ts";
 import { startTestBroker, until } from "../../../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../../../support/broker/harness.ts";
 import { LeapingClock } from "../../../../../support/leaping_clock.ts";
-import { commit, createTopic, deleteGroup, deleteOffsets, fetch, findGroup, listed } from "../../../../../support/group/wire_groups.ts";
+import {
+  commit,
+  createTopic,
+  deleteGroup,
+  deleteOffsets,
+  fetch,
+  findGroup,
+  listed,
+} from "../../../../../support/group/wire_groups.ts";
 import { WORD_COUNT, topologyOf } from "../../../../../support/group/streams/topologies.ts";
 
 const BEAT = { request: streamsGroupHeartbeatRequest, response: streamsGroupHeartbeatResponse };
@@ -48,8 +56,11 @@ async function describeGroup(groupId: string) {
   return (await client.call(DESCRIBE, { groupIds: [groupId], includeAuthorizedOperations: true })).groups[0]!;
 }
 
-const tasksOf = ({ activeTasks, standbyTasks, warmupTasks }: Response): Beat =>
-  ({ activeTasks, standbyTasks, warmupTasks });
+const tasksOf = ({ activeTasks, standbyTasks, warmupTasks }: Response): Beat => ({
+  activeTasks,
+  standbyTasks,
+  warmupTasks,
+});
 const statusesOf = ({ status }: Response) => status!.map(({ statusCode }) => statusCode);
 
 /** A member of a group whose internal topics are there. */
@@ -96,7 +107,10 @@ describe("a group", () => {
     expect((await describeGroup("words")).groupState).toBe("NotReady");
     await until(() => running.store.image.topic("word-counts") !== undefined, "internal topics are created");
     const alone = await beat("words", "m1", 2);
-    const all = [{ subtopologyId: "0", partitions: [0, 1] }, { subtopologyId: "1", partitions: [0, 1] }];
+    const all = [
+      { subtopologyId: "0", partitions: [0, 1] },
+      { subtopologyId: "1", partitions: [0, 1] },
+    ];
     expect([alone.memberEpoch, statusesOf(alone), alone.activeTasks]).toEqual([3, [], all]);
     expect(await beat("words", "m1", 3)).toMatchObject({ memberEpoch: 3, activeTasks: null });
 
@@ -104,12 +118,18 @@ describe("a group", () => {
     // The other one must give them up first.
     expect([second.memberEpoch, second.activeTasks]).toEqual([4, []]);
     const giving = await beat("words", "m1", 3, tasksOf(alone));
-    const half = [{ subtopologyId: "0", partitions: [0] }, { subtopologyId: "1", partitions: [0] }];
+    const half = [
+      { subtopologyId: "0", partitions: [0] },
+      { subtopologyId: "1", partitions: [0] },
+    ];
     expect([giving.memberEpoch, giving.activeTasks]).toEqual([3, half]);
     expect((await beat("words", "m2", 4)).activeTasks).toBeNull();
     expect((await beat("words", "m1", 3, tasksOf(giving))).memberEpoch).toBe(4);
     const given = await beat("words", "m2", 4);
-    expect(given.activeTasks).toEqual([{ subtopologyId: "0", partitions: [1] }, { subtopologyId: "1", partitions: [1] }]);
+    expect(given.activeTasks).toEqual([
+      { subtopologyId: "0", partitions: [1] },
+      { subtopologyId: "1", partitions: [1] },
+    ]);
 
     expect(await listed(client)).toMatchObject({ words: "Stable streams streams" });
     expect(await describeGroup("words")).toMatchObject({
@@ -173,11 +193,16 @@ describe("a group", () => {
     const userEndpoint = { host: "one", port: 8080 };
     const { endpointInformationEpoch, partitionsByUserEndpoint } = await ready("words", "m1", { userEndpoint });
     const both = [0, 1];
-    expect(partitionsByUserEndpoint).toEqual([{
-      userEndpoint,
-      activePartitions: [{ topic: "lines", partitions: both }, { topic: "words", partitions: both }],
-      standbyPartitions: [],
-    }]);
+    expect(partitionsByUserEndpoint).toEqual([
+      {
+        userEndpoint,
+        activePartitions: [
+          { topic: "lines", partitions: both },
+          { topic: "words", partitions: both },
+        ],
+        standbyPartitions: [],
+      },
+    ]);
     const { memberEpoch } = await join("words", "m2");
     const known = await beat("words", "m2", memberEpoch, { endpointInformationEpoch });
     expect(known.partitionsByUserEndpoint).toBeNull();
@@ -185,7 +210,11 @@ describe("a group", () => {
 
   test("becomes a classic one, and the other way round, while it is empty", async () => {
     const classic = {
-      groupId: "words", sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, memberId: "", protocolType: "consumer",
+      groupId: "words",
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 10_000,
+      memberId: "",
+      protocolType: "consumer",
       protocols: [{ name: "range", metadata: new Uint8Array() }],
     };
     const ask = () => client.call({ request: joinGroupRequest, response: joinGroupResponse }, classic, 2);
@@ -213,8 +242,9 @@ test("offsets are committed by members at their epoch, and for tasks that they w
   expect(later.memberEpoch).toBe(memberEpoch + 1);
   // Given an epoch ago, and still its own; the other one is gone.
   expect(await by(memberEpoch)).toEqual([0]);
-  expect(await commit(client, "words", "lines", { 1: 5 }, { memberId: "m1", epoch: memberEpoch }))
-    .toEqual([ErrorCode.STALE_MEMBER_EPOCH]);
+  expect(await commit(client, "words", "lines", { 1: 5 }, { memberId: "m1", epoch: memberEpoch })).toEqual([
+    ErrorCode.STALE_MEMBER_EPOCH,
+  ]);
   expect(await fetch(client, "words", "lines", [0], { memberId: "m1", memberEpoch: memberEpoch + 1 })).toEqual([5]);
   expect(await fetch(client, "words", "lines", [0], { memberId: "m1", memberEpoch })).toBe("error 113");
   expect(await deleteOffsets(client, "words", "lines", [0])).toEqual([ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC]);

@@ -1,16 +1,24 @@
 /** Tasks are divided evenly, stay where they are as far as that allows, and have their standbys elsewhere. */
 import { describe, expect, test } from "bun:test";
 import { assignSticky } from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
-import type { SubtopologyTasks, TaskMember } from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
+import type {
+  SubtopologyTasks,
+  TaskMember,
+} from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
 import { NO_TASKS, listTasks } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
 import type { Tasks, TasksByKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
 import { Chance } from "../../../../../support/chance.ts";
 
 const shown = (tasks: Tasks): string =>
-  listTasks(tasks).flatMap(({ partitions, subtopologyId }) => partitions.map((one) => `${subtopologyId}_${one}`)).join(" ");
+  listTasks(tasks)
+    .flatMap(({ partitions, subtopologyId }) => partitions.map((one) => `${subtopologyId}_${one}`))
+    .join(" ");
 const countOf = (tasks: Tasks): number => [...tasks.values()].reduce((sum, { size }) => sum + size, 0);
-const stateful = (subtopologyId: string, taskCount: number): SubtopologyTasks =>
-  ({ subtopologyId, taskCount, isStateful: true });
+const stateful = (subtopologyId: string, taskCount: number): SubtopologyTasks => ({
+  subtopologyId,
+  taskCount,
+  isStateful: true,
+});
 
 /** Members named "process/thread", who go on from `former`. */
 function members(names: readonly string[], former: ReadonlyMap<string, TasksByKind> = new Map()): TaskMember[] {
@@ -32,14 +40,18 @@ describe("active tasks", () => {
     expect(shown(both.get("a/1")!.active)).toBe("0_0 0_1 1_0 1_1");
     expect(shown(both.get("b/1")!.active)).toBe("0_2 0_3 1_2 1_3");
     const again = assignSticky(members(["b/1", "a/1"], both), tasks, 0);
-    expect([...again.values()].map(({ active }) => shown(active)).sort())
-      .toEqual([...both.values()].map(({ active }) => shown(active)).sort());
+    expect([...again.values()].map(({ active }) => shown(active)).sort()).toEqual(
+      [...both.values()].map(({ active }) => shown(active)).sort(),
+    );
   });
 
   test("go to whoever kept a copy of their state", () => {
     const before = assignSticky(members(["a/1", "b/1", "c/1"]), [stateful("0", 6)], 1);
-    expect([...before.values()].map(({ active, standby }) => `${shown(active)}, copies ${shown(standby)}`))
-      .toEqual(["0_0 0_3, copies 0_2 0_5", "0_1 0_4, copies 0_0 0_3", "0_2 0_5, copies 0_1 0_4"]);
+    expect([...before.values()].map(({ active, standby }) => `${shown(active)}, copies ${shown(standby)}`)).toEqual([
+      "0_0 0_3, copies 0_2 0_5",
+      "0_1 0_4, copies 0_0 0_3",
+      "0_2 0_5, copies 0_1 0_4",
+    ]);
     const after = assignSticky(members(["a/1", "b/1"], before), [stateful("0", 6)], 1);
     expect(shown(after.get("a/1")!.active)).toBe("0_0 0_2 0_3");
   });
@@ -74,7 +86,8 @@ test("whoever comes and goes: all is assigned once, evenly, and few tasks move",
       const processes = Map.groupBy(assignment, ([memberId]) => memberId.split("/")[0]!);
       const copies = new Map<string, number>();
       for (const [process, threads] of processes) {
-        const seen = threads.flatMap(([, one]) => [one.active, one.standby].flatMap((part) => shown(part).split(" ")))
+        const seen = threads
+          .flatMap(([, one]) => [one.active, one.standby].flatMap((part) => shown(part).split(" ")))
           .filter((task) => task !== "");
         expect([process, new Set(seen).size]).toEqual([process, seen.length]);
         for (const task of seen) copies.set(task, (copies.get(task) ?? 0) + 1);

@@ -2,7 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { Status, configureTopology } from "../../../../../../engine/server/coordinators/group/streams/configure.ts";
 import { inJavaOrder } from "../../../../../../engine/server/coordinators/group/streams/java_order.ts";
-import { SUBTOPOLOGIES_MAX, checkTopology } from "../../../../../../engine/server/coordinators/group/streams/topology.ts";
+import {
+  SUBTOPOLOGIES_MAX,
+  checkTopology,
+} from "../../../../../../engine/server/coordinators/group/streams/topology.ts";
 import type { Topology } from "../../../../../../engine/server/coordinators/group/streams/topology.ts";
 import { WORD_COUNT, topologyOf } from "../../../../../support/group/streams/topologies.ts";
 
@@ -39,11 +42,12 @@ describe("partition counts", () => {
   });
 
   test("of topics that are read together are those of the external ones, else the largest", () => {
-    const joined = (topics: string[]) => topologyOf(
-      { reads: ["small"], writes: ["left"] },
-      { reads: ["large"], writes: ["right"] },
-      { reads: ["table"], shuffled: { left: 0, right: 0 }, together: [topics] },
-    );
+    const joined = (topics: string[]) =>
+      topologyOf(
+        { reads: ["small"], writes: ["left"] },
+        { reads: ["large"], writes: ["right"] },
+        { reads: ["table"], shuffled: { left: 0, right: 0 }, together: [topics] },
+      );
     const existing = { small: 2, large: 8, table: 4 };
     expect(outcome(joined(["left", "right"]), existing)).toEqual({ left: 8, right: 8 });
     expect(outcome(joined(["left", "table"]), existing)).toEqual({ left: 4, right: 8 });

@@ -13,13 +13,19 @@ const topics = ["a", "b"].map((name) => ({ name, partitions: 1, replicationFacto
 test("a topic that is refused is named with the reason, in whatever order the answers come", async () => {
   const asked: string[][] = [];
   const clock = new ManualClock();
-  const internal = new InternalTopics((requests) => {
-    asked.push(requests.map(({ name }) => name));
-    const responses = requests.map(({ name }) => ({
-      name, errorCode: name === "a" ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE, errorMessage: "not here",
-    }));
-    return Promise.resolve(responses.reverse() as unknown as CreatedTopic[]);
-  }, clock, SILENT_LOGGER);
+  const internal = new InternalTopics(
+    (requests) => {
+      asked.push(requests.map(({ name }) => name));
+      const responses = requests.map(({ name }) => ({
+        name,
+        errorCode: name === "a" ? ErrorCode.POLICY_VIOLATION : ErrorCode.NONE,
+        errorMessage: "not here",
+      }));
+      return Promise.resolve(responses.reverse() as unknown as CreatedTopic[]);
+    },
+    clock,
+    SILENT_LOGGER,
+  );
   expect(internal.ensure(topics, 1000)).toBeNull();
   // They are under way.
   expect(internal.ensure(topics, 1000)).toBeNull();

@@ -62,8 +62,14 @@ class Thread {
       this.epoch = response.memberEpoch;
       const { tasks } = response;
       if (tasks !== null) {
-        this.assigned = byKind((kind) => new Set([...tasks[kind]].flatMap(([subtopologyId, epochs]) =>
-          [...epochs.keys()].map((partition) => `${subtopologyId}_${partition}`))));
+        this.assigned = byKind(
+          (kind) =>
+            new Set(
+              [...tasks[kind]].flatMap(([subtopologyId, epochs]) =>
+                [...epochs.keys()].map((partition) => `${subtopologyId}_${partition}`),
+              ),
+            ),
+        );
       }
       return "";
     } catch (error) {
@@ -75,10 +81,12 @@ class Thread {
 }
 
 function reported(owned: Owned): ReportedTasks {
-  return byKind((kind) => [...owned[kind]].map((task) => {
-    const [subtopologyId, partition] = task.split("_");
-    return { subtopologyId: subtopologyId!, partitions: [Number(partition)] };
-  }));
+  return byKind((kind) =>
+    [...owned[kind]].map((task) => {
+      const [subtopologyId, partition] = task.split("_");
+      return { subtopologyId: subtopologyId!, partitions: [Number(partition)] };
+    }),
+  );
 }
 
 function holds(condition: boolean, otherwise: string): void {
@@ -233,5 +241,6 @@ test("every task is processed by one thread at a time, and by one in the end", a
     for (const outcome of world.outcomes) outcomes.add(outcome);
   }
   // The walk went everywhere.
-  if (SEED === undefined) expect([...outcomes].sort()).toEqual(["", "FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID", "lost"]);
+  if (SEED === undefined)
+    expect([...outcomes].sort()).toEqual(["", "FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID", "lost"]);
 }, 180_000);

@@ -32,7 +32,10 @@ for (const restarts of [false, true]) {
     }
     for (let passedMs = HEARTBEAT_MS; passedMs < REBALANCE_MS; passedMs += HEARTBEAT_MS) {
       await stage.advance(HEARTBEAT_MS);
-      for (const [memberId, epoch] of [["m1", memberEpoch], ["m2", stage.group!.member("m2")!.epoch]] as const) {
+      for (const [memberId, epoch] of [
+        ["m1", memberEpoch],
+        ["m2", stage.group!.member("m2")!.epoch],
+      ] as const) {
         await stage.heartbeat({ memberId, memberEpoch: epoch });
       }
     }
