@@ -23,8 +23,8 @@ export interface ItemRule<Item, Result> {
 }
 
 /**
- * Authorizes each item of the request's list `requestKey`; the results go in the response's list `responseKey`. The function is
- * curried so that callers give the message types and the compiler infers the lists.
+ * Authorizes each item of the request's list `requestKey`; the results go in the response's list `responseKey`. The
+ * function is curried so that callers give the message types and the compiler infers the lists.
  */
 export function onEach<Request, Response>() {
   return <RequestKey extends keyof ValueOf<Request>, ResponseKey extends keyof AnswerOf<Response>>(
