@@ -29,7 +29,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "high-watermark-cut": {
     what: "a follower cuts its log at the high watermark that it knows, which may lie before what was acknowledged",
-    file: "engine/cluster/replication/log_cut.ts",
+    file: "engine/cluster/replication/log_truncation.ts",
     right: 'case "end of the epoch": {',
     wrong: 'case "end of the epoch": return log.highWatermark; {',
   },
@@ -84,7 +84,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "kip-279": {
     what: "a follower that lacks the epoch which the leader names cuts where that epoch ends there",
-    file: "engine/cluster/replication/log_cut.ts",
+    file: "engine/cluster/replication/log_truncation.ts",
     right: 'case "end of the one before":\n      return Math.min(own!.endOffset, log.logEndOffset) as Offset;',
     wrong: 'case "end of the one before":\n      return Math.min(leader.endOffset, log.logEndOffset) as Offset;',
   },

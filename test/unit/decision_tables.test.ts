@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { TRUNCATION_TABLE, RANGE_TABLE } from "../../engine/cluster/replication/log_cut.ts";
+import { TRUNCATION_TABLE, RANGE_TABLE } from "../../engine/cluster/replication/log_truncation.ts";
 import { oddCombinations } from "../../engine/core/base/decision_table.ts";
 import { SEGMENT_OPENINGS } from "../../engine/storage/log/segment_opening.ts";
 

@@ -1,5 +1,5 @@
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
-import { newContradiction } from "../../core/config/broker_config_judge.ts";
+import { newContradiction } from "../../core/config/broker_config_validation.ts";
 import { REFUSED_BROKER_CONFIGS, findBrokerConfig } from "../../core/config/broker_config_table.ts";
 import type { BrokerConfigDefinition } from "../../core/config/broker_config_definition.ts";
 import { parseConfigValue } from "../../core/config/config_definition.ts";

@@ -2,7 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
-import type { FollowerLog } from "./log_cut.ts";
+import type { FollowerLog } from "./log_truncation.ts";
 
 /** The offsets in a leader's fetch response. */
 export interface LeaderOffsets {

@@ -21,7 +21,7 @@ import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
-import { truncationOffset, rangeStep } from "./log_cut.ts";
+import { truncationOffset, rangeStep } from "./log_truncation.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 
 /** replica.fetch.* and related configs. */

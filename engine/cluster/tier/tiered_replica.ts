@@ -5,7 +5,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Log } from "../../storage/log/log.ts";
-import { enforceAndTell } from "../../storage/log/told_retention.ts";
+import { enforceAndTell } from "../../storage/log/logged_retention.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Catalog } from "./catalog.ts";
 import { deleteSegments } from "./delete_segments.ts";

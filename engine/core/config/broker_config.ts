@@ -8,8 +8,8 @@ import type {
 import { BROKER_CONFIGS, REFUSED_BROKER_CONFIGS, findBrokerConfig, findServedConfig } from "./broker_config_table.ts";
 import { isInertBrokerConfig } from "./broker_config_inert.ts";
 import { isSecurityConfig } from "./broker_config_security.ts";
-import { contradictionsOf } from "./broker_config_judge.ts";
-import type { Contradiction } from "./broker_config_judge.ts";
+import { contradictionsOf } from "./broker_config_validation.ts";
+import type { Contradiction } from "./broker_config_validation.ts";
 import type { ConfigValue } from "./config_definition.ts";
 import { ConfigSource, parseConfigValue } from "./config_definition.ts";
 import { listOf, providersNamedIn } from "./config_providers.ts";

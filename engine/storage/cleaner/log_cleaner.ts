@@ -17,7 +17,7 @@ import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { SlicedWork } from "../../io/async/sliced_work.ts";
-import { enforceAndTell } from "../log/told_retention.ts";
+import { enforceAndTell } from "../log/logged_retention.ts";
 
 /** Kafka's log.cleaner.* configs. */
 export interface CleanerSettings {

@@ -7,7 +7,7 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
 import { joined } from "../segment/pieces.ts";
 import { EXACT_TIMESTAMP_MAX, finish } from "./clean_batch.ts";
-import { RecordHeads, recordTooLarge } from "../log/record_heads.ts";
+import { RecordHeads, recordTooLarge } from "../log/record_headers.ts";
 
 /** Target uncompressed size of a part; one record may exceed it. Compressing it blocks the event loop a few ms. */
 export const PART_BYTES = 1024 * 1024;

@@ -20,7 +20,7 @@ import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
-import { enforceAndTell } from "../log/told_retention.ts";
+import { enforceAndTell } from "../log/logged_retention.ts";
 
 /** Kafka's names: log.retention.check.interval.ms and so on. */
 export interface DirectorySettings {

@@ -13,7 +13,7 @@ import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
-import { RecordHeads, recordTooLarge } from "./record_heads.ts";
+import { RecordHeads, recordTooLarge } from "./record_headers.ts";
 
 /**
  * The input for validating a compressed batch's records during decompression. Validation returns a refusal, or null

@@ -17,7 +17,7 @@ import { RecordsError, readRecords } from "../../core/model/records.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
-import { RecordHeads } from "./record_heads.ts";
+import { RecordHeads } from "./record_headers.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
 
 /** A record found by its time. */

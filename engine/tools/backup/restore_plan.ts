@@ -4,7 +4,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
-import { endAtBackup, endAtTime } from "./cuts.ts";
+import { endAtBackup, endAtTime } from "./truncation_points.ts";
 import { batchChunksOf, bytesOf, endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { batchesOf, isCommit } from "./saved_batches.ts";

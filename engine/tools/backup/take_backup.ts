@@ -19,7 +19,7 @@ import { DataDirectoryError, DiskFault, UsageError } from "../../core/model/erro
 import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { readReplica } from "../../zookeeper/quorum/replica_file.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
-import { endAtBackup } from "./cuts.ts";
+import { endAtBackup } from "./truncation_points.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, RemoteFront, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
@@ -81,7 +81,7 @@ type Logs = ReadonlyMap<string, SavedLog>;
 /**
  *   first pass: bulk copy | backup time | second pass: new appends | metadata
  *
- * Every log thus contains all records written by the backup time. A restore truncates unsafe later ones (cuts.ts).
+ * Every log thus contains all records written by the backup time. A restore truncates unsafe later ones (truncation_points.ts).
  */
 class Backup {
   readonly #tools: Tools;

@@ -2,8 +2,8 @@ import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/inter
 import type { Transaction } from "../../server/coordinators/transaction/transaction.ts";
 import { parseTransactionRecord } from "../../server/coordinators/transaction/transaction_records.ts";
 import { TransactionState, isIdle } from "../../server/coordinators/transaction/transaction_state.ts";
-import { endAtBackup } from "./cuts.ts";
-import type { IsCommitted } from "./cuts.ts";
+import { endAtBackup } from "./truncation_points.ts";
+import type { IsCommitted } from "./truncation_points.ts";
 import type { SavedLog } from "./manifest.ts";
 import { batchesOf, recordsOf } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";

@@ -1,5 +1,5 @@
-import { named, principalText } from "../../../server/kafka/token_answers.ts";
-import type { NamedPrincipal } from "../../../server/kafka/token_answers.ts";
+import { named, principalText } from "../../../server/kafka/token_responses.ts";
+import type { NamedPrincipal } from "../../../server/kafka/token_responses.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { findErrorMessage } from "../../../cluster/client/error_message.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";

@@ -12,7 +12,7 @@ import type {
   describeDelegationTokenResponse,
 } from "../../../core/wire/api/41_describe_delegation_token.ts";
 import { CREATE_TOKENS_OF_USER, DESCRIBE_TOKEN, DESCRIBE_TOKENS_OF_USER } from "../../security/needs.ts";
-import { ownerOf, withoutToken } from "../token_answers.ts";
+import { ownerOf, withoutToken } from "../token_responses.ts";
 import { FREE, guard, filterInTurns } from "./guard.ts";
 
 const create = guard<typeof createDelegationTokenRequest, typeof createDelegationTokenResponse>(

@@ -27,7 +27,7 @@ import {
   WRITE_ID,
   WRITE_TOPIC,
 } from "../../security/needs.ts";
-import { undescribed } from "../transaction_answers.ts";
+import { undescribed } from "../transaction_responses.ts";
 import { CLUSTER_DENIED, GROUP_DENIED, ID_DENIED, TOPIC_DENIED, eachAllowed, guard, filterInTurns } from "./guard.ts";
 import { onEach } from "./rows.ts";
 

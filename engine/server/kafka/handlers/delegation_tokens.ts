@@ -43,7 +43,7 @@ import {
   principalText,
   requesterFields,
   withoutToken,
-} from "../token_answers.ts";
+} from "../token_responses.ts";
 import { mapInTurns } from "../turns.ts";
 
 const NOT_ALLOWED = ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;

@@ -12,7 +12,7 @@ import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
-import { undescribed } from "../transaction_answers.ts";
+import { undescribed } from "../transaction_responses.ts";
 import { mapInTurns, once } from "../turns.ts";
 
 export const describeTransactions = servedApi(

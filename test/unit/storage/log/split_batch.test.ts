@@ -1,7 +1,7 @@
 /** Batches that unpack to more than is looked at in one piece: as several they say the same, and are compacted. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
-import { RecordHeads } from "../../../../engine/storage/log/record_heads.ts";
+import { RecordHeads } from "../../../../engine/storage/log/record_headers.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { splitBatch } from "../../../../engine/storage/cleaner/split_batch.ts";
 import { batchesIn, recordsOfBatch } from "../../../../engine/core/model/batch_run.ts";
