@@ -6,7 +6,8 @@ import type { ConnectionLost } from "./connection_lost.ts";
 const ANOTHER = "name another with --bootstrap-server";
 const CLIENT_FILE = "the file of --command-config";
 
-export const LOGIN_ADVICE = "its listener may require SASL: set security.protocol and the sasl properties in " + CLIENT_FILE;
+export const LOGIN_ADVICE =
+  "its listener may require SASL: set security.protocol and the sasl properties in " + CLIENT_FILE;
 
 /** One line for the failures at all bootstrap servers. A server that responded says more than a dead one. */
 export function connectFailureText(failures: readonly ConnectionLost[], security: ClientSecurity): string {

@@ -1,3 +1,5 @@
+import { TIERING_CONFIG, TIERING_CONFIGS } from "../../../core/config/tiering_config.ts";
+import { isMemberConfig } from "../../../core/config/member_config.ts";
 import type { BrokerConfig, ConfigSynonym } from "../../../core/config/broker_config.ts";
 import { isInertBrokerConfig } from "../../../core/config/broker_config_inert.ts";
 import { isSecurityConfig, listenerSettingOf } from "../../../core/config/broker_config_security.ts";
@@ -279,8 +281,12 @@ function describe(definition: ConfigDefinition, { value, synonyms, readOnly }: D
   };
 }
 
+/** Only the table of inert configs defines these, but they take effect. */
+const READ_ELSEWHERE: ReadonlySet<string> = new Set([TIERING_CONFIG, ...TIERING_CONFIGS, "config.providers"]);
+
 function documentationOf({ documentation, name }: ConfigDefinition): string {
   if (isOnlyOfClusters(name)) return `${documentation} Has no effect on a single node.`;
+  if (isMemberConfig(name) || READ_ELSEWHERE.has(name)) return documentation;
   const hasEffect = !isWithoutEffect(name) && (!isInertBrokerConfig(name) || isSecurityConfig(name));
   return hasEffect ? documentation : `${documentation} Has no effect in Millrace.`;
 }

@@ -189,3 +189,9 @@ describe("client metrics subscriptions", () => {
     expect(described(EMPTY, CLIENT_METRICS, "").errorCode).toBe(ErrorCode.INVALID_REQUEST);
   });
 });
+
+test("configs that clusters or tiered storage honour are not described as having no effect", () => {
+  const names = ["replica.lag.time.max.ms", "remote.log.reader.threads", "remote.log.storage.system.enable"];
+  const { configs } = described(EMPTY, BROKER, "1", names);
+  expect(configs.map(({ documentation }) => documentation!.includes("no effect in"))).toEqual([false, false, false]);
+});
