@@ -147,10 +147,8 @@ async function measure(title: string, rounds: number, slice: (ensemble: Ensemble
   await inRounds([...[ours, apache].entries()], { rounds }, async ([side, ensemble], round) => {
     if (side === 0) console.error(`${title}: round ${round + 1} of ${rounds}`);
     for (const [name, figure] of Object.entries(await slice(ensemble))) {
-      results
-        .set(name, results.get(name) ?? [[], []])
-        .get(name)!
-        [side]!.push(figure);
+      if (!results.has(name)) results.set(name, [[], []]);
+      results.get(name)![side]!.push(figure);
     }
   });
 }

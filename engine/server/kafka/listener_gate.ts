@@ -130,7 +130,7 @@ function signersOf(rules: TokenRules, { clock, logger }: GateOptions): Signers {
   }
   if (issuer === null || audiences.length === 0) {
     const settings = "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience";
-    logger.warn(`every token signed by these keys is accepted, whatever its audience: set ${settings}`);
+    logger.warn(`tokens issued for other services may be accepted: set ${settings}`);
   }
   return new Jwks({ url: new URL(keysUrl), refreshMs, tls, clock, onProblem: (text) => logger.warn(text) });
 }

@@ -81,7 +81,8 @@ type Logs = ReadonlyMap<string, SavedLog>;
 /**
  *   first pass: bulk copy | backup time | second pass: new appends | metadata
  *
- * Every log thus contains all records written by the backup time. A restore truncates unsafe later ones (truncation_points.ts).
+ * Every log thus contains all records written by the backup time. A restore truncates unsafe later ones
+ * (truncation_points.ts).
  */
 class Backup {
   readonly #tools: Tools;

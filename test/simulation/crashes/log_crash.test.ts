@@ -96,7 +96,7 @@ function workload(config: Partial<LogConfig>, journal = false) {
           }));
           send(marker(8, session, true), "coordinator");
           checkpoint(disk, log);
-          log.upkeep.checkpoint();
+          void log.upkeep.checkpoint();
         }
         await microtasks();
       }

@@ -381,7 +381,7 @@ describe("life of a directory", () => {
     const log = opened.log("a");
     for (const value of ["one", "two", "three", "four"]) {
       await settledAppend(opened, "a", value);
-      log.upkeep.checkpoint();
+      void log.upkeep.checkpoint();
       await log.flush();
       if (value !== "four") log.roll();
     }

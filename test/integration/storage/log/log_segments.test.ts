@@ -229,7 +229,7 @@ describe("retention acts", () => {
     expect(await opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(3);
     expect(bases(opened)).toEqual([1, 2, 3]);
     expect(await opened.log.retention.enforce(NOW, 3 as Offset, 1)).toBe(2);
-    opened.log.upkeep.checkpoint();
+    void opened.log.upkeep.checkpoint();
     expect(epochsFile()).toBe(before);
     const { log } = openLog({ disk: opened.disk.kill(), config: { ...os, segmentBytes: 1000 } });
     expect(log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }, { epoch: 3, startOffset: 3 }] as never);

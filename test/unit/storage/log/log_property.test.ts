@@ -91,7 +91,7 @@ class World {
     else if (choice < 86) await microtasks();
     else if (choice < 88) log.roll();
     else if (choice < 90) await log.flush();
-    else if (choice < 92) log.upkeep.checkpoint();
+    else if (choice < 92) void log.upkeep.checkpoint();
     else if (choice < 94) {
       await log.retention.enforce(clock.wallMs(), log.stableOffset);
       clock.advance(this.below(1500));

@@ -240,7 +240,7 @@ describe("what is scanned", () => {
       appended(log, marker(9, 0, true), "coordinator");
       await log.flush();
       const recoveryPoint = log.recoveryPoint;
-      log.upkeep.checkpoint();
+      void log.upkeep.checkpoint();
       await microtasks();
       const bytesBefore = log.sizeBytes;
       send(18, 23);
@@ -275,7 +275,7 @@ describe("what is scanned", () => {
       clock.endTick();
       await log.flush();
       disk.holdSyncs = true;
-      log.upkeep.checkpoint();
+      void log.upkeep.checkpoint();
       await microtasks();
       const snapshots = () => disk.list(LOG_DIR).filter((name) => name.endsWith(".snapshot"));
       expect(disk.fileSize(path("00000000000000000000.index"))).toBeGreaterThan(0);
@@ -289,7 +289,7 @@ describe("what is scanned", () => {
       expect(disk.crash({}).fileSize(path("00000000000000000000.index"))).toBeGreaterThan(0);
       appended(log, batchOfSize(200));
       clock.endTick();
-      log.upkeep.checkpoint();
+      void log.upkeep.checkpoint();
       await microtasks();
       while (disk.heldSyncs > 0) {
         disk.releaseSyncs();
