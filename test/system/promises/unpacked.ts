@@ -1,4 +1,4 @@
-/** The archives that a release wrote, for the tests of one `describe`. */
+/** Extracts the archives that a release wrote, for the tests of one `describe`. */
 import { afterAll, beforeAll } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,10 +10,10 @@ import { TIMELESS } from "./contents.ts";
 export const RELEASES = ["b466281", "4e6a637", "651d1347"] as const;
 
 export interface Unpacked<Found> {
-  /** For whatever else the tests make. */
+  /** A temporary directory in which the tests may create other files. */
   root: string;
   dir: string;
-  /** What the release itself found in it. */
+  /** The contents of the directory, as read by the release that wrote it. */
   found: Found;
 }
 
@@ -21,7 +21,7 @@ export function goldenOf(release: string, file: string): string {
   return join(import.meta.dir, `../../support/golden/millrace-${release}`, file);
 }
 
-/** Filled in before the first test. */
+/** The returned object is filled in before the first test. */
 export function unpacked<Found>(release: string, name: string): Unpacked<Found> {
   const golden = {} as Unpacked<Found>;
   beforeAll(() => {

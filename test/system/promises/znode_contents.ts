@@ -10,7 +10,7 @@ export interface ZnodeInventory {
 }
 
 const [EPHEMERAL, SEQUENTIAL, CONTAINER, WITH_TTL] = [1, 2, 4, 5];
-/** The longest there is, about 34 years. */
+/** The maximum TTL, about 34 years. */
 const TTL_MS = 2 ** 40 - 1;
 
 export async function succeeds(call: Promise<Reply>): Promise<Reply> {
@@ -23,7 +23,7 @@ function logIn(client: ZooClient): Promise<Reply> {
   return succeeds(client.call(Op.AUTH, (out) => out.int(0).string("digest").buffer(Buffer.from("owner:golden"))));
 }
 
-/** Every kind of znode and of write, below `parent`. */
+/** Creates every kind of znode and performs every kind of write below `parent`. */
 export async function fillZnodes(client: ZooClient, parent: string): Promise<void> {
   await succeeds(client.create(parent, null));
   await logIn(client);

@@ -31,7 +31,7 @@ export class ZnodeServers {
     this.#layout = layout;
   }
 
-  /** What `millrace check` takes. */
+  /** The directory to pass to `millrace check`. */
   dirOf(index: number): string {
     return join(this.#root, `node-${index + 1}`, this.#layout === "hosted" ? "" : "millrace");
   }

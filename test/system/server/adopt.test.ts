@@ -1,4 +1,4 @@
-/** `serve --adopt`: groups and transactional ids go on when only the folders of their topics are left. */
+/** `serve --adopt` preserves groups and transactional ids when only their topics' partition directories remain. */
 import { expect, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ const COME_AGAIN: readonly number[] = [
   ErrorCode.NOT_COORDINATOR,
 ];
 
-/** Asked again while its coordinator is loading. */
+/** Sends InitProducerId, and retries while the coordinator is loading. */
 async function producerOf(client: Client, transactionalId: string) {
   const call = { request: initProducerIdRequest, response: initProducerIdResponse };
   for (;;) {
@@ -34,7 +34,7 @@ async function producerOf(client: Client, transactionalId: string) {
 
 test("groups keep their offsets and transactional ids their producers", async () => {
   const dir = newFolder();
-  // Not the counts of the next start: keys would be looked for in other partitions.
+  // These differ from the next start's configured counts, which would map the keys to other partitions.
   const counts = ["offsets.topic.num.partitions=7", "transaction.state.log.num.partitions=5"];
   const first = serve("--port", "0", "--dir", dir, ...counts.flatMap((count) => ["--set", count]));
   const before = await Client.connect({ host: "127.0.0.1", port: await first.ready(), clientId: "t" });

@@ -1,4 +1,4 @@
-/** Delegation tokens on a node that is alone, and their command. */
+/** Delegation tokens on a single node, and the `delegation-tokens` command. */
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import { storedTokens } from "../../../engine/cluster/metadata/preserved.ts";

@@ -1,6 +1,6 @@
 /**
- * A topic from before Kafka 0.11, as Apache Kafka 4.3.1 leaves it, served to all who read: the bytes go out as
- * they are stored, and what unpacks them here finds every record.
+ * Every kind of reader can read a pre-0.11 topic, as Apache Kafka 4.3.1 leaves it. The broker sends the stored bytes
+ * unchanged, and Millrace's own readers decode every record.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
@@ -94,7 +94,7 @@ test("every version of Fetch sends the old segments as they are stored", async (
       expect(abortedTransactions ?? []).toEqual([]);
     }
   }
-  // From within a wrapper, and with room for less than it.
+  // This fetch starts inside a wrapper message, with a byte limit smaller than the wrapper.
   const [first] = await recordsIn((await fetched(10, 17, 0, 1)).records!);
   expect<number>(first!.offset).toBe(6);
 });

@@ -1,4 +1,4 @@
-/** `millrace serve` with several log.dirs, on folders of this machine. */
+/** `millrace serve` with several log.dirs on the real file system. */
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ async function start(file: string) {
   return { serving, client };
 }
 
-/** Where each partition ends. */
+/** Returns the high watermark of each partition. */
 async function endsOf(client: Client, topicId: Uuid, partitions = PARTITIONS): Promise<number[]> {
   const { responses } = await client.call(
     { request: fetchRequest, response: fetchResponse },
@@ -125,7 +125,7 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
     );
     return results[0]!.partitions[0]!.errorCode;
   };
-  /** Where the replica is, and where it goes. */
+  /** Returns the log directories of the current and the future replica. */
   const placesOf = async (client: Client) => {
     const { results } = await client.call(
       { request: describeLogDirsRequest, response: describeLogDirsResponse },
@@ -137,7 +137,7 @@ test("a replica is moved by AlterReplicaLogDirs, also when the broker is killed 
       )?.logDir;
     return [of(false), of(true)];
   };
-  // More than is copied while nobody can append.
+  // This is more data than a move copies while appends are blocked.
   const large = "x".repeat(900_000);
   for (let count = 0; count < 24; count++) expect(await produce(first.client, large)).toBe(0);
   expect(await move(first.client, "/nowhere")).toBe(ErrorCode.LOG_DIR_NOT_FOUND);

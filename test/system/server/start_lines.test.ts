@@ -1,4 +1,4 @@
-/** What the log and the health page tell of a start. */
+/** What the log and the health endpoint report about startup. */
 import { expect, test } from "bun:test";
 import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";

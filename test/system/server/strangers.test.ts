@@ -1,4 +1,4 @@
-/** What a client can make a broker hold and do before it has logged in. bench/security.ts measures the same. */
+/** The memory and work that an unauthenticated client can cost a broker. bench/security.ts measures the same. */
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +16,7 @@ const ALICE = { "security.protocol": "SASL_SSL", ...TRUST, ...credentials("PLAIN
 let running: TestBroker;
 afterEach(() => running.stop());
 
-/** How many answers come before the broker hangs up. */
+/** Counts the responses that arrive before the broker closes the connection. */
 async function answersTo(requests: Uint8Array): Promise<number> {
   const socket = await sending(requests)(portOf(running, "BOTH"));
   const chunks: Buffer[] = [];
@@ -72,7 +72,7 @@ test(
     const first = await connectAs(running, "BOTH", ALICE);
     const second = STRANGERS["a handshake alone"](portOf(running, "BOTH"));
     await until("it waits", () => running.broker.waitingCount === 1);
-    // A handshake that began later is over.
+    // A later handshake completes, so the waiting one has had enough time.
     (await connectAs(running, "TLS", { "security.protocol": "SSL", ...TRUST })).close();
     expect(Bun.peek.status(second)).toBe("pending");
     first.close();

@@ -30,7 +30,7 @@ const failureOf = (call: Promise<unknown>) =>
     (error: unknown) => error,
   );
 const cleanups: (() => Promise<void>)[] = [];
-// In order: once a lease ends, the thread's unlink would race with the removal of the folder.
+// Cleanups run in order: once a lease ends, the thread's unlink would race with the removal of the folder.
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
 });
@@ -71,7 +71,7 @@ function filesOpenBelow(dir: string): string[] {
   return openDescriptors().filter((path) => path.startsWith(dir));
 }
 
-// An endpoint that is no URL ends the thread while it starts.
+// An invalid endpoint URL makes the thread exit during startup.
 test.each([
   ["in the thread", undefined, 0],
   ["on the event loop, with one warning, if no thread starts", { ...defaultBucket("none"), endpoint: "no URL" }, 1],
@@ -159,7 +159,7 @@ test.skipIf(process.platform !== "linux")(
   },
 );
 
-/** Whoever opens a leased file waits in the kernel, as for a disk that hangs. The holder hears of it. */
+/** Opening a leased file blocks in the kernel, as on a hung disk. The lease holder is notified with SIGIO. */
 const HOLD_LEASE = `
 import fcntl, os, signal, sys
 signal.signal(signal.SIGIO, lambda *_: os.write(1, b"blocked"))

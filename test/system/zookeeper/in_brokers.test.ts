@@ -1,4 +1,4 @@
-/** The znodes inside `millrace serve`, while its cluster grows, loses disks and shrinks. One story, in order. */
+/** Znodes in `millrace serve` while the cluster grows, loses disks and shrinks. The tests must run in order. */
 import { expect, test } from "bun:test";
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";
@@ -17,7 +17,7 @@ const ports = new Map([a, b, c, d].map((each) => [each, freePort()]));
 const folderOf = ({ dir }: Machine) => `${dir}/__cluster_metadata-1`;
 const start = (node: Machine, ...flags: string[]) => node.start("--zookeeper-port", String(ports.get(node)), ...flags);
 
-/** Resolves when these nodes serve as `modes`, in any order, in a quorum of so many voters. */
+/** Resolves when these nodes serve as `modes`, in any order, in a quorum of size `voters`. */
 async function untilRoles(nodes: Machine[], modes: string[], voters: number): Promise<void> {
   const roleOf = async (node: Machine) =>
     /zk_server_state\t(\w+).*zk_quorum_size\t(\d+)/s

@@ -1,4 +1,4 @@
-/** Between the servers of an ensemble: TLS, what the peer port serves, and servers of an earlier release. */
+/** Communication within an ensemble: TLS, the APIs of the peer port, and servers of an earlier release. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

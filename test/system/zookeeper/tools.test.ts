@@ -1,4 +1,4 @@
-/** What operators use beside `millrace zookeeper`: metrics, dump, backup and restore. */
+/** Operator tools for `millrace zookeeper`: metrics, dump, backup and restore. */
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

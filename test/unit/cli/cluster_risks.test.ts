@@ -1,4 +1,4 @@
-/** What `millrace cluster` makes of a cluster, and where more replicas go. */
+/** The risks that `millrace cluster` reports, and the placement of additional replicas. */
 import { describe, expect, test } from "bun:test";
 import { lossText } from "../../../engine/cli/admin/cluster/cluster.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";

@@ -1,4 +1,4 @@
-/** The line that is left of an error. */
+/** Formatting of an error as a single line. */
 import { expect, test } from "bun:test";
 import { errorLine } from "../../../engine/cli/shell/error_line.ts";
 import { DiskFault, UsageError } from "../../../engine/core/model/errors.ts";

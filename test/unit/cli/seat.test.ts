@@ -1,4 +1,4 @@
-/** Where a node that joins listens, and what it tells others. Nothing is opened here. */
+/** The addresses that a joining node binds and advertises. These tests open no sockets. */
 import { expect, test } from "bun:test";
 import { Flags } from "../../../engine/cli/shell/command.ts";
 import { ownAddress } from "../../../engine/cli/serve/node_start.ts";

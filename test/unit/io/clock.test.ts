@@ -4,7 +4,7 @@ import { SystemClock } from "../../../engine/io/clock.ts";
 const DAY_MS = 24 * 60 * 60 * 1000;
 const DECADES_MS = 999_999_999_999;
 
-/** The timers of the runtime take 24.8 days at most, and fire at once when told a longer time. */
+/** The runtime's timers support delays of up to 24.8 days, and fire immediately for longer ones. */
 describe("timers of the system's clock", () => {
   afterEach(() => {
     jest.useRealTimers();
@@ -15,7 +15,7 @@ describe("timers of the system's clock", () => {
     return new SystemClock();
   }
 
-  /** Day by day: the fake timers, too, take 49 days at most. */
+  /** Advances one day at a time, because the fake timers accept at most 49 days. */
   function passDays(count: number): void {
     for (let day = 0; day < count; day++) jest.advanceTimersByTime(DAY_MS);
   }

@@ -1,4 +1,4 @@
-/** Lines of one kind become a few and a number, and nothing else is held back. */
+/** Repeated log lines are reduced to the first few and a count. Other lines are not suppressed. */
 import { expect, test } from "bun:test";
 import { GATHERING_MS, GatheringLogger, LINES_OF_A_KIND_MAX } from "../../../engine/io/gathering_logger.ts";
 import { LineLogger, isAdjustable, SILENT_LOGGER } from "../../../engine/io/logger.ts";

@@ -1,4 +1,4 @@
-/** Single pieces of the formats before 2: wrappers that old clients wrote in their own ways. */
+/** Message formats 0 and 1, including the quirks of wrapper messages that old clients wrote. */
 import { describe, expect, test } from "bun:test";
 import { crc32 } from "../../../engine/io/crypto/crc32.ts";
 import { writeInt64 } from "../../../engine/core/base/int64.ts";

@@ -1,4 +1,4 @@
-/** Who may overwrite which slab, and how much a send job takes. */
+/** When a slab may be reused, and the size limits of a send job. */
 import { expect, test } from "bun:test";
 import type { DiskFile } from "../../../engine/io/disk.ts";
 import type { SocketHandler } from "../../../engine/io/net.ts";
@@ -11,7 +11,7 @@ import { until } from "../../support/broker/harness.ts";
 const calls = loadNative().newReactorCalls();
 const withReactor = test.skipIf(calls === null);
 
-/** Fills a slab with one read, which the handler gets. */
+/** Fills a slab with one read and delivers it to a handler. */
 function receive(pool: SlabPool, inbox: Inbox, tellsNeeds = true) {
   const slab = pool.take();
   slab.bytes!.fill(7, 0, 100);

@@ -5,7 +5,7 @@ import type { Native } from "../../../native/native.ts";
 
 const USUAL_BYTES = 262_144;
 
-/** Buffers and unread bytes by descriptor, as the system would have them. */
+/** Fakes the kernel's send buffer size and unread byte count for each descriptor. */
 function system(): { room: SendRoom; buffers: Map<number, number>; unread: Map<number, number> } {
   const buffers = new Map<number, number>();
   const unread = new Map<number, number>();
@@ -40,7 +40,7 @@ test("readers that have stopped keep their rooms, so that their number bounds th
   }
   for (const user of all.slice(ROOMS_MAX)) expect(room.take(user)).toBe(false);
   expect(buffers.size).toBe(ROOMS_MAX);
-  // One of them reads on: whoever asks often enough gets its room.
+  // Once one reader resumes, a connection that retries often enough takes over its large send buffer.
   unread.set(5, 0);
   const newcomer = all.at(-1)!;
   expect(Array.from({ length: ROOMS_MAX }, () => room.take(newcomer))).toContain(true);

@@ -1,4 +1,4 @@
-/** gzip and zstd within the call: whoever is fast has no cap of its own, and must not need one. */
+/** Synchronous gzip and zstd decompression. The fast decoders have no output limit, and must not need one. */
 import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
 import { CompressionError } from "../../../engine/core/model/compression.ts";
@@ -8,7 +8,7 @@ import { checkZstdFrames } from "../../../engine/io/codecs/zstd_frames.ts";
 const MIB = 1024 * 1024;
 const text = Buffer.from("so many words ".repeat(3000));
 
-/** As Java's client writes it: nothing says how large the content is. */
+/** Compresses as the Java client does, without a content size in the frame header. */
 function streamed(parts: readonly Uint8Array[]): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const pieces: Buffer[] = [];

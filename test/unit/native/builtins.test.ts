@@ -1,8 +1,8 @@
-/** Groups store these hashes, so every runtime must compute the same. The values are those of the reference programs. */
+/** Groups store these hashes, so all runtimes must agree. Expected values come from the reference implementations. */
 import { expect, test } from "bun:test";
 import { crc32Ieee, digest, xxHash3, xxHash32 } from "../../../native/builtins.ts";
 
-/** A view that begins within its buffer. */
+/** Returns a view with a nonzero byte offset. */
 const sample = (length: number) => Uint8Array.from({ length: length + 3 }, (_, at) => (at - 3) % 251).subarray(3);
 
 test.each([

@@ -1,6 +1,6 @@
 /**
- * The walk over unpacked records, in C and in TypeScript, on random batches, valid and damaged, in pieces cut at
- * random: both say the same, and what the scan of the same records uncompressed says. A failing round prints its
+ * The C and TypeScript record walkers must agree with each other and with the scan of the uncompressed batch. Inputs
+ * are random batches, valid and corrupt, split at random positions. A failing round prints its
  * seed; MILLRACE_SEED=n runs that round alone.
  */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -36,7 +36,7 @@ function walked(walkPiece: Walk, batch: Uint8Array, pieces: readonly Uint8Array[
   return { reason, badRecord, firstNullKey, firstUneven, maxTimestamp, minTimestamp };
 }
 
-/** What the scan of an uncompressed batch says of the same records. */
+/** Returns the result of scanning the same records as an uncompressed batch. */
 function scanned(native: Native, batch: Uint8Array) {
   const scan = new BatchScan();
   const reason = native.scanBatch([batch], scan, SCAN_PRODUCE);
@@ -57,7 +57,7 @@ function round(native: Native, seed: number): number {
   let batch = sealBatch(whole);
   if (random(3) > 0) {
     const changed = mutate(random, batch);
-    // The head stays as it was: only the records are walked.
+    // The header stays intact, because only the records are walked.
     if (changed.length > 61) batch = sealBatch(Buffer.concat([batch.subarray(0, 61), changed.subarray(61)]));
   }
   const region = batch.subarray(61);
@@ -76,7 +76,7 @@ function round(native: Native, seed: number): number {
   view.setInt32(8, batch.length - 12);
   sealBatch(batch);
   const scan = scanned(native, batch);
-  // The scan stops at an offset delta, and knows where the bytes end before it reads the record there.
+  // Unlike the walk, the scan stops at a bad offset delta, and detects a truncated record before parsing it.
   const isCutOff = scan.reason === SCAN_BAD_RECORD_LENGTH || ours.reason === SCAN_BAD_RECORD_LENGTH;
   const agrees =
     scan.reason === SCAN_BAD_OFFSET_DELTA ||

@@ -1,6 +1,6 @@
 /**
- * Blocks that are unpacked and walked in one go, within the call and beside the event loop: the same result as
- * the packages' readers and a walk of what they give, on whole and on damaged streams.
+ * Decompressing and walking blocks in one pass, on or off the event loop, must give the same result as decompressing
+ * with the codec packages and walking their output, for both valid and corrupt streams.
  */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { blocksOf } from "../../../engine/io/codecs/packed_blocks.ts";
@@ -44,7 +44,7 @@ function orDamaged(find: () => Found): Found {
   }
 }
 
-/** A packed batch, perhaps damaged, and what is to be found in it. */
+/** Returns a compressed batch, possibly corrupt, and the expected result of walking it. */
 function sample(native: Native, seed: number) {
   const random = randomFrom(seed);
   const codec = CODECS[random(2)]!;
@@ -74,7 +74,7 @@ for (const { name, native, missing } of BUILDS) {
           const walk = startWalk(batch);
           return foundIn(walk, native.unpackAndWalk(walk, packed, blocksOf(codec), MOST));
         });
-        // A walk that is over sooner does not see that a later block is damaged.
+        // A walk that stops at a bad record does not see that a later block is corrupt.
         const isSame = Bun.deepEquals(found, expected) || (expected === "damaged" && found[0] !== 0);
         if (!isSame) throw new Error(`seed ${seed}: ${String(found)} instead of ${String(expected)}`);
         if (expected === "damaged") damaged++;

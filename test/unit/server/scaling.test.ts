@@ -1,4 +1,4 @@
-/** Work that must not grow with what else a broker holds, counted in operations. */
+/** These tests count operations to check that work does not grow with a broker's unrelated state. */
 import { expect, spyOn, test } from "bun:test";
 import { EMPTY_IMAGE } from "../../../engine/cluster/metadata/image.ts";
 import type { Acl } from "../../../engine/core/model/acl.ts";

@@ -1,11 +1,11 @@
-/** Which rounds of a producer beside readers count. */
+/** Selection of the valid rounds in the benchmark of a producer with concurrent readers. */
 import { expect, test } from "bun:test";
 import { countingRounds } from "../../../../bench/load/beside_scenario.ts";
 import type { Measured } from "../../../../bench/load/measurement.ts";
 
 const RULE = { stealShareMax: 0.01, foreignShareMax: 0.12, processors: 2 };
 
-/** A second in which broker and both generators fill the two processors; `requests` tells rounds apart. */
+/** A one-second round in which the broker and both generators saturate two CPUs. `requests` identifies the round. */
 function round(requests: number, beside: Partial<Measured> = {}, readers: Partial<Measured> = {}) {
   const calm = { seconds: 1, requests, stealSeconds: 0 } as Measured;
   const busy = { busySeconds: 2, brokerSystemSeconds: 1.2, generatorCpuSeconds: 0.1 };

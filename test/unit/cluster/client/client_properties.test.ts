@@ -1,4 +1,4 @@
-/** What is made of the properties of a client file, before anything is connected to. */
+/** Parsing and validation of a client properties file, before any connection is made. */
 import { expect, test } from "bun:test";
 import { planClient } from "../../../../engine/tools/client/client_properties.ts";
 import type { ClientPlan } from "../../../../engine/tools/client/client_properties.ts";

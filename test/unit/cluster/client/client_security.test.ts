@@ -1,4 +1,4 @@
-/** What a client.properties says of the way to a broker, and what is wrong with it, without the password. */
+/** The security settings in client.properties. Error messages must not reveal the password. */
 import { expect, test } from "bun:test";
 import { readClientSecurity } from "../../../../engine/cluster/client/client_security.ts";
 import { certificatePath } from "../../../support/certificates.ts";

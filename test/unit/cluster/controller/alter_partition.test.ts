@@ -1,4 +1,4 @@
-/** AlterPartition: every reason to refuse, and what a grant brings about. */
+/** AlterPartition: every reason for rejection, and the effects of an accepted request. */
 import { expect, test } from "bun:test";
 import { planIsr } from "../../../../engine/cluster/controller/alter_partition.ts";
 import type { IsrProposal } from "../../../../engine/cluster/controller/alter_partition.ts";

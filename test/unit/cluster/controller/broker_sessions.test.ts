@@ -1,4 +1,4 @@
-/** Who is alive, and what a heartbeat brings about. */
+/** Broker liveness, and the state transitions that heartbeats cause. */
 import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { BrokerSessions, HEARTBEAT_TABLE } from "../../../../engine/cluster/controller/broker_sessions.ts";

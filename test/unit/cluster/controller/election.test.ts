@@ -1,4 +1,4 @@
-/** Who leads a partition, by hand for each row of the table. */
+/** Partition leader election, with an explicit case for each row of the decision table. */
 import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { ELECTION_TABLE, NO_LEADER, elect } from "../../../../engine/cluster/controller/election.ts";

@@ -1,4 +1,4 @@
-/** What the controller takes from a broker whose replica is impaired. Broker 1 reports, and min.insync.replicas is 2. */
+/** Leader and ISR changes for an impaired replica. Broker 1 reports the impairment, and min.insync.replicas is 2. */
 import { expect, test } from "bun:test";
 import { ImpairedReplicas, planHandOvers } from "../../../../engine/cluster/controller/hand_over.ts";
 import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";

@@ -16,7 +16,7 @@ const image = {
   ]),
 } as unknown as MetadataImage;
 
-/** Broker 1 has reported. Whether the election still waits after each registration of broker 2. */
+/** Returns whether the election still waits after each registration of broker 2. Broker 1 has reported its log. */
 function waits(registrationsMs: number[]): boolean[] {
   const sessions = new BrokerSessions(WAIT_MS);
   const reports = new LogReports(sessions, WAIT_MS);

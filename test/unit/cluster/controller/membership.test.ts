@@ -1,4 +1,4 @@
-/** What brokers that come and go mean for partitions. */
+/** The effects on partitions of brokers that join and leave. */
 import { describe, expect, test } from "bun:test";
 import {
   beginShutdown,

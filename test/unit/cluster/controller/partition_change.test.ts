@@ -1,4 +1,4 @@
-/** What a change of one partition brings about, and the record that tells it. */
+/** A partition's state after a change, and the record that encodes the change. */
 import { describe, expect, test } from "bun:test";
 import { nextPartition, partitionChange } from "../../../../engine/cluster/controller/partition_change.ts";
 import type { PartitionRules } from "../../../../engine/cluster/controller/partition_change.ts";

@@ -1,4 +1,4 @@
-/** Where brokers with several log directories keep their replicas, and what a failed one means. */
+/** Assignment of replicas to log directories, and the effects of a directory failure. */
 import { describe, expect, test } from "bun:test";
 import { loseDirectories, planDirectories } from "../../../../engine/cluster/controller/plan_directories.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";

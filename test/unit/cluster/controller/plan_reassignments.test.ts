@@ -1,4 +1,4 @@
-/** Replicas that are to go elsewhere, and leaders that are asked for. */
+/** Partition reassignments and requested leader elections. */
 import { describe, expect, test } from "bun:test";
 import { unfenceBroker } from "../../../../engine/cluster/controller/membership.ts";
 import { planElections, planReassignments } from "../../../../engine/cluster/controller/plan_reassignments.ts";
@@ -14,7 +14,7 @@ function cluster(partitions: readonly PartitionImage[], more: Partial<ClusterPar
   return clusterImage({ brokers: BROKERS, partitions, ...more });
 }
 
-/** What became of partition 0, and the codes of the answers. */
+/** Returns the resulting image, its partition 0, and the error codes. */
 function reassign(image: MetadataImage, wanted: readonly (readonly number[] | null)[], allowsOtherFactor = true) {
   const wishes = wanted.map((replicas) => ({ topic: "t", partitionIndex: 0, replicas }));
   const { records, results } = planReassignments(planContext(image), wishes, allowsOtherFactor);

@@ -1,4 +1,4 @@
-/** Brokers that are taken out of the cluster for good. */
+/** Permanent removal of brokers from the cluster. */
 import { expect, test } from "bun:test";
 import { planUnregisterBroker } from "../../../../engine/cluster/controller/plan_unregistration.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";

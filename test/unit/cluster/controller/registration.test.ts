@@ -1,4 +1,4 @@
-/** Who is let into the cluster. */
+/** Validation and effects of broker registrations. */
 import { describe, expect, test } from "bun:test";
 import { registerBroker } from "../../../../engine/cluster/controller/registration.ts";
 import type { BrokerRegistration, RegistrationContext } from "../../../../engine/cluster/controller/registration.ts";

@@ -1,4 +1,4 @@
-/** Whole configurations: the start and every change while running are held against the same rules. */
+/** The same rules validate the whole configuration at startup and on every dynamic change. */
 import { describe, expect, test } from "bun:test";
 import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
@@ -20,7 +20,7 @@ const EMPTY = bootstrapped().image;
 
 type Values = Readonly<Record<string, string>>;
 
-/** What a start says to these properties. */
+/** Returns the errors that startup reports for these properties. */
 const problemsOf = (values: Values) => parseBrokerConfig(new Map(Object.entries(values))).problems.join("; ");
 const warningsOf = (values: Values) =>
   parseBrokerConfig(new Map(Object.entries(values)))
@@ -28,7 +28,7 @@ const warningsOf = (values: Values) =>
     .map(({ text }) => text)
     .join("; ");
 
-/** With values that an earlier release took. */
+/** Returns an image with unvalidated values, such as an earlier release may have accepted. */
 const having = (type: number, resourceName: string, values: Values, image = EMPTY): MetadataImage =>
   replayed(
     image,
@@ -56,7 +56,7 @@ function alter(image: MetadataImage, changes: readonly Change[], properties: Val
   return results.map(({ errorCode, errorMessage }) => [errorCode, errorMessage ?? ""] as const);
 }
 
-/** Broker configs that must neither be started with nor be set while running, with what the refusal says. */
+/** Broker configs that must be rejected both at startup and as dynamic changes, with the expected message. */
 const HARMFUL: readonly (readonly [Values, string])[] = [
   [{ "max.connections": "0" }, "no client could connect, not even to change it back: set at least 1"],
   [{ "max.connection.creation.rate": "0" }, "set at least 1"],
@@ -155,13 +155,13 @@ describe("a whole broker configuration", () => {
     expect(isRefused(alter(EMPTY, [small]))).toEqual([false]);
     expect(isRefused(alter(EMPTY, [small], threads))).toEqual([true]);
     expect(isRefused(alter(having(BROKER, "1", threads), [small]))).toEqual([true]);
-    // What this broker has of its own hides it.
+    // The per-broker value overrides the cluster-wide one.
     const roomy = having(BROKER, "1", { ...threads, [size]: "3000000" });
     expect(isRefused(alter(roomy, [small]))).toEqual([false]);
-    // Taken back, the value below it comes out.
+    // Deleting the override exposes the cluster-wide value.
     const below = having(BROKER, "", { [size]: "1500000" }, roomy);
     expect(isRefused(alter(below, [{ name: "1", operation: DELETE, values: { [size]: "" } }]))).toEqual([true]);
-    // Two parts of one request, each of which is fine without the other.
+    // Each of the request's two resources is valid on its own.
     expect(isRefused(alter(EMPTY, [small, { name: "1", values: threads }]))).toEqual([false, true]);
   });
 
@@ -253,7 +253,7 @@ describe("configs of a topic", () => {
 });
 
 test("the defaults go together, also where they are looked at", () => {
-  // Any value of a group has all of them judged.
+  // Setting any group config triggers validation of all of them.
   expect(problemsOf({ "group.max.size": "5" })).toBe("");
   expect(warningsOf({ "group.max.size": "5" })).toBe("");
 });

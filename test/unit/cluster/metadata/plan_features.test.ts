@@ -1,4 +1,4 @@
-/** A feature is raised when every node of the cluster knows it. */
+/** A feature level can be raised only if every node of the cluster supports it. */
 import { expect, test } from "bun:test";
 import type { PlanContext } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { planUpdateFeatures } from "../../../../engine/cluster/metadata/plans/plan_features.ts";

@@ -1,4 +1,4 @@
-/** Which client quota holds for whom, and who shares it. */
+/** Which quota applies to a client, and which clients share it. */
 import { expect, test } from "bun:test";
 import { planClientQuotas } from "../../../../engine/server/security/client_quotas.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
@@ -18,7 +18,7 @@ function altered(image: MetadataImage, entity: Sides, value: number | null, key:
 }
 
 test("the closest rule holds, and the next one when it goes", () => {
-  // From the closest to the farthest, for alice with client id "app".
+  // The rules that match alice with client id "app", from most to least specific.
   const rules: Sides[] = [
     { user: "alice", "client-id": "app" },
     { user: "alice", "client-id": ANY },

@@ -1,4 +1,4 @@
-/** Where replicas of new partitions go. */
+/** Replica placement for new partitions. */
 import { describe, expect, test } from "bun:test";
 import { ReplicaPlacer } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";
 import type { UsableBroker } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";

@@ -1,4 +1,4 @@
-/** Who leads the quorum, and what is committed: decisions alone, and all that three voters can make of them. */
+/** Raft election and commit rules, tested in isolation and by an exhaustive search with three voters. */
 import { describe, expect, test } from "bun:test";
 import { oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
@@ -41,7 +41,7 @@ test("every combination of facts meets exactly one row", () => {
   expect(oddCombinations(VERDICTS)).toEqual([]);
 });
 
-/** By role and event: the other roles that can come of it. What is not named leaves the role as it is. */
+/** The possible new roles, by current role and event. An unlisted event leaves the role unchanged. */
 const TRANSITIONS = {
   unattached: { heard: ["follower", "resigned"], timeout: ["prospective"] },
   prospective: {
@@ -100,7 +100,7 @@ test("every event has an outcome in every state that a voter can come to, and no
 function keepsPromises(before: Election, next: Election): boolean {
   if (next.role === "leader" && (next.voted?.id !== 1 || new Set(next.granting).size < 2)) return false;
   if (next.epoch !== before.epoch) return next.epoch > before.epoch;
-  // Who is told that it has led had voted for itself, on a disk that was lost.
+  // A node that learns that it led this epoch must have voted for itself, on a disk that was lost.
   const keepsVote = before.voted === null || next.voted?.id === before.voted.id || next.role === "resigned";
   return keepsVote && (before.leaderId < 0 || next.leaderId === before.leaderId);
 }
@@ -142,7 +142,7 @@ describe("a voter", () => {
     expect(again.role).toBe("resigned");
     expect(decideVote(again, { candidate: key(2), isPreVote: false, isUpToDate: true }).isGranted).toBe(false);
     expect(after(again, timeout)).toMatchObject({ role: "unattached", epoch: 6 });
-    // Its disk was lost, and others tell it of its past.
+    // After losing its disk, the node learns from its peers that it led epoch 5.
     expect(after(BEGIN, heard(5, 1))).toMatchObject({ role: "resigned", epoch: 5, voted: key(1) });
   });
 });
@@ -202,7 +202,7 @@ describe("among all that three voters can come to", () => {
 
   test("a commit that was counted over an old epoch is found", () => {
     const wrong: typeof commitPoint = (ends) => commitPoint(ends, -1 as Offset);
-    // Two leaders have come and gone, each with a record that nobody else has.
+    // These moves leave two former leaders, each with a record that no other node has.
     const way = [
       "0 stands",
       "0 asks 1",

@@ -1,8 +1,8 @@
 /**
- * Everything that three voters can come to, step by step, with logs of a few records: the decisions are the
- * product's, disk and network are a few lines here. Any answer may be lost; a vote, and the last fetch of each follower,
- * may be late. Answers before a vote count as given, which allows more elections than there can be. Worlds that differ
- * in the numbers of the nodes alone count as one. bun test/unit/cluster/quorum/search.ts EPOCHS RECORDS CRASHES
+ * Explores every state that three voters with short logs can reach, using the real Raft decisions and a minimal model
+ * of disk and network. Any response may be lost; a vote, and each follower's last fetch, may be delayed. Pre-votes are
+ * always granted, which allows more elections than are really possible. States that differ only in node ids count as
+ * one. Usage: bun test/unit/cluster/quorum/search.ts EPOCHS RECORDS CRASHES
  */
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
@@ -19,15 +19,15 @@ import {
 
 export interface Limits {
   readonly epochs: number;
-  /** Records beside those with which leaders begin. */
+  /** Excludes the record that each leader appends at the start of its epoch. */
   readonly records: number;
   readonly crashes: number;
 }
 
-/** The decisions that a test may replace by wrong ones. */
+/** The decisions that a test may replace with faulty ones. */
 export interface Rules {
   readonly commitPoint: typeof commitPoint;
-  /** What is on the device of what a node has voted. */
+  /** Returns the ballot that is on disk after a node's election state changes. */
   readonly stored: (before: Ballot, now: Ballot) => Ballot;
 }
 
@@ -44,23 +44,23 @@ interface Node {
   readonly stored: Ballot;
   /** The epoch of each record. One epoch has one leader, so epoch and offset name a record. */
   readonly log: readonly number[];
-  /** Of a leader's log: followers sync before they do anything else. */
+  /** The number of fsynced records. Only a leader's appends lag: followers fsync before they do anything else. */
   readonly syncedCount: number;
-  /** Its last one, which may reach a leader late. */
+  /** The node's last fetch request, which may reach a leader late. */
   readonly fetch: Fetch | null;
-  /** While it stands: who has given it a vote that it has not heard of yet. */
+  /** For a candidate: the nodes whose granted votes are still in flight. */
   readonly promised: readonly number[];
-  /** While it leads: how far the others are. */
+  /** For a leader: the log end offset of each follower. */
   readonly ends: readonly number[];
   readonly epochStart: number;
 }
 
 interface World {
   readonly nodes: readonly Node[];
-  /** Who led each epoch. */
+  /** The leader of each epoch. */
   readonly leaders: readonly number[];
   readonly committed: readonly number[];
-  /** For each of these the first epoch that committed it: a late vote may elect somebody for an earlier one. */
+  /** The lowest epoch that committed each record. A delayed vote may still elect a leader for an earlier epoch. */
   readonly committedIn: readonly number[];
   readonly records: number;
   readonly crashes: number;
@@ -68,7 +68,7 @@ interface World {
 
 export interface Found {
   readonly states: number;
-  /** The way to the first world that must not be; null: there is none. */
+  /** The moves that lead to the first invariant violation, or null if there is none. */
   readonly violation: readonly string[] | null;
 }
 
@@ -79,7 +79,7 @@ const BEGIN: Ballot = { epoch: 0, leaderId: -1, voted: null };
 
 class Violation extends Error {}
 
-/** `way`: what has happened before, by the names of the moves. */
+/** `way` names the moves to apply before the search starts. */
 export function search(limits: Limits, rules = RULES, way: readonly string[] = []): Found {
   const node: Node = {
     election: restored(BEGIN, electorateOf(0)),
@@ -211,7 +211,7 @@ function ask(world: World, id: number, other: number, rules: Rules): World {
   return isGranted ? changed(voted, id, { promised: [...promised, other] }) : voted;
 }
 
-/** A refusal tells a candidate nothing but the epoch and the leader: it waits its time. */
+/** A rejected vote gives the candidate only the epoch and the leader, so it waits for its election timeout. */
 function answered(world: World, id: number, other: number, rules: Rules): World {
   const { epoch, leaderId } = world.nodes[other]!.election;
   const isGranted = world.nodes[id]!.promised.includes(other);
@@ -235,7 +235,7 @@ function sent(world: World, id: number): World {
   return changed(world, id, { fetch: { epoch, count: log.length, lastEpoch: log.at(-1) ?? 0 } });
 }
 
-/** The leader `id` hears of the last fetch of `other`; its answer may be lost. */
+/** Leader `id` receives the last fetch request of `other`. The response may be lost. */
 function fetched(world: World, id: number, other: number, rules: Rules, isAnswered: boolean): World {
   const [leader, follower] = [world.nodes[id]!, world.nodes[other]!];
   const { count, lastEpoch } = follower.fetch!;
@@ -290,10 +290,10 @@ function historyOf(log: readonly number[]): EpochHistory {
   return new EpochHistory(entries as unknown as EpochEntry[]);
 }
 
-/** Nodes are numbered anew, in the order of what they are. */
+/** Returns a key for deduplicating states. Nodes are renumbered in the sort order of their own state. */
 function textOf({ committed, committedIn, crashes, leaders, nodes, records }: World): string {
   const plain = nodes.map(({ election: { epoch, leaderId, role, voted }, fetch, log, stored, syncedCount }) => {
-    // Whoever led that epoch never will again.
+    // A leader never regains an epoch, so a fetch for an epoch without a leader no longer matters.
     const isOver = !nodes.some((node) => node.election.role === "leader" && node.election.epoch === fetch?.epoch);
     const last = isOver ? "" : `${fetch!.epoch}.${fetch!.count}.${fetch!.lastEpoch}`;
     return `${role[0]}${epoch}.${stored.epoch}${leaderId < 0 ? "" : "l"}${voted === null ? "" : "v"} ${log.join()}:${syncedCount} ${last}`;

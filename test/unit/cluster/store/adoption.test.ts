@@ -1,4 +1,4 @@
-/** A data directory whose metadata log is lost: left as it was, or its topics made from the folders. */
+/** A data directory without its metadata log is left untouched, or its topics are rebuilt from their directories. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { appendAdopting } from "../../../../engine/cluster/store/adoption.ts";
@@ -34,7 +34,7 @@ function adopting(disk: SimulatedDisk, known = NOBODY_KNOWS) {
   return { logger, opened: openStore({ disk, logger, firstId: 500, adopt }) };
 }
 
-/** Every point at which the disk is changed while `action` runs. */
+/** Returns every disk modification made while `action` runs. */
 async function changes(disk: SimulatedDisk, action: () => Promise<void>): Promise<string[]> {
   const seen: string[] = [];
   disk.plan = ({ kind, path }) => {
@@ -138,7 +138,7 @@ describe("--adopt", () => {
     expect(store.image.topic("orders")).toMatchObject({ id, partitions: [{ leader: 1, isr: [1], leaderEpoch: 1 }] });
     expect(valuesOf(store.partitions.find("orders", 0)!)).toEqual(["a", "b"]);
     expect(await append(store.partitions.find("orders", 0)!, "c")).toBe(2);
-    // Five of its six: nothing tells of the last.
+    // Five of the six partitions are recovered, because the last one left no trace on disk.
     expect(store.image.topic("sparse")!.partitions.length).toBe(5);
     expect(valuesOf(store.partitions.find("sparse", 4)!)).toEqual(["in 4"]);
     expect(valuesOf(store.partitions.find("sparse", 0)!)).toEqual([]);

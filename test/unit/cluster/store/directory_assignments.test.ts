@@ -1,4 +1,4 @@
-/** A replica whose directory the metadata does not know may not lead: the controller is told where it is, until it knows. */
+/** A replica cannot lead until the metadata has its directory, so the broker retries reporting it to the controller. */
 import { expect, test } from "bun:test";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";

@@ -1,4 +1,4 @@
-/** Replicas that change directories while they are in use: whatever happens meanwhile, nothing is lost. */
+/** A replica that moves between log directories while in use loses no records, whatever interrupts the move. */
 import { describe, expect, test } from "bun:test";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
@@ -33,7 +33,7 @@ async function until(isTrue: () => boolean): Promise<void> {
   }
 }
 
-/** Records in five segments, in `/a`. */
+/** Creates a partition in `/a` with records in five segments. */
 async function filled(store: Store, configs: Readonly<Record<string, string>> = {}): Promise<Partition> {
   await createTopics(store, topic("t", 1, configs));
   const partition = store.partitions.find("t", 0)!;
@@ -63,7 +63,7 @@ test("a replica moves, is written to meanwhile and afterwards, and stays there",
   const values = Array.from({ length: 10 }, (_, index) => `${index}`);
   while (directoryOf(partition) === "/a") {
     const value = `more ${values.length}`;
-    // Refused for the moment in which it changes places.
+    // Appends are rejected briefly while the replica switches directories.
     if (
       await append(partition, value).then(
         () => true,
@@ -178,7 +178,7 @@ test("a log that is being compacted moves with the last value of each key", asyn
     check(again.partitions.find("t", 0)!);
     await again.close();
   }
-  // Before the move in some cases, and called off in others.
+  // Compaction finishes before the move in some runs, and is cancelled in others.
   expect(compacted).toBeGreaterThan(0);
   expect(compacted).toBeLessThan(16);
 }, 60_000);
@@ -222,7 +222,7 @@ test("a disk that fails at any step, on either side, loses no record", async () 
       await store.close();
       const again = await openOn(left).catch((error: Error) => error.message);
       if (typeof again === "string") {
-        // It came between the two last names, and more was written: whoever looks can tell which is newer.
+        // The fault hit between the last two renames and more was written, so an operator can tell which is newer.
         expect(again).toStartWith("t-0 is in /a and in /b: ");
         ends.add("told");
         continue;
@@ -268,7 +268,7 @@ describe("cut short at every step", () => {
       await store.close();
       expect(states.length).toBeGreaterThan(40);
       let resumed = 0;
-      // Each kind of cut at every third step.
+      // Each kind of crash is tested at every third step.
       for (const state of states.filter((_, index) => index % 3 === turn)) {
         const wasOnItsWay = foldersOf(state.disks[1], "/b").some((name) => name.endsWith("-future"));
         const again = await openOn(state.disks);

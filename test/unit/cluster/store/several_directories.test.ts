@@ -26,7 +26,7 @@ const DIRS = ["/a", "/b", "/c"];
 
 const newDisks = (count: number) => Array.from({ length: count }, () => new SimulatedDisk());
 
-/** Directory `/a` on the first disk, and so on. Ids are drawn anew each time. */
+/** Gives each start fresh ids. `openOn` puts `/a` on the first disk, `/b` on the second, and so on. */
 let starts = 0;
 function openOn(
   disks: readonly SimulatedDisk[],
@@ -239,7 +239,7 @@ describe("a disk that fails", () => {
       expect(again.problems.list(10).problems[0]!.reason).toContain(`directory.id=${lost} is missing`);
       await again.close();
     }
-    // The disk was only away: all is there again.
+    // When the original disk returns, all of its partitions are available again.
     const back = await openOn(disks);
     expectFilled(back, "t");
     await back.close();
@@ -267,7 +267,7 @@ describe("a disk that fails", () => {
     expect(await append(store.partitions.find("t", ill)!, "lost").catch(() => "refused")).toBe("refused");
     expect(disks[1]!.fault).not.toBeNull();
     expect(await append(store.partitions.find("t", well)!, "more")).toBe(1);
-    // What it had can be read.
+    // Existing records on the failed disk remain readable.
     expect(valuesOf(store.partitions.find("t", ill)!)).toEqual([`t-${ill}`]);
     await createTopics(store, topic("t2", 3));
     expect(placesOf(store, "t2")).toEqual([first, first, first]);

@@ -1,4 +1,4 @@
-/** A data directory that carries configs which an earlier release, or a Kafka, took: it starts, and tells them by name. */
+/** A node starts despite invalid configs stored by an earlier release or by Kafka, and reports them by name. */
 import { expect, test } from "bun:test";
 import { groupConfig } from "../../../../engine/cluster/metadata/configs/group_configs.ts";
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";

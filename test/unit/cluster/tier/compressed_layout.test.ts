@@ -1,4 +1,4 @@
-/** Against what the classes of Aiven's plugin wrote (Compress.java, beside the data). */
+/** The golden data was written by the classes of Aiven's plugin (see Compress.java next to it). */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { zstdCompressSync } from "node:zlib";

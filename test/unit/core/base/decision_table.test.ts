@@ -1,4 +1,4 @@
-/** Decisions as tables: the row that holds, and the combinations that a table forgot. */
+/** Decision tables: selecting the matching row, and detecting uncovered or ambiguous combinations. */
 import { describe, expect, test } from "bun:test";
 import { decide, oddCombinations } from "../../../../engine/core/base/decision_table.ts";
 import type { Row } from "../../../../engine/core/base/decision_table.ts";

@@ -1,4 +1,4 @@
-/** An address given beside properties with listeners of their own: it wins, and the rest goes on to fit. */
+/** An explicit address overrides the listeners in the properties, and the other settings remain valid. */
 import { describe, expect, test } from "bun:test";
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { chosenListener, partAdvertised } from "../../../../engine/core/config/chosen_listener.ts";

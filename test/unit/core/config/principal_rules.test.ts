@@ -4,7 +4,7 @@ import { parsePrincipalRules } from "../../../../engine/core/config/principal_ru
 
 const ALICE = "CN=alice,O=x";
 
-/** Each result is Java's. Null: the rule does not apply. */
+/** The expected results come from Java. Null means that the rule does not apply. */
 const CASES: readonly (readonly [rule: string, name: string, result: string | null])[] = [
   ["RULE:^CN=(?<user>[^,]+),.*$/${user}/", ALICE, "alice"],
   [String.raw`RULE:^CN=(\p{Alnum}+),.*$/$1/`, ALICE, "alice"],

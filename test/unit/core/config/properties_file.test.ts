@@ -1,4 +1,4 @@
-/** Bytes of properties files, as editors save them, read as Java reads them. */
+/** Properties files are decoded as Java decodes them, in whichever encoding an editor saved them. */
 import { describe, expect, test } from "bun:test";
 import { misreadingText, parsePropertiesFile } from "../../../../engine/core/config/properties_file.ts";
 

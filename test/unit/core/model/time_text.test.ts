@@ -1,4 +1,4 @@
-/** Times and sizes as people write them: what they mean, or nothing, never something else. */
+/** Human-readable times and sizes are either parsed correctly or rejected, never misread. */
 import { describe, expect, test } from "bun:test";
 import { parseConfigValue } from "../../../../engine/core/config/config_definition.ts";
 import { durationText, parseDateTime, parseDuration, parseTimestamp } from "../../../../engine/core/model/time_text.ts";

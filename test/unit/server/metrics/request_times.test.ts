@@ -1,4 +1,4 @@
-/** Quantiles of request times, as `GET /metrics` tells them. */
+/** Request latency quantiles, as `GET /metrics` reports them. */
 import { expect, test } from "bun:test";
 import type { Call } from "../../../../engine/server/kafka/call.ts";
 import { Exposition } from "../../../../engine/server/metrics/exposition.ts";

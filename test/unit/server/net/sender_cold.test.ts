@@ -1,4 +1,4 @@
-/** A reader that meets a gap in the page cache waits for the disk, which then reads ahead of it. */
+/** A reader that misses the page cache waits for the disk, and the sender then reads ahead. */
 import { expect, test } from "bun:test";
 import { Sender } from "../../../../engine/server/net/sender.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
@@ -7,7 +7,7 @@ import type { Socket } from "../../../../engine/io/net.ts";
 const MIB = 1024 * 1024;
 const FILE_BYTES = 64 * MIB;
 
-/** Which of the 64 responses of 1 MiB waited for the disk, and up to where that has read, in MiB. */
+/** Returns which of the 64 responses of 1 MiB waited for the disk, and how far the file was read from disk, in MiB. */
 async function read(missingFrom: number, missingTo: number): Promise<{ cold: number[]; readTo: number }> {
   let readTo = 0;
   const cold: number[] = [];

@@ -12,7 +12,7 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 
 const PARKED_BYTES = 270_000;
 
-/** Responds with one byte: to a request of PARKED_BYTES only when it is hurried. */
+/** Responds with one byte. A request of PARKED_BYTES stays parked until the server calls `onHurry`. */
 class Protocol extends Connection {
   protected isPipelined = () => true;
   protected onTurnEnded() {}

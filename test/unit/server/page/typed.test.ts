@@ -1,4 +1,4 @@
-/** What the page's script makes of typed headers, and how it writes times. */
+/** How the web UI parses headers that a user enters, and how it formats times. */
 import { expect, test } from "bun:test";
 import { parseDateTime } from "../../../../engine/core/model/time_text.ts";
 import { moment } from "../../../../engine/tools/ui/browser/format.ts";

@@ -1,4 +1,4 @@
-/** Texts of security settings and messages of logins, as Java reads them; and whatever else somebody may send. */
+/** Security settings and SASL messages are parsed as Java parses them, and arbitrary input is handled safely. */
 import { describe, expect, test } from "bun:test";
 import { PlainUsers, ScramExchange } from "../../../../engine/server/security/sasl_exchange.ts";
 import { subjectOf } from "../../../../engine/core/model/distinguished_name.ts";
@@ -18,7 +18,7 @@ describe("a JAAS text", () => {
     return typeof entry === "string" ? entry : Object.fromEntries(entry.options);
   };
 
-  // What Kafka 4.3.1 makes of the same texts.
+  // The expected values are the results of Kafka 4.3.1 for the same texts.
   test.each([
     ['m.M required a="b";', { a: "b" }],
     ["m.M REQUIRED;", {}],

@@ -1,4 +1,4 @@
-/** A batch with more keys than the memory for keys takes: Apache Kafka compacts it, in several passes. */
+/** A batch with more keys than the dedupe buffer holds is compacted in several passes, as in Apache Kafka. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";

@@ -1,4 +1,4 @@
-/** What a cleaning makes of segments that hold message formats 0 and 1: batches of today's, as Kafka does. */
+/** The cleaner converts messages of formats 0 and 1 to batches of format 2, as Kafka does. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
@@ -48,7 +48,7 @@ test("each message becomes a batch with its codec; what is superseded goes, dele
   const bytes = readBytes(log, 0, log.stableOffset);
   for (let at = 0; at < bytes.length; at += batch.batchBytesOf(bytes, at)) expect(batch.magicOf(bytes, at)).toBe(2);
   expect(log.logEndOffset as number).toBe(all.length);
-  // Nothing of it is old any more: the next cleaning changes no byte, until delete markers may go.
+  // Everything is in format 2 now, so the cleaner changes nothing more until the tombstones expire.
   await clean(log, environment);
   expect(Buffer.compare(readBytes(log, 0, log.stableOffset), bytes)).toBe(0);
   clock.advance(1000);

@@ -1,4 +1,4 @@
-/** What a data directory says is wrong with it, for as long as it is so. */
+/** A data directory reports each problem for as long as it persists. */
 import { expect, test } from "bun:test";
 import type { PartitionSource } from "../../../../engine/storage/directory/directory_upkeep.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";

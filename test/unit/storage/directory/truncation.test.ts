@@ -1,4 +1,4 @@
-/** A log that is cut: what is left of it, what goes on behind it, and what a crash may bring back: nothing. */
+/** Log truncation: what remains, and how appends continue. A crash must never bring truncated records back. */
 import { describe, expect, test } from "bun:test";
 import { FILE_CLOSED } from "../../../../engine/io/disk.ts";
 import type { Disk } from "../../../../engine/io/disk.ts";
@@ -23,7 +23,7 @@ import {
 
 const SMALL: Partial<LogConfig> = { segmentBytes: 3000, indexIntervalBytes: 400, segmentIndexBytes: 4096 };
 
-/** A sync a round: a journal takes those behind the first. */
+/** Each round needs one fsync. With a journal, the rounds after the first go through it. */
 async function fill(opened: OpenedDirectory, log: Log, epoch: number, rounds = 8): Promise<void> {
   let settled = Promise.resolve();
   const send = (bytes: Uint8Array, source: "client" | "coordinator" = "client") =>
@@ -46,7 +46,7 @@ async function fill(opened: OpenedDirectory, log: Log, epoch: number, rounds = 8
   }
 }
 
-/** Everything that can be told of a log. */
+/** Returns the observable state of a log. */
 function contentOf(log: Log) {
   return {
     batches: readBatches(log, log.logEndOffset).map(({ bytes }) => Buffer.from(bytes).toString("base64")),
@@ -147,9 +147,9 @@ describe("a log that is cut", () => {
 });
 
 interface Model {
-  /** As of the last thing that was waited for. */
+  /** The batches that were durable as of the last awaited operation. */
   readonly settled: string[];
-  /** What must never be seen again. */
+  /** The truncated batches, which must never reappear. */
   cut: string[];
 }
 

@@ -1,4 +1,4 @@
-/** States that look odd and are no damage, beside similar ones that are. */
+/** Unusual but healthy states, contrasted with similar states that are corrupt. */
 import { expect, test } from "bun:test";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";

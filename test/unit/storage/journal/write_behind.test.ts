@@ -57,7 +57,7 @@ async function world(settings: Partial<JournalSettings> = {}, topic = "t") {
 
 const valuesOn = (disk: SimulatedDisk) => readValues(openDirectory({ disk }).log("t", 0, COMMIT));
 
-/** As Kafka would find them. */
+/** Returns the values that Kafka would find, since it does not read the journal. */
 function valuesWithoutJournal(disk: SimulatedDisk): string[] {
   disk.removeTree(JOURNAL);
   return valuesOn(disk);

@@ -1,4 +1,4 @@
-/** The fields of a batch that no checksum covers, damaged where a recovery reads. */
+/** Recovery from corruption in the batch fields that the checksum does not cover. */
 import { expect, test } from "bun:test";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { recoverySummary } from "../../../../engine/storage/directory/recovery_summary.ts";
@@ -9,7 +9,7 @@ import { LOG_DIR, appended, logProblems, makeBatch, openLog, readBytes } from ".
 
 const BITS = Array.from({ length: 32 }, (_, bit) => bit);
 
-/** One batch of each epoch, by segment. With peers the file of epochs lags. */
+/** Writes one batch for each listed epoch, grouped by segment. With peers, the leader epoch checkpoint lags. */
 async function written(segments: readonly (readonly number[])[], hasPeers = false) {
   const { disk, log } = openLog();
   if (hasPeers) log.shareCommits();
@@ -21,7 +21,7 @@ async function written(segments: readonly (readonly number[])[], hasPeers = fals
   return { disk, bytes: readBytes(log, 0, log.logEndOffset), entries: log.epochs.entries };
 }
 
-/** After a kill, with one bit flipped in the field that ends at `fieldEnd`. */
+/** Returns the disk after a kill, with one bit flipped in the field that ends at `fieldEnd`. */
 function flipped(whole: SimulatedDisk, batch: number, fieldEnd: number, bit: number): SimulatedDisk {
   const disk = whole.kill();
   const { bytes, path, start } = disk

@@ -33,7 +33,7 @@ function installed({ segments }: OldLog): SimulatedDisk {
 
 const dense = { indexIntervalBytes: 100, retentionMs: -1 };
 
-/** What a consumer that reads from `from` on is sent, as records. */
+/** Returns the records that a consumer receives when it fetches from offset `from`. */
 async function recordsFrom(log: Log, from: number, maxBytes = 1e9) {
   const bytes = readBytes(log, from, log.stableOffset, maxBytes);
   const { bytes: run } = await upgradedRun(bytes, { codecs, crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX });
@@ -114,7 +114,7 @@ describe("a log that began before format 2", () => {
       await log.retention.enforce(NOW, log.stableOffset);
       return log.logStartOffset as number;
     };
-    // Format 0 alone, a minute after its last change; format 1 holds the broker's time of 50 s ago.
+    // The format 0 segment expires a minute after its mtime. The format 1 segment has a log append time of 50 s ago.
     expect(await retainedFrom(NOW - 60_001)).toBe(bases[1]!);
     expect(await retainedFrom(NOW - 59_000)).toBe(0);
     const { log } = openLog({

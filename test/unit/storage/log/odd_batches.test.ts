@@ -1,6 +1,6 @@
 /**
- * What a partition makes of batches whose head, records or compressed stream disagree, in every codec. Held against
- * Apache Kafka by test/external/foreign/kafka/odd_batches.check.ts.
+ * How a partition handles batches whose header, records or compressed stream are inconsistent, in every codec.
+ * test/external/foreign/kafka/odd_batches.check.ts compares the outcomes with Apache Kafka.
  */
 import { describe, expect, test } from "bun:test";
 import { Codec } from "../../../../engine/core/model/compression.ts";

@@ -1,6 +1,6 @@
 /**
- * Batches that a client sends again to a log that was closed and opened. In a cluster they were not answered when this
- * broker stopped, nor by the one that took over, and came back: all that may be in flight are known.
+ * A reopened log must deduplicate every batch that may still be in flight. In a cluster, a client retries them here
+ * if neither this broker, before it stopped, nor the leader that took over responded.
  */
 import { expect, test } from "bun:test";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";

@@ -1,4 +1,4 @@
-/** Batches that unpack to more than is looked at in one piece: as several they say the same, and are compacted. */
+/** Batches too large to decompress in one piece are split into batches with the same records, and can be compacted. */
 import { expect, test } from "bun:test";
 import { INT64_MAX } from "../../../../engine/core/base/int64.ts";
 import { RecordHeads } from "../../../../engine/storage/log/record_headers.ts";
@@ -25,10 +25,10 @@ import {
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 const MIB = 1024 * 1024;
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const TIMEOUT_MS = 60_000;
 
-/** Values of so many bytes, each of one letter. */
+/** Creates records with the given value sizes. Each value repeats one letter. */
 const records = (sizes: readonly number[], keys = Infinity): RecordInput[] =>
   sizes.map((bytes, index) => ({
     key: Buffer.from(`key ${index % keys}`),
@@ -49,7 +49,7 @@ function recordsIn(bytes: Uint8Array) {
 test.each(["gzip", "snappy", "lz4", "zstd"] as const)(
   "a batch of %s keeps its records as several",
   async (name) => {
-    // Small ones, one larger than a part, and one that ends just behind the boundary of a part.
+    // The batch has small records, one larger than a part, and one that ends just after a part boundary.
     const sizes = [...new Array<number>(300).fill(5_000), 3 * MIB, 10, MIB - 40, ...new Array<number>(40).fill(70_000)];
     const whole = makeBatch(records(sizes), {
       codec: Codec[name],
@@ -71,7 +71,7 @@ test.each(["gzip", "snappy", "lz4", "zstd"] as const)(
       nextOffset = batch.nextOffsetOf(parts, at);
     }
     expect(nextOffset).toBe(1_000 + sizes.length);
-    // How many depends on the codec: a part is no smaller than what comes unpacked at a time.
+    // The count depends on the codec, because a part is at least as large as one decompressed chunk.
     expect([...batchesIn(parts, 0, parts.length)].length).toBeGreaterThan(2);
   },
   TIMEOUT_MS,

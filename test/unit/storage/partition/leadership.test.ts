@@ -1,4 +1,4 @@
-/** What a leader makes of its followers' fetches: the high watermark, and who is in sync. */
+/** How a leader derives the high watermark and the ISR from its followers' fetches. */
 import { describe, expect, test } from "bun:test";
 import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
 import { Leadership } from "../../../../engine/storage/partition/leadership.ts";

@@ -1,4 +1,4 @@
-/** A follower's log is cut, which takes a while; meanwhile its node may become the leader. */
+/** A follower may become the leader while its log is still being truncated. */
 import { expect, test } from "bun:test";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
 import { Partition } from "../../../../engine/storage/partition/partition.ts";

@@ -157,7 +157,7 @@ function compactedPair(): { clean: Replica; dirty: Replica } {
   return { clean, dirty };
 }
 
-/** What a consumer's table holds in the end. */
+/** Returns the keys that remain in a table that a consumer builds from the log. */
 function tableOf({ log }: Replica): string[] {
   const table = new Map(readSeen(log, "committed").map(({ key, value }) => [key, value]));
   return [...table].filter(([, value]) => value !== null).map(([key]) => key!);
@@ -188,7 +188,7 @@ test("compacted replicas that differ and are both damaged keep every record", ()
   expect(tableOf(clean)).toEqual(TABLE);
 });
 
-/** What a power cut would leave before each change that the repair makes. */
+/** Returns the disks that a power cut would leave before each change that the repair makes. */
 function crashesDuringRepair(replica: Replica): SimulatedDisk[] {
   const { directory, disk, time } = replica;
   for (let round = 0; round < 2; round++) time.wait(directory.checkpointRecoveryPoints(), 1_000);

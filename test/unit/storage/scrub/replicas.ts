@@ -28,7 +28,7 @@ export class Replica {
   readonly logger = new RecordingLogger();
   others: readonly Replica[] = [];
 
-  /** It scrubs only when told to, and compacts likewise. */
+  /** The replica scrubs and compacts only on request. */
   constructor(time: SimulatedTime, config: Partial<LogConfig>, disk = formattedDisk()) {
     this.time = time;
     this.disk = disk;
@@ -77,7 +77,7 @@ export class Replica {
     this.time.wait(this.directory.cleaner.cleanNow(), WAIT_MS_MAX);
   }
 
-  /** Of the batch at `offset`. */
+  /** Returns the file and position of the batch at `offset`. */
   placeOf(offset: number): { path: string; position: number } {
     const segments = this.log.readableSegments;
     const segment = segments[floorIndex(segments, offset as Offset)]!;

@@ -1,4 +1,4 @@
-/** The scan of one segment: it finds every damage, and names no more than the batches that are lost. */
+/** A segment scan finds all corruption, and reports only the affected batches. */
 import { expect, test } from "bun:test";
 import type { DamagedRange } from "../../../../engine/storage/log/damage.ts";
 import { targetAt } from "../../../../engine/storage/scrub/scrub_targets.ts";

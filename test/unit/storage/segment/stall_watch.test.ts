@@ -4,7 +4,7 @@ import { RecordingLogger } from "../../../support/directory_harness.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
-/** When the disk counts as stalled, with a timeout of 5 s and one fsync of `bytes` that never returns. */
+/** Returns the seconds until a stall is detected, with a 5 s timeout and one fsync of `bytes` that never returns. */
 function secondsToStall(bytes: number, othersBytes: number): number {
   const [disk, clock] = [simulatedDisk(), new ManualClock()];
   const watch = new StallWatch(disk, clock);

@@ -1,4 +1,4 @@
-/** How many partitions an internal topic had, told from where its keys lie. */
+/** Inferring an internal topic's partition count from the partitions that hold its keys. */
 import { expect, test } from "bun:test";
 import { partitionOfKey } from "../../../../../engine/server/coordinators/runtime/key_partition.ts";
 import { partitionCountOf } from "../../../../../engine/server/coordinators/runtime/partition_count.ts";

@@ -1,4 +1,4 @@
-/** A write that stood in a broken network reaches the share coordinator after later ones of the same leader. */
+/** A write delayed by the network reaches the share coordinator after later writes from the same leader. */
 import { expect, test } from "bun:test";
 import type { RecordContext, StateRecord } from "../../../../../engine/server/coordinators/runtime/state_machine.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
@@ -45,7 +45,7 @@ test.each([
     deliveryCompleteCount: 10,
     spans: [span(20, 24, AVAILABLE, 1), span(30, 39, ACKNOWLEDGED, 1), span(40, 41, AVAILABLE, 1)],
   });
-  // An administrator may still go back.
+  // An administrator can still rewind the start offset.
   store(shard.planInitialize(KEY, 2, 5 as Offset));
   expect(shard.find(KEY)).toMatchObject({ startOffset: 5, spans: [] });
 });

@@ -1,4 +1,4 @@
-/** Writes of a share partition whose coordinator is on its way to another broker. */
+/** Writes of a share partition while its coordinator moves to another broker. */
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../../../engine/core/model/offsets.ts";

@@ -1,7 +1,7 @@
 /**
- * The tables of configs promise that each is honoured. So each has its proof: a difference that a client sees
- * (`effects.ts`), a setting of a floor below that becomes another one - what that does, the floor's own tests show -,
- * or a test elsewhere that changes it. What has none is said to be without effect.
+ * Every config in the config tables needs evidence that it is honoured: an effect that a client sees (`effects.ts`),
+ * a changed setting of a lower layer (whose own tests cover the behaviour), or a test elsewhere that changes it.
+ * A config without such evidence must be declared as having no effect.
  */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -27,7 +27,7 @@ import { directorySettings, metadataLogSettings } from "../../../../../engine/cl
 import { bootstrapped } from "../../../../support/images.ts";
 import { EFFECTS, TIMERS } from "../../../../support/broker/honoured/effects.ts";
 
-/** Where a test changes a config, or the setting of a log that it becomes, and sees the difference. */
+/** For each config, a test that changes it or the corresponding log setting, and observes the effect. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   "add.partitions.to.txn.retry.backoff.max.ms": "integration/server/kafka/error_codes/cases_transactions.ts",
   "allow.everyone.if.no.acl.found": "integration/server/security/access.test.ts",
@@ -65,7 +65,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "socket.send.buffer.bytes": "integration/server/kafka/honoured/effects.test.ts",
   "super.users": "integration/server/security/access.test.ts",
   "transactional.id.expiration.ms": "unit/server/coordinators/transaction/coordinator.test.ts",
-  // Of topics.
+  // Topic configs.
   "cleanup.policy": "integration/server/kafka/compaction.test.ts",
   "compressed.batch.check": "unit/storage/log/append_plan.test.ts",
   "compression.gzip.level": "integration/server/kafka/honoured/topics.test.ts",
@@ -97,7 +97,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "segment.index.bytes": "integration/storage/log/log_segments.test.ts",
   "segment.jitter.ms": "integration/storage/log/log_segments.test.ts",
   "segment.ms": "integration/storage/log/log_segments.test.ts",
-  // Of groups.
+  // Group configs.
   "consumer.assignment.interval.ms": "integration/server/coordinators/group/consumer/served.test.ts",
   "consumer.heartbeat.interval.ms": "integration/server/coordinators/group/consumer/served.test.ts",
   "consumer.session.timeout.ms": "unit/cluster/store/stored_configs.test.ts",
@@ -115,7 +115,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "streams.initial.rebalance.delay.ms": "integration/server/coordinators/group/streams/served.test.ts",
   "streams.num.standby.replicas": "integration/server/coordinators/group/streams/served.test.ts",
   "streams.session.timeout.ms": "integration/server/coordinators/group/streams/served.test.ts",
-  // Of subscriptions to clients' metrics.
+  // Client metrics configs.
   "interval.ms": "unit/cluster/metadata/config_kinds.test.ts",
   match: "unit/cluster/metadata/config_kinds.test.ts",
   metrics: "unit/cluster/metadata/config_kinds.test.ts",
@@ -123,7 +123,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
 
 const { image } = bootstrapped();
 
-/** All that the floors below the broker are told, in one text. */
+/** Serializes all settings that the broker passes to lower layers. */
 function settingsOf(config: BrokerConfig): string {
   const { assignors, ...rules } = rulesOf(config, image, "g");
   const numbers = [...GROUP_CONFIGS.values()].filter(({ type }) => type === "int").map(({ name }) => name);
@@ -141,7 +141,7 @@ function settingsOf(config: BrokerConfig): string {
     ]),
     numbers.map((name) => groupConfig(image, config, "g").number(name as GroupNumberName)),
     [rules, [...assignors.keys()]],
-    // Which of the values between today's bounds a group may have.
+    // This records which of the default bounds are still valid values for a group.
     BOUNDS.map(([name, value]) => groupConfigProblems(config, new Map([[name, value]])).length),
   ]);
 }
@@ -152,7 +152,7 @@ const BOUNDS = [...GROUP_CONFIGS.values()].flatMap(({ maximum, minimum, name }) 
     .map((bound) => [name, BROKER_CONFIGS.get(bound)!.fallback!] as const),
 );
 
-/** Values that a config may have, none of them its default. */
+/** Returns candidate values to try in place of a config's default. */
 function otherValues({ fallback, type }: ConfigDefinition): string[] {
   if (type === "boolean") return [String(fallback !== "true")];
   const number = Number(fallback ?? 0);
@@ -171,7 +171,7 @@ const reachesAFloor = (definition: ConfigDefinition): boolean =>
 const USUAL = settingsOf(parseBrokerConfig(new Map()).config!);
 const SEEN = new Set([...TIMERS, ...EFFECTS.map(({ properties }) => Object.keys(properties)[0]!)]);
 
-/** "max.message.bytes" is `maxMessageBytes` of a log. */
+/** Maps a config name to its log config field: "max.message.bytes" becomes `maxMessageBytes`. */
 const asField = (name: string): string => name.replace(/\.(\w)/g, (_, letter: string) => letter.toUpperCase());
 
 function isChangedElsewhere(name: string): boolean {

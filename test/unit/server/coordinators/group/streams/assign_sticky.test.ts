@@ -1,4 +1,4 @@
-/** Tasks are divided evenly, stay where they are as far as that allows, and have their standbys elsewhere. */
+/** Task assignments are balanced and as sticky as balance allows, with standbys in other processes. */
 import { describe, expect, test } from "bun:test";
 import { assignSticky } from "../../../../../../engine/server/coordinators/group/streams/assign_sticky.ts";
 import type {
@@ -20,7 +20,7 @@ const stateful = (subtopologyId: string, taskCount: number): SubtopologyTasks =>
   isStateful: true,
 });
 
-/** Members named "process/thread", who go on from `former`. */
+/** Creates members named "process/thread", with `former` as their previous assignment. */
 function members(names: readonly string[], former: ReadonlyMap<string, TasksByKind> = new Map()): TaskMember[] {
   return names.map((memberId) => ({
     memberId,
@@ -36,7 +36,7 @@ describe("active tasks", () => {
     const alone = assignSticky(members(["a/1"]), tasks, 0);
     expect(shown(alone.get("a/1")!.active)).toBe("0_0 0_1 0_2 0_3 1_0 1_1 1_2 1_3");
     const both = assignSticky(members(["a/1", "b/1"], alone), tasks, 0);
-    // What reads the same partitions stays together.
+    // Tasks with the same partition number stay on the same member.
     expect(shown(both.get("a/1")!.active)).toBe("0_0 0_1 1_0 1_1");
     expect(shown(both.get("b/1")!.active)).toBe("0_2 0_3 1_2 1_3");
     const again = assignSticky(members(["b/1", "a/1"], both), tasks, 0);
@@ -82,7 +82,7 @@ test("whoever comes and goes: all is assigned once, evenly, and few tasks move",
       const assignment = assignSticky(members(present, former), tasks, replicas);
       const active = [...assignment.values()].map((one) => countOf(one.active));
       expect(active.reduce((sum, one) => sum + one, 0)).toBe(total);
-      // Threads share a process's load: it is these that are even.
+      // The assignor balances load across processes, whose threads share it.
       const processes = Map.groupBy(assignment, ([memberId]) => memberId.split("/")[0]!);
       const copies = new Map<string, number>();
       for (const [process, threads] of processes) {
@@ -93,7 +93,7 @@ test("whoever comes and goes: all is assigned once, evenly, and few tasks move",
         for (const task of seen) copies.set(task, (copies.get(task) ?? 0) + 1);
       }
       expect([...copies.values()].every((count) => count === Math.min(1 + replicas, processes.size))).toBe(true);
-      // Processes with several threads and those with one cannot always be even in both.
+      // With unequal thread counts, processes and threads cannot always both be balanced.
       if (replicas === 0) expect(Math.max(...active) - Math.min(...active)).toBeLessThanOrEqual(2);
       if (replicas === 0 && Math.max(...active) - Math.min(...active) <= 1) {
         for (const [memberId, { active: kept }] of assignSticky(members(present, assignment), tasks, 0)) {

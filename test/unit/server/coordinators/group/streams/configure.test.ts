@@ -1,4 +1,4 @@
-/** How many partitions internal topics have, and what is wrong with the topics that there are. */
+/** Partition counts of internal topics, and validation of existing topics. */
 import { describe, expect, test } from "bun:test";
 import { Status, configureTopology } from "../../../../../../engine/server/coordinators/group/streams/configure.ts";
 import { inJavaOrder } from "../../../../../../engine/server/coordinators/group/streams/java_order.ts";
@@ -12,7 +12,7 @@ import { WORD_COUNT, topologyOf } from "../../../../../support/group/streams/top
 const configure = (topology: Topology, existing: Readonly<Record<string, number>>) =>
   configureTopology(topology, (name) => existing[name]);
 
-/** What is to be created, by name; or what is wrong. */
+/** Returns the partition counts of the topics to create, by name, or the status code of the problem. */
 function outcome(topology: Topology, existing: Readonly<Record<string, number>>) {
   const { missing, problem } = configure(topology, existing);
   if (problem !== null && problem.statusCode !== Status.MISSING_INTERNAL_TOPICS) return problem.statusCode;
@@ -107,7 +107,7 @@ describe("problems", () => {
 test("keys come in the order of Java's hash map", () => {
   const ids = Array.from({ length: 13 }, (_, index) => String(index));
   const order = (count: number) => inJavaOrder(ids.slice(0, count), (id) => id).join(" ");
-  // What `new HashMap` of OpenJDK 17 gives.
+  // This is the iteration order of `new HashMap` in OpenJDK 17.
   expect(order(11)).toBe("0 1 2 3 4 5 6 7 8 9 10");
   expect(order(12)).toBe("0 11 1 2 3 4 5 6 7 8 9 10");
   expect(order(13)).toBe("11 12 0 1 2 3 4 5 6 7 8 9 10");

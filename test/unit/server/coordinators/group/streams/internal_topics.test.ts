@@ -1,4 +1,4 @@
-/** Topics that applications need: created once, told about when they cannot be, and tried again later. */
+/** Internal topics of Streams applications are created once. Failures are reported and retried later. */
 import { expect, test } from "bun:test";
 import { InternalTopics } from "../../../../../../engine/server/coordinators/group/streams/internal_topics.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
@@ -27,7 +27,7 @@ test("a topic that is refused is named with the reason, in whatever order the an
     SILENT_LOGGER,
   );
   expect(internal.ensure(topics, 1000)).toBeNull();
-  // They are under way.
+  // Creation is in progress, so this call sends no second request.
   expect(internal.ensure(topics, 1000)).toBeNull();
   await settle();
   expect(internal.ensure(topics.slice(0, 1), 1000)).toBe("a (not here)");

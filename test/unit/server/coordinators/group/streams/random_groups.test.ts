@@ -1,7 +1,6 @@
 /**
- * Threads of one application for a long time: they join, go silent, lose answers, are slow to give up tasks, die
- * and come back; topics go and come again; the broker restarts. A failure names the seed; run one with
- * STREAMS_SEED=n.
+ * A long random run of one application. Threads join, go silent, lose responses, revoke tasks slowly, die and return.
+ * Topics are deleted and recreated, and the broker restarts. A failure prints its seed; rerun with STREAMS_SEED=n.
  */
 import { expect, test } from "bun:test";
 import { TASK_KINDS, byKind } from "../../../../../../engine/server/coordinators/group/streams/tasks.ts";
@@ -20,13 +19,13 @@ const INPUT = "lines";
 type Owned = Record<TaskKind, Set<string>>;
 const nothing = (): Owned => byKind(() => new Set<string>());
 
-/** A thread as KIP-1071 wants it: what is active here is processed, and nobody else may. */
+/** A stream thread as specified by KIP-1071. It processes its active tasks, which no other thread may process. */
 class Thread {
   readonly memberId: string;
   readonly processId: string;
   epoch = 0;
   owned = nothing();
-  /** What it was told last; it gets there by giving up first. */
+  /** The latest assignment received. The thread reaches it by revoking tasks first. */
   assigned = nothing();
   #mustSayAll = true;
 
@@ -139,7 +138,7 @@ class World {
       case "go": {
         if (thread === null || is(0.4)) return;
         this.threads = this.threads.filter((other) => other !== thread);
-        // It says so, or is only missed.
+        // The thread either leaves explicitly or lets its session expire.
         if (thread.epoch > 0 && is(0.5)) {
           await this.stage.heartbeat({ memberId: thread.memberId, memberEpoch: -1 }).catch(() => {});
         }
@@ -158,7 +157,7 @@ class World {
     }
   }
 
-  /** Nothing happens any more but heartbeats: everybody gets to where it should be. */
+  /** Sends only heartbeats from here on, and checks that every thread converges to its target assignment. */
   async calm(): Promise<void> {
     this.stage.creates = true;
     for (let round = 0; round < 40; round++) {
@@ -179,7 +178,7 @@ class World {
     expect(copies).toBe(count * Math.min(this.#replicas, processes - 1));
   }
 
-  /** What must hold after each batch of records. */
+  /** Checks the invariants that must hold after each batch of records. */
   check(): void {
     const { group } = this.stage;
     if (group === null) return;
@@ -206,7 +205,7 @@ class World {
     this.#checkWork();
   }
 
-  /** Nobody processes what another, who is a member still, processes too. */
+  /** No two current members may process the same task. */
   #checkWork(): void {
     const busy = new Map<string, string>();
     for (const { memberId, owned } of this.threads) {
@@ -240,7 +239,7 @@ test("every task is processed by one thread at a time, and by one in the end", a
     }
     for (const outcome of world.outcomes) outcomes.add(outcome);
   }
-  // The walk went everywhere.
+  // The random runs must have covered every outcome.
   if (SEED === undefined)
     expect([...outcomes].sort()).toEqual(["", "FENCED_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID", "lost"]);
 }, 180_000);

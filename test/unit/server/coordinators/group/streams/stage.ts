@@ -1,4 +1,4 @@
-/** Streams groups on a stage: time and topics that a test moves, and a log of records. */
+/** A test harness for Streams groups, with a manual clock, editable topics and an in-memory record log. */
 import type { StateRecord } from "../../../../../../engine/server/coordinators/runtime/state_machine.ts";
 import type { Group, GroupContext } from "../../../../../../engine/server/coordinators/group/group.ts";
 import { isStreamsRecord, parseGroupRecord } from "../../../../../../engine/server/coordinators/group/group_records.ts";
@@ -56,7 +56,7 @@ export class StreamsStage {
     this.streams.loaded();
   }
 
-  /** What is there after a restart; `compacted`: the last record of each key alone, and no tombstones. */
+  /** Simulates a restart. With `compacted`, the log keeps only the last record of each key, and no tombstones. */
   restarted(compacted: boolean): StreamsStage {
     const log = compacted ? lastOfEach(this.log) : this.log;
     return new StreamsStage(this.#settings, log, this.clock, this.topics);
@@ -113,7 +113,7 @@ export class StreamsStage {
   }
 }
 
-/** Everything a group says, for comparison. */
+/** Returns a group's state in a comparable form. */
 export function contentOf(group: StreamsGroup) {
   const byKey = <V>(map: ReadonlyMap<string, V>) => [...map].sort(([one], [other]) => (one < other ? -1 : 1));
   return {

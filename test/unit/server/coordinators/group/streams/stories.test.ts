@@ -1,4 +1,4 @@
-/** Members that do not do what they should, and what a group makes of them. */
+/** How a group handles misbehaving members. */
 import { expect, test } from "bun:test";
 import { MemberState } from "../../../../../../engine/server/coordinators/group/streams/streams_member.ts";
 import { GROUP, StreamsStage } from "./stage.ts";
@@ -23,7 +23,7 @@ for (const restarts of [false, true]) {
     let stage = stageWithLines();
     const { memberEpoch } = await join(stage, "m1");
     await join(stage, "m2");
-    // It says that it is alive, and nothing of its tasks.
+    // The member sends a heartbeat without reporting its tasks.
     await stage.heartbeat({ memberId: "m1", memberEpoch });
     expect(stage.group!.member("m1")!.state).toBe(MemberState.UNREVOKED_TASKS);
     if (restarts) {
