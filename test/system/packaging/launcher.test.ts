@@ -39,11 +39,11 @@ type Where = "linked" | "platform" | "other-libc" | "nowhere";
 function makeTree(where: Where, mainText = "console.log(JSON.stringify(process.argv.slice(2)));\n"): string {
   const root = mkdtempSync(join(tmpdir(), "millrace-launcher-"));
   trees.push(root);
-  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/cluster/tier", "engine/io", "native", "test/support", "bin", "node_modules/bun/bin"]) {
+  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/cluster/tier", "engine/io/async", "native", "test/support", "bin", "node_modules/bun/bin"]) {
     mkdirSync(join(root, folder), { recursive: true });
   }
   const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "package/transfer_entry.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
-  for (const name of [...sources, "engine/io/clock.ts", "test/run.ts", "test/support/no_cloud.ts", "bunfig.toml"]) {
+  for (const name of [...sources, "engine/io/clock.ts", "engine/io/async/wait.ts", "test/run.ts", "test/support/no_cloud.ts", "bunfig.toml"]) {
     copyFileSync(join(ROOT, name), join(root, name));
   }
   writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { bun: BUN_VERSION } });
