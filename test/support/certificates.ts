@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 const FOLDER = join(import.meta.dir, "certificates");
 
-/** Each holds a key and its certificate, but for `authority` and `issuing`, which has signed `employee`. */
+/** Each file holds a key and its certificate, except `authority` and `issuing` (the CA that signed `employee`). */
 export function certificatePath(name: string): string {
   return join(FOLDER, name.includes(".") ? name : `${name}.pem`);
 }

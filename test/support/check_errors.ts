@@ -5,7 +5,7 @@ import { systemDisk } from "../../engine/io/system/disk_system.ts";
 
 const codecs = new NativeCodecs();
 
-/** The errors that `millrace check` reports of one node's data directories. */
+/** Returns the errors that `millrace check` reports for one node's data directories. */
 export function checkErrors(dirs: readonly string[], disk: Disk = systemDisk({ readOnly: true })): string[] {
   const metadataDir = findMetadataDir(disk, dirs);
   return dirs

@@ -1,4 +1,4 @@
-/** Clusters of several brokers as their metadata tells of them. */
+/** Builds metadata images of clusters with several brokers. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ClusterView } from "../../engine/cluster/controller/cluster_view.ts";
 import type { BrokerImage, PartitionImage } from "../../engine/cluster/metadata/image.ts";
@@ -48,7 +48,7 @@ export const TOPIC_ID = numberedId(700);
 
 export interface ClusterParts {
   readonly brokers: readonly BrokerImage[];
-  /** Of the topic "t". */
+  /** The partitions of the topic "t". */
   readonly partitions?: readonly PartitionImage[];
   readonly features?: Readonly<Record<string, number>>;
   readonly configs?: Readonly<Record<string, string>>;

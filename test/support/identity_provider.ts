@@ -14,15 +14,15 @@ export function keysAt(url: URL, options: Partial<JwksOptions> = {}): Jwks {
 
 export interface IdentityProvider {
   readonly keysUrl: URL;
-  /** Of a broker whose listeners of these names trust it. */
+  /** Returns the broker properties that make these listeners trust the provider. */
   propertiesFor(...listeners: readonly string[]): Record<string, string>;
-  /** Good for a day. */
+  /** The token is valid for one day. */
   tokenOf(subject: string, algorithm?: "RS256" | "ES256"): string;
 }
 
 const HANDLER = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
 
-/** New keys that sign tokens of OAUTHBEARER; the public ones are in a file in `dir`. */
+/** Generates signing keys for OAUTHBEARER tokens, and writes the public keys to a JWKS file in `dir`. */
 export function identityProvider(dir: string): IdentityProvider {
   const pairs = {
     RS256: generateKeyPairSync("rsa", { modulusLength: 2048 }),

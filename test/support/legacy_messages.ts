@@ -6,7 +6,7 @@ import { codecs } from "./log_harness.ts";
 
 export interface OldRecord {
   readonly offset: number;
-  /** Not kept in format 0. */
+  /** Format 0 stores no timestamp. */
   readonly timestamp?: number;
   readonly key?: string | null;
   readonly value: string | null;
@@ -42,13 +42,12 @@ function message(
 
 const encoded = (text: string | null | undefined) => (text == null ? null : utf8.encode(text));
 
-/** One message. */
 export function oldMessage(magic: 0 | 1, record: OldRecord): Uint8Array {
   const { key, offset, timestamp = -1, value } = record;
   return message(magic, offset, 0, timestamp, encoded(key), encoded(value));
 }
 
-/** One message around others. `appendTime`: the broker's time, which then is that of all of them. */
+/** Builds a compressed wrapper message. `appendTime` is the LogAppendTime, which applies to all inner messages. */
 export function oldWrapper(
   magic: 0 | 1,
   codec: Codec,
@@ -60,7 +59,7 @@ export function oldWrapper(
     oldMessage(magic, { ...record, offset: magic === 0 ? record.offset : record.offset - first }),
   );
   const packed = codecs.compressNow(codec, Buffer.concat(inner)).slice();
-  // What Java producers of format 0 did: the checksum covers the frame's magic, too.
+  // Java producers of format 0 include the frame's magic number in the LZ4 header checksum.
   if (codec === Codec.lz4 && magic === 0) {
     const checksumAt = (packed[4]! & 8) !== 0 ? 14 : 6;
     packed[checksumAt] = (Bun.hash.xxHash32(packed.subarray(0, checksumAt), 0) >>> 8) & 0xff;

@@ -1,4 +1,4 @@
-/** Every way in which this machine's network can be served. */
+/** The network backends that are available on this machine. */
 import { SystemNet } from "../../engine/io/runtime/net_system.ts";
 import { loadNative } from "../../native/native.ts";
 import { BUILDS } from "./native/builds.ts";

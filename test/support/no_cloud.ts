@@ -1,4 +1,4 @@
-/** Loaded before all tests: none of them may use the machine's AWS identity, or ask a metadata service. */
+/** Preloaded so that no test uses the machine's AWS identity or contacts a metadata service. */
 for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) delete process.env[name];
 
 export const NO_CLOUD = {

@@ -1,6 +1,6 @@
 /**
- * Record batches whose head, records or compressed stream are not what a careful producer sends: each by
- * name, in any codec. What becomes of them stands with the tests.
+ * Named record batches, in any codec, with an unusual or malformed header, records or compressed stream.
+ * The expected results are in odd_outcomes.ts.
  */
 import { writeInt16, writeInt32, writeInt64 } from "../../engine/core/base/int64.ts";
 import { writeVarint, writeVarlong } from "../../engine/core/base/varint.ts";
@@ -13,7 +13,7 @@ export const BASE_TIME = 1_760_000_000_000;
 const codecs = new NativeCodecs();
 const utf8 = new TextEncoder();
 
-/** Lengths are right unless told otherwise. */
+/** Length fields are correct unless overridden. */
 export interface OddRecord {
   readonly attributes?: number;
   readonly timestampDelta?: number;
@@ -24,9 +24,9 @@ export interface OddRecord {
   readonly valueLength?: number;
   readonly headers?: readonly OddHeader[];
   readonly headersCount?: number;
-  /** Added to the length in front of the record. */
+  /** Added to the record's length prefix. */
   readonly lengthError?: number;
-  /** Behind its last field, counted in its length. */
+  /** Trailing bytes after the last field. The record's length includes them. */
   readonly behind?: readonly number[];
 }
 
@@ -38,16 +38,16 @@ export interface OddHeader {
 
 export interface OddBatch {
   readonly records?: readonly OddRecord[];
-  /** Behind the last record, inside the compressed stream. */
+  /** Trailing bytes after the last record, inside the compressed stream. */
   readonly behind?: readonly number[];
   readonly baseTimestamp?: number;
   readonly maxTimestamp?: number;
   readonly count?: number;
   readonly lastOffsetDelta?: number;
-  /** Beside the codec. */
+  /** Attribute bits other than the codec. */
   readonly attributes?: number;
   readonly producer?: { readonly id: number; readonly epoch: number; readonly sequence: number };
-  /** What is done with the compressed records. */
+  /** Transforms the compressed records. */
   readonly packed?: (packed: Uint8Array, plain: Uint8Array, codec: Codec) => Uint8Array;
 }
 
@@ -113,7 +113,7 @@ const second = (change: OddRecord): readonly OddRecord[] =>
 const deltas = (...offsetDeltas: number[]): readonly OddRecord[] =>
   offsetDeltas.map((offsetDelta) => ({ offsetDelta }));
 
-/** `plain` in two streams, cut at `at`. */
+/** Splits `plain` at `at`, and compresses each part as a separate stream. */
 const twoStreams =
   (at: number) =>
   (_: Uint8Array, plain: Uint8Array, codec: Codec): Uint8Array => {

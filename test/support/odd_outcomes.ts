@@ -1,12 +1,12 @@
 import type { CodecName } from "../../engine/core/model/compression.ts";
 import { BASE_TIME } from "./odd_batches.ts";
 
-/** What becomes of an odd batch on a topic without configs of its own. */
+/** The expected result of producing an odd batch to a topic with default configs. */
 export interface OddOutcome {
-  /** What the stored head says; undefined when the batch is refused. */
+  /** The value in the stored batch header, or undefined if the batch is rejected. */
   readonly maxTimestamp?: number;
   readonly refused?: "INVALID_RECORD" | "INVALID_TIMESTAMP";
-  /** Indices of the records that the answer names. */
+  /** The indices of the records that the response reports as invalid. */
   readonly blames?: readonly number[];
 }
 
@@ -21,7 +21,7 @@ export function outcomeIn(what: string, codec: CodecName): OddOutcome {
   return "all" in outcome ? (outcome[codec] ?? outcome.all) : outcome;
 }
 
-/** By the names of ODD_BATCHES. */
+/** The keys are those of ODD_BATCHES. */
 export const ODD_OUTCOMES: Readonly<Record<string, OddOutcome | ByCodec>> = {
   right: taken(BASE_TIME + 2000),
   "one record": taken(BASE_TIME),

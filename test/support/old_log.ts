@@ -1,4 +1,4 @@
-/** A log of all formats, as a topic that was upgraded ever since has it, with the records that are in it. */
+/** Builds a log that mixes all message formats, as after a series of upgrades, and lists its records. */
 import { Codec } from "../../engine/core/model/compression.ts";
 import { stampBatch } from "../../engine/core/model/record_batch.ts";
 import { oldMessage, oldWrapper } from "./legacy_messages.ts";
@@ -15,8 +15,8 @@ export interface OldLog {
 const OLD_CODECS = [Codec.none, Codec.gzip, Codec.snappy, Codec.lz4] as const;
 
 /**
- * Format 0, format 1 (its last wrapper with the broker's time), both in one segment, then formats 1 and 2 in
- * one segment, and format 2. Each piece has some single messages and a wrapper of each codec.
+ * The five segments hold format 0, format 1, formats 0 and 1, formats 1 and 2, and format 2. Each run of a legacy
+ * format has single messages and one wrapper per codec. The last wrapper of format 1 uses LogAppendTime.
  */
 export function oldLog(): OldLog {
   const records: OldRecord[] = [];

@@ -1,7 +1,7 @@
-/** Values by `name{a="1",b="2"}`, with the labels in the order of the alphabet. */
+/** Metric values keyed by `name{a="1",b="2"}`, with the labels sorted alphabetically. */
 export type Series = ReadonlyMap<string, number>;
 
-/** Throws for a series that is there twice. */
+/** Throws on a duplicate series. */
 export function seriesOf(page: string): Series {
   const series = new Map<string, number>();
   for (const [, name, labels, value] of page.matchAll(/^(\w+)(\{.*\})? (\S+)$/gm)) {

@@ -10,7 +10,7 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
 });
 
-/** A repository with one commit, whose name is returned with it. */
+/** Creates a repository with one commit, whose hash is returned as `base`. */
 function repository(files: Record<string, string>) {
   const root = mkdtempSync(join(tmpdir(), "millrace-lint-"));
   folders.push(root);

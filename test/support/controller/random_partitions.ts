@@ -1,4 +1,4 @@
-/** Partitions, wishes and rules by chance: for tests that hold for all of them. */
+/** Generates random partitions, edits and election rules for property tests. */
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import type { ElectionKind } from "../../../engine/cluster/controller/election.ts";
 import type { PartitionEdit, PartitionRules } from "../../../engine/cluster/controller/partition_change.ts";
@@ -33,7 +33,7 @@ function shuffled(chance: Chance, from: readonly number[]): number[] {
     .map(({ id }) => id);
 }
 
-/** A partition as decisions could have left it. */
+/** Returns a partition state that the controller could have produced. */
 function randomPartition(chance: Chance, hasElr: boolean): PartitionImage {
   const replicas = shuffled(chance, BROKERS).slice(0, 1 + chance.below(4));
   const isReassigned = replicas.length > 1 && chance.is(0.3);
@@ -63,7 +63,7 @@ function randomPartition(chance: Chance, hasElr: boolean): PartitionImage {
   };
 }
 
-/** What happens to partitions: nothing, a broker that goes, one that went without warning, a leader's proposal. */
+/** The edit is one of: no change, a broker shutdown, an unclean shutdown, or an ISR expansion by the leader. */
 export function randomCase(chance: Chance): RandomCase {
   const hasElr = chance.is(0.6);
   const partition = randomPartition(chance, hasElr);

@@ -5,19 +5,19 @@ import { join } from "node:path";
 import { hasProgram, Program, run } from "../programs/process.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
-/** Only against hanging, as all limits here. */
+/** Like all timeouts here, this only guards against hangs. */
 const READY_TIMEOUT_MS = 180_000;
 export const PAGE_TIMEOUT_MS = 900_000;
-/** Ends the programs of a block as well, which a signal to the shell would not. */
+/** `timeout` also kills the child processes of a block, which a signal to the shell would not. */
 const SHELL = ["timeout", "240", "/bin/sh", "-e", "-c"];
 
 const MISSING = ["node", "npm", "npx", "timeout"].filter((name) => !hasProgram(name));
-/** Null: the commands of a page can run on this machine. */
+/** The reason to skip the tests, or null if a page's commands can run on this machine. */
 export const WHY_NOT = MISSING.length === 0 ? null : `no ${MISSING.join(", ")}`;
 
 export interface Block {
   readonly text: string;
-  /** The comment before it says that the broker is stopped by now. */
+  /** Whether the `STOP` comment precedes the block. */
   readonly isAfterStop: boolean;
 }
 
@@ -34,17 +34,17 @@ export function blocksOf(page: string, language: string): Block[] {
     .map((match) => ({ text: match[3]!, isAfterStop: match[1]?.trim() === STOP }));
 }
 
-/** A folder that looks like the clone, with nothing of the clone's own in the way. */
+/** Creates a folder that mimics a fresh clone, without the checkout's local state. */
 export function makeClone(): string {
   const folder = mkdtempSync(join(tmpdir(), "millrace-docs-"));
   for (const name of ["package.json", "engine", "native"]) symlinkSync(join(ROOT, name), join(folder, name));
-  // The name by which a program imports it. Of npx nothing is left behind in the user's cache.
+  // The symlink lets programs import "millrace". npx leaves nothing in the user's cache.
   mkdirSync(join(folder, "program/node_modules"), { recursive: true });
   symlinkSync(ROOT, join(folder, "program/node_modules/millrace"));
   return folder;
 }
 
-/** Blocks rely on the default port; here it may be in use. */
+/** Redirects a block to `port`, because the default port may be in use. */
 export function onPort(text: string, port: string): string {
   const address = `--bootstrap-server 127.0.0.1:${port}`;
   return text
@@ -53,8 +53,8 @@ export function onPort(text: string, port: string): string {
 }
 
 /**
- * Runs every `sh` block of a page in order, as a reader would: `npm start` in a terminal of its own, until a
- * comment says that the broker is stopped. Returns what each of the others printed, by its last line.
+ * Runs a page's `sh` blocks in order. `npm start` runs in the background until the `STOP` comment.
+ * Returns the output of each block, keyed by the block's last line.
  */
 export async function runPage(path: string, folder: string): Promise<ReadonlyMap<string, string>> {
   const env = { npm_config_cache: join(folder, "npm"), npm_config_update_notifier: "false" };

@@ -1,4 +1,4 @@
-/** ACLs and questions by chance: few names, so that rules meet; and a plain judge of them, written from Kafka's rules. */
+/** Random ACLs and requests, with few names so that rules overlap, and a reference authorizer with Kafka's rules. */
 import type { Acl } from "../../../engine/core/model/acl.ts";
 import type { Chance } from "../chance.ts";
 
@@ -38,7 +38,7 @@ export function randomQuestion(chance: Chance): Question {
 
 const IMPLIED: Readonly<Record<number, readonly number[]>> = { 8: [8, 3, 4, 6, 7], 10: [10, 11] };
 
-/** One ACL after the other, for one operation. */
+/** Authorizes one operation by a linear scan of the ACLs. */
 export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl = false): boolean {
   const about = acls.filter(
     ({ patternType, resourceName, resourceType }) =>
@@ -62,7 +62,7 @@ export function judge(acls: readonly Acl[], asked: Question, isAllowedWithoutAcl
   );
 }
 
-/** Whether there is a resource, be it of any name, with which the asker may do it (KIP-679), as Kafka finds it. */
+/** Whether the principal may perform the operation on any resource of the type, by Kafka's algorithm (KIP-679). */
 export function judgeAny(acls: readonly Acl[], asked: Question): boolean {
   if (judge(acls, { ...asked, name: "hardcode" })) return true;
   const own = acls.filter(

@@ -1,4 +1,4 @@
-/** Metadata logs by chance, with every kind of record; each record is valid where it stands. */
+/** Generates random metadata logs with every kind of record. Each record is valid at its position. */
 import { EMPTY_IMAGE } from "../../../engine/cluster/metadata/image.ts";
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import { featureLevelRecord } from "../../../engine/cluster/metadata/image_records.ts";
@@ -16,9 +16,9 @@ import type { InputOfRecord, MetadataRecord, RecordKind } from "../../../engine/
 import type { Chance } from "../chance.ts";
 import { numberedId, replayed } from "../images.ts";
 
-/** Transaction records do not reach an image: they decide whether others do. */
+/** Transaction markers are not applied to an image: they decide whether other records are. */
 type ReplayedKind = Exclude<RecordKind, "beginTransaction" | "endTransaction" | "abortTransaction">;
-/** Null: there is nothing in the image that such a record could be about. */
+/** A maker returns null if no record of its kind applies to the image. */
 type Makers = { readonly [Kind in ReplayedKind]: () => InputOfRecord<Kind> | null };
 
 const IDS = [1, 2, 3, 4];
@@ -173,7 +173,7 @@ function makersFor(image: MetadataImage, { below, is, one }: Chance): Makers {
   };
 }
 
-/** `level`: its metadata.version. */
+/** `level` is the log's metadata.version. */
 export function randomLog(chance: Chance, level: number, length: number): MetadataRecord[] {
   const log = [featureLevelRecord("metadata.version", level)];
   if (level >= ELR_METADATA_VERSION_MIN) log.push(featureLevelRecord(ELR_FEATURE, 1));

@@ -1,4 +1,4 @@
-/** Nodes as users start them: by flags, each with a directory and two ports of its own. */
+/** Starts nodes with command-line flags, as users do. Each has its own directory and two ports. */
 import { afterAll } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,14 +18,14 @@ import { eventually } from "./nodes.ts";
 
 export const TIMEOUT_MS = 300_000;
 
-/** A broker goes when it has said so, and heard that it may. */
+/** Frequent heartbeats speed up shutdown, because a broker exits only after the controller has approved it. */
 const SOON = [
   "broker.heartbeat.interval.ms=500",
   "group.initial.rebalance.delay.ms=0",
   "offsets.topic.num.partitions=3",
 ].flatMap((property) => ["--set", property]);
 
-/** Asked again and again: a process for each time would starve the nodes. */
+/** Tests poll these commands, and a new process for each call would starve the nodes of CPU. */
 const IN_PROCESS = [aclsCommand, clusterCommand, configsCommand, featuresCommand, quorumCommand, topicsCommand];
 
 async function runCommand(args: readonly string[], input: string): Promise<Outcome> {
@@ -42,7 +42,7 @@ async function runCommand(args: readonly string[], input: string): Promise<Outco
   }
 }
 
-/** The port above it is free, too: a controller takes that. */
+/** Returns a free port. The next port is also free, for the controller listener. */
 export function freePair(): number {
   for (;;) {
     const port = freePort();
@@ -54,7 +54,7 @@ export class Machine {
   readonly port = freePair();
   readonly address = `127.0.0.1:${this.port}`;
   readonly dir: string;
-  /** How the product is called; and what commands need to log in. */
+  /** `command` launches Millrace. `login` holds the authentication flags for client commands. */
   command: readonly string[] = [process.execPath, MAIN];
   login: readonly string[] = [];
   program: Program | null = null;
@@ -63,7 +63,7 @@ export class Machine {
     this.dir = dir;
   }
 
-  /** What another node is started with. */
+  /** The flags that make another node join this one. */
   get join(): string[] {
     return ["--join", this.address];
   }
@@ -73,7 +73,7 @@ export class Machine {
     await this.program.waitFor(/^millrace ready/m, TIMEOUT_MS);
   }
 
-  /** The exit code and the last line of a start that fails. */
+  /** Runs a start that is expected to fail, and returns its exit code and the last line of stderr. */
   async refusal(...flags: string[]): Promise<string> {
     const { code, error } = await millrace(this.#serve(flags));
     return `${code}: ${error.trim().split("\n").at(-1)}`;
@@ -100,7 +100,7 @@ export class Machine {
     return out;
   }
 
-  /** Resolves to what the command prints, when that fits. */
+  /** Repeats the command until its output matches, and returns that output. */
   async until(line: string, wanted: RegExp): Promise<string> {
     return (
       await eventually(
@@ -114,7 +114,7 @@ export class Machine {
     return this.until("cluster", /Nothing is at risk/);
   }
 
-  /** Resolves when exactly these nodes vote, and all of them follow. */
+  /** Resolves when exactly these nodes are voters and all have reached the high watermark. */
   untilVoters(...ids: number[]): Promise<DescribedQuorum> {
     return eventually(
       async () => JSON.parse(await this.says("quorum describe --status --json")) as DescribedQuorum,
@@ -125,7 +125,7 @@ export class Machine {
   }
 }
 
-/** Makes machines for the tests of one file, and ends them afterwards. */
+/** Returns a machine factory for one test file. `afterAll` kills the machines. */
 export function machines(): (dir?: string) => Machine {
   const root = mkdtempSync(join(tmpdir(), "millrace-machines-"));
   const all: Machine[] = [];

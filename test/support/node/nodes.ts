@@ -1,4 +1,4 @@
-/** Whole nodes of one cluster, each a process of its own on free ports of this machine. */
+/** Runs the nodes of a cluster as separate processes on free local ports. */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,17 +12,17 @@ import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../eng
 import { Program, freePort } from "../programs/process.ts";
 import { checkErrors, requireNoErrors } from "../check_errors.ts";
 
-/** That of the foreign nodes in test/external/foreign, too. */
+/** The third-party nodes in test/external/foreign use the same ID. */
 export const CLUSTER_ID = "bWlsbHJhY2UtZ29sZGVuLQ";
 const MAIN = join(import.meta.dir, "../../../engine/cli/main.ts");
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const READY_MS_MAX = 300_000;
 const LOOK_MS = 20;
 
 type Role = "broker" | "controller" | "broker,controller";
 type Properties = Readonly<Record<string, string>>;
 
-/** Nobody is waited for longer than a test needs. */
+/** Short timeouts keep the tests fast. */
 const SOON: Properties = {
   "broker.heartbeat.interval.ms": "200",
   "broker.session.timeout.ms": "1500",
@@ -81,7 +81,7 @@ interface Place {
 
 export class WholeNode {
   readonly id: number;
-  /** For clients; of a controller alone, for other nodes. */
+  /** The client port, or the controller port on a controller-only node. */
   readonly port: number;
   readonly controllerPort: number;
   readonly dir: string;
@@ -128,7 +128,7 @@ export class WholeNode {
     this.#program!.signal(signal);
   }
 
-  /** Resolves when the cluster has taken it into service. */
+  /** Resolves when the node reports that it is ready. */
   async start(flags: readonly string[] = []): Promise<void> {
     this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.config, ...flags]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
@@ -154,7 +154,7 @@ export class WholeNode {
   }
 }
 
-/** One question over a connection of its own. */
+/** Sends one request on a new connection. */
 export async function ask<Q extends Fields, S extends Fields>(
   port: number,
   request: Message<Q>,
@@ -169,7 +169,7 @@ export async function ask<Q extends Fields, S extends Fields>(
   }
 }
 
-/** Asks again until the answer is as wanted; who does not answer is asked again, too. */
+/** Polls until the response satisfies `isWanted`. Also retries after errors. */
 export async function eventually<Response>(
   ask: () => Promise<Response>,
   isWanted: (answer: Response) => boolean = () => true,

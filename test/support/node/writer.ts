@@ -1,4 +1,4 @@
-/** Records that are written one after the other with acks=all, whoever leads, and what became of them. */
+/** Produces records sequentially with acks=all across leader changes, and detects lost records. */
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
@@ -13,7 +13,7 @@ import { batchOf } from "../broker/harness.ts";
 import { ask } from "./nodes.ts";
 
 const LOOK_MS = 20;
-/** A node that was killed does not answer; nor does one that is not in service yet. */
+/** Requests need a timeout, because a node that is dead or still starting does not respond. */
 const RESPONSE_MS_MAX = 5_000;
 const clock = new SystemClock();
 const codecs = new NativeCodecs();
@@ -25,7 +25,7 @@ interface Acknowledged {
 
 export class Writer {
   readonly acknowledged: Acknowledged[] = [];
-  /** Of brokers, any of which may be dead. */
+  /** The ports of the brokers, any of which may be dead. */
   readonly #ports: readonly number[];
   readonly #topic: string;
   readonly #partition: number;
@@ -40,7 +40,7 @@ export class Writer {
     this.#ended = this.#run();
   }
 
-  /** Resolves when so many more were acknowledged. */
+  /** Resolves when `count` more records have been acknowledged. */
   async goesOn(count = 20): Promise<void> {
     const wanted = this.acknowledged.length + count;
     while (this.acknowledged.length < wanted) await Bun.sleep(LOOK_MS);
@@ -52,7 +52,7 @@ export class Writer {
     this.#forget();
   }
 
-  /** What was acknowledged and is not there any more, at the end. */
+  /** Returns the acknowledged records that are missing from the log. Call it after `stop`. */
   async lost(): Promise<readonly Acknowledged[]> {
     const found = new Map<number, string>();
     const end = Math.max(-1, ...this.acknowledged.map(({ offset }) => offset)) + 1;
@@ -112,7 +112,7 @@ export class Writer {
       const { baseOffset, errorCode } = responses[0]!.partitionResponses[0]!;
       if (errorCode === ErrorCode.NONE) return baseOffset;
     } catch {
-      // Whoever was asked is dead, perhaps.
+      // The broker may be dead. The caller retries.
     }
     this.#forget();
     await Bun.sleep(LOOK_MS);
@@ -144,7 +144,7 @@ export class Writer {
           this.#connection = { client, topicId: topic!.topicId };
         }
       } catch {
-        // The next one is asked.
+        // The loop tries the next broker.
       }
       if (this.#connection === null) await Bun.sleep(LOOK_MS);
     }

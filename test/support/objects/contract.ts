@@ -1,4 +1,4 @@
-/** What every ObjectStore does. */
+/** Contract tests that every ObjectStore must pass. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { bytesSource } from "../../../engine/io/object_store.ts";

@@ -1,4 +1,4 @@
-/** What the S3 client does on every runtime. It runs in a process, because the SDK reads the environment. */
+/** Contract tests for the S3 client on every runtime. It runs in a subprocess because the SDK reads the environment. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,7 @@ import { MockAws } from "./mock_aws.ts";
 export const S3_CLIENT = join(import.meta.dir, "s3_client.ts");
 const KEYS = { AWS_ACCESS_KEY_ID: "key", AWS_SECRET_ACCESS_KEY: "secret" };
 const ROLE = "arn:aws:iam::123456789012:role/broker";
-/** `MockAws.env` points it at the mock. */
+/** `MockAws.env` points the instance metadata endpoint at the mock. */
 const WITH_INSTANCE = { AWS_EC2_METADATA_DISABLED: "false" };
 
 export function s3ClientContract(command: readonly string[]): void {

@@ -49,7 +49,7 @@ export class Seaweed {
     this.root = mkdtempSync(join(parent, "millrace-seaweed-"));
   }
 
-  /** Resolves when the bucket "logs" takes objects. */
+  /** Resolves when the bucket "logs" accepts writes. */
   async start(): Promise<this> {
     const folder = await keepInCache(FOLDER, async (into) => {
       await mustFetch(

@@ -29,7 +29,7 @@ export class TieredTopic {
   }
 
   async produce(lines: readonly string[]): Promise<void> {
-    // Not `printed`: the command reports on stderr what it retries.
+    // `printed` is unsuitable here, because the command reports retries on stderr.
     const { code, error } = await millrace(["produce", ...this.#at], `${lines.join("\n")}\n`);
     if (code !== 0) throw new Error(error);
   }

@@ -4,7 +4,7 @@ import { PEER_START, retry } from "../programs/retry.ts";
 
 export const CHROMIUM = Bun.which("chromium") ?? Bun.which("chromium-browser") ?? Bun.which("google-chrome");
 
-/** It finds no host but this machine. */
+/** With these flags, Chromium resolves no host other than 127.0.0.1. */
 export const CHROMIUM_FLAGS = [
   "--no-proxy-server",
   "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",

@@ -12,7 +12,7 @@ const AS_ALICE = {
     'org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="wonder land";',
 };
 
-/** A user whom only SCRAM-SHA-256 knows. `isSecured`: the listener at `broker` wants TLS and a login. */
+/** Adds a user with only a SCRAM-SHA-256 credential. `isSecured` means that `broker` requires TLS and SASL. */
 export async function addScramUser(broker: string, user: string, password: string, isSecured = true): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "millrace-scram-"));
   const file = join(folder, "client.properties");

@@ -1,4 +1,4 @@
-/** A broker as a process, and its page as a browser calls it. */
+/** Starts a broker process, and calls the API of its web UI as a browser would. */
 import { join } from "node:path";
 import { Kafka, Partitioners, logLevel } from "kafkajs";
 import type { KafkaConfig, Message } from "kafkajs";
@@ -13,7 +13,7 @@ export const LAUNCHED = [
   Bun.which("node") ?? process.execPath,
   join(import.meta.dir, "../../../engine/cli/launcher.mjs"),
 ];
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 export const WAIT_MS = 300_000;
 export const LIST = { filter: "", sort: "name", descending: false, skip: 0, internal: false, topic: null };
 export const QUERY = {
@@ -71,7 +71,7 @@ export class Site {
     return (await response.json()) as ApiResponse<Name>;
   }
 
-  /** The status and the reason. */
+  /** Returns the HTTP status and error message of a call that is expected to fail. */
   refusal<Name extends keyof Api>(name: Name, ask: ApiRequest<Name>): Promise<string> {
     return this.call(name, ask).then(
       () => `${name} was not refused`,
@@ -83,7 +83,7 @@ export class Site {
     await this.call("createTopic", { topic, partitions, replicas, policy: "" });
   }
 
-  /** A search to its end. */
+  /** Pages through all results of a message search. */
   async walk(topic: string, query: Partial<MessageQuery> = {}): Promise<MessageRow[]> {
     const rows: MessageRow[] = [];
     for (let rest: MessageQuery["rest"] = null; rest?.length !== 0;) {
@@ -103,7 +103,7 @@ export class Site {
     return new Kafka({ brokers: [this.broker], logLevel: logLevel.NOTHING, ...patience, ...config });
   }
 
-  /** A request for each list. */
+  /** Sends one produce request for each batch. */
   async write(topic: string, batches: readonly Message[][], compression = 0): Promise<void> {
     const producer = this.kafka().producer({ createPartitioner: Partitioners.DefaultPartitioner });
     await producer.connect();
@@ -111,7 +111,7 @@ export class Site {
     await producer.disconnect();
   }
 
-  /** `offsets` by partition. */
+  /** `offsets` is indexed by partition. */
   async commit(group: string, topic: string, offsets: readonly number[]): Promise<void> {
     const cluster = await Cluster.connect(this.broker, "test");
     const all = offsets.map((offset, partition) => ({ topic, partition, offset }));

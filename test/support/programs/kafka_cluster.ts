@@ -1,4 +1,4 @@
-/** Apache Kafka as one of several nodes: a controller alone, and brokers beside it, for clusters with ours among them. */
+/** Runs mixed clusters: a dedicated Apache Kafka controller with Kafka and Millrace brokers. */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka, type KafkaOptions, kafkaTool } from "../kafka/kafka.ts";
@@ -12,11 +12,11 @@ type Properties = Readonly<Record<string, string>>;
 export interface Controller {
   readonly kafka: Kafka;
   readonly port: number;
-  /** What a node of its cluster says of it. */
+  /** The properties that other nodes need to reach this controller. */
   readonly properties: Properties;
 }
 
-/** A quorum of one, in a directory of its own below `dir`. */
+/** Starts a single-voter quorum in a subdirectory of `dir`. */
 export async function startController(dir: string, properties: Properties = {}): Promise<Controller> {
   const [port] = freePorts(1);
   const quorum = {
@@ -33,7 +33,7 @@ export async function startController(dir: string, properties: Properties = {}):
   return { kafka: await startNode(`${dir}/controller`, all), port: port!, properties: quorum };
 }
 
-/** What every broker of the cluster has in its properties, whoever made it. */
+/** Returns the properties that Kafka and Millrace brokers of the cluster have in common. */
 export function brokerProperties(controller: Controller, id: number, port: number, rest: Properties = {}): Properties {
   return {
     ...controller.properties,
@@ -46,7 +46,7 @@ export function brokerProperties(controller: Controller, id: number, port: numbe
   };
 }
 
-/** Formats the directory unless it is there already, and starts a Kafka on it. */
+/** Formats the directory unless it is already formatted, and starts Kafka on it. */
 export async function startNode(
   dataDir: string,
   properties: Properties,
@@ -60,7 +60,7 @@ export async function startNode(
   return restartNode(dataDir, properties, options);
 }
 
-/** On the directory that `startNode` has formatted. */
+/** Starts Kafka on a directory that `startNode` has formatted. */
 export function restartNode(
   dataDir: string,
   properties: Properties,
@@ -80,7 +80,7 @@ export class Member {
   readonly #config: string;
   #program: Program | null = null;
 
-  /** Formats its directory in `dir`, which need not be there. */
+  /** Formats the broker's data directory under `dir`, which is created if necessary. */
   static async create(
     dir: string,
     controller: Controller,
@@ -117,13 +117,13 @@ export class Member {
     return this.#program!.hasExited;
   }
 
-  /** Resolves when the cluster has taken it into service. */
+  /** Resolves when the broker reports that it is ready. */
   async start(): Promise<void> {
     this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.#config]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 
-  /** For one that the cluster does not take: what it says last. */
+  /** Starts a broker that the cluster should reject, and returns its exit code and the last line of stderr. */
   async refusal(): Promise<string> {
     const { code, stderr } = await millrace(["serve", "--config", this.#config]);
     return `${code}: ${stderr.trim().split("\n").at(-1)}`;
@@ -139,5 +139,5 @@ export class Member {
   }
 }
 
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const READY_MS_MAX = 300_000;

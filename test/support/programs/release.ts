@@ -1,4 +1,4 @@
-/** Earlier releases, out of this repository's history. */
+/** Extracts earlier releases from the git history. */
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { hasProgram, mustRun } from "./process.ts";
@@ -9,7 +9,7 @@ export function hasRelease(commit: string): boolean {
   return hasProgram("git") && Bun.spawnSync(["git", "-C", ROOT, "cat-file", "-e", commit]).success;
 }
 
-/** Resolves to the file that Bun runs. `dir` must not exist. */
+/** Returns the path of the release's CLI entry point. `dir` must not exist. */
 export async function unpackRelease(commit: string, dir: string): Promise<string> {
   mkdirSync(dir);
   await mustRun([

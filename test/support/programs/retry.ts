@@ -1,8 +1,8 @@
-/** The only retries that tests allow themselves: of a download, and of the start of a third-party program. */
+/** Retries downloads and starts of third-party programs. Tests may retry nothing else. */
 
 export interface RetryPolicy {
   readonly attempts: number;
-  /** Grows by this much with each attempt. */
+  /** The backoff grows by this much with each attempt. */
   readonly backoffMs: number;
   readonly isTransient?: (error: unknown) => boolean;
 }

@@ -1,4 +1,4 @@
-/** For tests that may block or end their process, or that count what it holds. */
+/** Runs scripts in a subprocess, for tests that may block or exit the process, or that count its resources. */
 import { join } from "node:path";
 
 /** An import statement; `path` is relative to the checkout. */
@@ -6,7 +6,7 @@ export function importing(names: string, path: string): string {
   return `import { ${names} } from ${JSON.stringify(join(import.meta.dir, "../../..", path))};`;
 }
 
-/** What the script prints. Rejects unless it exits with 0. `before`: a command that runs Bun. */
+/** Returns the script's stdout, and rejects unless it exits with 0. `before` is a wrapper command that runs Bun. */
 export async function outputOf(script: string, before: readonly string[] = []): Promise<string> {
   const env = { ...process.env, BUN_ENABLE_CRASH_REPORTING: "0" };
   const child = Bun.spawn([...before, process.execPath, "-e", script], { env, stderr: "pipe", timeout: 120_000 });

@@ -1,4 +1,4 @@
-/** One place for a broker in a cluster with Kafka's controllers: an id, a port and a directory, for either kind. */
+/** A broker ID, port and directory that either Kafka or Millrace can use, in a cluster with Kafka controllers. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka } from "../kafka/kafka.ts";
@@ -7,7 +7,7 @@ import { MAIN, millrace } from "./millrace.ts";
 import { Program, freePort } from "./process.ts";
 import type { ServingKind } from "./serving.ts";
 
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const READY_MS_MAX = 300_000;
 
 interface Running {
@@ -56,7 +56,7 @@ export class Seat {
     return `127.0.0.1:${this.port}`;
   }
 
-  /** Of the broker that is there, or was last. */
+  /** The kind of broker that was started last. */
   get kind(): ServingKind | null {
     return this.#kind;
   }
@@ -65,7 +65,7 @@ export class Seat {
     return this.#running?.log ?? "";
   }
 
-  /** Resolves when the cluster has taken it into service. */
+  /** Resolves when the broker is ready. */
   async start(kind: ServingKind): Promise<void> {
     this.#kind = kind;
     this.#running = kind === "kafka" ? await this.#startKafka() : await this.#startMillrace();
@@ -101,7 +101,7 @@ export class Seat {
     await this.#running!.kill();
   }
 
-  /** It says nothing, and its connections stay open. */
+  /** Suspends the broker: it stops responding, but its connections stay open. */
   freeze(): void {
     process.kill(this.#running!.pid, "SIGSTOP");
   }

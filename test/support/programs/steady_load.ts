@@ -1,11 +1,11 @@
-/** Kafka's own producer and consumer, at work on one topic of a cluster while its brokers come and go. */
+/** Runs Kafka's own producer and consumer on one topic while the cluster's brokers stop and start. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { TOOLS, startKafkaTool } from "../kafka/kafka.ts";
 import type { Program } from "./process.ts";
 
 const LOOK_MS = 100;
-/** Of acknowledged messages, between one event and the next. */
+/** The number of acknowledged messages that `goesOn` waits for. */
 const SOME = 100;
 
 export class SteadyLoad {
@@ -51,7 +51,7 @@ export class SteadyLoad {
     while (this.acknowledged.length < before + SOME) await Bun.sleep(LOOK_MS);
   }
 
-  /** Resolves to all that was acknowledged, when the consumer has it. Rejects when the producer met an error. */
+  /** Returns all acknowledged values once the consumer has read them. Rejects if the producer reported an error. */
   async end(): Promise<readonly string[]> {
     await this.#producer.stop();
     const failure = /.*producer_send_error.*/.exec(this.#producer.output);

@@ -1,4 +1,4 @@
-/** Node.js, Deno and their test runners, from npm. They are installed on first use, apart from the project's own packages. */
+/** Installs Node.js, Deno and their test runners from npm on first use, separately from the project's packages. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { devDependencies } from "../../../package.json";
@@ -11,13 +11,13 @@ const NPM_MS_MAX = 900_000;
 export interface Runtime {
   readonly name: string;
   readonly binary: string;
-  /** What comes before a program's file. */
+  /** The command line that precedes the script's path. */
   readonly command: readonly string[];
 }
 
-/** What docs/embedding.md asks for. */
+/** The permissions that docs/embedding.md requires. */
 export const DENO_PERMISSIONS = ["read", "write", "env", "sys", "ffi", "net"].map((name) => `--allow-${name}`);
-/** Deno would else ask its makers for a newer version. */
+/** Deno would otherwise check for updates over the network. */
 export const RUNTIME_ENV = { DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" };
 
 function node(major: number): Runtime {
@@ -44,7 +44,7 @@ export async function installRuntimes(): Promise<void> {
   writeFileSync(installed, lock);
 }
 
-/** Makes `folder` a project that has installed `source`, an archive or a git URL, KafkaJS and the types of Node.js. */
+/** Creates a project in `folder`, and installs `source` (an archive or a git URL), KafkaJS and the Node.js types. */
 export async function installProject(folder: string, source: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }');

@@ -8,12 +8,12 @@ import type { Dialer, TcpEvents, TcpStream } from "../../../engine/io/tcp_stream
 import type { SimulatedTime } from "./time_simulated.ts";
 
 export interface NetworkSettings {
-  /** How long bytes are on their way, at least and at most. */
+  /** The bounds of the one-way latency. */
   readonly latencyMsMin: number;
   readonly latencyMsMax: number;
-  /** What a socket takes before it arrives. */
+  /** The most bytes that a server socket can have in flight. */
   readonly capacityBytes: number;
-  /** One message in so many comes in two pieces; 0: none. */
+  /** One in this many messages arrives in two pieces. 0 disables splitting. */
   readonly splitOneIn: number;
 }
 
@@ -24,7 +24,7 @@ export const CALM_NETWORK: NetworkSettings = {
   splitOneIn: 8,
 };
 
-/** How long a system tries to reach a host that says nothing. */
+/** The simulated kernel's connect timeout. */
 const CONNECT_MS_MAX = 60_000;
 
 type Item = Uint8Array | "end" | "reset";
@@ -33,7 +33,7 @@ type Timers = Pick<Clock, "after">;
 
 const TRICKLE_BYTES = 16 * 1024;
 
-/** What is wrong with one host. */
+/** The faults that are active on one host. */
 interface HostState {
   isOff: boolean;
   frozenUntilMs: number;
@@ -41,7 +41,7 @@ interface HostState {
   dropsSynsUntilMs: number;
   /** The bandwidth of each of its connections. Absent: unlimited. */
   bytesPerMs?: number;
-  /** Whom it does not reach. */
+  /** The hosts that this host cannot reach. */
   readonly cuts: Set<HostState>;
 }
 
@@ -50,19 +50,19 @@ function isCut(from: HostState, to: HostState): boolean {
 }
 
 /**
- * SimulatedNetwork: hosts, and what lies between them. Streams keep their order, different ones do not.
+ * Simulates hosts and the network between them. Delivery is ordered within a stream, but not across streams.
  *
  *   host a -- lane --> host b      each direction of a connection is a lane
  *
- * What goes wrong:
- *  - `cut(a, b)`: nothing gets from a to b, while b may still reach a. As under TCP nothing is lost by
- *    that: when it is mended all of it arrives, later, unless the connection was given up
- *  - `resetConnections`: both ends hear of it, each in its time, and what was on its way is lost
- *  - `kill(host)`: its system says goodbye for the process, and refuses who comes after
- *  - `powerOff(host)`: nobody says anything; when it is back, it knows nothing of old connections
- *  - `freeze(host)`: its system takes connections, and its process reads nothing
- *  - `refuse(host)`: a firewall turns new connections away, as if nobody listened
- *  - `dropSyns(host)`: new connections get no answer, while old ones go on
+ * Faults:
+ *  - `cut(a, b)`: blocks traffic from a to b, while b may still reach a. As in TCP, no data is lost:
+ *    it all arrives after `mend`, unless the connection was aborted
+ *  - `resetConnections`: each end sees a reset after its own delay, and data in flight is lost
+ *  - `kill(host)`: the kernel resets the process's connections, and refuses new ones
+ *  - `powerOff(host)`: the host goes silent, and has no state for old connections when it returns
+ *  - `freeze(host)`: the kernel accepts connections, but the process reads nothing
+ *  - `refuse(host)`: a firewall rejects new connections, as if the port were closed
+ *  - `dropSyns(host)`: new connections get no response, while existing ones work
  *  - `holdConnections`: old connections go silent, as when a NAT has lost them, while new ones work
  */
 export class SimulatedNetwork {
@@ -73,13 +73,13 @@ export class SimulatedNetwork {
   readonly #hosts = new Map<string, HostState>();
   readonly #connections = new Set<Connection>();
   #nextPort = 40_000;
-  /** What hosts have sent each other, however it arrived. */
+  /** The number of messages sent, regardless of how they were delivered. */
   messages = 0;
-  /** How much longer these bytes of a client are on their way, and with them all behind them. */
+  /** Returns an extra delay in ms for a client's write. It also holds back later writes on the connection. */
   delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
-  /** What a client has sent still arrives after it has reset the connection, as through a proxy. */
+  /** If true, a client's data still arrives after the client has reset the connection, as through a proxy. */
   deliversAbandoned = false;
-  /** May change these bytes of a server, just before its client gets them. */
+  /** May modify a server's bytes just before the client receives them. */
   onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
 
   constructor(time: SimulatedTime, random: Random, settings = CALM_NETWORK) {
@@ -88,7 +88,7 @@ export class SimulatedNetwork {
     this.settings = settings;
   }
 
-  /** The network as a process on this host sees it. Its tries to connect end with its `timers`. */
+  /** Returns the network for a process on this host. Its connection attempts stop when its `timers` stop. */
   host(name: string, timers: Timers = this.time): Net & Dialer {
     return {
       connectionsMax: Infinity,
@@ -137,12 +137,11 @@ export class SimulatedNetwork {
     this.stateOf(host).dropsSynsUntilMs = this.time.nowMs + ms;
   }
 
-  /** What these two hosts send on their present connections arrives after `ms`. */
+  /** Holds back new data on the existing connections between these hosts for `ms`. */
   holdConnections(one: string, other: string, ms: number): void {
     for (const connection of this.#connections) if (connection.isBetween(one, other)) connection.hold(ms);
   }
 
-  /** Of these two hosts. */
   resetConnections(one: string, other: string): void {
     for (const connection of [...this.#connections]) {
       if (connection.isBetween(one, other)) connection.reset();
@@ -205,7 +204,7 @@ export class SimulatedNetwork {
       if (this.time.nowMs >= untilMs) {
         return reject(new NetError("ETIMEDOUT", `${to}:${port} does not answer`));
       }
-      // A first packet that was lost is sent again after a second.
+      // The client retransmits a lost SYN after one second.
       const isDropped = this.time.nowMs < this.stateOf(to).dropsSynsUntilMs;
       if (isDropped || this.isCut(from, to) || this.isCut(to, from)) return void timers.after(1000, arrive);
       const connection = this.#accept(from, to, port, events);
@@ -244,7 +243,7 @@ class Lane {
   readonly #deliver: (item: Item) => void;
   readonly #queue: Item[] = [];
   #lastMs = 0;
-  /** Arrivals that a cut has stopped. */
+  /** The number of deliveries that a network partition or a frozen host has blocked. */
   #stopped = 0;
   #isOver = false;
   pendingBytes = 0;
@@ -273,12 +272,12 @@ class Lane {
     } else this.#put(item);
   }
 
-  /** What is sent from now on arrives no sooner. */
+  /** Data sent after this call arrives no sooner than `ms` from now. */
   delay(ms: number): void {
     this.#lastMs = Math.max(this.#lastMs, this.#network.time.nowMs + ms);
   }
 
-  /** Nothing of it arrives any more. */
+  /** Discards the data in flight, and stops all further delivery. */
   end(): void {
     this.#isOver = true;
     this.#queue.length = 0;
@@ -316,7 +315,7 @@ class Lane {
 
   #plan(): void {
     const { time } = this.#network;
-    // One at a time: two arrivals of one moment could be told in the wrong order.
+    // Arrival times never decrease, so that the lane delivers in order.
     this.#lastMs = Math.max(this.#lastMs, time.nowMs + this.#network.latencyMs());
     time.after(this.#lastMs - time.nowMs, () => this.#arrive());
   }
@@ -389,14 +388,14 @@ class Connection {
     this.over();
   }
 
-  /** The process at this end is dead; its system tells the other one. */
+  /** Simulates the death of the process on `host`: its kernel sends a reset to the peer. */
   leave(host: string): void {
     this.forget(host);
     if (this.#ends.client === host) this.#up.send("reset");
     else if (this.#ends.server === host) this.#down.send("reset");
   }
 
-  /** The machine at this end is dead: it says so when it is asked again, after it came back. */
+  /** Drops the connection state on `host`. Once the host is up, it responds to further data with a reset. */
   forget(host: string): void {
     if (this.#ends.client === host) this.stream.forget();
     if (this.#ends.server === host) this.socket.forget();
@@ -412,13 +411,13 @@ class Connection {
   }
 }
 
-/** The end that connected. */
+/** The client end of a connection. */
 class SimulatedStream implements TcpStream {
   readonly #connection: Connection;
   readonly #lane: Lane;
   readonly #events: TcpEvents;
   isOpen = true;
-  /** Its process is dead: nobody hears of anything. */
+  /** Whether the owning process is dead, so that no more events fire. */
   isForgotten = false;
 
   constructor(connection: Connection, lane: Lane, events: TcpEvents) {
@@ -474,7 +473,7 @@ class SimulatedStream implements TcpStream {
   }
 }
 
-/** The end that was connected to. */
+/** The server end of a connection. */
 class SimulatedServerSocket implements Socket {
   readonly localAddress: string;
   readonly localPort: number;
@@ -486,7 +485,7 @@ class SimulatedServerSocket implements Socket {
   readonly #capacityBytes: number;
   readonly #received: Item[] = [];
   isOpen = true;
-  /** Its process is dead: nobody hears of anything. */
+  /** Whether the owning process is dead, so that no more events fire. */
   isForgotten = false;
   #isPaused = false;
   #isFull = false;

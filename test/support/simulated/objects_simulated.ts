@@ -6,18 +6,18 @@ export interface ObjectCall {
   readonly caller: string;
   readonly operation: "put" | "get" | "remove" | "list";
   readonly key: string;
-  /** True: the store has carried it out, and the response is on its way. */
+  /** Whether the store has executed the call, so that only the response is outstanding. */
   readonly isDone: boolean;
 }
 
 const PART_BYTES = 4096;
 
-/** SimulatedBucket: objects in memory, for all simulated nodes. A caller whose clock stops is dead. */
+/** An in-memory object store shared by all simulated nodes. A call makes no progress once its caller's clock stops. */
 export class SimulatedBucket {
   readonly objects = new Map<string, Uint8Array>();
-  /** Keys of uploads that were begun. */
+  /** The keys of incomplete uploads. */
   readonly unfinished = new Set<string>();
-  /** Asked before and after each call: how long that step takes, or that it fails. */
+  /** Runs before and after each call, and returns that step's duration in ms, or "fail". */
   onStep: (call: ObjectCall) => number | "fail" = () => 1;
 
   clientOf(caller: string, clock: Clock): ObjectStore {

@@ -5,27 +5,27 @@ import type { Cancel, Clock } from "../../../engine/io/clock.ts";
 
 interface Event {
   readonly atMs: number;
-  /** Of two at one time the one that was planned first comes first. */
+  /** Breaks ties: simultaneous events run in the order in which they were scheduled. */
   readonly order: number;
   action: (() => void) | null;
 }
 
 /**
- * SimulatedTime: the time of a whole simulated cluster. Nothing happens but what was planned, and nothing
- * takes time: after each event all that follows from it runs, promises included, before time goes on.
+ * The virtual time of a simulated cluster. Only scheduled events run, and they take no time: all work that an
+ * event triggers, including promise callbacks, finishes before time advances.
  *
  *   event -> microtasks -> ends of ticks, each with its microtasks -> the next event
  *
- * So a run is decided by what it is given. Promises that settle by themselves - of a thread, of the system
- * - have no place in it. Owner: one simulation.
+ * A run is therefore deterministic. It must not use promises that a thread or the operating system settles.
+ * Owner: one simulation.
  */
 export class SimulatedTime {
   #nowMs = 0;
   #planned = 0;
-  /** A binary heap, the next one first. */
+  /** A binary min-heap. */
   readonly #events: Event[] = [];
   #endsOfTick: (() => void)[] = [];
-  /** Events that have happened. */
+  /** The number of events that have run. */
   events = 0;
 
   get nowMs(): number {
@@ -44,7 +44,7 @@ export class SimulatedTime {
     this.#endsOfTick.push(action);
   }
 
-  /** Runs what was begun outside of any event, to its end. */
+  /** Drains microtasks and end-of-tick actions, including work that was started outside any event. */
   settle(): void {
     drainMicrotasks();
     while (this.#endsOfTick.length > 0) {
@@ -57,7 +57,7 @@ export class SimulatedTime {
     }
   }
 
-  /** The next event, and all that follows from it. False: nothing is planned, or not before `untilMs`. */
+  /** Runs the next event and all work that it triggers. Returns false if no event is due by `untilMs`. */
   step(untilMs = Infinity): boolean {
     for (;;) {
       const next = this.#events[0];
@@ -72,14 +72,14 @@ export class SimulatedTime {
     }
   }
 
-  /** Time goes on by so much, with all that happens meanwhile. */
+  /** Advances time by `ms`, and runs all events that become due. */
   advance(ms: number): void {
     const untilMs = this.#nowMs + ms;
     while (this.step(untilMs));
     this.#nowMs = untilMs;
   }
 
-  /** Until `promise` has settled; throws what it rejects with, or when it takes longer than `msMax`. */
+  /** Runs events until `promise` settles. Throws if it rejects or takes longer than `msMax`. */
   wait<Value>(promise: Promise<Value>, msMax: number): Value {
     let outcome: { readonly value: Value } | { readonly error: unknown } | null = null;
     promise.then(
@@ -129,10 +129,7 @@ function isBefore(one: Event, other: Event): boolean {
   return one.atMs < other.atMs || (one.atMs === other.atMs && one.order < other.order);
 }
 
-/**
- * The clock of one simulated node: its wall clock may be wrong, and jump. What a dead node had planned does
- * not happen any more.
- */
+/** The clock of one simulated node. Its wall clock may be skewed or jump, and its timers stop when the node dies. */
 export class SimulatedClock implements Clock {
   readonly #time: SimulatedTime;
   /** What the wall clock shows when simulated time begins. */
@@ -179,12 +176,12 @@ export class SimulatedClock implements Clock {
     this.#time.atEndOfTick(this.#whileAlive(action));
   }
 
-  /** The process stands still for so long: timers that are due meanwhile come afterwards. */
+  /** Pauses the process for `ms`. Timers that become due during the pause fire after it. */
   freeze(ms: number): void {
     this.#frozenUntilMs = this.#time.nowMs + ms;
   }
 
-  /** The node is dead: its timers with it. */
+  /** Simulates the node's death: its timers no longer fire. */
   stop(): void {
     this.#isStopped = true;
   }

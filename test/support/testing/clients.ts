@@ -1,4 +1,4 @@
-/** KafkaJS, with pauses as short as a test wants them. */
+/** KafkaJS clients with short retry backoffs. */
 import { Kafka, Partitioners, logLevel } from "kafkajs";
 import type { ProducerConfig } from "kafkajs";
 

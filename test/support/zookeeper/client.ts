@@ -10,15 +10,15 @@ export interface Reply {
   readonly error: number;
   readonly zxid: number;
   readonly body: JuteReader;
-  /** That have come before it. */
+  /** The number of watch events received before this reply. */
   readonly eventCount: number;
 }
 
 export interface ZooSession {
-  /** Its eight bytes. */
+  /** The session ID as eight bytes. */
   readonly id: Uint8Array;
   readonly password: Uint8Array;
-  /** 0: it has expired. */
+  /** 0 means that the session has expired. */
   readonly timeoutMs: number;
 }
 
@@ -35,7 +35,7 @@ const bytesOf = (data: string | Uint8Array | null) => (typeof data === "string" 
 
 export class ZooClient {
   session!: ZooSession;
-  /** `TYPE PATH`. */
+  /** The watch events received, each as `TYPE PATH`. */
   readonly events: string[] = [];
   onEvent = () => {};
   onFrame = () => {};
@@ -91,7 +91,7 @@ export class ZooClient {
     return reply.promise;
   }
 
-  /** Frames that are sent in a row leave together. */
+  /** Coalesces consecutive frames into one write. */
   sendFrame(frame: Uint8Array): void {
     if (this.#unsent.length === 0) queueMicrotask(() => this.#stream.write(this.#unsent.take()));
     this.#unsent.buffer(frame);
@@ -113,7 +113,7 @@ export class ZooClient {
     return this.call(Op.SYNC, (body) => body.string("/"));
   }
 
-  /** The error, if there is one. */
+  /** Returns the znode's data as text, or the error code. */
   async text(path: string): Promise<string | number> {
     const { body, error } = await this.read(Op.GET_DATA, path);
     return error === 0 ? body.string() : error;
@@ -123,7 +123,7 @@ export class ZooClient {
     return (await this.read(Op.GET_CHILDREN, path)).body.strings().sort();
   }
 
-  /** The session stays. */
+  /** Resets the connection without closing the session. */
   drop(): void {
     this.#stream.reset();
     this.#ended();
@@ -159,14 +159,14 @@ export class ZooClient {
   }
 }
 
-/** Empty when nobody answers. */
+/** Sends a four-letter command. Returns an empty string if the server does not respond. */
 export async function fourLetters(port: number, word: string): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>();
   let text = "";
   const events = { onData: (bytes: Uint8Array) => (text += Buffer.from(bytes).toString()), onEnd: () => resolve(text) };
   const stream = await connectTcp("127.0.0.1", port, events).catch(() => resolve(""));
   stream?.write(Buffer.from(word));
-  // Apache ZooKeeper leaves a connection unanswered that comes while it starts.
+  // Apache ZooKeeper never responds on a connection that arrives during its startup.
   const timer = setTimeout(() => stream?.reset(), 1_000);
   return promise.finally(() => clearTimeout(timer));
 }

@@ -1,4 +1,4 @@
-/** Servers of Millrace or of Apache ZooKeeper on this machine, from the same zoo.cfg. */
+/** Runs local Millrace or Apache ZooKeeper servers from the same zoo.cfg. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ export type Kind = "millrace" | "apache";
 const WAIT_MS_MAX = 180_000;
 const JARS = join(cacheDir(), "zookeeper-3.9.6/lib");
 
-/** A program of Apache ZooKeeper's. */
+/** Returns the command line that runs an Apache ZooKeeper main class. */
 export async function apacheCommand(main: string, ...javaFlags: string[]): Promise<string[]> {
   await fetchJars("zookeeper_pom.xml", JARS);
   return ["java", ...javaFlags, "-cp", `${JARS}/*`, `org.apache.zookeeper.${main}`];
@@ -19,10 +19,10 @@ export async function apacheCommand(main: string, ...javaFlags: string[]): Promi
 
 export class Ensemble {
   readonly root = mkdtempSync(join(tmpdir(), "millrace-zookeeper-"));
-  /** For clients. Servers are named by their index here. */
+  /** The client ports. Methods identify a server by its index in this array. */
   readonly ports: readonly number[];
   readonly programs: Program[] = [];
-  /** What the next start runs. */
+  /** The implementation that the next `start` runs. */
   kind: Kind;
   entry = join(import.meta.dir, "../../../engine/cli/main.ts");
 
@@ -61,7 +61,7 @@ export class Ensemble {
     return join(this.root, String(at + 1));
   }
 
-  /** Resolves when those servers, by default all, serve. */
+  /** Starts the given servers (by default all), and resolves when they serve requests. */
   async start(...which: number[]): Promise<this> {
     const started = which.length === 0 ? [...this.ports.keys()] : which;
     const command =
@@ -85,7 +85,7 @@ export class Ensemble {
     return /^Mode: (\w+)/m.exec(await fourLetters(this.ports[at]!, "srvr"))?.[1] ?? null;
   }
 
-  /** The leader first, then its followers. Waits until all servers that run agree. */
+  /** Returns the leader's index, then those of its followers. Waits until all running servers agree. */
   async byRole(): Promise<number[]> {
     for (const deadline = performance.now() + WAIT_MS_MAX; performance.now() < deadline; await Bun.sleep(10)) {
       const running = [...this.ports.keys()].filter((at) => !this.programs[at]!.hasExited);

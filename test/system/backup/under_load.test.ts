@@ -1,4 +1,4 @@
-/** Backups by another process while everything happens that changes files. MILLRACE_ROUNDS: more of them. */
+/** Takes backups from another process during every kind of file change. MILLRACE_ROUNDS sets the number of backups. */
 import { expect, test } from "bun:test";
 import { deleteTopics } from "../../../engine/cluster/store/metadata_changes.ts";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";

@@ -1,4 +1,4 @@
-/** `millrace acls` against a broker with an authorizer, whose super user is whoever does not log in. */
+/** Tests `millrace acls` against a broker with an authorizer. The unauthenticated client is a super user. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 

@@ -1,4 +1,4 @@
-/** What `--command-config` and `--bootstrap-server` ask for is done or refused: nothing goes in the clear by accident. */
+/** The CLI applies or rejects `--command-config` and `--bootstrap-server`. It never uses plaintext by accident. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -78,7 +78,7 @@ describe("a client file", () => {
     expect(await list("BOTH", `security.protocol=sasl_ssl\n${KCAT_LOGIN}ssl.ca.location=${dir}\n`)).toEqual(WORKS);
   });
 
-  // The listener is PLAINTEXT: a file that is misread succeeds.
+  // The listener is PLAINTEXT, so the command would succeed if it misread the file.
   test.each([
     ["a misspelt protocol", "security_protocol=SSL\nclient.id=x\n", "did you mean security.protocol?"],
     ["a protocol behind a prefix", "spring.kafka.security.protocol=SSL\nclient.id=x\n", "security.protocol"],

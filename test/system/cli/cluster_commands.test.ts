@@ -1,4 +1,4 @@
-/** Commands for clusters, against a single node; test/external/foreign/kafka/operators.check.ts has several. */
+/** Tests cluster commands on a single node. test/external/foreign/kafka/operators.check.ts uses several nodes. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** `serve --config` with files as editors save them: the right directory, or an error and no directory. */
+/** In any file encoding, `serve --config` either uses the right directory or fails without creating one. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { MAIN, cliWorld, millrace } from "../../support/cli/harness.ts";
 const root = mkdtempSync(join(tmpdir(), "millrace-config-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-/** Serves from a folder of its own until it is ready; the names then there, and what it warned of. */
+/** Runs a broker in `dir` until it is ready. Returns the other entries of `dir` and the broker's stderr. */
 async function served(dir: string, bytes: Uint8Array | string): Promise<{ names: string[]; warnings: string }> {
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, "server.properties"), bytes);

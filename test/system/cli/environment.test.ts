@@ -1,4 +1,4 @@
-/** Variables of Apache Kafka's container image make the same node here. */
+/** The environment variables of Apache Kafka's container image configure Millrace in the same way. */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -62,7 +62,7 @@ test("listeners and secrets are found as Kafka's image finds them", () => {
   );
 });
 
-/** The CMD of the Dockerfile, with ports of this test. */
+/** Returns the Dockerfile's CMD with this test's ports. */
 function containerCommand(healthPort: number): string[] {
   const command = /^CMD (\[.*\])$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!;
   return (JSON.parse(command) as string[]).map((word) =>
@@ -82,7 +82,7 @@ test("the nodes of compose.yaml find each other", async () => {
   };
   const nodes: Program[] = [];
   for (const [name, { environment }] of Object.entries(services)) {
-    // Names of containers are ports of this machine here.
+    // The test maps each container address to a local port.
     const env = Object.fromEntries(
       Object.entries(environment).map(([variable, value]) => [
         variable,
@@ -151,7 +151,7 @@ test("with the image's variables, a JAAS file and the log.dirs of --config are u
   expect(existsSync(join(dir, "t-0"))).toBe(true);
 }, 300_000);
 
-/** In systemd's place: Bun has no such sockets. */
+/** Stands in for systemd. It uses Python because Bun has no Unix datagram sockets. */
 const HEARS = `import socket, sys
 heard = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 heard.bind(sys.argv[1])

@@ -1,4 +1,4 @@
-/** `millrace format` for clusters whose controllers can change: who has a vote at first, and what is refused. */
+/** Tests `millrace format` for dynamic quorums: the initial voters, and the rejection of invalid flags. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** What `consume --json` prints can be produced again. */
+/** The output of `consume --json` round-trips through `produce --from-json`. */
 import { expect, test } from "bun:test";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 

@@ -1,4 +1,4 @@
-/** `millrace produce` and `consume` go on when the leader of a partition dies and another broker takes over. */
+/** `millrace produce` and `consume` survive the failover of a partition's leader. */
 import { afterAll, expect, test } from "bun:test";
 import { Program } from "../../support/programs/process.ts";
 import { Nodes } from "../../support/node/nodes.ts";
@@ -40,7 +40,7 @@ test("records go in and out while each of three nodes is killed in turn", async 
     await node.kill();
     write(`without-${node.id}`);
     await allHave(`without-${node.id}`);
-    // At once, while the cluster may still take the dead one for alive.
+    // This consumer starts immediately, while the cluster may still consider the dead node alive.
     expect((await printed(["consume", "--from-beginning", "--exit-at-end", ...topic])).split("\n")).toHaveLength(
       wanted.length + 1,
     );

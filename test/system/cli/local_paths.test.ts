@@ -1,4 +1,4 @@
-/** A URL, or what only a shell expands, is not taken for the name of a local folder. */
+/** The CLI does not mistake a URL or unexpanded shell syntax for a local path. */
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

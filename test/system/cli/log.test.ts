@@ -1,4 +1,4 @@
-/** The log of a node says what happened and why, and a flood is a few lines and a number. */
+/** A node logs events with their causes, and reduces a flood of similar lines to a few lines and a count. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

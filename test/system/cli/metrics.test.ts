@@ -1,4 +1,4 @@
-/** `GET /metrics` says what clients did, by the names that people's dashboards ask for. */
+/** `GET /metrics` reports client activity under the metric names that existing dashboards use. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -63,7 +63,7 @@ test("records, offsets and lag are on the page", async () => {
     Number(lines.find((line) => line.startsWith(`${name}{topic="orders"} `))!.split(" ")[1]);
   expect(bytes("kafka_server_brokertopicmetrics_bytesin_total")).toBeGreaterThan(100);
   expect(bytes("kafka_server_brokertopicmetrics_bytesout_total")).toBeGreaterThan(60);
-  // Each metric stands in one place, and is declared once.
+  // Each metric family is contiguous and declared once.
   const declared = lines.filter((line) => line.startsWith("# TYPE ")).map((line) => line.split(" ")[2]!);
   expect(new Set(declared).size).toBe(declared.length);
   if (hasProgram("promtool")) {

@@ -1,4 +1,4 @@
-/** A mistyped name is answered with the one that was meant. */
+/** The CLI suggests the intended name for a mistyped one. */
 import { beforeAll, expect, test } from "bun:test";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 

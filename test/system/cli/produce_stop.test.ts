@@ -1,4 +1,4 @@
-/** Ctrl-C while `millrace produce` has lines that no broker took yet. */
+/** Tests Ctrl-C while `millrace produce` has unacknowledged lines. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,7 +29,7 @@ test("it says what is not written, and a second one leaves without it", async ()
   await producer.waitFor(/: trying again/, WAIT_MS_MAX);
   producer.signal("SIGINT");
   await producer.waitFor(/not written yet: 2 lines: sending; press Ctrl-C again to exit/, WAIT_MS_MAX);
-  // One key may arrive twice: only what comes later than that is another.
+  // One key press may deliver SIGINT twice, so the command counts only a later signal as a second Ctrl-C.
   let code: number | null = null;
   void producer.exited.then((exitCode) => (code = exitCode));
   await until(() => {

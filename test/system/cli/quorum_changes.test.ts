@@ -1,4 +1,4 @@
-/** `millrace quorum` gives a controller its vote, and takes it away. */
+/** `millrace quorum` adds and removes voters. */
 import { afterAll, expect, test } from "bun:test";
 import { freePort } from "../../support/programs/process.ts";
 import { WholeNode, Nodes, eventually } from "../../support/node/nodes.ts";

@@ -1,4 +1,4 @@
-/** `millrace quorum rescue`: two of three controllers are lost for good, and the third goes on alone. */
+/** `millrace quorum rescue` lets one controller continue alone after the other two are permanently lost. */
 import { afterAll, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
@@ -25,7 +25,7 @@ test("what was acknowledged is there, and new topics can be made", async () => {
     "node 2 is the only controller: 1, 3 are no longer voters. Start it as before.\n",
   );
   await left.start();
-  // The others may have died after it, so that it was out of sync for a moment.
+  // Another node may have outlived this one and removed it from the ISR.
   const elect = ["elect-leaders", ...at, "--election-type", "unclean", "--all-topic-partitions"];
   const read = ["consume", ...at, "--topic", "t", "--from-beginning", "--exit-at-end"];
   await eventually(

@@ -1,4 +1,4 @@
-/** The command that `serve` prints for newcomers can be copied as it is. */
+/** The example command that `serve` prints works when copied verbatim. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 test("also where there is Bun and no npx", async () => {
   for (const name of ["bun", "sh"]) symlinkSync(name === "bun" ? process.execPath : "/bin/sh", join(root, name));
-  // npm tells those it starts where Node.js is: Bun would look for it there.
+  // npm passes the path of Node.js to its child processes, and Bun would use that path.
   const inherited = Object.entries(process.env).filter(([name]) => name !== "NODE" && !name.startsWith("npm_"));
   const env = { ...Object.fromEntries(inherited), PATH: root };
   const args = ["serve", "--port", "0", "--dir", join(root, "data")];

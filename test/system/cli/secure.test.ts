@@ -1,4 +1,4 @@
-/** `millrace secure`: a broker that asks who comes, an administrator who gets in, and nobody else. */
+/** `millrace secure` sets up a broker that requires authentication and initially admits only the administrator. */
 import { afterAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -41,7 +41,7 @@ test("the files that it makes fit together, also after --renew while the broker 
   await printed(["topics", "--create", "--topic", "t", ...admin]);
   expect((await millrace(["topics", "--list", ...at])).code).toBe(1);
 
-  // A user who may only read, and logs in with another mechanism.
+  // Bob has only read permission, and authenticates with another mechanism.
   await printed([
     "configs",
     ...admin,

@@ -1,4 +1,4 @@
-/** A broker that lets in who has a password, from its first start on, and every command that has one. */
+/** Tests the commands against a broker that requires password authentication from its first start. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Files and flags that Kafka starts with, and those that only look as if it would. */
+/** Tests server config files and flags that Kafka accepts, and similar-looking invalid ones. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -209,7 +209,7 @@ test("/metrics has the expiry of each certificate, and answers no foreign Host",
 
 test("the web UI shows the certificate that its listener was given at run time", async () => {
   const pagePort = freePort();
-  // An address of loopback that does not count as one, so that the web UI speaks HTTPS.
+  // The broker does not classify this IPv4-mapped address as loopback, so the web UI uses HTTPS.
   const port = await world
     .serve(
       "--config",

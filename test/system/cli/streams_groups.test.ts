@@ -1,4 +1,4 @@
-/** Groups of Kafka Streams applications, from the command line; and a cluster without newer protocols. */
+/** Tests `millrace groups` with Kafka Streams groups, and with the newer group protocols disabled. */
 import { expect, test } from "bun:test";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../../engine/core/wire/api/57_update_features.ts";

@@ -1,4 +1,4 @@
-/** What clients chose as names and contents stays text on a terminal and in a spreadsheet. */
+/** The CLI escapes client-supplied names and values, so that terminals and spreadsheets treat them as plain text. */
 import { beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

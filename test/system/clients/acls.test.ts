@@ -1,4 +1,4 @@
-/** KafkaJS with an authorizer: an administrator gives rights, and a user has these and no others. */
+/** Tests ACLs with KafkaJS: a user has exactly the permissions that an administrator grants. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   AclOperationTypes,

@@ -1,4 +1,4 @@
-/** What KafkaJS says when the broker closes its connection because it was idle. */
+/** Checks what KafkaJS logs when the broker closes its idle connection. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { LeapingClock } from "../../support/leaping_clock.ts";
@@ -31,7 +31,7 @@ test("an idle KafkaJS logs no error when its connection is closed, and connects 
   await admin.connect();
   await admin.listTopics();
   await until(() => {
-    // At each look: the client may have its response before a network thread has reported it as sent.
+    // The clock leaps on every poll: the client may get its response before a network thread reports it as sent.
     if (!hasHeard) clock.leap(IDLE_MS + 1000);
     return hasHeard;
   }, "the client hears that its idle connection is closed");

@@ -1,7 +1,4 @@
-/**
- * Other people's clients over TLS and with logins: each writes and reads as it always does, and learns why when it
- * may not.
- */
+/** Third-party clients produce and consume over TLS and SASL, and get a clear error when authentication fails. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import type { SASLOptions } from "kafkajs";

@@ -78,7 +78,7 @@ describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
     outputs = await runPage("docs/tutorial.md", folder);
   }, PAGE_TIMEOUT_MS);
 
-  /** What the block said that ends with this line. */
+  /** Returns the output of the block that ends with this line. */
   function outputOf(lastLine: string): string {
     const output = outputs.get(lastLine);
     expect(output, `a block that ends with "${lastLine}"`).toBeDefined();

@@ -1,4 +1,4 @@
-/** Links between pages, the files that they name, and what a published package carries of them. */
+/** Checks the links and file references in the docs, and that the published package includes the link targets. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
@@ -28,7 +28,7 @@ function withoutCode(page: string): string {
   return page.replaceAll(/^```[^]*?^```$/gm, "").replaceAll(/<!--[^]*?-->/g, "");
 }
 
-/** Links to other places of the repository. */
+/** Returns the page's links to targets within the repository. */
 function linksOf(page: string): Link[] {
   const text = withoutCode(readPage(page));
   const found = [...text.matchAll(/\]\(([^)\s]+)\)/g), ...text.matchAll(/ src="([^"]+)"/g)].map((match) => match[1]!);
@@ -40,7 +40,7 @@ function linksOf(page: string): Link[] {
     });
 }
 
-/** Names of a page's headings as GitHub makes them. */
+/** Returns the anchors that GitHub generates for the page's headings. */
 function anchorsOf(page: string): string[] {
   return [...withoutCode(readPage(page)).matchAll(/^#+ (.*)$/gm)].map((match) =>
     match[1]!

@@ -1,4 +1,4 @@
-/** Compares the tables of docs/reference.md with what the code says. */
+/** Compares the tables of docs/reference.md with the code. */
 import { describe, expect, test } from "bun:test";
 import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { BROKER_CONFIGS } from "../../../engine/core/config/broker_config_table.ts";
@@ -6,7 +6,7 @@ import { readPage } from "../../support/docs/pages.ts";
 
 const PAGE = readPage("docs/reference.md");
 
-/** Without its subsections, which have tables of their own. */
+/** Returns a section without its subsections, which have their own tables. */
 function section(title: string): string {
   const from = PAGE.indexOf(`\n## ${title}\n`);
   expect(from, title).toBeGreaterThan(0);
@@ -27,7 +27,7 @@ describe("the tables of docs/reference.md", () => {
       const [first] = names!.match(/[a-z.]+[a-z]/)!;
       const definition = BROKER_CONFIGS.get(first);
       expect(definition, first).toBeDefined();
-      // Words stand where the default is worked out.
+      // The table describes a computed default in words.
       const value = fallback!.replaceAll("`", "").trim();
       if (definition!.fallback === null) continue;
       expect(value, first).toBe(definition!.fallback);

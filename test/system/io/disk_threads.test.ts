@@ -1,4 +1,4 @@
-/** What NodeDisk does on I/O threads has the results and faults of what it does on the caller's time. */
+/** NodeDisk operations on I/O threads have the same results and errors as their synchronous versions. */
 import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -99,7 +99,7 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
     expect(file.read(new Uint8Array(9), 0, 9, 0)).toBe(5);
   });
 
-  // The second is refused with O_DIRECT, and goes through the page cache.
+  // O_DIRECT rejects the unaligned buffer, so that write goes through the page cache.
   test.each([0, 3])("writes pages durably that lie %d bytes off a page boundary, with zeros behind", async (off) => {
     const pages = alignedBytes(3 * 4096, 4096).subarray(off, off + 2 * 4096);
     pages.set(random(pages.length));

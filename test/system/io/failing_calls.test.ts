@@ -1,4 +1,4 @@
-/** What goes wrong beneath or beside a connection is logged, has a fallback where possible, and spares the process. */
+/** Failures in system calls, OpenSSL and socket handlers are logged, fall back where possible, and cause no crash. */
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -100,7 +100,7 @@ test.skipIf(!hasProgram("strace") || !loadNative().capabilities.threads)(
   },
 );
 
-/** A client that has been served by OpenSSL. In mode "load" its connection then belongs to the event loop. */
+/** Scripts a client that completes a round trip through OpenSSL. In mode "load" the event loop owns its connection. */
 const tlsClient = (mode: string) => `${PRELUDE}
   ${importing("TlsIdentity", "engine/io/runtime/tls_context.ts")}
   ${importing("readTlsSettings", "engine/core/config/tls_settings.ts")}

@@ -36,7 +36,7 @@ describe("an S3 server that misbehaves", () => {
       status,
     });
 
-  /** Gives these responses in turn, and never one where it has null. */
+  /** Starts a server that sends these responses in order. For null it never responds. */
   function scripted(responses: (Response | ((body: Uint8Array) => Response) | null)[], settings = {}) {
     const asked: string[] = [];
     const server = Bun.serve({

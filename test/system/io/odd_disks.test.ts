@@ -102,7 +102,7 @@ test.skipIf(cannotMount || !hasProgram("setpriv"))(
   },
 );
 
-/** Prints how each kind of lookup ends after `damage`, and the disk's fault. */
+/** Prints the distinct results of the index lookups after `damage`, and the disk's fault. */
 const lookups = (dir: string, damage: string) =>
   outputOf(`${prelude(dir)}
   ${importing("IndexCache", "engine/storage/segment/index_cache.ts")}

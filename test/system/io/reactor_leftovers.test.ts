@@ -1,4 +1,4 @@
-/** What the reactor leaves behind in a process of its own: nothing. */
+/** Checks in a subprocess that the reactor leaks no threads, descriptors or ports. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";

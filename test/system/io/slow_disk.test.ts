@@ -14,7 +14,7 @@ import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
 
 setDefaultTimeout(240_000);
 
-/** All that can wait for a disk. Cached reads are made with preadv2, which refuses to wait, and sendfile. */
+/** The system calls that can block on a disk. Cached reads use non-blocking preadv2, and sendfile. */
 const CALLS =
   "%file,%fstat,fstatfs,getdents64,pread64,pwrite64,pwritev,ftruncate,fallocate,fsync,fdatasync,syncfs,sync_file_range";
 const MIB = 1 << 20;
@@ -52,7 +52,7 @@ describe.skipIf(!canRun)("the event loop", () => {
     [producer, reader] = [await connect(), await connect()];
   }
 
-  /** A log is opened on the loop, by its first request. */
+  /** Also fetches from each partition, because the first request opens a log on the event loop. */
   async function create(name: string, numPartitions: number, configs: object = {}) {
     const listed = Object.entries({ "segment.bytes": MIB, ...configs }).map(([name, value]) => ({
       name,
@@ -85,7 +85,7 @@ describe.skipIf(!canRun)("the event loop", () => {
   const has = (partition: string, name: string) => readdirSync(join(broker.dataDir, partition)).includes(name);
   const FIRST_LOG = `${"0".repeat(20)}.log`;
 
-  /** The calls on the data directory during `work`, each as "thread call(arguments". */
+  /** Returns the system calls on the data directory during `work`, each as "thread call(arguments". */
   async function traced(options: string[], work: () => Promise<void>) {
     const output = join(root, "trace");
     const command = [
@@ -164,7 +164,7 @@ describe.skipIf(!canRun)("the event loop", () => {
     await create("short", 1, { "retention.bytes": 1 << 19 });
     await produce("read", 100_000);
     await produce("short", 700_000);
-    // By name, because the runtime's collector reads /proc on the loop.
+    // strace delays only these paths, because the runtime's garbage collector reads /proc on the event loop.
     const ofSegments = [0, 1, 2].flatMap((offset) =>
       ["log", "index", "timeindex", "snapshot"].map((suffix) => `short-0/${`${offset}`.padStart(20, "0")}.${suffix}`),
     );
@@ -192,7 +192,7 @@ describe.skipIf(!canRun)("the event loop", () => {
       await asking;
     });
     expect(ofLoop).toEqual([]);
-    // A loop that waited would answer once for each call at most.
+    // A blocked event loop would respond at most once per system call.
     expect(answers).toBeGreaterThan(3 * calls.length);
   });
 });

@@ -1,4 +1,4 @@
-/** The native library shares its process: it keeps no state of its own, and leaves nothing behind. */
+/** The native library shares its host process, so it must keep no global state and leak no resources. */
 import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ setDefaultTimeout(240_000);
 const root = mkdtempSync(join(tmpdir(), "millrace-guest-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-/** `use` leaves a log open that has needed an fsync and the decompression of a large batch. */
+/** `use` returns an open log after triggering an fsync and the decompression of a large batch. */
 const PRELUDE = `
   import * as fs from "node:fs";
   ${importing("openLog", "engine/embed/index.ts")}

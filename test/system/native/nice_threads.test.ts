@@ -1,9 +1,9 @@
-/** Whoever starts a broker with `nice` means all of it. */
+/** Network threads inherit the nice value of the process. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { loadNative } from "../../../native/native.ts";
 
-/** Prints how nice each network thread is, once they have their names. */
+/** Prints the nice value of each network thread, once the threads have set their names. */
 const SCRIPT = `
   import { readFileSync, readdirSync } from "node:fs";
   import { loadNative } from ${JSON.stringify(join(import.meta.dir, "../../../native/native.ts"))};

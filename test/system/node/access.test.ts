@@ -1,4 +1,4 @@
-/** A cluster with an authorizer: what a broker passes on is judged by the controller, for the client who asked. */
+/** The controller authorizes a forwarded request against the principal of the original client. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
@@ -74,7 +74,7 @@ test("rights hold whichever node is asked", async () => {
     (code) => code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   );
   expect(await create(alice, "others")).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED);
-  // At the controller itself she is no node, either.
+  // Alice also lacks a node's permissions when she connects directly to the controller.
   const direct = await connect(nodes.node(1).controllerPort, "alice", "wonder land");
   const allocate = { request: allocateProducerIdsRequest, response: allocateProducerIdsResponse };
   const { errorCode } = await direct.call(allocate, { brokerId: 2, brokerEpoch: 0 });
@@ -107,7 +107,7 @@ test("changes of topics over their quota are refused by the controller, and the 
   const alter = { request: alterClientQuotasRequest, response: alterClientQuotasResponse };
   const altered = await node.call(alter, { entries: [{ entity, ops }], validateOnly: false });
   expect(altered.entries[0]!.errorCode).toBe(ErrorCode.NONE);
-  // One partition may come at once, and the last change may take more than is left.
+  // The quota allows a burst of one partition, and the last accepted mutation may overdraw it.
   const codes: number[] = [];
   for (const name of ["q1", "q2", "q3"]) {
     codes.push(await create(node, name));

@@ -1,4 +1,4 @@
-/** A broker and a controller in processes of their own: whose name, limits and keys count between them. */
+/** Tests which principal, limits and keys apply between a broker and a controller in separate processes. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";

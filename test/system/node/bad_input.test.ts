@@ -1,4 +1,4 @@
-/** What is wrong with the start of a controller is one line, and leaves the others as they are. */
+/** A misconfigured controller fails to start with a one-line error, and does not affect the other controllers. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** A controller joins those that are there, which were named in everybody's properties until then (KIP-853). */
+/** A controller joins a quorum that started with a static voter list (KIP-853). */
 import { afterAll, expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
@@ -27,7 +27,7 @@ afterAll(async () => {
 
 const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] };
 
-/** As the leader tells it: the others do not know. */
+/** Tries each node, because only the leader can describe the quorum. */
 async function quorum() {
   for (const node of [...nodes.all, newcomer]) {
     const response = await node.ask(describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);

@@ -1,4 +1,4 @@
-/** The life of a cluster that begins as a plain node: others join, are replaced, and leave. One story, in order. */
+/** A single node grows into a cluster, whose nodes are then replaced and removed. The tests must run in order. */
 import { expect, test } from "bun:test";
 import { existsSync, rmSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";

@@ -1,4 +1,4 @@
-/** Three controllers whose voters stand in their directories from the first moment on, as Kafka 4.3 makes them. */
+/** Tests three controllers whose directories are formatted with the initial voter set, as in Kafka 4.3. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** A cluster of one controller and two brokers, asked as brokers and administrators do. */
+/** Sends broker and admin requests to a cluster of one controller and two brokers. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
@@ -60,7 +60,7 @@ const partitions = (name = TOPIC.name) =>
     .ask(metadataRequest, metadataResponse, { topics: [{ name }], allowAutoTopicCreation: false })
     .then(({ topics }) => topics[0]!.partitions);
 
-/** Where a broker passes it on, and where a tool with --bootstrap-controller sends it. */
+/** A broker forwards these requests, while a tool with --bootstrap-controller sends them directly. */
 describe.each([
   ["a broker", one],
   ["the controller", controller],

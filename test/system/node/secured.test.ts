@@ -1,7 +1,4 @@
-/**
- * A cluster in which nothing goes in the clear: brokers and controllers know each other by certificates and
- * passwords, and a node with a wrong one gets no part in it.
- */
+/** In an all-TLS cluster, nodes authenticate each other by certificate and password, and reject bad credentials. */
 import { afterAll, expect, test } from "bun:test";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { Cluster } from "../../../engine/cluster/client/cluster.ts";

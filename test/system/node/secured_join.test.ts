@@ -1,4 +1,4 @@
-/** A node made by `millrace secure` takes in only nodes whose user may be one, and opens no port to strangers. */
+/** A node set up by `millrace secure` admits only authorized nodes, and opens no port to unauthenticated clients. */
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";

@@ -1,4 +1,4 @@
-/** Nodes that are brokers and controllers, configured as Kafka's with voters that can change: none names the voters. */
+/** Tests combined broker and controller nodes with Kafka's dynamic quorum configuration, which lists no voters. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { metaOf } from "../../../engine/cli/data/node_directory.ts";
@@ -88,7 +88,7 @@ test(
     await killAll(node);
     await start("controller.listener.enable=true", "controller.quorum.auto.grow.enable=true");
     (await connect()).close();
-    // Because it grows, groups do not wait for three brokers.
+    // With auto-grow enabled, groups do not wait for three brokers.
     await ask(node.port, findCoordinatorRequest, findCoordinatorResponse, { coordinatorKeys: ["g"] });
     await node.until("topics --describe --topic __consumer_offsets", /ReplicationFactor: 1/);
   },

@@ -1,4 +1,4 @@
-/** Three nodes, each a broker and a controller: any one may die, and nothing that was acknowledged is lost. */
+/** A cluster of three combined nodes loses no acknowledged record when any one node dies. */
 import { afterAll, expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
@@ -13,12 +13,12 @@ const ALL = "broker,controller";
 const nodes = new Nodes([ALL, ALL, ALL], {
   "min.insync.replicas": "2",
   "default.replication.factor": "3",
-  // Nobody waits for a session to end: who is dead is found dead.
+  // The cluster must detect a dead broker without waiting for its session to expire.
   "broker.session.timeout.ms": "600000",
 });
 afterAll(() => nodes.remove());
 
-/** The controllers' own listener answers while no broker is in service. */
+/** Uses the controller listener, which responds even when no broker is in service. */
 async function activeController(): Promise<WholeNode> {
   const alive = nodes.all.filter(({ isRunning }) => isRunning);
   const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];

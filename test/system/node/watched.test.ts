@@ -1,4 +1,4 @@
-/** What an operator sees of a cluster, in its metrics and its log, while brokers die and come back. */
+/** Checks a cluster's metrics and log output while brokers die and restart. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
 import { printed } from "../../support/cli/harness.ts";
@@ -9,7 +9,7 @@ import { Nodes, eventually } from "../../support/node/nodes.ts";
 const CONTROLLER = "kafka_controller_kafkacontroller";
 const TRAFFIC = "kafka_server_brokertopicmetrics";
 
-// Nobody is taken for dead because the machine is slow.
+// Long timeouts prevent false failure detection on a slow machine.
 const nodes = new Nodes(["controller", "broker", "broker"], {
   "broker.session.timeout.ms": "15000",
   "replica.lag.time.max.ms": "120000",
@@ -18,13 +18,13 @@ const ports = freePorts(3);
 const at = ["--bootstrap-server", `127.0.0.1:${nodes.node(2).port}`];
 const start = (id: number) => nodes.node(id).start(["--metrics-port", String(ports[id - 1])]);
 
-/** What the nodes 1, 2 and 3 come to say of a series; null: nothing. */
+/** Waits until nodes 1, 2 and 3 report these values for a series. Null means that the series is absent. */
 async function told(series: string, ...wanted: (number | null)[]): Promise<void> {
   const ask = () => Promise.all(wanted.map(async (_, index) => (await scrape(ports[index]!)).get(series) ?? null));
   await eventually(ask, (values) => Bun.deepEquals(values, wanted));
 }
 
-/** By the controller, and by a broker. */
+/** Waits until both the controller and a broker have logged `text`. */
 async function logged(text: string): Promise<void> {
   for (const id of [1, 2])
     await eventually(
@@ -79,7 +79,7 @@ test("each node tells its own part, and lag is known without a replica", async (
 
 test("a broker dies, and comes back", async () => {
   await nodes.node(3).kill();
-  // It is the only replica of one partition: that waits for the end of its session, the others do not.
+  // Only the partition whose sole replica is on broker 3 waits for the broker's session to expire.
   const why = 'reason="broker 3 is out of service"';
   await logged("leader moved from=3 to=2 count=8 partitions=both-0,both-1,both-2,both-3,both-4,...");
   await logged(`warn  partitions are offline: no other replica is in sync from=3 ${why} count=1 partitions=far-0`);

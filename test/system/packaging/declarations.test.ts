@@ -1,4 +1,4 @@
-/** The types that come with the package are those of the sources. */
+/** The package's type declarations match the sources. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -15,7 +15,7 @@ import { dirname, join, resolve } from "node:path";
 
 const ROOT = join(import.meta.dir, "../../..");
 
-/** What programs import, its source, and the file with its types. */
+/** Each public module's import name, entry point and declaration file. */
 export const MODULES = [
   { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.ts") },
   {
@@ -30,7 +30,7 @@ const opening = (name: string) => `/// <reference lib="esnext.disposable" />
 /* eslint-disable */
 // The types of \`import "${name}"\`, made from the sources by test/system/packaging/declarations.ts.`;
 
-/** What the file of each module has to hold for the sources as they are. */
+/** Generates the contents of each module's declaration file from the current sources. */
 export function makeDeclarations(): string[] {
   const folder = mkdtempSync(join(tmpdir(), "millrace-types-"));
   try {
@@ -66,21 +66,21 @@ function emit(folder: string): void {
   if (exitCode !== 0) throw new Error(`tsc: ${stdout.toString()}`);
 }
 
-/** A declaration at the top of a file, with the comment before it. */
+/** A top-level declaration with its leading comment. */
 interface Declaration {
   readonly path: string;
   readonly text: string;
 }
 
-/** `import type { A, B } from "./x.ts"`, or an export that passes them on. */
+/** Matches `import type { A, B } from "./x.ts"` and re-exports. */
 const PASSED_ON = /^(?:import|export) (?:type )?\{([^}]*)\} from "(\.[^"]+)";$/gm;
 const DECLARED = /^(?:export )?(?:declare )?(?:class|const|function|interface|type) (\w+)/m;
 
-/** Gathering: the declarations that the entry exports, and those that these name, each once. */
+/** Collects the declarations that an entry point exports or transitively references, without duplicates. */
 class Gathering {
   readonly #folder: string;
   readonly #files = new Map<string, readonly Declaration[]>();
-  /** In the order in which they were met. */
+  /** The collected declarations, in order of discovery. */
   readonly #taken = new Set<Declaration>();
 
   constructor(folder: string) {
@@ -97,7 +97,7 @@ class Gathering {
     const declarations = [...this.#taken].map(({ text }) =>
       exported.has(nameOf(text)) ? text : text.replace(/^export /m, ""),
     );
-    // Without the last line all of them would be exported.
+    // Without `export {}`, TypeScript would export every declaration in the file.
     return [opening(module.name), ...declarations, "export {};\n"].join("\n\n");
   }
 
@@ -117,12 +117,12 @@ class Gathering {
     }
   }
 
-  /** A constant and the type of its values may have one name. */
+  /** A constant and the type of its values may share a name. */
   #isOneThing(name: string): boolean {
     return new Set([...this.#taken].filter(({ text }) => nameOf(text) === name).map(({ path }) => path)).size === 1;
   }
 
-  /** Names that come from other files, with these. */
+  /** Maps each imported or re-exported name to the file that it comes from. */
   #passedOn(path: string): ReadonlyMap<string, string> {
     return new Map(
       [...readFileSync(path, "utf8").matchAll(PASSED_ON)].flatMap(([, names, from]) =>
@@ -131,11 +131,11 @@ class Gathering {
     );
   }
 
-  /** What the compiler prints begins a declaration, its comment and its end at the first column, nothing else. */
+  /** Relies on tsc's layout: only a declaration, its comment and its closing brace start in the first column. */
   #declarationsIn(path: string): readonly Declaration[] {
     const known = this.#files.get(path);
     if (known !== undefined) return known;
-    // Brands keep the engine's numbers apart; to a program they are numbers.
+    // Brands distinguish number types inside the engine. The public API exposes plain numbers.
     const file = readFileSync(path, "utf8").replaceAll(/\bBrand<(\w+), "\w+">/g, "$1");
     const declarations = file
       .trimEnd()

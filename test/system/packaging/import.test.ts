@@ -1,4 +1,4 @@
-/** What `import "millrace"` does: under Bun, again and again with --hot, in a second thread, and elsewhere. */
+/** Tests `import "millrace"` under Bun, across --hot reloads, in a Worker, and on outdated runtimes. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -41,7 +41,7 @@ describe("under bun --hot", () => {
     const [, port] = await running.waitFor(/first: 0 true port (\d+)/, WAIT_MS_MAX);
     writeFileSync(join(cwd, "app.ts"), program("second", 0));
     await running.waitFor(new RegExp(`second: 1 true port ${port}\\b`), WAIT_MS_MAX);
-    // Other options for the same address: the broker of before gives it up.
+    // The options change but the address does not, so the previous broker releases it.
     writeFileSync(join(cwd, "app.ts"), program("third", Number(port)));
     await running.waitFor(/third: 2|in use/, WAIT_MS_MAX);
     await running.kill();

@@ -1,4 +1,4 @@
-/** The page of a plain broker: what it tells, what it changes, and whom it refuses. */
+/** Tests the web UI's API on an unsecured broker: queries, changes and rejected requests. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** The page of a secured broker gives nobody more than a Kafka client would get. */
+/** The web UI of a secured broker grants no more access than a Kafka client would get. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,7 +30,7 @@ beforeAll(async () => {
       ...SECURED,
       ...QUICK_GROUPS,
       "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-      // As where brokers talk to each other by an open listener: the page must not take that way.
+      // This mimics an unauthenticated inter-broker listener, which the web UI must not use.
       "super.users": "User:alice;User:ANONYMOUS",
     }),
   ]));

@@ -1,11 +1,11 @@
-/** Requests to a broker by the names of Kafka's APIs, with answers as plain values. */
+/** Sends requests to a broker by Kafka API name, and returns the responses as plain values. */
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { APIS } from "../../../engine/core/wire/apis.ts";
 import type { Fields, Message } from "../../../engine/core/wire/schema.ts";
 
 export type Value = Record<string, unknown>;
 
-/** Asks in the highest version that both sides know, or in `version`. */
+/** Uses `version` if given, and otherwise the highest version that both sides support. */
 export async function ask<Answer = Value>(
   client: Client,
   apiName: string,
@@ -18,7 +18,7 @@ export async function ask<Answer = Value>(
   return (await client.call(call, request as never, version)) as Answer;
 }
 
-/** Throws at the first error code within an answer: what sets up a test must succeed. */
+/** Throws at the first nonzero error code in a response, because test setup must succeed. */
 export function requireNoError<Answer>(what: string, answer: Answer): Answer {
   const visit = (value: unknown): void => {
     if (value instanceof Uint8Array || typeof value !== "object" || value === null) return;
@@ -32,7 +32,7 @@ export function requireNoError<Answer>(what: string, answer: Answer): Answer {
   return answer;
 }
 
-/** `ask`, for what must succeed. */
+/** Like `ask`, but throws if the response contains an error code. */
 export async function must<Answer = Value>(client: Client, apiName: string, request: Value): Promise<Answer> {
   return requireNoError(apiName, await ask<Answer>(client, apiName, request));
 }

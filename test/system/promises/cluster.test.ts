@@ -1,4 +1,4 @@
-/** The cluster directories and backups of a release open whole in every later one. `golden_cluster.ts` makes them. */
+/** Every later release opens a release's cluster directories and backups intact. `golden_cluster.ts` creates them. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { openLog } from "../../../engine/embed/index.ts";
@@ -46,7 +46,7 @@ describe.each(LATER_RELEASES)("backups of %s", (release) => {
     const dir = join(golden.root, `restored-${number}`);
     await printed(["restore", golden.dir, dir, "--backup", number]);
     const topics = expected.told["topics"] as readonly TopicPlace[];
-    // A restore aborts open transactions, and notes when.
+    // A restore aborts open transactions and records the time, so batches and transactions differ.
     const { batches: _, transactions: __, ...told } = expected.told;
     expect(await withClient(dir, tellAll)).toMatchObject(told);
     expect(await readAll({ openLog }, dir, topics, TIMELESS)).toEqual(expected.records);

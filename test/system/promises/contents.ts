@@ -1,4 +1,4 @@
-/** What there is to fill a data directory with: every kind of thing that one can hold. */
+/** Fills a data directory with every kind of state that it can hold. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
@@ -9,10 +9,7 @@ import { batchOf, until } from "../../support/broker/harness.ts";
 import type { BatchOptions } from "../../support/broker/harness.ts";
 import { ask, must } from "./asking.ts";
 
-/**
- * Nothing of the directory changes by the time that passes until it is opened, be it years, and groups have the
- * members that they had for as long as anybody looks.
- */
+/** With these settings no stored data expires, even after years, and group members outlast a test. */
 export const TIMELESS = {
   "offsets.retention.minutes": "2147483647",
   "transaction.max.timeout.ms": "2147483647",
@@ -26,7 +23,7 @@ export const TIMELESS = {
   "log.cleaner.enable": "false",
 };
 
-/** Small, and busy enough that there are snapshots and compacted segments within seconds. */
+/** These settings keep the directory small, and produce snapshots and compacted segments within seconds. */
 export const WHILE_FILLING = {
   ...TIMELESS,
   "offsets.topic.num.partitions": "3",
@@ -63,7 +60,7 @@ async function createTopic(client: Client, name: string, partitions: number, con
 
 type Records = Parameters<typeof batchOf>[0];
 
-/** In the last version with names of topics, which takes a partition that was added to the transaction. */
+/** Uses Produce v11, which addresses topics by name and expects partitions to be added to a transaction explicitly. */
 async function produce(
   client: Client,
   topic: string,
@@ -106,7 +103,7 @@ async function fillCodecs(client: Client): Promise<void> {
   }
 }
 
-/** The same keys again and again, a deletion among them, until a compaction has left only the last of each. */
+/** Overwrites the same keys, once with a tombstone, and waits until compaction has removed the oldest value. */
 async function fillCompacted(client: Client): Promise<void> {
   await createTopic(client, "compacted", 1, {
     "cleanup.policy": "compact",
@@ -140,7 +137,7 @@ async function fillTopics(client: Client): Promise<void> {
   await produce(client, "in-os", 0, ["one", "two"]);
   await createTopic(client, "stamped", 1, { "message.timestamp.type": "LogAppendTime" });
   await produce(client, "stamped", 0, ["one", "two"]);
-  // Long enough for entries in an index, and one with a segment for each batch.
+  // "indexed" is long enough to have index entries, and "rolled" has one segment per batch.
   await createTopic(client, "indexed", 1);
   await createTopic(client, "rolled", 1, { "segment.ms": "1" });
   for (let round = 0; round < 6; round++) {
@@ -164,7 +161,7 @@ async function fillTopics(client: Client): Promise<void> {
   await produce(client, "changed", 2, ["in a partition that was added"]);
 }
 
-/** Types of resources: 2 a topic, 4 a broker, 16 clients' metrics, 32 a group. Operations: 0 sets, 1 deletes. */
+/** Resource types: 2 is topic, 4 is broker, 16 is client metrics, 32 is group. Operations: 0 sets, 1 deletes. */
 async function fillConfigs(client: Client): Promise<void> {
   const set = (name: string, value: string) => ({ name, configOperation: 0, value });
   const unset = (name: string) => ({ name, configOperation: 1, value: null });
@@ -291,7 +288,7 @@ async function fillGroups(client: Client, shared: string): Promise<void> {
   await share(client, shared);
 }
 
-/** One record accepted, one given back, the rest under way. */
+/** Accepts two records, releases one, and leaves the rest in flight. */
 async function share(client: Client, topicId: string): Promise<void> {
   const member = { groupId: "shared", memberId: "AAAAAAAAAAAAAAAAAAAAAQ" };
   await must(client, "ShareGroupHeartbeat", { ...member, memberEpoch: 0, subscribedTopicNames: ["for-sharing"] });
@@ -330,7 +327,7 @@ export async function fill(client: Client, dir: string): Promise<void> {
   await until(() => readdirSync(metadata).some((name) => name.endsWith(".checkpoint")), "the metadata has a snapshot");
 }
 
-/** Many partitions are written at one time, again and again, until what was acknowledged last is in a journal. */
+/** Writes to many partitions concurrently until the last acknowledged records are in a journal. */
 export async function fillJournal(client: Client, dir: string): Promise<void> {
   const all = Array.from({ length: MANY.partitions }, (_, partition) => partition);
   for (let round = 0, journaled = 0; journaled < 3; round++) {

@@ -1,6 +1,6 @@
 /**
- * A data directory that a release wrote opens whole in every later one: what stands under test/support/golden was written,
- * and described, by the release itself. `golden.ts` makes them.
+ * Every later release opens a release's data directory intact. Each fixture in test/support/golden was written and
+ * described by the release itself, through `golden.ts`.
  */
 import { describe, expect, test } from "bun:test";
 import { openLog } from "../../../engine/embed/index.ts";

@@ -1,6 +1,6 @@
 /**
- * Makes golden data directories with a release of Millrace: what it left after a clean stop, after a kill -9 with a
- * journal, and after a power cut that took from the files whatever only the journal had on the device.
+ * Creates golden data directories with a release of Millrace: after a clean shutdown, after a kill -9 with a
+ * journal, and after a power loss that dropped from the segments all data that was durable only in the journal.
  *
  *   bun test/system/promises/golden.ts RELEASE OUT
  *
@@ -43,7 +43,7 @@ export async function withBroker(
   }
 }
 
-/** What `release` finds in a copy of `dir`. */
+/** Returns the inventory that `release` reads from a copy of `dir`. */
 export async function inventoryBy(release: string, dir: string): Promise<Inventory> {
   const copy = `${dir}.copy`;
   cpSync(dir, copy, { recursive: true });
@@ -65,7 +65,7 @@ export async function inventoryBy(release: string, dir: string): Promise<Invento
   return { told, records };
 }
 
-/** Takes from every log what a journal tells of it: as if the device had never got it in its own place. */
+/** Erases every journaled range from its log file, as if that write had never reached the device. */
 async function cutWhatIsJournaled(release: string, dir: string): Promise<number> {
   const format = (await import(join(release, "engine/storage/journal/journal_format.ts"))) as JournalFormat;
   const native = (await import(join(release, "native/native.ts"))) as typeof import("../../../native/native.ts");
@@ -89,7 +89,7 @@ async function cutWhatIsJournaled(release: string, dir: string): Promise<number>
   return logs.size;
 }
 
-/** Zeros where blocks were allocated and not written, and an end where the size was not noted either. */
+/** Zeroes the ranges, like allocated but unwritten blocks, and truncates trailing ones, like a lost size update. */
 function takeAway(path: string, ends: ReadonlyMap<number, number>): void {
   const bytes = readFileSync(path);
   let size = bytes.length;

@@ -1,5 +1,5 @@
 /**
- * Makes, with a release of Millrace, the directories of a cluster that has grown from one node, and backups.
+ * Uses a release of Millrace to create backups, and the directories of a cluster that has grown from one node.
  *
  *   bun test/system/promises/golden_cluster.ts RELEASE OUT      as for golden.ts
  *

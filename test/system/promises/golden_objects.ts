@@ -1,5 +1,5 @@
 /**
- * Makes, with a release of Millrace, a tiered topic with its store, and the objects of a backup in S3.
+ * Uses a release of Millrace to create a tiered topic with its object store, and the objects of an S3 backup.
  *
  *   bun test/system/promises/golden_objects.ts RELEASE OUT      as for golden.ts; needs micromamba for SeaweedFS
  */

@@ -1,5 +1,5 @@
 /**
- * Makes, with a release of Millrace, the directories of an ensemble, a single ZooKeeper server and brokers with znodes.
+ * Uses a release to create the directories of an ensemble, a single ZooKeeper server and brokers with znodes.
  *
  *   bun test/system/promises/golden_znodes.ts RELEASE OUT      as for golden.ts
  */
@@ -26,7 +26,7 @@ async function write(release: string, dir: string, layout: Layout): Promise<Znod
   };
   for (const index of servers.indexes) await servers.start(index);
   const sessions = [await fill("/snapshotted", servers.indexes)];
-  // A stop writes no snapshot of a very short log.
+  // A server writes no snapshot at shutdown if its log is very short.
   await succeeds((await servers.connect(0)).create("/padding", new Uint8Array(8192)));
   await servers.stop(0);
   const files = readdirSync(join(servers.dirOf(0), "__cluster_metadata-1"));

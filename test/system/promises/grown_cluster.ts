@@ -10,7 +10,7 @@ import { must } from "./asking.ts";
 const HOSTS = ["127.77.0.1", "127.77.0.2", "127.77.0.3"];
 const PORT = 19_092;
 const READY_MS_MAX = 300_000;
-/** Of the topics in contents.ts, those that get three replicas. */
+/** The topics from contents.ts that get three replicas. */
 export const REPLICATED = ["codec-zstd", "compacted", "rolled", "transacted"];
 const READ = [...REPLICATED, "later", "codec-none", "trimmed"];
 
@@ -69,7 +69,7 @@ export class GrownCluster {
     return out;
   }
 
-  /** Three voters, and every replica in sync. */
+  /** Waits until the quorum has three voters and every replica is in the ISR. */
   async untilReplicated(): Promise<void> {
     const voters = async () =>
       (JSON.parse(await this.says("quorum describe --status --json")) as { voters: unknown[] }).voters;
@@ -82,7 +82,7 @@ export class GrownCluster {
     );
   }
 
-  /** What clients see, as plain JSON. */
+  /** Returns the client-visible state as plain JSON. */
   async tell(): Promise<Record<string, unknown>> {
     const told: Record<string, unknown> = {};
     for (const [topic, partitions] of Object.entries(await this.#partitions())) {

@@ -1,4 +1,4 @@
-/** What a release serves over HTTP: calls of the web UI and of the test broker, and names of metrics. */
+/** Lists a release's HTTP surface: the routes of the web UI and the test broker, and the metric names. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { Program, freePort } from "../../support/programs/process.ts";
 
 const START_MS_MAX = 180_000;
 
-/** Each as one line; empty for a release without them. */
+/** Returns one line for each route, request field and metric. */
 export async function httpSurfaceOf(root: string): Promise<string[]> {
   const main = join(root, "engine/cli/main.ts");
   const { ROUTES } = (await import(
@@ -19,7 +19,7 @@ export async function httpSurfaceOf(root: string): Promise<string[]> {
   return [...calls, ...(await controlRoutes(main)), ...(await metricNames(main))];
 }
 
-/** The control API lists its routes to whoever asks for another one. */
+/** The control API lists its routes in the response to an unknown route. */
 async function controlRoutes(main: string): Promise<string[]> {
   const program = Program.start([process.execPath, main, "test-broker"]);
   try {

@@ -1,4 +1,4 @@
-/** Everything that a data directory holds, as whoever opened it tells: a broker, and the log without a socket. */
+/** Lists the contents of a data directory, as reported by a broker and by the embedded log API. */
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { batchesIn } from "../../../engine/core/model/batch_run.ts";
 import * as batch from "../../../engine/core/model/record_batch.ts";
@@ -9,9 +9,9 @@ import type { Value } from "./asking.ts";
 export type Api = typeof import("../../../engine/embed/index.ts");
 
 export interface Inventory {
-  /** What a broker tells: plain JSON, without what differs from start to start. */
+  /** The state that a broker reports, as plain JSON, without the fields that vary between starts. */
   readonly told: Value;
-  /** By topic and partition, `orders-0`: all records, and the offsets of those that committed readers get. */
+  /** All records and the offsets visible under read_committed, keyed by partition, such as `orders-0`. */
   readonly records: Record<string, PartitionRecords>;
 }
 
@@ -56,7 +56,7 @@ export async function tellAll(client: Client): Promise<Value> {
   return plain(told) as Value;
 }
 
-/** Start, end, and end for committed readers. */
+/** Returns each partition's start offset, end offset and last stable offset. */
 async function offsetsOf(client: Client, topics: readonly TopicPlace[]): Promise<Value> {
   const found: Record<string, number[]> = {};
   for (const [timestamp, isolationLevel] of [
@@ -80,7 +80,7 @@ async function offsetsOf(client: Client, topics: readonly TopicPlace[]): Promise
   return found;
 }
 
-/** Each batch as it goes to a client: offsets, attributes, and the checksum of all that the producer sent. */
+/** Describes each fetched batch by its offsets, attributes and CRC, which covers the producer's data. */
 async function batchesOf(client: Client, topics: readonly TopicPlace[]): Promise<Value> {
   const found: Record<string, string[]> = {};
   for (const { name, partitions, topicId } of topics) {
@@ -103,7 +103,7 @@ async function batchesOf(client: Client, topics: readonly TopicPlace[]): Promise
   return found;
 }
 
-/** Of DescribeConfigs' ConfigSource: what stands in server.properties, and defaults, are no part of a directory. */
+/** The ConfigSource values for server.properties and for defaults. A data directory stores neither. */
 const NOT_STORED = [4, 5];
 
 interface Described {
@@ -114,7 +114,7 @@ interface Described {
   }[];
 }
 
-/** What is set, of every resource that has configs. */
+/** Returns the stored configs of every resource. */
 async function configsOf(client: Client): Promise<Value> {
   const types = [2, 4, 16, 32];
   const { configResources } = await must<{ configResources: { resourceName: string; resourceType: number }[] }>(
@@ -170,7 +170,7 @@ async function groupsOf(client: Client, topics: readonly TopicPlace[]): Promise<
   };
 }
 
-/** Which records of a share group are done, given back or under way. */
+/** Returns which records of each share group are acknowledged, released or in flight. */
 async function shareStatesOf(
   client: Client,
   groupIds: readonly string[],
@@ -186,10 +186,10 @@ async function shareStatesOf(
   );
 }
 
-/** Epochs rise with an unclean start, and what a host is called depends on the machine. */
+/** Leader epochs increase after an unclean shutdown, and host names depend on the machine. */
 const OF_THIS_START = ["leaderEpoch", "clientHost", "throttleTimeMs"];
 
-/** Bytes as text, and without fields that differ from start to start. */
+/** Decodes bytes as text, and drops the fields that vary between starts. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return text(value);
   if (Array.isArray(value)) return value.map(plain);
@@ -202,7 +202,7 @@ function text(bytes: Uint8Array | null): string | null {
   return bytes === null ? null : new TextDecoder().decode(bytes);
 }
 
-/** Through `openLog` of the release whose API is given, which must be the only one that has the directory open. */
+/** Reads all records with the given release's `openLog`. Nothing else may have the directory open. */
 export async function readAll(
   { openLog }: Pick<Api, "openLog">,
   dir: string,

@@ -1,7 +1,7 @@
 /**
- * Whatever a release took, every later one takes: the lists under test/support/golden were made of the release itself, by
- * `surface.ts`, and are not brought up to date. One thing is corrected by hand: of 26 properties b466281 said that
- * it honoured them, though nothing depended on them there.
+ * Every later release accepts whatever a release accepted. `surface.ts` generated the lists in test/support/golden
+ * from the release itself, and they are never updated. They contain one correction: b466281 reported 26 properties
+ * as honoured, although they had no effect in that release.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -24,7 +24,7 @@ const SURFACES = RELEASES.map(
 const commands = await commandsOf(ROOT);
 
 describe.each(SURFACES)("the command line of %s", (_release, surface) => {
-  /** Each way in which a flag was written, with nothing left over for the positionals. */
+  /** Returns each way to write a flag. None of them leaves a positional argument. */
   function ways(name: string, { kind, short }: FlagUse): string[][] {
     const names = [`--${name}`, ...(short === undefined ? [] : [`-${short}`])];
     return names.flatMap((flag) => {
@@ -76,7 +76,7 @@ describe.each(SURFACES)("server.properties of %s", (_release, surface) => {
     if (unknown.length > 0) return "unknown";
     if (config === null) return problems.join("; ");
     if (meaning === "refused") return null;
-    // What Kafka does by a property may have come since.
+    // A later release may implement a property that was inert.
     if (meaning === "inert") return null;
     if (withoutEffect.includes(name)) return "without effect";
     return config.effectiveText(name) === value.trim() ? null : `${config.effectiveText(name)} is in force`;

@@ -1,7 +1,7 @@
 /**
- * What users write down and what clients ask for: commands with their flags, names of configs, API versions.
+ * Lists the compatibility surface: commands and their flags, config names, and API versions.
  *
- *   bun test/system/promises/surface.ts RELEASE      prints that of the release in the folder RELEASE, as JSON
+ *   bun test/system/promises/surface.ts RELEASE      prints the surface of the release in that folder, as JSON
  */
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { findApi } from "../../../engine/core/wire/apis.ts";
 import { ask } from "./asking.ts";
 import { httpSurfaceOf } from "./http_surface.ts";
 
-/** The parts of a release that know its surface: every release that is asked has them in these places. */
+/** The modules that define a release's surface. Every inspected release must have them at these paths. */
 type Configs = typeof import("../../../engine/core/config/broker_config.ts");
 type Definitions = typeof import("../../../engine/core/config/broker_config_table.ts");
 type TopicConfigs = typeof import("../../../engine/core/config/topic_config.ts");
@@ -26,22 +26,22 @@ export interface FlagUse {
 }
 
 export interface PropertyUse {
-  /** One that the release took. */
+  /** A value that the release accepted. */
   readonly value: string;
-  /** "inert": taken, and nothing depends on it; "refused": only this value was taken. */
+  /** "inert" means accepted without effect. "refused" means that only this value was accepted. */
   readonly meaning: "honoured" | "inert" | "refused";
 }
 
 export interface Surface {
   readonly commands: Record<string, Record<string, FlagUse>>;
   readonly properties: Record<string, PropertyUse>;
-  /** Names with a value that the release took; null where its default is none. */
+  /** Maps each name to a value that the release accepted, or to null if the config has no default. */
   readonly topicConfigs: Record<string, string | null>;
   readonly groupConfigs: Record<string, string | null>;
   readonly clientMetricsConfigs: Record<string, string | null>;
-  /** By API key: name, first and last version that ApiVersions told. */
+  /** Maps each API key to its name and the version range that ApiVersions reported. */
   readonly apis: Record<string, readonly [name: string, first: number, last: number]>;
-  /** Absent: the release served nothing over HTTP that was promised. */
+  /** Absent if the release had no stable HTTP surface. */
   readonly http?: readonly string[];
 }
 
@@ -51,7 +51,7 @@ export interface ApiVersions {
 
 export const VERSIONS_REQUEST = { clientSoftwareName: "surface", clientSoftwareVersion: "1" };
 
-/** For properties without a default. */
+/** Candidate values for properties without a default. */
 const SAMPLES = ["1", "x", "", "localhost:1", "PLAINTEXT://127.0.0.1:9092", "/srv/log"];
 
 export async function commandsOf(root: string): Promise<Map<string, Command>> {
@@ -60,7 +60,7 @@ export async function commandsOf(root: string): Promise<Map<string, Command>> {
   for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((name) => /^[a-z_/]+\.ts$/.test(name))
     .sort()) {
-    // Programs start when they are loaded.
+    // Importing an entry point would run it.
     if (/main\.ts$|^package\//.test(file)) continue;
     const parts = (await import(join(folder, file))) as Record<string, unknown>;
     for (const [name, part] of Object.entries(parts)) {
@@ -113,7 +113,7 @@ export async function surfaceOf(root: string): Promise<Surface> {
   };
 }
 
-/** What its broker tells. */
+/** Returns the API versions that the release's broker advertises. */
 async function apisOf(root: string): Promise<Surface["apis"]> {
   const { startBroker } = (await import(join(root, "engine/embed/index.ts"))) as Embedded;
   const dir = mkdtempSync(join(tmpdir(), "millrace-surface-"));

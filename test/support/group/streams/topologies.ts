@@ -1,21 +1,21 @@
-/** Topologies as tests say them: what a subtopology reads, writes and keeps. */
+/** Builds Kafka Streams topologies from a shorthand of each subtopology's source, sink and changelog topics. */
 import type { Subtopology, Topology } from "../../../../engine/server/coordinators/group/streams/topology.ts";
 
 interface Sketch {
   /** External topics. */
   readonly reads?: readonly string[];
-  /** Repartition topics, with their partitions; 0: to be worked out. */
+  /** Repartition topics and their partition counts. 0 lets the coordinator derive the count. */
   readonly shuffled?: Readonly<Record<string, number>>;
   readonly writes?: readonly string[];
   /** Changelog topics. */
   readonly keeps?: readonly string[];
-  /** Topics that are read together. */
+  /** Groups of copartitioned topics. */
   readonly together?: readonly (readonly string[])[];
 }
 
 const internal = (name: string, partitions: number) => ({ name, partitions, replicationFactor: 0, topicConfigs: [] });
 
-/** Subtopologies "0", "1" ... */
+/** The subtopologies get the IDs "0", "1" and so on. */
 export function topologyOf(...sketches: readonly Sketch[]): Topology {
   return { epoch: 0, subtopologies: sketches.map((sketch, index) => subtopologyOf(String(index), sketch)) };
 }
