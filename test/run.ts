@@ -1,8 +1,8 @@
 /**
  * Runs the tests by tier, and prints the slowest files.
  *
- *   npm test                  unit, integration and the smoke test, files side by side
- *   npm test -- ARGUMENTS     what `bun test` makes of them: a part of a path, -t NAME ...
+ *   npm test                  unit, integration and the smoke test, files in parallel
+ *   npm test -- ARGUMENTS     passed to `bun test`: a path filter, -t NAME ...
  *   npm run test:rest         all other tests, one file at a time
  *   npm run test:all          both
  */
@@ -11,13 +11,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NO_CLOUD } from "./support/no_cloud.ts";
 
-/** For tests that name none. Only against hanging: Bun's own 5 s are too few for a slow disk. */
+/** The default timeout only guards against hangs. Bun's default of 5 s is too short for a slow disk. */
 const TIMEOUT_MS = 180_000;
 const SLOWEST_SHOWN = 10;
 const SMOKE = "test/system/smoke.test.ts";
 
 const QUICK = ["--parallel", "--no-isolate", "./test/unit", "./test/integration", `./${SMOKE}`];
-/** System tests choose ports before their processes listen, and so cannot run side by side. */
+/** System tests choose ports before their processes listen, so they cannot run in parallel. */
 const REST = ["--path-ignore-patterns", SMOKE, "./test/system", "./test/simulation", "./test/external"];
 const TIERS = new Map([
   [undefined, [QUICK]],

@@ -1,13 +1,11 @@
-/**
- * What is newer than the commit from which on code is linted: whole files, and lines of older ones.
- */
+/** Finds the files and lines that are newer than the linter's base commit. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** Which lines of a file are new: all, or those with these numbers. */
 export type NewLines = "all" | ReadonlySet<number>;
 
-/** Runs git and returns what it printed; null where it failed. */
+/** Runs git and returns its output, or null if it failed. */
 export type Git = (...args: string[]) => string | null;
 
 export function gitIn(root: string): Git {
@@ -19,7 +17,7 @@ export function gitIn(root: string): Git {
   };
 }
 
-/** Why the history cannot tell what is new, and what to do; null where it can. */
+/** Returns why the git history is unusable and how to fix that, or null if it is usable. */
 export function whyNoHistory(root: string, git: Git, base: string): string | null {
   if (!existsSync(join(root, ".git")) || git("rev-parse", "--git-dir") === null) {
     return "it judges what is newer than a commit, and here is no history: run it in a clone made by `git clone`";
@@ -31,7 +29,7 @@ export function whyNoHistory(root: string, git: Git, base: string): string | nul
   );
 }
 
-/** The new lines of each file that differs from `base`, of files that git does not know yet, too. */
+/** Returns the new lines of each file that differs from `base`, including untracked files. */
 export function newLines(root: string, git: Git, base: string): Map<string, NewLines> {
   const diff =
     git("diff", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix", base) ?? "";
@@ -47,7 +45,7 @@ export function newLines(root: string, git: Git, base: string): Map<string, NewL
   return found;
 }
 
-/** `diff` is unified, without context and without prefixes of paths. */
+/** `diff` must be a unified diff without context lines or path prefixes. */
 export function parseDiff(diff: string): Map<string, NewLines> {
   const found = new Map<string, NewLines>();
   let isNew = false;
@@ -73,7 +71,7 @@ export function parseDiff(diff: string): Map<string, NewLines> {
   return found;
 }
 
-/** NEW OLD, a line each; a file with several origins has several lines. */
+/** Parses one "NEW OLD" pair of paths per line. A file with several origins has several lines. */
 export function parseSplitOff(text: string): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const line of text.split("\n").filter((each) => each.trim() !== "" && !each.startsWith("#"))) {
@@ -86,7 +84,7 @@ export function parseSplitOff(text: string): Map<string, string[]> {
   return found;
 }
 
-/** Numbers of the lines of `text` that `old` does not hold anywhere, however they are indented. */
+/** Returns the numbers of the lines of `text` that appear nowhere in `old`, ignoring indentation. */
 function linesNotIn(old: string, text: string): Set<number> {
   const known = new Set(old.split("\n").map((line) => line.trim()));
   return new Set(text.split("\n").flatMap((line, index) => (known.has(line.trim()) ? [] : [index + 1])));

@@ -13,13 +13,13 @@ export default tseslint.config(
       parserOptions: { project: process.env.MILLRACE_LINT_PROJECT ?? "tsconfig.json", tsconfigRootDir: ROOT },
     },
     rules: {
-      // What users send may hold control characters: to look for them is meant.
+      // User input may contain control characters, so patterns match them on purpose.
       "no-control-regex": "off",
-      // What a start does not need is loaded when it is: synchronously, and with its types.
+      // Modules that startup does not need are loaded lazily with a synchronous, typed require().
       "@typescript-eslint/no-require-imports": "off",
-      // An append that nobody awaits is lost data.
+      // An append that is not awaited can lose data.
       "@typescript-eslint/no-floating-promises": "error",
-      // A name with an underscore in front says that it is there for its place alone.
+      // A leading underscore marks a positional placeholder.
       "@typescript-eslint/no-unused-vars": [
         "error",
         { argsIgnorePattern: "^_", varsIgnorePattern: "^_", destructuredArrayIgnorePattern: "^_" },

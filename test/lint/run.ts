@@ -1,19 +1,19 @@
 /**
- * Lints what is newer than one commit: new files whole, and what was changed or added in older ones.
+ * Lints code that is newer than the base commit: new files in full, and changed or added lines of older ones.
  *
  *   npm run lint                 everything
  *   npm run lint -- PATH...      only files in these places
  *   npm run format               rewrites what Prettier would complain about
  *
- * TypeScript and JavaScript by ESLint; for shell and Python, whether they can be read at all. ESLint's packages lie
- * beside this file: the TypeScript that checks the project's types is newer than the one they take.
- * Exit code 1: there are complaints, or the linter failed; 2: the history does not tell what is new.
+ * ESLint checks TypeScript and JavaScript. Shell and Python get only a syntax check. ESLint's packages are installed
+ * in this directory, because the project's TypeScript version is newer than they support.
+ * The exit code is 1 for lint errors or a linter failure, and 2 if the git history is unavailable.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { gitIn, type NewLines, newLines, whyNoHistory } from "./changes.ts";
 
-/** Older code keeps its looks. */
+/** Code from this commit or earlier is not linted. */
 const BASE = "b466281";
 const ROOT = join(import.meta.dir, "../..");
 
@@ -23,7 +23,7 @@ interface Complaint {
   readonly text: string;
 }
 
-/** What ESLint prints with `--format json`, as far as it is used here. */
+/** The fields of ESLint's `--format json` output that this script uses. */
 interface LintedFile {
   readonly filePath: string;
   readonly messages: readonly { readonly line?: number; readonly ruleId: string | null; readonly message: string }[];
@@ -50,13 +50,13 @@ function installMissing(): void {
 function lintScripts(paths: readonly string[]): Complaint[] {
   if (paths.length === 0) return [];
   installMissing();
-  // A project of these files alone: what they do not import need not be read for the types.
+  // The project lists only these files, so the type checker reads nothing that they do not import.
   const project = join(import.meta.dir, `node_modules/project-${process.pid}.json`);
   const files = paths.filter((path) => path.endsWith(".ts")).map((path) => join(ROOT, path));
   writeFileSync(project, JSON.stringify({ extends: join(ROOT, "tsconfig.json"), include: [], files }));
   const ran = runEslint(paths, project);
   rmSync(project);
-  // 1: it has found something. All else is no judgement.
+  // Exit code 1 means lint errors. Any other nonzero code means that ESLint itself failed.
   if (ran.exitCode !== 0 && ran.exitCode !== 1) throw new LintError(`ESLint failed: ${ran.stderr.toString().trim()}`);
   return (JSON.parse(ran.stdout.toString()) as LintedFile[]).flatMap(({ filePath, messages }) =>
     messages.map(({ line, ruleId, message }) => ({
@@ -87,7 +87,7 @@ function runPrettier(paths: readonly string[], ...flags: string[]): string[] {
   throw new LintError(`Prettier failed: ${ran.stderr.toString().trim()}`);
 }
 
-/** Programs that read a script and do not run it. */
+/** These commands check a script's syntax without running it. */
 const READERS: readonly { readonly files: RegExp; readonly command: readonly string[] }[] = [
   { files: /\.sh$/, command: ["bash", "-n"] },
   { files: /\.py$/, command: ["python3", "-c", "import ast, sys; ast.parse(open(sys.argv[1]).read(), sys.argv[1])"] },
@@ -123,7 +123,7 @@ function main(args: readonly string[]): number {
     within.length === 0 || within.some((place) => place === "" || path === place || path.startsWith(`${place}/`));
   const changes = newLines(ROOT, git, BASE);
   const paths = [...changes.keys()].filter(isWanted);
-  // Declarations are made by a program.
+  // Declaration files are generated.
   const scripts = paths.filter((path) => /\.(ts|mjs|js)$/.test(path) && !path.endsWith(".d.ts"));
   if (args.includes("--format")) {
     console.log(`format: ${runPrettier(scripts, "--write").length} files changed`);

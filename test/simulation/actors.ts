@@ -1,4 +1,4 @@
-/** Clients that do what real ones do: try again, find the new leader, and keep to the protocol of producers. */
+/** Simulated clients behave like real ones: they retry, find the new leader and follow the producer protocol. */
 import { AbortedProducers } from "../../engine/core/model/aborted_producers.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import type { BatchSpan } from "../../engine/core/model/batch_run.ts";
@@ -24,7 +24,7 @@ const INIT = { request: initProducerIdRequest, response: initProducerIdResponse 
 const ADD_OFFSETS = { request: addOffsetsToTxnRequest, response: addOffsetsToTxnResponse } as const;
 const COMMIT_OFFSETS = { request: offsetCommitRequest, response: offsetCommitResponse } as const;
 const FETCH_OFFSETS = { request: offsetFetchRequest, response: offsetFetchResponse } as const;
-/** The last ones that name topics. */
+/** These are the last API versions that identify topics by name. */
 const PRODUCE_BY_NAME = 12;
 const FETCH_BY_NAME = 12;
 export const OFFSETS_BY_NAME = 9;
@@ -52,7 +52,7 @@ export interface Identity {
   producerEpoch: number;
 }
 
-/** What a transaction cannot go on after: it is aborted, now or by its coordinator. */
+/** The transaction cannot continue. It is aborted, either now or later by its coordinator. */
 class MustBegin extends Error {}
 
 abstract class Sender {
@@ -74,7 +74,7 @@ abstract class Sender {
     if (!isSame) this.#sequences.clear();
   }
 
-  /** Until it is acknowledged. Resolves to its offset, -1 when it was there already. */
+  /** Retries until the record is acknowledged. Resolves to its offset, or -1 for DUPLICATE_SEQUENCE_NUMBER. */
   protected async send(
     partition: number,
     value: string,
@@ -109,7 +109,7 @@ abstract class Sender {
   }
 }
 
-/** Each value once, whatever happens. */
+/** Writes each value exactly once, despite faults. */
 export class IdempotentProducer extends Sender {
   async produce(partition: number, value: string): Promise<void> {
     if (this.identity === null) {
@@ -131,7 +131,7 @@ export class TransactionalProducer extends Sender {
   readonly #id: string;
   readonly #keepsEpoch: boolean;
 
-  /** `keepsEpoch`: it adds partitions itself and has one epoch for all its transactions, as librdkafka. */
+  /** With `keepsEpoch`, the producer adds partitions itself and reuses its epoch, like librdkafka. */
   constructor(caller: Caller, history: History, id: string, keepsEpoch = false) {
     super(caller, history);
     this.#id = id;
@@ -267,7 +267,7 @@ export class Reader {
 
 const utf8 = new TextDecoder();
 
-/** As real consumers check it: they fetch a damaged batch again. */
+/** Verifies the CRC like real consumers, which fetch a corrupt batch again. */
 export function isIntact(bytes: Uint8Array, { end, start }: BatchSpan): boolean {
   return crc32c(bytes, start + batch.ATTRIBUTES_AT, end) >>> 0 === batch.crcOf(bytes, start) >>> 0;
 }
@@ -295,13 +295,13 @@ export function readCommitted(
   return { next, records };
 }
 
-/** Commits ever greater offsets of a group, and wants the last one back. */
+/** Commits increasing offsets for a group, and checks that OffsetFetch returns the latest. */
 export class Committer {
   readonly #caller: Caller;
   readonly #groupId: string;
   #asked = 0;
   #told = 0;
-  /** Requests that were given up may still be under way, and overtaken. */
+  /** Offsets of abandoned requests, which may still be in flight and arrive after later commits. */
   readonly #givenUp = new Set<number>();
 
   constructor(caller: Caller, groupId: string) {

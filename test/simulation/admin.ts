@@ -1,4 +1,4 @@
-/** Requests of an administrator who goes on until the controller has answered. */
+/** Admin requests that are retried until the controller responds. */
 import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import {
@@ -30,7 +30,7 @@ const OF_REASSIGNMENTS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_REPLICA_ASSIGNMENT, // going back would lose records
 ]);
 
-/** One partition for each list of replicas. */
+/** Creates one partition for each list of replicas. */
 export async function createTopic(
   caller: Caller,
   name: string,
@@ -60,7 +60,7 @@ export async function configure(caller: Caller, topic: string, name: string, val
   if (errorCode === ErrorCode.INVALID_CONFIG) throw new Violation(`${name}=${value} is refused: ${errorMessage}`);
 }
 
-/** Null: back to where it was. */
+/** A null `replicas` cancels the reassignment in progress. */
 export async function reassign(
   caller: Caller,
   name: string,
@@ -76,7 +76,7 @@ export async function reassign(
   );
 }
 
-/** From `least` to three different brokers. */
+/** Picks between `least` and three distinct brokers. */
 export function someBrokers(chance: Chance, brokers: number, least: number): number[] {
   const ids = Array.from({ length: brokers }, (_, index) => index + 1);
   return Array.from({ length: least + chance.below(4 - least) }, () => ids.splice(chance.below(ids.length), 1)[0]!);

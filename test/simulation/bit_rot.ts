@@ -1,4 +1,4 @@
-/** Bits that flip under running brokers, in any topic and any byte of a batch. The scrub has to find and repair them. */
+/** Flips bits on the disks of running brokers, in any topic and any byte of a batch. The scrub must repair them. */
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { Impairment } from "../../engine/core/model/impairment.ts";
 import { CRC_AT, baseOffsetOf, lastOffsetOf } from "../../engine/core/model/record_batch.ts";
@@ -13,15 +13,15 @@ export interface Rot {
   readonly first: number;
   readonly last: number;
   readonly told: string;
-  /** A client notices it by the checksum. Else it would take a wrong offset for true. */
+  /** Whether a client detects the flip by the CRC. Otherwise it could accept a wrong offset. */
   readonly isChecksummed: boolean;
-  /** The bit is right again or its records are deleted, and the broker knows. */
+  /** Whether the bit is repaired or its records are deleted, and the log is no longer marked as damaged. */
   isOver(): boolean;
-  /** Whether a line of `millrace check` may be about this bit: deleted records get no repair. */
+  /** Whether this flip may be the cause of a `millrace check` error, because deleted records are not repaired. */
   explains(error: string): boolean;
 }
 
-/** In one partition with several replicas: in one of them, or in each, but never twice in the same records. */
+/** Corrupts one replica or all replicas of a replicated partition, but never the same records twice. */
 export function rot({ image, nodes }: WholeCluster, chance: Chance): Rot[] {
   const shared = [...image.topics()].flatMap(({ name, partitions }) =>
     partitions.flatMap(({ replicas }, index) => (replicas.length > 1 ? [{ name, index, replicas }] : [])),
@@ -47,7 +47,7 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
       last: lastOffsetOf(bytes, span.start),
     }));
   });
-  // Nobody can tell afterwards that the gaps around a damaged batch were compaction's.
+  // The range includes the offset gaps around a batch: once it is corrupt, nothing proves that compaction made them.
   const batches = all
     .map((each, at) => ({
       ...each,
@@ -63,7 +63,7 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
   const mask = 1 << chance.below(8);
   const rotten = Buffer.from(bytes.subarray(0, end));
   rotten[at]! ^= mask;
-  // An offset that stays within a gap of a compacted log keeps the order, and nothing can tell that it is wrong.
+  // An offset that shifts within a compaction gap preserves the order, so the corruption is undetectable.
   const shift = baseOffsetOf(rotten, start) - first;
   if (shift !== 0 && first + shift >= from && last + shift <= to) return [];
   hit.push([from, to]);

@@ -1,8 +1,8 @@
 /**
- * One machine of a healthy cluster is hit, and the others must not notice while it lasts:
+ * Injects a fault into one machine of a healthy cluster. The others must be unaffected while it lasts:
  *
  *  BystandersStayUnfenced   a broker that can reach the active controller is not fenced
- *  NoIsrWithoutFetches      a victim that has left an ISR does not get back in while it can fetch nothing
+ *  NoIsrWithoutFetches      a victim that has left an ISR does not rejoin it while it cannot fetch
  *  HealthyWorkGoesOn        transactions on partitions without the victim take no longer than usual, although another
  *                           one is open on a partition that falls below min.insync.replicas
  */
@@ -24,7 +24,7 @@ const HEALTHY = 0;
 const EXPOSED = 1;
 const HARM_MS = 7_000;
 const CUT_FROM_BROKERS = "hears nothing of other brokers";
-/** Some eight syncs of up to 100 ms, and the pauses of a client that is told to retry. */
+/** Allows for about eight fsyncs of up to 100 ms each, plus the client's retry backoff. */
 const TRANSACTION_MS_MAX = 2_500;
 
 interface Scene {
@@ -33,7 +33,7 @@ interface Scene {
   readonly chance: Chance;
 }
 
-/** Each ends by itself, or with `mendAll` and a start. */
+/** Each fault ends by itself, or with `mendAll` and a restart. */
 const HARMS: Readonly<Record<string, (scene: Scene) => void>> = {
   "is killed": ({ victim }) => victim.kill(),
   "loses power": ({ chance, victim }) => victim.powerOff(chance),
@@ -81,7 +81,7 @@ export interface BystandersOptions {
   readonly failed: (error: unknown) => void;
 }
 
-/** Resolves when the victim is on its way back and both transactions have ended. Rejects with a Violation. */
+/** Resolves when the victim is recovering and both transactions have ended. Rejects with a Violation. */
 export async function hitOneMachine({ chance, cluster, failed, history, tell }: BystandersOptions): Promise<void> {
   const { network, time } = cluster.world;
   network.settings = CALM_NETWORK;
@@ -116,13 +116,13 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   const open = transact(stuck!, EXPOSED, 1_500);
   await admin.pause(1_400);
 
-  // A controller on its own machine that hears no broker keeps its quorum, and is right to fence them all.
+  // A dedicated controller that is cut off from all brokers keeps its quorum, and correctly fences them all.
   const name = chance.one(Object.keys(HARMS).filter((harm) => isBroker || harm !== CUT_FROM_BROKERS));
   tell(`${victim.name} alone ${name}`);
   const beganMs = time.nowMs;
   cluster.onCommit = (image, { base }) => {
     const [wasIn, isIn] = [base, image].map((each) => each.topic(TOPIC)!.partitions[EXPOSED]!.isr.includes(victim.id));
-    // Its last fetch counts for replica.lag.time.max.ms.
+    // The victim's last fetch keeps it eligible for the ISR for replica.lag.time.max.ms.
     const isSilent = time.nowMs - beganMs > MEMBER_SETTINGS.lagMsMax + 1_000 && time.nowMs - beganMs < HARM_MS;
     if (isIn! && !wasIn! && isSilent && name === CUT_FROM_BROKERS)
       failed(new Violation(`${victim.name} rejoins the ISR, and ${name}`));
@@ -144,7 +144,7 @@ export async function hitOneMachine({ chance, cluster, failed, history, tell }: 
   for (const caller of callers) caller.close();
 }
 
-/** Until the first of these replicas leads, and every broker knows. */
+/** Reassigns the partitions, and waits until every broker sees a full ISR with the first replica as leader. */
 async function place(
   { nodes }: WholeCluster,
   admin: Caller,

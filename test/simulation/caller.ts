@@ -1,4 +1,4 @@
-/** A client of the whole cluster: knows who leads what, and gives up on who says nothing. */
+/** A cluster client that caches leaders and coordinators, and times out on unresponsive brokers. */
 import { Client } from "../../engine/cluster/client/client.ts";
 import type { Call } from "../../engine/cluster/client/client.ts";
 import type { Cancel } from "../../engine/io/clock.ts";
@@ -18,12 +18,12 @@ const AGAIN_MS = 100;
 
 export type CoordinatorKind = "group" | "transaction";
 
-/** Nobody answered in time: what was asked for may have happened or not. */
+/** No response arrived in time, so the request may or may not have taken effect. */
 export class NoResponse extends Error {}
 
-/** Time and network of a caller, where they are not those of a simulated world. */
+/** Supplies timers and connections to a Caller that runs outside a simulated world. */
 export interface Surroundings {
-  /** Index of the host that is asked first. */
+  /** Index of the host that is contacted first. */
   readonly first: number;
   after(ms: number, then: () => void): Cancel;
   connect(host: string): Promise<Client>;
@@ -51,7 +51,7 @@ export class Caller {
   readonly #clients = new Map<string, Promise<Client>>();
   readonly #leaders = new Map<string, string>();
   readonly #epochs = new Map<string, number>();
-  /** By topic id: a topic that is made anew begins anew. */
+  /** Keyed by topic ID, because the epochs of a recreated topic start over. */
   readonly #latestEpochs = new Map<string, number>();
   readonly #coordinators = new Map<string, string>();
   #next = 0;
@@ -86,24 +86,23 @@ export class Caller {
     }
   }
 
-  /** A broker that hears nothing of the controller tells of leaders of long ago. */
+  /** Rejects stale leader epochs, which a broker reports while it is cut off from the controller. */
   #isNews(key: string, leaderEpoch: number): boolean {
     if (leaderEpoch < (this.#latestEpochs.get(key) ?? 0)) return false;
     this.#latestEpochs.set(key, leaderEpoch);
     return true;
   }
 
-  /** In which the leader that `leaderOf` has named leads: it refuses who knows of a later one. */
+  /** Returns the epoch of the leader from `leaderOf`. A leader rejects requests with a later epoch than its own. */
   epochOf(topic: string, partition: number): number {
     return this.#epochs.get(`${topic}-${partition}`) ?? -1;
   }
 
-  /** Somebody else may lead it by now. */
   forgetLeader(topic: string, partition: number): void {
     this.#leaders.delete(`${topic}-${partition}`);
   }
 
-  /** Asks another broker who leads it. */
+  /** Makes the next leader lookup use another broker. */
   lookElsewhere(topic: string, partition: number): void {
     this.#next++;
     this.forgetLeader(topic, partition);
@@ -126,7 +125,7 @@ export class Caller {
     this.#coordinators.delete(`${kind} ${key}`);
   }
 
-  /** The first who answers. */
+  /** Tries the brokers in turn until one responds. */
   async anybody<Q extends Fields, S extends Fields>(
     call: Call<Q, S>,
     value: InputOfFields<Q>,

@@ -1,4 +1,4 @@
-/** What clients are told while leaders and coordinators move. */
+/** Tests the responses that clients get while leaders and coordinators move. */
 import { expect, spyOn, test } from "bun:test";
 import { LISTED_MS } from "../../engine/cluster/replication/lost_leaders.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
@@ -22,7 +22,7 @@ import { PORT } from "./world.ts";
 const OFFSETS = "__consumer_offsets";
 const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse };
 const JOIN = { request: joinGroupRequest, response: joinGroupResponse };
-/** The last that lets a member in with its first request. */
+/** The last JoinGroup version that admits a member on its first request. */
 const JOIN_AT_ONCE = 3;
 
 function withRecord(): ClusterHarness {
@@ -97,7 +97,7 @@ test("a new leader tells no latest offset until it knows what is committed", () 
   expect(latest()).toMatchObject({ errorCode: 0, offset: 2 });
 });
 
-/** Asks again while the coordinator loads. */
+/** Retries while the coordinator loads. */
 function loaded<Response extends { errorCode: number }>(harness: ClusterHarness, ask: () => Response): Response {
   let response = ask();
   for (let tries = 0; response.errorCode !== 0 && tries < 30; tries++) {
@@ -108,7 +108,7 @@ function loaded<Response extends { errorCode: number }>(harness: ClusterHarness,
   return response;
 }
 
-/** Each joins at a broker, and returns its heartbeat. */
+/** Each function joins a group at broker `at`, and returns a function that sends the member's heartbeat. */
 const MEMBERS: Record<string, (harness: ClusterHarness, at: number) => (id: number) => { errorCode: number }> = {
   classic: (harness, at) => {
     const protocols = [{ name: "range", metadata: new Uint8Array() }];

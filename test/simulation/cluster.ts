@@ -1,15 +1,15 @@
-/** The names, times and options of simulated clusters. */
+/** The names, timeouts and options of simulated clusters. */
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MemberSettings } from "../../engine/cluster/member/cluster_member.ts";
 import type { MachineOptions } from "./machine.ts";
 
-/** The host of a SteadyCluster's controller. For `ways`: the controllers of any cluster. */
+/** The host of a SteadyCluster's controller. In `ways`, it stands for the controllers of any cluster. */
 export const CONTROLLER = "controller";
 export const CLUSTER_ID = "c2ltdWxhdGVkLWNsdXN0ZQ";
 export const SECOND_DIR = "/second";
 
-/** Short ones: a story of minutes is one of seconds then. */
+/** Short timeouts compress minutes of cluster activity into seconds. */
 export const MEMBER_SETTINGS: MemberSettings = {
   heartbeatMs: 400,
   lagMsMax: 2_000,
@@ -23,9 +23,9 @@ export const SESSION_MS = 1_500;
 
 export interface ClusterOptions extends MachineOptions {
   readonly brokers: number;
-  /** Of every broker. */
+  /** These apply to every broker. */
   readonly properties?: Readonly<Record<string, string>>;
-  /** Of an older cluster, which has no other feature; absent: today's levels. */
+  /** Simulates an older cluster that has no other feature. The default is the current feature levels. */
   readonly metadataVersion?: number | undefined;
   /** Every broker has a second data directory, on a disk of its own. */
   readonly hasSecondDirectory?: boolean;

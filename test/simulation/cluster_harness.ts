@@ -1,4 +1,4 @@
-/** A cluster for tests of single events: asked step by step, with waits for conditions. */
+/** A cluster for single-scenario tests, which send requests step by step and wait for conditions. */
 import type { Call } from "../../engine/cluster/client/client.ts";
 import type { Log } from "../../engine/storage/log/log.ts";
 import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
@@ -45,7 +45,7 @@ export class ClusterHarness {
     return this.cluster.nodes[id - 1]!;
   }
 
-  /** One partition for each list of replicas. */
+  /** Creates one partition for each list of replicas. */
   createTopic(
     name: string,
     assignments: readonly (readonly number[])[],
@@ -71,14 +71,14 @@ export class ClusterHarness {
     if (results[0]!.errorCode !== 0) throw new Error(`not deleted: ${results[0]!.errorMessage}`);
   }
 
-  /** Begins to move the topic's first partition. */
+  /** Starts a reassignment of the topic's first partition. */
   reassign(topic: string, replicas: readonly number[]): void {
     const topics = [{ name: topic, partitions: [{ partitionIndex: 0, replicas }] }];
     const { errorCode } = this.call(replicas[0]!, REASSIGN, { topics }).responses[0]!.partitions[0]!;
     if (errorCode !== 0) throw new Error(`not reassigned: ${errorCode}`);
   }
 
-  /** Until exactly these replicas are in the ISR. */
+  /** Waits until exactly these replicas are in the ISR. */
   untilIsr(topic: string, isr: readonly number[], msMax = WAIT_MS_MAX): void {
     this.until(() => this.partition(topic).isr.toSorted().join() === isr.join(), msMax);
   }
@@ -87,7 +87,7 @@ export class ClusterHarness {
     return this.node(id).store!.partitions.find(topic, 0)!.log;
   }
 
-  /** A clean stop and a start. */
+  /** Shuts the node down cleanly and starts it again. */
   restart(id: number): void {
     this.world.wait(this.node(id).stop());
     this.world.wait(this.node(id).start());
@@ -109,7 +109,7 @@ export class ClusterHarness {
     return response;
   }
 
-  /** With acks=all, to the leader. */
+  /** Produces to the leader, with acks=all by default. */
   produce(topic: string, value: string | RecordInput | string[], index = 0, acks = -1) {
     const partitionData = [{ index, records: [makeBatch([value].flat())] }];
     const body = { acks, timeoutMs: 5_000, topicData: [{ name: topic, partitionData }] };
@@ -128,14 +128,14 @@ export class ClusterHarness {
     return partition === undefined ? null : readValues(partition.log);
   }
 
-  /** Folders of a topic's partitions on a node, those that are about to go included. */
+  /** Lists a topic's partition directories on a node, including those pending deletion. */
   foldersAt(id: number, topic: string): string[] {
     return this.node(id)
       .disk.list("/data")
       .filter((name) => name.startsWith(`${topic}-`));
   }
 
-  /** Lets time go on until it is so. */
+  /** Advances simulated time until the condition holds. */
   until(isSo: () => boolean, msMax = WAIT_MS_MAX): void {
     const { time } = this.world;
     const endMs = time.nowMs + msMax;

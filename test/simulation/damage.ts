@@ -1,7 +1,7 @@
 /**
- * A disk that does not keep what it has acknowledged. The others must make up for it, so this happens to one broker
- * of a cluster that is whole. Where recovery reads, the broker has to cope by itself. Below that place a check has to
- * find it, and an operator does what docs/cluster.md says.
+ * Simulates a disk that loses or corrupts acknowledged writes. Other replicas must make up for it, so only one broker
+ * of a healthy cluster is affected. The broker must handle damage in the range that recovery reads. Below that range,
+ * `millrace check` must find it, and the operator follows docs/cluster.md.
  */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../engine/tools/inspect/check.ts";
@@ -19,7 +19,7 @@ import type { WholeNode } from "./whole_node.ts";
 
 const OF_EPOCH = "a bit of a leader epoch flips";
 
-/** What becomes of the bytes of a batch. */
+/** Ways to corrupt the bytes of a batch. */
 const DECAYS: Readonly<Record<string, (batch: Uint8Array, chance: Chance) => void>> = {
   "a bit flips": (batch, chance) => {
     const at = chance.one([...batch.keys()].filter((each) => each < LEADER_EPOCH_AT || each >= MAGIC_AT));
@@ -32,7 +32,7 @@ const DECAYS: Readonly<Record<string, (batch: Uint8Array, chance: Chance) => voi
   "a write went to the wrong place": (batch, chance) => void batch.copyWithin(1 + chance.below(batch.length - 1), 0),
 };
 
-/** The node is without power afterwards. Returns what has happened. */
+/** Leaves the node powered off, and returns a description of the fault. */
 export function damage(node: WholeNode, chance: Chance): string {
   const logs = [...node.store!.partitions.opened()].filter(({ topic }) => topic === TOPIC);
   node.powerOff(chance);
@@ -51,7 +51,7 @@ export function damage(node: WholeNode, chance: Chance): string {
   const isUnread = (start: number) => baseOffsetOf(bytes, start) < readFrom;
   const spans = [...batchesIn(bytes, 0, bytes.length)].filter(({ start }, at, all) => {
     if (isUnread(start)) return true;
-    // At the edge of an epoch that is in no file yet, another number can be as likely as the true one.
+    // At the boundary of an epoch that is not checkpointed yet, a corrupt epoch can be as plausible as the true one.
     const isAlike = (other?: { start: number }) =>
       other !== undefined && leaderEpochOf(bytes, other.start) === leaderEpochOf(bytes, start);
     return decay !== OF_EPOCH || [-2, -1, 1].every((step) => isAlike(all[at + step]));
@@ -71,7 +71,7 @@ export function damage(node: WholeNode, chance: Chance): string {
   return `${told}; it is found, and the folder removed`;
 }
 
-/** The newest snapshot that the recovery point vouches for. */
+/** Returns the offset of the newest snapshot at or below the recovery point. */
 function recoveryStart(disk: SimulatedDisk, index: number, names: readonly string[]): number {
   const points = parseOffsetCheckpoint(disk.readAll(`${DATA_DIR}/${RECOVERY_POINT_FILE}`) ?? new Uint8Array());
   const point = points.ok ? (points.value.get(TOPIC, index) ?? 0) : 0;
@@ -79,7 +79,7 @@ function recoveryStart(disk: SimulatedDisk, index: number, names: readonly strin
   return snapshots.findLast((offset) => offset <= point) ?? 0;
 }
 
-/** What `millrace check` says of a folder. A last batch of zeros shows only beside the recovery point. */
+/** Returns the `millrace check` findings for `dir`. Only the recovery point reveals a zeroed last batch. */
 export function findingsIn(disk: SimulatedDisk, dir: string): string[] {
   const ofPoint = `recovery point of ${dir.slice(DATA_DIR.length + 1).replace(/-(\d+)$/, " $1")} is`;
   return checkDirectory(disk, DATA_DIR, { codecs, isOfCluster: true })
@@ -87,7 +87,7 @@ export function findingsIn(disk: SimulatedDisk, dir: string): string[] {
     .map(({ message, path, position }) => `${path} ${position?.start}: ${message}`);
 }
 
-/** On a node that is stopped: it copies the replica anew, and is no eligible leader until it has. */
+/** The node must be stopped. It then copies the replica again, and is not an eligible leader until it has. */
 export function giveUpReplica(disk: SimulatedDisk, dir: string): void {
   disk.remove(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`);
   disk.removeTree(dir);

@@ -1,4 +1,4 @@
-/** Damage that no start reads: it is found, and the way of docs/cluster.md brings the replica back. */
+/** Corruption that startup does not read is detected, and the procedure in docs/cluster.md restores the replica. */
 import { expect, spyOn, test } from "bun:test";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 import type { Logger } from "../../engine/io/logger.ts";
@@ -14,9 +14,9 @@ import type { WholeNode } from "./whole_node.ts";
 const DIR = `${DATA_DIR}/${TOPIC}-0`;
 const FILE = `${DIR}/00000000000000000000.log`;
 const BATCHES = 6;
-/** So that the index leads a start past the first batches. */
+/** Values are large enough that the index lets startup skip the first batches. */
 const VALUE_BYTES = 2_000;
-/** A byte of a batch, and its bit that flips. The batch has offset 2 and epoch 2. */
+/** Each case has a byte position in a batch and the bit to flip. The batch has offset 2 and epoch 2. */
 const FLIPS = [
   ["a record", RECORDS_AT + 3, 1],
   ["the length", BATCH_LENGTH_AT, 1],
@@ -38,7 +38,7 @@ function flip({ disk }: WholeNode, batch: number, at: number, bit: number): void
   disk.install(FILE, bytes);
 }
 
-/** Three replicas in sync, of which the first leads. */
+/** Creates a partition with three in-sync replicas, led by the first. */
 function filled() {
   const warnings: string[] = [];
   const logger = (name: string): Logger => {
@@ -102,7 +102,7 @@ test.each(FLIPS)("a bit of %s on the leader: who copies stops before it, and say
   const { first, harness, restart, state, third, untilWhole, warnings, whole } = filled();
   restart(first, () => flip(first, 2, at, bit));
   untilWhole();
-  // At that very moment: the leader repairs itself milliseconds later.
+  // The spy captures the state when the warning is logged, because the leader repairs itself milliseconds later.
   const seen: { isr: readonly number[]; bytes: Uint8Array }[] = [];
   using _push = spyOn(warnings, "push").mockImplementation((line) =>
     /^n3 .*"leaderId":1.*offset 2.*millrace check/.test(line)

@@ -1,4 +1,4 @@
-/** DeleteRecords where a partition has several replicas: answered when all of them have let go. */
+/** The leader responds to DeleteRecords only after all live replicas have advanced their log start offset. */
 import { expect, test } from "bun:test";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";

@@ -1,4 +1,4 @@
-/** A disk fails, or is full, on one of several brokers: clients go on with the others. */
+/** When one broker's disk fails or fills up, clients continue on the other brokers. */
 import { expect, test } from "bun:test";
 import { ClusterHarness } from "./cluster_harness.ts";
 
@@ -37,7 +37,7 @@ test("a full disk hands over while the others are enough, and takes part again w
   harness.node(1).disk.capacityBytes = 1 << 20;
   harness.until(() => harness.partition("t").leader !== 1, 5_000);
   expect(harness.produce("t", "two")).toMatchObject({ errorCode: 0, baseOffset: 1 });
-  // Without a second one nobody could write: it stays, though its disk is full, too.
+  // Broker 2 stays in the ISR despite its full disk, because min.insync.replicas requires a second replica.
   harness.node(2).disk.capacityBytes = 1 << 20;
   harness.world.time.advance(5_000);
   expect(harness.partition("t").isr.toSorted()).toEqual([2, 3]);
@@ -49,7 +49,7 @@ test("a follower that cannot cut its log for want of room does so when there is 
   const harness = new ClusterHarness(54, 3);
   harness.createTopic("t", [ALL]);
   harness.produce("t", "one");
-  // The leader alone has what follows: it is taken off when others have led.
+  // Only the leader gets the next record, so it must truncate it after another broker takes over.
   const { network } = harness.world;
   for (const id of [2, 3]) network.cut("n1", `n${id}`);
   expect(harness.produce("t", "of nobody else", 0, 1).errorCode).toBe(0);

@@ -1,4 +1,4 @@
-/** Somebody who fills the disk of one broker after the other, and makes room again. */
+/** Fills the disk of one broker at a time, and then frees the space. */
 import type { Chance } from "../support/chance.ts";
 import type { Caller } from "./caller.ts";
 import type { Machine } from "./machine.ts";
@@ -6,7 +6,7 @@ import type { Machine } from "./machine.ts";
 const PAUSE_MS_MAX = 8_000;
 const FULL_MS_MAX = 6_000;
 const STEP_MS = 250;
-/** Below the floor at which records are refused; the least is less than there is already. */
+/** All limits are below the threshold at which appends are rejected. The smallest is below the current usage. */
 const ROOM_BYTES = [0, 4_096, 1 << 20] as const;
 
 export class DiskFiller {
@@ -28,7 +28,7 @@ export class DiskFiller {
     node.limitDisk(Infinity);
   }
 
-  /** Nobody has to wait for it in the end. */
+  /** Sleeps in short steps, so that it does not delay the end of the run. */
   async #rest(ms: number): Promise<void> {
     for (let left = ms; left > 0 && !this.#isOver(); left -= STEP_MS) await this.#caller.pause(Math.min(left, STEP_MS));
   }

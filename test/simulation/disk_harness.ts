@@ -1,4 +1,4 @@
-/** Three whole nodes with min.insync.replicas=2 whose log lines are kept, for tests of bad disks. */
+/** Runs three complete nodes with min.insync.replicas=2 and records their log lines, for disk fault tests. */
 import type { LogFields, Logger } from "../../engine/io/logger.ts";
 import type { Log } from "../../engine/storage/log/log.ts";
 import { ConfigResourceType } from "../../engine/cluster/metadata/image.ts";

@@ -1,4 +1,4 @@
-/** How long partitions wait for a node that has died, stands still, or only seems to be dead. */
+/** Tests how long partitions wait for a node that is dead, frozen, or only appears dead. */
 import { expect, test } from "bun:test";
 import { IdempotentProducer, TOPIC } from "./actors.ts";
 import { History } from "./history.ts";
@@ -16,7 +16,7 @@ const DEFAULT_TIMES = {
   "leader.imbalance.check.interval.seconds": "300",
 };
 
-/** The victim has the only replica of "lone", and one of three of TOPIC. */
+/** The victim holds the only replica of "lone", and one of the three replicas of TOPIC. */
 function clusterWith(role: "active" | "standby", part: "leads" | "follows") {
   const harness = new WholeHarness({ properties: DEFAULT_TIMES });
   const { caller, cluster, world } = harness;

@@ -1,6 +1,6 @@
 /**
- * What goes wrong in a story. Some of it hits anybody at any time; the rest is aimed at one partition, whose leader
- * and followers die, or lose each other, one shortly after the other: where replication goes wrong, it does so there.
+ * Injects the faults of a simulation run. Some hit any node at any time. The rest target one partition, whose leader
+ * and followers crash or lose contact in quick succession, because that is where replication bugs show.
  */
 import type { PointOutcome } from "../support/simulated/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
@@ -19,70 +19,73 @@ export interface FaultsOptions {
   readonly cluster: WholeCluster;
   readonly chance: Chance;
   /**
-   * A machine that loses power loses what was acknowledged, too. Then one broker at a time dies: of two that did
-   * nobody can tell which one has all that was committed, and the cluster may take the wrong one (KIP-966).
+   * Whether a power loss also loses acknowledged writes. If so, only one broker crashes at a time: after two crashes
+   * the cluster cannot know which replica has all committed records, and may elect the wrong one (KIP-966).
    */
   readonly losesMemory: boolean;
-  /** Operations so far. */
+  /** Returns the number of client operations so far. */
   readonly progress: () => number;
   readonly tell: (line: string) => void;
-  /** What must not happen while a node starts or stops. */
+  /** Reports an unexpected error during a node's startup or shutdown. */
   readonly failed: (error: unknown) => void;
 }
 
-/** Between two faults. */
+/** Bounds of the pause between two faults. */
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;
-/** Clients get something done meanwhile, or wait for so long. */
+/** The next fault waits for up to this many client operations, or until STANDSTILL_MS_MAX has passed. */
 const OPERATIONS_MAX = 24;
 const STANDSTILL_MS_MAX = 4_000;
 const DOWN_MS_MAX = 3_000;
 const CUT_MS_MAX = 3_000;
-/** Between two steps of an attack. */
+/** The longest delay between two steps of an attack. */
 const STEP_MS_MAX = 1_500;
 const STEPS_MAX = 4;
-/** One change in so many, of an in-sync set that grows, is heard of late by those it concerns. */
+/** The leader learns late of one in this many ISR expansions. */
 const LATE_NEWS_ONE_IN = 12;
-/** One new leader in so many soon ends as the one before. */
+/** One in this many new leaders crashes soon after its election. */
 const SHORT_REIGN_ONE_IN = 30;
 const SHORT_REIGN_MS_MAX = 600;
 const SIEGE_MS = 5_000;
-/** Of attacks, on partitions with records of clients. */
+/** The share of attacks that specifically target the clients' topic. */
 const AIMED_AT_RECORDS = 0.6;
-/** Calls to a disk before the one that is hit. */
+/** Bounds the number of disk operations before the one that gets the fault. */
 const POINTS_MAX = 60;
 const STALL_MS_MAX = 3_000;
-/** One replica in so many is not left alone after it gave up records that its new leader does not have. */
+/** One in this many truncations of a diverged replica is followed by another fault. */
 const AFTER_CUT_ONE_IN = 2;
-/** The controller is asked again by then. */
+/** The leader has retried its request to the controller by then. */
 const NEWS_MS_MIN = 1_000;
-/** Produce, Fetch, JoinGroup, SyncGroup, AddPartitionsToTxn, EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat, and most often WriteTxnMarkers. */
+/**
+ * Produce, Fetch, JoinGroup, SyncGroup, AddPartitionsToTxn, EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat, and most
+ * often WriteTxnMarkers.
+ */
 const LATE_REQUESTS = [0, 1, 11, 14, 24, 26, 28, 68, 27, 27, 27, 27, 27, 27];
 /** Vote, BeginQuorumEpoch, EndQuorumEpoch, AlterPartition, BrokerRegistration, BrokerHeartbeat. */
 const LATE_TO_CONTROLLERS = [52, 53, 54, 56, 62, 63];
 const LATE_REQUESTS_MAX = 4;
 const LATE_MS_MIN = 2_000;
 const MARKERS = 27;
-/** Brokers give up on each other after five seconds. */
+/** Requests between brokers time out after five seconds. */
 const GIVEN_UP_MS = 5_500;
 const LATE_MS_MAX = 8_000;
 const HUNG_MS_MAX = 15_000;
-/** Its lower byte, in a frame. */
+/** The position of the API key's low byte in a request frame. */
 export const API_KEY_AT = 5;
 
 export class Faults {
   readonly #options: FaultsOptions;
   readonly #weapons: Weapons;
   readonly #down = new Set<Machine>();
-  /** Died last, where one at a time does. */
+  /** The broker that crashed last, if `losesMemory` is set. */
   #dead: Machine | null = null;
-  /** By lane: a cut may be made longer by another one. */
+  /** The end of the outage of each directed link. An overlapping outage can extend it. */
   readonly #cutUntilMs = new Map<string, number>();
-  /** Null: a log that commits at once stands in for it. */
+  /** Null if a log that commits immediately stands in for the quorum. */
   #strikeQuorum: (() => void) | null = null;
   #isCalm = false;
   count = 0;
-  /** When the last request that was held up arrives. */
+  /** The time at which the last delayed request arrives. */
   lateUntilMs = 0;
   hungUntilMs = 0;
 
@@ -121,8 +124,8 @@ export class Faults {
   }
 
   /**
-   * A replica has just cut its log at `end`, and still lacks what its new leader has instead. Seldom it did not know
-   * that what is before was committed.
+   * Called when a replica has truncated its log to `end` and has not yet fetched the new leader's records. The rare
+   * case in which its high watermark is below `end` always triggers a fault.
    */
   wasCut(node: Machine, topic: string, index: number, end: number): void {
     const { chance, cluster } = this.#options;
@@ -142,14 +145,14 @@ export class Faults {
     });
   }
 
-  /** As an operator does between other work. */
+  /** Restarts the node cleanly, as an operator does during maintenance. */
   restart(node: Machine): void {
     if (this.#isCalm) return;
     this.#tell(`restart ${node.name}`);
     this.#stop(node);
   }
 
-  /** Mends everything, and does no more harm. */
+  /** Heals all faults and stops injecting new ones. */
   end(): void {
     this.#isCalm = true;
     this.#options.tell("calm");
@@ -185,14 +188,14 @@ export class Faults {
     look();
   }
 
-  /** Unless all is mended by then. */
+  /** Schedules `action`, which is skipped if fault injection has ended by then. */
   #after(ms: number, action: () => void): void {
     this.#options.cluster.world.time.after(ms, () => {
       if (!this.#isCalm) action();
     });
   }
 
-  // At random
+  // Random faults
 
   #strike(): void {
     const { chance, cluster } = this.#options;
@@ -208,7 +211,7 @@ export class Faults {
       stop: () => this.#stop(node),
       cut: () => this.#cut(node.name, other),
       "cut both ways": () => this.#part(node.name, other),
-      // The whole place is dark.
+      // The whole site loses power.
       outage: () => {
         for (const each of cluster.machines) this.#powerOff(each);
       },
@@ -227,7 +230,7 @@ export class Faults {
     kinds[kind]!();
   }
 
-  /** What needs whole nodes: they have a supervisor, and nothing reaches them but by the network. */
+  /** These faults need complete nodes, which have a supervisor and are reachable only through the network. */
   #strikeProcess(): void {
     const { chance, cluster, losesMemory } = this.#options;
     const node = chance.one(cluster.machines);
@@ -239,7 +242,7 @@ export class Faults {
         this.#powerOff(node, 0);
         this.#dieAtWork(node);
       },
-      // It may end for these, whoever else has died.
+      // These faults can terminate the node even while another broker is down.
       ...(!losesMemory && {
         "has a disk that fails": () => this.#failDisk(node),
         "can open no file": () => node.exhaustAllDescriptors(chance.below(STALL_MS_MAX)),
@@ -250,7 +253,7 @@ export class Faults {
     kinds[kind]!();
   }
 
-  /** Between two calls to the disk, in the middle of whatever it does. */
+  /** Crashes the node between two disk operations, in the middle of its current work. */
   #dieAtWork(node: Machine): void {
     this.#atSomePoint(node, () => {
       this.#tell(`${node.name} dies now`);
@@ -260,7 +263,7 @@ export class Faults {
     });
   }
 
-  /** Somebody starts the machine again later, also in the calm. */
+  /** Injects an EIO. The machine is rebooted later, even if fault injection has ended by then. */
   #failDisk(node: Machine): void {
     const {
       chance,
@@ -286,9 +289,9 @@ export class Faults {
     disk.plan = ({ index }) => (index === point && node.disk === disk && !this.#isCalm ? happen() : "go");
   }
 
-  // Aimed
+  // Targeted faults
 
-  /** The next requests of one kind arrive when their senders have given them up, or were replaced. */
+  /** Delays the next requests of one API until their senders have timed out or been replaced. */
   #delayRequest(): void {
     const {
       chance,
@@ -304,7 +307,7 @@ export class Faults {
       if (--left === 0) network.delayOf = null;
       const sender = machines.find(({ hosts }) => hosts.includes(from));
       const isKilled = sender !== undefined && chance.is(0.5);
-      // A sender that lives gives up on a marker only after its socket timeout.
+      // A live sender abandons a marker request only after its socket timeout.
       const ms = this.#lateMs(key === MARKERS && !isKilled ? GIVEN_UP_MS : LATE_MS_MIN);
       this.#tell(`${findApi(key)!.name} of ${from} is ${ms} ms late${isKilled ? ", who starts anew" : ""}`);
       if (isKilled) this.#after(0, () => this.#kill(sender, 0));
@@ -324,7 +327,7 @@ export class Faults {
     return ms;
   }
 
-  /** Nothing else happens meanwhile. */
+  /** Runs one of SIEGES. The regular fault schedule pauses until it ends. */
   #besiege(): void {
     const {
       chance,
@@ -351,7 +354,7 @@ export class Faults {
     return { topic, index: chance.below(topic.partitions.length) };
   }
 
-  /** Some steps against the replicas of one partition, whoever leads it by then. */
+  /** Injects several faults into the replicas of one partition. Each step looks up the current leader. */
   #attack(): void {
     const { chance, cluster } = this.#options;
     const { index, topic } = this.#target();
@@ -389,7 +392,7 @@ export class Faults {
     kinds[kind]!();
   }
 
-  /** The controller has a replica in the set, and its leader does not know. */
+  /** Keeps the leader from learning that the controller has added a replica to the ISR. */
   #delayNews({ isr, leader }: PartitionImage): void {
     const { chance, cluster } = this.#options;
     const leading = cluster.nodes[leader - 1];
@@ -402,7 +405,7 @@ export class Faults {
     if (chance.is(0.5)) this.#after(newsMs(), () => this.#kill(leading));
   }
 
-  /** What it writes meanwhile may be nowhere else. */
+  /** Crashes a new leader soon, so the records that it appends until then may be on no other replica. */
   #endSoon({ leader, replicas }: PartitionImage): void {
     const { chance, cluster } = this.#options;
     const leading = cluster.nodes[leader - 1]!;
@@ -414,7 +417,7 @@ export class Faults {
     this.#after(chance.below(SHORT_REIGN_MS_MAX), end);
   }
 
-  // What there is
+  // Fault primitives
 
   #hang(node: Machine): void {
     const {
@@ -436,7 +439,7 @@ export class Faults {
     this.#partFor(one, other, this.#options.chance.below(CUT_MS_MAX));
   }
 
-  /** For a while only: a cluster that never works proves nothing. */
+  /** Every link outage is temporary, because a cluster that makes no progress proves nothing. */
   #cutFor(from: string, to: string, ms: number): void {
     for (const way of this.#options.cluster.ways(from, to)) this.#cutWay(...way, ms);
   }
@@ -457,7 +460,7 @@ export class Faults {
     this.#cutFor(other, one, ms);
   }
 
-  /** Clients reach it still. */
+  /** Partitions the node from all brokers and controllers. Clients can still reach it. */
   #isolate(node: Machine, ms = this.#options.chance.below(CUT_MS_MAX)): void {
     for (const { name } of this.#options.cluster.nodes) if (name !== node.name) this.#partFor(node.name, name, ms);
     this.#partFor(node.name, CONTROLLER, ms);
@@ -483,7 +486,7 @@ export class Faults {
     return true;
   }
 
-  /** What it has in memory may be nowhere else. */
+  /** The last in-sync replica may hold the only copy of some records in memory. */
   #isAloneInSync({ id }: Machine): boolean {
     // A fenced broker that was alone in the ISR is the only eligible one.
     const isLast = ({ eligibleLeaderReplicas, isr, replicas }: PartitionImage) =>

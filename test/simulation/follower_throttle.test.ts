@@ -1,4 +1,4 @@
-/** `follower.replication.throttled.rate`: a new replica is copied no faster, and clients notice nothing of it. */
+/** `follower.replication.throttled.rate` limits how fast a new replica catches up, without affecting clients. */
 import { expect, test } from "bun:test";
 import {
   alterPartitionReassignmentsRequest,
@@ -10,10 +10,10 @@ const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPart
 const RATE = 100_000;
 const VALUE = "x".repeat(50_000);
 const RECORDS = 40;
-/** As many bytes may come with one answer, and are paid for afterwards. */
+/** One fetch response may carry this many bytes, which count against the rate only afterwards. */
 const AT_ONCE = 1 << 20;
 
-/** How long it takes until both partitions have a second replica, in simulated time. */
+/** Returns the simulated time until partitions 1 and 0 each have a second in-sync replica. */
 function copy(throttled: string): number[] {
   const harness = new ClusterHarness(31, 2, { "follower.replication.throttled.rate": String(RATE) });
   harness.createTopic("t", [[1], [1]], { "follower.replication.throttled.replicas": throttled });
@@ -27,7 +27,7 @@ function copy(throttled: string): number[] {
   return [1, 0].map((index) => {
     harness.until(() => harness.partition("t", index).isr.length === 2);
     const ms = time.nowMs - beganMs;
-    // In sync it keeps up with whatever is written.
+    // An in-sync follower is not throttled.
     for (let at = 0; at < 5; at++) expect(harness.produce("t", VALUE, index).errorCode).toBe(0);
     expect(time.nowMs - beganMs - ms).toBeLessThan(1_000);
     return ms;

@@ -1,4 +1,4 @@
-/** Retention and compaction: each replica does its own, and never beyond what is committed. */
+/** Each replica runs its own retention and compaction, and never beyond the high watermark. */
 import { expect, test } from "bun:test";
 import { ClusterHarness } from "./cluster_harness.ts";
 

@@ -1,4 +1,4 @@
-/** A producer that asks for no more than acks=1: what it writes may be lost, and be on a single replica until then. */
+/** A producer with acks=1, whose records may exist on a single replica and then be lost. */
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import type { Chance } from "../support/chance.ts";
 import { makeBatch } from "../support/log_harness.ts";
@@ -17,9 +17,9 @@ export class HastyProducer {
     this.#caller = caller;
   }
 
-  /** Once: whoever does not care for an answer does not try again. */
+  /** Sends one record, without retries. */
   async produce(partition: number, chance: Chance): Promise<void> {
-    // A leader that was replaced would take its records for long.
+    // Without a metadata refresh, a deposed leader would keep accepting the records for a long time.
     if (chance.is(0.3)) this.#caller.lookElsewhere(TOPIC, partition);
     const host = await this.#caller.leaderOf(TOPIC, partition);
     const partitionData = [{ index: partition, records: [makeBatch([`h-${this.#count++}`])] }];

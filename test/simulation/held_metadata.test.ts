@@ -1,4 +1,4 @@
-/** A broker that has just lost its connection to a leader waits for the replacement before it answers Metadata. */
+/** A broker that has just lost its connection to a leader delays Metadata responses until it knows the new leader. */
 import { expect, spyOn, test } from "bun:test";
 import { HOLD_MS_MAX, LISTED_MS } from "../../engine/cluster/replication/lost_leaders.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";

@@ -1,4 +1,4 @@
-/** What clients were told, and what must be true of the logs because of it. */
+/** Records the results that clients observed, and validates the final logs against them. */
 
 export interface Place {
   readonly partition: number;
@@ -15,9 +15,9 @@ export interface Seen {
 export class Violation extends Error {}
 
 export class History {
-  /** Values that acks=all acknowledged, and where. */
+  /** The position of each value that was acknowledged with acks=all. */
   readonly acknowledged = new Map<string, Place>();
-  /** Values of each transaction that has ended, or was given up. */
+  /** The values of each transaction that has ended or was abandoned. */
   readonly transactions: { readonly values: readonly string[]; readonly outcome: Outcome }[] = [];
   /** What consumers have read, by partition and offset. */
   readonly read = new Map<number, Map<number, string>>();
@@ -35,7 +35,7 @@ export class History {
     }
   }
 
-  /** `logs`: what consumers of committed data find in the end, by partition. */
+  /** `logs` holds the records that a read_committed consumer sees at the end of the run, by partition. */
   judge(logs: readonly (readonly Seen[])[]): void {
     const places = new Map<string, Place>();
     logs.forEach((records, partition) => {

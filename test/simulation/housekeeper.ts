@@ -1,6 +1,6 @@
 /**
- * The owner of a topic whose records go away: by retention and DeleteRecords, or by compaction. It moves the topic,
- * changes its configs, and checks that offsets only grow and that nothing goes which should stay.
+ * Drives a topic whose records are removed by retention and DeleteRecords, or by compaction. It reassigns the topic,
+ * changes its configs, and checks that offsets only increase and that no record is removed prematurely.
  */
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
@@ -36,11 +36,11 @@ export type Policy = "compact" | "delete";
 export interface HousekeeperOptions {
   readonly caller: Caller;
   readonly policy: Policy;
-  /** With the policy "delete": its records move to the store, and only DeleteRecords removes them. */
+  /** With the policy "delete", records move to remote storage and only DeleteRecords removes them. */
   readonly isTiered?: boolean;
   readonly brokers: number;
   readonly replicasMin: number;
-  /** A clean stop and a start, unless the story is over. */
+  /** Restarts the broker cleanly, unless the simulation run is over. */
   readonly restart: (brokerId: number) => void;
 }
 
@@ -57,7 +57,7 @@ export class Housekeeper {
   readonly #acknowledged: Stored[] = [];
   #isCreated = false;
   #count = 0;
-  /** What is below may be gone; Infinity once retention was short. */
+  /** Records below this offset may be deleted. It is Infinity once a short retention has been set. */
   #deletableBelow = 0;
 
   constructor(options: HousekeeperOptions) {
@@ -70,7 +70,7 @@ export class Housekeeper {
     return this.#deletableBelow;
   }
 
-  /** The only disk that had the records from there on is lost. */
+  /** Called when the only disk with the records from `offset` on is lost. */
   forgetFrom(offset: number): void {
     while ((this.#acknowledged.at(-1)?.offset ?? -1) >= offset) this.#acknowledged.pop();
   }
@@ -138,7 +138,7 @@ export class Housekeeper {
     await configure(this.#caller, this.#topic, name!, value!);
   }
 
-  /** All of them, or up to an offset that may lie inside a batch. */
+  /** Deletes all records, or those before an offset that may be inside a batch. */
   async #deleteRecords(chance: Chance): Promise<void> {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
     const offset = Math.max(0, end - chance.one(this.#options.isTiered === true ? [0, 5, 12, 20] : [0, 0, 1, 2, 5]));
@@ -151,7 +151,7 @@ export class Housekeeper {
     );
   }
 
-  /** Nothing is written for a while then: a write would cover up what new replicas have not stored. */
+  /** Reassigns the partition and then idles, because a write would mask state that new replicas have not persisted. */
   async #move(chance: Chance): Promise<void> {
     const { brokers, replicasMin, restart } = this.#options;
     const replicas = someBrokers(chance, brokers, replicasMin);
@@ -164,12 +164,12 @@ export class Housekeeper {
     await this.#verify();
   }
 
-  /** Goes on until it has seen every record. */
+  /** Retries until it has verified every record. */
   async checkAll(): Promise<void> {
     while (!(await this.#verify())) await this.#caller.pause();
   }
 
-  /** Reads the topic as a new consumer does. False: not to its end. */
+  /** Reads the topic like a new consumer. Returns false if it could not read to the end. */
   async #verify(): Promise<boolean> {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
     if (end === 0) return true;
@@ -186,7 +186,7 @@ export class Housekeeper {
       if (offset < start || values.get(offset) === value) continue;
       const isCompacted = this.#options.policy === "compact" && !values.has(offset) && (newest.get(key) ?? -1) > offset;
       if (isCompacted) continue;
-      // The newer value may lie above a new leader's high watermark. Only the end offset tells a consumer that it has all.
+      // The newer value may be above a new leader's high watermark. Only the end offset proves the read complete.
       const mayFollow = this.#options.policy === "compact" && !values.has(offset);
       if (mayFollow && ((await this.#offsetAt(LATEST)) ?? Infinity) > position) return false;
       throw new Violation(
@@ -206,7 +206,7 @@ export class Housekeeper {
     return response?.offset ?? null;
   }
 
-  /** Up to the high watermark, from one leader. Null: it has gone, lags behind `end`, or has deleted some meanwhile. */
+  /** Reads to the high watermark from one leader. Null if it fails, lags behind `end` or deletes records meanwhile. */
   async #readFrom(start: number, end: number): Promise<{ found: Stored[]; position: number } | null> {
     const found: Stored[] = [];
     const wait = this.#options.isTiered === true ? { maxWaitMs: 300, minBytes: 1 } : { maxWaitMs: 0, minBytes: 0 };
@@ -238,7 +238,7 @@ export class Housekeeper {
     }
   }
 
-  /** Once. Null: no answer, or an error that passes. */
+  /** Sends one request to the leader. Returns null after no response, a retriable error or the error `possible`. */
   async #ask<Response extends { errorCode: number }>(
     ask: (host: string) => Promise<Response>,
     possible?: ErrorCode,

@@ -1,4 +1,4 @@
-/** Files of offsets as editors and spreadsheets save them. */
+/** Tests offset files in the formats that editors and spreadsheets save. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

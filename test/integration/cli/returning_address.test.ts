@@ -1,4 +1,4 @@
-/** A node that has joined before comes back on a machine with another address. Nothing is connected to. */
+/** A cluster member restarts on a machine with a different address. The tests open no connections. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ const GONE = "192.0.2.1";
 const root = mkdtempSync(join(tmpdir(), "millrace-returning-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-/** The host that the node advertises and remembers after a start on every address. */
+/** Returns the host that the node advertises and persists after it starts on the wildcard address. */
 async function hostAfterStart(remembered: string, controller: string, advertised?: string): Promise<string> {
   const [dir, [port]] = [mkdtempSync(join(root, "node-")), freePorts(1)];
   ensureFormatted([dir], { clusterId: null, nodeId: 2 });

@@ -1,4 +1,4 @@
-/** A time that does not exist is no time without records. */
+/** An invalid timestamp is a usage error, not a search without a result. */
 import { afterAll, expect, test } from "bun:test";
 import { openLog } from "../../../engine/embed/index.ts";
 import { codeOf, newFolder, removeFolders } from "./folders.ts";

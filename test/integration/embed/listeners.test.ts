@@ -1,4 +1,4 @@
-/** A host or port given to `startBroker` beside properties with listeners of their own. */
+/** Tests the host and port options of `startBroker` together with properties that define listeners. */
 import { afterAll, expect, test } from "bun:test";
 import { startBroker } from "../../../engine/embed/index.ts";
 import { newFolder, removeFolders } from "./folders.ts";

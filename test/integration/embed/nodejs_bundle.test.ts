@@ -1,4 +1,4 @@
-/** The bundle for Node.js and Deno. The type checker compares each twin with the file of Bun's that it replaces. */
+/** Tests the Node.js and Deno bundle. The type checker compares each Node.js module with its Bun counterpart. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { bundleForNodejs } from "../../../engine/cli/package/nodejs_bundle.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 
-/** Classes with private members are else only themselves. */
+/** Strips private members, which would make a class compatible only with itself. */
 type Shape<Module> = {
   [Name in keyof Module]: Module[Name] extends new (...args: infer Args) => infer Made
     ? (...args: Args) => Pick<Made, keyof Made>

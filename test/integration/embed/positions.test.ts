@@ -1,4 +1,4 @@
-/** What an event store and a job queue need beside appends and reads: positions by name, and an end of the old. */
+/** Tests named positions and the deletion of old records, which event stores and job queues need. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 import { openLog, startBroker } from "../../../engine/embed/index.ts";

@@ -1,4 +1,4 @@
-/** Tests about all descriptors of a process. descriptor_leaks.test.ts runs them where no other test opens or closes any. */
+/** These tests inspect all descriptors of the process, so descriptor_leaks.test.ts runs them in a separate one. */
 import { afterAll, expect, test } from "bun:test";
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-/** Outgoing connections of this machine: which address is taken, why they fail, and how they end. */
+/** Tests outgoing connections on real sockets: address selection, error codes and closing. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";

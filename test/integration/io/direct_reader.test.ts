@@ -1,4 +1,4 @@
-/** Reads past the page cache, on the files of this machine. */
+/** Tests reads that bypass the page cache, on real files. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

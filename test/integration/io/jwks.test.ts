@@ -1,4 +1,4 @@
-/** The keys of an identity provider that changes them, hangs, or says too much. */
+/** Tests JWKS fetching from an identity provider that rotates keys, hangs or sends an oversized response. */
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { createHmac, generateKeyPairSync, sign } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -148,7 +148,7 @@ test("what else Kafka accepts: padding, another algorithm of the only key, a sha
     true,
     false,
   ]);
-  // Whoever can read the URL would have the secret.
+  // A symmetric key served over HTTP is ignored, because anyone who can read the URL would have the secret.
   expect(await (await world(() => Response.json(all))).keys.hasSigned(shared(secret))).toBe(false);
 });
 

@@ -1,4 +1,4 @@
-/** Encrypted connections of this machine's network: who gets in, and that every byte arrives. */
+/** Tests TLS on real sockets: peer authentication and complete delivery of data. */
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   copyFileSync,
@@ -48,7 +48,7 @@ function identityOf(properties: Readonly<Record<string, string>>, checksPeers = 
 
 const IDLE: SocketHandler = { onData() {}, onWritable() {}, onEnd() {}, onClose() {} };
 
-/** Answers each client with what it knows of him. */
+/** Responds to each client with the subject of its certificate. */
 const tellSubject = (socket: Socket): SocketHandler => ({
   ...IDLE,
   onData() {
@@ -64,7 +64,7 @@ interface Visit {
   readonly isReused: boolean;
 }
 
-/** Rejects when the connection ends without an answer. */
+/** Rejects if the connection ends without a response. */
 function visit(port: number, options: ConnectionOptions = {}): Promise<Visit> {
   const { promise, reject, resolve } = Promise.withResolvers<Visit>();
   const peer = connect(
@@ -260,7 +260,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     const changes: (string | null)[] = [];
     identity.onChanged = (problem) => void changes.push(problem);
     const port = listen(tellSubject, "required", identity);
-    // Permissions do not hinder root; a link to itself hinders everybody.
+    // Root bypasses file permissions, but a symlink loop fails for every user.
     renameSync(keys, `${keys}.away`);
     symlinkSync(keys, keys);
     copyFileSync(certificatePath("stranger"), trust);

@@ -1,4 +1,4 @@
-/** Long answers come whole, whatever way their bytes took; everything else as it came. */
+/** Large responses are delivered in one buffer, however they were fragmented. Other data is passed on as it arrives. */
 import { describe, expect, test } from "bun:test";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { FrameReceiver } from "../../../engine/io/reactor/frame_receiver.ts";
@@ -91,7 +91,7 @@ describe.each(["inline", "threads"] as const)("an outgoing connection, %s", (mod
   const net = new SystemNet(loadNative(), { mode });
   const dialer = net.dialer();
 
-  /** A server that sends `sent` to each client, and then ends if told to. */
+  /** Starts a server that sends `sent` to each client, and then closes the connection if `ends` is set. */
   function serve(sent: Uint8Array, ends: boolean, onData: (bytes: Uint8Array) => void = () => {}) {
     // The reactor learns from a listener how many threads it may use.
     const listener = net.listen({ host: "127.0.0.1", port: 0, buffers: SYSTEM_BUFFERS, accept: () => null });

@@ -21,7 +21,7 @@ const having = (...extensions: string[]): Recipe => ({ extensions });
 const EXPIRED = validIn(2001, 2002);
 const EXPLICIT_POLICY = "policyConstraints=requireExplicitPolicy:0";
 
-/** Those whose name begins with i_ are intermediates, which the client sends; with r_, they are in the truststore. */
+/** The prefix i_ marks intermediates, which the client sends. The prefix r_ marks truststore entries. */
 const OTHERS: Record<string, Recipe> = {
   ca: ca({ by: null, key: "RSA:2048" }),
   foreign: ca({ by: null }),
@@ -106,7 +106,7 @@ const NEED_OPENSSL: Record<string, Recipe> = { rsapss: { key: "RSA-PSS:1024" }, 
 const ALL: Record<string, Recipe> = { ...OTHERS, ...ADMITTED, ...REFUSED, ...NEED_OPENSSL, ...issuedBy("i_second") };
 
 const cipher = (name: string) => `-tls1_2 -cipher ${name}:@SECLEVEL=0`;
-/** Without X448, Ed448, FFDHE and handshake signatures with SHA-1, for which the machine's openssl.cnf decides. */
+/** Omits X448, Ed448, FFDHE and SHA-1 handshake signatures, which depend on the machine's openssl.cnf. */
 const HANDSHAKES: readonly (readonly [flags: string, isServed: boolean])[] = [
   ...[
     ...["AES256-GCM-SHA384", "AES128-GCM-SHA256", "AES256-SHA", "AES128-SHA"]
@@ -145,7 +145,7 @@ function showing(name: string): string[] {
   return ["-cert", mint.path(name), ...(by?.startsWith("i_") ? ["-cert_chain", mint.path(by)] : [])];
 }
 
-/** What the client prints. */
+/** Connects with `openssl s_client` and resolves to its output. */
 function visit(port: number, ...flags: string[]): Promise<string> {
   const usual = [
     "-connect",
@@ -171,7 +171,7 @@ const isServed = async (port: number, ...flags: string[]) => (await visit(port, 
 const inBothVersions = (port: number, flags: string[]) =>
   Promise.all(["-tls1_2", "-tls1_3"].map((version) => isServed(port, version, ...flags)));
 
-/** The versions differ in the keys that they can use, and not in how they verify a chain. */
+/** TLS versions differ in supported keys but not in chain validation, so only explicit key types are tried in both. */
 async function verdictsOn(port: number, name: string): Promise<boolean[]> {
   return ALL[name]!.key === undefined ? [await isServed(port, ...showing(name))] : inBothVersions(port, showing(name));
 }

@@ -1,4 +1,4 @@
-/** Listeners on every address, with and without IPv6 in the kernel. */
+/** Tests wildcard listeners, with and without IPv6 in the kernel. */
 import { afterEach, expect, mock, spyOn, test } from "bun:test";
 import { networkInterfaces } from "node:os";
 import { Client } from "../../../engine/cluster/client/client.ts";
@@ -21,7 +21,7 @@ const reaches = (host: string) =>
     () => false,
   );
 
-/** Records what the broker binds, and gives it loopback for it. */
+/** Records the addresses that the broker tries to bind, and binds loopback instead. */
 function binding(hasIpv6: boolean): string[] {
   const [listen, asked] = [Bun.listen, [] as string[]];
   spyOn(Bun, "listen").mockImplementation(((options: Bun.TCPSocketListenOptions) => {

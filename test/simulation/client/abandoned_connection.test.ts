@@ -10,7 +10,7 @@ const CREATE = { request: createTopicsRequest, response: createTopicsResponse };
 const TOPIC = { name: "late", numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] };
 const REQUEST = { topics: [TOPIC], timeoutMs: 1_000 };
 
-/** Whether the topic exists after `act` ran behind a one-way cut that then healed. */
+/** Returns whether the topic exists after `act` ran during a one-way network partition that then healed. */
 function isCreatedAfter(act: (client: Client, world: World) => void): boolean {
   const world = new World(1);
   const node = world.node("broker");

@@ -1,4 +1,4 @@
-/** The active controller on a simulated quorum of three: what it answers, and when. */
+/** Tests the content and timing of the active controller's responses, on a simulated quorum of three. */
 import { expect, test } from "bun:test";
 import { Controller } from "../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
@@ -14,7 +14,7 @@ import { ManualClock } from "../../support/manual_clock.ts";
 
 const NEVER = 1e9;
 
-/** With two brokers in service. */
+/** Starts an active controller with two unfenced brokers. */
 function active(idleMs = 0) {
   const quorum = new Quorum().start();
   const [{ world }, leader, clock] = [quorum, quorum.leader(), new ManualClock()];

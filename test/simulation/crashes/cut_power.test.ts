@@ -1,6 +1,6 @@
 /**
- * Power cuts around a log that is cut or begun anew, when its recovery point was beyond the cut: whatever is found is
- * what was written, in order.
+ * Simulates power loss while a log is truncated below its recovery point, or restarted at a new offset. The recovered
+ * log must be a prefix of what was written.
  */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../engine/io/disk.ts";
@@ -14,12 +14,12 @@ import { appended, batchOfSize, makeBatch, readBatches } from "../../support/log
 
 const SMALL: Partial<LogConfig> = { segmentBytes: 1500, indexIntervalBytes: 400, segmentIndexBytes: 4096 };
 const CUT = 2 as Offset;
-/** Where a log that is begun anew goes on. */
+/** The start offset of a restarted log. */
 const ANEW = 900 as Offset;
 
 const textOf = ({ bytes }: { readonly bytes: Uint8Array }) => Buffer.from(bytes).toString("base64");
 
-/** Rolls several times. Resolves when all is settled. */
+/** Appends enough to roll several segments. Resolves when all appends are durable. */
 async function fill(opened: OpenedDirectory, log: Log, epoch: number): Promise<void> {
   for (let round = 0; round < 8; round++) {
     const { settled } = appended(
@@ -35,7 +35,7 @@ async function fill(opened: OpenedDirectory, log: Log, epoch: number): Promise<v
 
 type How = "anew" | "cut";
 
-/** Fills a log, takes its end or all of it off, and fills it again. `tell` hears what is there after each step. */
+/** Fills a log, truncates or restarts it, and fills it again. `tell` receives the log after each fill. */
 async function story(
   disk: Disk,
   how: How,
@@ -45,7 +45,7 @@ async function story(
   const opened = openDirectory({ disk });
   const old = opened.log("t", 0, config);
   await fill(opened, old, 0);
-  // The first pass has its files synced, the second one says so.
+  // The first pass fsyncs the files, and the second one records the new recovery point.
   for (let pass = 0; pass < 2; pass++) await opened.directory.checkpointRecoveryPoints();
   tell("filled", old);
   const log = await (how === "cut" ? opened.directory.truncateLog(old, CUT) : opened.directory.restartLog(old, ANEW));

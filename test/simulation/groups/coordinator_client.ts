@@ -8,7 +8,7 @@ import { Violation } from "../history.ts";
 
 const OFFSET_FETCH = { request: offsetFetchRequest, response: offsetFetchResponse } as const;
 
-/** How a coordinator refuses a member that a rebalance has left behind. */
+/** The errors that a coordinator returns to a member that has missed a rebalance. */
 export const REBALANCED: readonly number[] = [
   ErrorCode.UNKNOWN_MEMBER_ID,
   ErrorCode.ILLEGAL_GENERATION,

@@ -1,4 +1,4 @@
-/** The stories' group with its invariants, driven step by step on a cluster without faults. */
+/** Drives the simulation's group and its invariants step by step, on a cluster without faults. */
 import { TOPIC } from "../actors.ts";
 import { Caller } from "../caller.ts";
 import { ClusterHarness } from "../cluster_harness.ts";

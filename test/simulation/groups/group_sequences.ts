@@ -1,4 +1,4 @@
-/** The known bugs of groups, step by step. Each is caught by an invariant that the stories check, too. */
+/** Reproduces the known group bugs step by step. Each violates an invariant that simulation runs also check. */
 import { Chance } from "../../support/chance.ts";
 import { GroupHarness } from "./group_harness.ts";
 import type { GroupProtocol } from "./story_group.ts";

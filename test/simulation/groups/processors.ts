@@ -40,7 +40,7 @@ export interface Processor {
 export interface ProcessorOptions {
   readonly coordinator: CoordinatorClient;
   readonly ownership: Ownership;
-  /** Of the input topic. */
+  /** The history of the input topic. */
   readonly history: History;
 }
 

@@ -1,4 +1,4 @@
-/** A group of three members as one client of a story. Its members stall, crash and leave while the cluster fails. */
+/** A three-member group acts as one client of a simulation run. Its members stall, crash and leave during faults. */
 import type { Chance } from "../../support/chance.ts";
 import type { Caller } from "../caller.ts";
 import type { History } from "../history.ts";
@@ -84,7 +84,7 @@ export class StoryGroup {
     return instance.assignment;
   }
 
-  /** By partition. Waits until none is pending. */
+  /** Returns the committed offsets by partition, once none is pending. */
   async offsets(): Promise<number[]> {
     const { coordinator } = this.instances[0]!;
     const offsets: number[] = [];
@@ -126,7 +126,7 @@ export class StoryGroup {
     if (!this.#options.isOver() && chance.is(RESTARTS)) await this.#restart(instance, chance.is(0.7));
   }
 
-  /** Long enough for the session to expire. */
+  /** Pauses long enough for the session to expire. */
   async #stall(caller: Caller, chance: Chance): Promise<void> {
     for (
       let leftMs = SESSION_MS + chance.below(SESSION_MS);

@@ -15,7 +15,7 @@ export interface InputRange {
  * Checks the output of the consume-transform-produce loop, in which each record stands for a range of the input.
  *
  * Invariant:
- *  OffsetsCommitWithTransaction   the committed ranges of a partition cover it from 0 to the group's offset, exactly once
+ *  OffsetsCommitWithTransaction   a partition's committed ranges cover it from 0 to the group's offset, exactly once
  */
 export class TransformOutput {
   readonly history = new History();
@@ -32,7 +32,7 @@ export class TransformOutput {
     return value;
   }
 
-  /** `offsets`: the group's, by partition. No transaction may be open. */
+  /** `offsets` holds the group's committed offsets by partition. No transaction may be open. */
   check({ image, nodes }: WholeCluster, offsets: readonly number[]): void {
     const { leader } = image.topic(OUTPUT_TOPIC)!.partitions[0]!;
     const records = committedRecords(nodes[leader - 1]!.store!.partitions.find(OUTPUT_TOPIC, 0)!);

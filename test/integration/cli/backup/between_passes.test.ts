@@ -1,4 +1,4 @@
-/** What a broker does right after the time of a backup, so that some logs have it and others do not. */
+/** The broker writes just after the backup's point in time, so only some of the copied logs have the change. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, readdirSync, rmSync } from "node:fs";
 import { LiveNode } from "../../../../engine/tools/backup/live_node.ts";

@@ -1,4 +1,4 @@
-/** What lies in a folder of backups, and what becomes of damage, full disks and kills. */
+/** Tests the files of a backup directory, and how backups handle corruption, full disks and kills. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import {
   appendFileSync,
@@ -153,7 +153,7 @@ test("segments that are torn, cut, swapped or deleted while they are read", asyn
   expect(await refusal(copy())).toContain("change faster");
 });
 
-/** Full from write number `count` on, of which it takes a half. `then` sees what a kill would leave. */
+/** The disk is full from write `count` on, which is torn in half. `then` sees the state that a kill would leave. */
 function fullDisk(count: number, then: () => void): Disk {
   const disk = scratchDisk(() => Promise.resolve());
   const fileAt = disk.file.bind(disk);

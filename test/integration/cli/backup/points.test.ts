@@ -1,4 +1,4 @@
-/** What a restore gives back at a time and at an offset. */
+/** Tests restores to a point in time and to an offset. */
 import { afterEach, expect, setDefaultTimeout, setSystemTime, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { CompressionTypes } from "kafkajs";
@@ -112,8 +112,8 @@ test("a time before topics and records were deleted, and before a compaction", a
   expect(["gone", "trimmed", "table"].map(newest.values)).toEqual([["late"], ["late"], ["late"]]);
 });
 
-// In haste the second commit is decided in the millisecond in which the first one ended. Until it is complete its
-// markers cannot be told from the first one's, and the restore takes the moment before.
+// With `isInHaste`, the second commit is prepared in the millisecond in which the first one completed. Until it is
+// complete, its markers are indistinguishable from the first one's, so the restore uses the previous millisecond.
 test.each([false, true])(
   "at every step two commits are in all partitions or in none (in haste: %p)",
   async (isInHaste) => {

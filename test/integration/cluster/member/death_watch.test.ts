@@ -1,4 +1,4 @@
-/** When a broker is taken for dead before its session ends, and when not. */
+/** Tests when the controller declares a broker dead before its session expires. */
 import { expect, test } from "bun:test";
 import { Controller } from "../../../../engine/cluster/controller/controller.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
@@ -16,7 +16,7 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 
 type Response = "there" | "ECONNREFUSED" | "ETIMEDOUT";
 
-/** Its process may stand still: then time has gone by when the next timer fires. */
+/** Simulates a process pause: the time jumps by `stalledMs` before the next timer fires. */
 class StallingClock extends ManualClock {
   stalledMs = 0;
 
@@ -27,7 +27,7 @@ class StallingClock extends ManualClock {
 
 const BROKERS = [broker(1), broker(2), broker(3)];
 
-/** A controller that led from the start, and a watch that has seen all of the brokers unless one says no. */
+/** Creates an active controller and a DeathWatch whose initial probe of each broker has the result `first`. */
 async function world(
   first: Response = "there",
   configs: Record<string, string> = {},

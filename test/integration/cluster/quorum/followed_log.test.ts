@@ -1,4 +1,4 @@
-/** The metadata log of a cluster as one keeps it who has no vote: only what is committed is seen, whatever the disk does. */
+/** Tests an observer's copy of the metadata log: only committed records are visible, even with disk faults. */
 import { describe, expect, test } from "bun:test";
 import { encodeRaftBatch } from "../../../../engine/cluster/metadata/log/metadata_batch.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
@@ -170,7 +170,7 @@ describe("followed metadata", () => {
 });
 
 describe("a snapshot", () => {
-  /** One after each commit, and nothing else is kept. */
+  /** The log takes a snapshot after each commit and retains nothing else. */
   const EAGER = { ...METADATA_SETTINGS, snapshotBytes: 1, retentionBytes: 1 };
   const ID = { endOffset: at(4), epoch: 2 as LeaderEpoch };
 

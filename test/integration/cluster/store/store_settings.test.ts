@@ -1,4 +1,4 @@
-/** Configs of topics and brokers that change what a log keeps, and for how long. */
+/** Tests the topic and broker configs that control what a log retains, and for how long. */
 import { expect, test } from "bun:test";
 import { incrementalAlterConfigs } from "../../../../engine/cluster/store/metadata_changes.ts";
 import type { TimestampMs } from "../../../../engine/core/model/offsets.ts";

@@ -1,4 +1,4 @@
-/** Configs of a broker that it would not take are no matter for the controllers of a cluster. */
+/** A broker rejects invalid changes to its own configs without forwarding them to the controllers. */
 import { expect, test } from "bun:test";
 import { configRequest } from "../../../../engine/server/kafka/broker_configs.ts";
 import type { Call } from "../../../../engine/server/kafka/call.ts";

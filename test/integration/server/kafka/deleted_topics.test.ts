@@ -1,4 +1,4 @@
-/** Metadata after a deletion where topics are created on demand, and what the memory of deletions forgets. */
+/** Tests Metadata for a deleted topic with auto-creation enabled, and eviction from the list of deleted names. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { CREATED_AGAIN_MS, DELETED_NAMES_MAX, DeletedTopics } from "../../../../engine/server/kafka/deleted_topics.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
@@ -54,7 +54,7 @@ test("deletions are remembered until somebody asks, and the oldest give way", ()
   const deleted = new DeletedTopics(standing, (name) => void created.push(name));
   for (let index = 0; index <= DELETED_NAMES_MAX; index++) deleted.add(`t${index}`);
   expect(["t0", "t1", "t1", "t2"].map((name) => deleted.hides(name))).toEqual([false, true, true, true]);
-  // Deleted again before it came: it comes when somebody asks again.
+  // A second deletion cancels the pending auto-creation until the next request for the topic.
   deleted.add("t2");
   standing.advance(CREATED_AGAIN_MS);
   expect([created, deleted.hides("t1"), deleted.hides("t2")]).toEqual([["t1"], false, true]);

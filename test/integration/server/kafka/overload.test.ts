@@ -1,4 +1,4 @@
-/** A broker that gets more than it can write or send: who waits, who goes on, and what stays in memory. */
+/** Tests backpressure and memory limits on a broker that receives more than it can write or send. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
@@ -75,7 +75,7 @@ const leapUntil = (isSo: () => boolean, what: string) => until(() => isSo() || (
 const bufferedBytes = () =>
   [...running.broker.connections()].reduce((sum, connection) => sum + connection.bufferedBytes, 0);
 
-/** On a connection of its own, which never reads. */
+/** Sends `bytes` on a new connection that never reads. */
 function send(bytes: Uint8Array) {
   const socket = connect(running.port, "127.0.0.1")
     .on("error", () => {})

@@ -1,4 +1,4 @@
-/** What the health page tells of a broker that runs, and what clients hear of partitions that cannot be read. */
+/** Tests the problems that the health endpoint reports, and the errors that clients get for unreadable partitions. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { serveHealth } from "../../../../engine/server/net/health.ts";
 import type { Health } from "../../../../engine/server/net/health.ts";
@@ -55,7 +55,7 @@ async function filledDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-/** What each API that works on a partition says of t-0. */
+/** Returns the error code of each partition-level API for t-0. */
 async function codesOf(client: Client): Promise<Record<string, number>> {
   const produced = await client.call(
     { request: produceRequest, response: produceResponse },

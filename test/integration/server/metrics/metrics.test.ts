@@ -1,4 +1,4 @@
-/** The metrics of a broker: their bounds, and that each of our own moves when its work is done. */
+/** Tests the cardinality limits of broker metrics, and that each Millrace-specific metric tracks its activity. */
 import { afterEach, expect, test } from "bun:test";
 import { BrokerMetrics } from "../../../../engine/server/metrics/broker_metrics.ts";
 import { Exposition } from "../../../../engine/server/metrics/exposition.ts";
@@ -45,7 +45,7 @@ async function scrape(): Promise<Series> {
   return seriesOf(Buffer.concat(page.pieces()).toString());
 }
 
-/** Of a metric that has one series. */
+/** Returns the value of a metric that has a single series. */
 async function valueOf(start: string): Promise<number> {
   return [...(await scrape())].find(([key]) => key.startsWith(start))![1];
 }

@@ -1,6 +1,6 @@
 /**
- * The limits on connections: who has to wait for a place gets it when there is one, in the order of arrival, and
- * what was sent meanwhile is answered. Only too many of one address are turned away.
+ * Tests connection limits. Waiting connections are admitted in FIFO order, and the requests that they sent meanwhile
+ * are served. Only connections over the per-IP limit are rejected.
  */
 import { afterEach, expect, test } from "bun:test";
 import { Client } from "../../../../engine/cluster/client/client.ts";
@@ -28,12 +28,12 @@ async function start(properties: Record<string, string>, options: TestBrokerOpti
 }
 
 interface Caller {
-  /** Connects, and is answered. */
+  /** Resolves when the client has connected and received its first response. */
   readonly client: Promise<Client>;
   isIn: boolean;
 }
 
-/** A client that may have to wait. */
+/** Starts a connection without waiting for the broker to admit it. */
 function call(running: TestBroker, listener = 0): Caller {
   const { port } = running.broker.addresses[listener]!;
   const client = Client.connect({ host: "127.0.0.1", port, clientId: "t" });
@@ -134,7 +134,7 @@ test("a limit that is raised while running lets in who waits, one that is lowere
 test("beyond max.connection.creation.rate clients come in later, and nobody is refused", async () => {
   const clock = new LeapingClock();
   const running = await start({ "max.connection.creation.rate": "1" }, { clock });
-  // Ten seconds' worth may come at once.
+  // The rate limit allows a burst of ten seconds' worth of connections.
   const callers = Array.from({ length: 40 }, () => call(running));
   await until(() => running.broker.connectionCount + running.broker.waitingCount === 40, "all have come");
   expect(running.broker.waitingCount).toBeGreaterThan(20);

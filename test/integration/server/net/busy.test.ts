@@ -1,4 +1,4 @@
-/** A broker under load moves its connections between threads, and reuses their memory: nobody can tell. */
+/** A broker under load moves connections between threads and reuses their buffers. Clients must not notice. */
 import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
@@ -55,7 +55,7 @@ async function expectStored(client: Client, { baseOffset, batch, index }: Stored
   expect(Buffer.compare(records.subarray(MAGIC_AT), batch.subarray(MAGIC_AT))).toBe(0);
 }
 
-/** Where the responses to one request of each client were sent from. */
+/** Sends one request from each client, and returns the reactor shards that sent the responses. */
 async function senders(): Promise<Set<Lane>> {
   using starts = spyOn(Outbox.prototype, "start");
   await Promise.all(clients.map((client) => produce(client, 0, batchWith(10))));

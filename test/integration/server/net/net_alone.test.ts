@@ -1,4 +1,4 @@
-/** Who sends a large response from memory: the event loop while it has nobody else to serve, else a thread. */
+/** The event loop sends a large cached response itself if it serves no other client. Otherwise a thread sends it. */
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ class Client {
     return this;
   }
 
-  /** One request after another, each when the response before it has come. Returns who sent each. */
+  /** Sends `count` requests, one at a time. Returns whether the event loop or a thread sent each response. */
   async ask(count: number): Promise<string[]> {
     using starts = spyOn(Outbox.prototype, "start");
     for (let asked = 0; asked < count; asked++) {

@@ -1,7 +1,4 @@
-/**
- * What a client sees of a connection that the broker closes: the end of the stream, never a reset, whatever it had
- * sent and nobody has read.
- */
+/** When the broker closes a connection, the client sees EOF and never a reset, even if its data was not read. */
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import type { Socket as Peer } from "node:net";
@@ -16,7 +13,7 @@ interface Seen {
   readonly events: readonly string[];
 }
 
-/** Connects, sends, and tells what came until the connection was over. */
+/** Sends `sent` on a new connection, and returns the byte count and events received until it closes. */
 function visit(port: number, sent: Uint8Array, onConnect: (peer: Peer) => void = () => {}): Promise<Seen> {
   const seen = Promise.withResolvers<Seen>();
   const events: string[] = [];

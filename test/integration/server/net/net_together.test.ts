@@ -1,6 +1,6 @@
 /**
- * Small answers to many connections, which leave together: each reader gets its own bytes, whole, in order and then
- * the end of the stream, however slowly it reads.
+ * Tests batched sends of small responses to many connections. Each reader gets all of its own bytes in order and then
+ * EOF, however slowly it reads.
  */
 import { expect, test } from "bun:test";
 import { SOCKET_CLOSED } from "../../../../engine/io/net.ts";
@@ -13,7 +13,7 @@ const TOTAL_BYTES = 1_500_000;
 /** Byte `index` of what reader `of` is sent. */
 const byteAt = (of: number, index: number): number => (index * 31 + (index >>> 8) + of * 7) % 251;
 
-/** Writes answers of all sizes, one in a turn, and goes on when there is room; then `last`. */
+/** Writes one response of varying size per tick, waits while the send buffer is full, and finally calls `last`. */
 class Answering implements SocketHandler {
   readonly #socket: Socket;
   readonly #last: (socket: Socket) => void;
@@ -26,7 +26,7 @@ class Answering implements SocketHandler {
     this.#last = last;
   }
 
-  /** The peer says who it is. */
+  /** The peer's first byte is its reader number. */
   onData(bytes: Uint8Array): void {
     this.#reader = bytes[0]!;
     this.#next();
@@ -55,7 +55,7 @@ class Answering implements SocketHandler {
   }
 }
 
-/** How the reader's stream ended, and the first byte that was wrong (-1: none). */
+/** Returns the byte count, the index of the first wrong byte (-1 if none) and how the stream ended. */
 async function read(port: number, reader: number): Promise<{ have: number; wrong: number; end: string }> {
   const done = Promise.withResolvers<string>();
   let have = 0;

@@ -1,4 +1,4 @@
-/** What a client sees of an authorizer. Everybody is User:ANONYMOUS here; test/broker/access_matrix goes through all APIs. */
+/** Tests authorization as clients see it. Every client is User:ANONYMOUS. access_matrix.test.ts covers all APIs. */
 import { afterEach, describe, expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Client } from "../../../../engine/cluster/client/client.ts";

@@ -1,6 +1,6 @@
 /**
- * Every API in every version with an authorizer: with just the rights that it needs its answer is the one that a
- * client without limits gets; with all rights but one it is refused, and changes nothing.
+ * Tests every version of every API with an authorizer. With exactly the required permissions, a client gets the same
+ * response as an unrestricted one. If one of them is missing, the request is denied and changes nothing.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Client } from "../../../../engine/cluster/client/client.ts";
@@ -21,14 +21,14 @@ const EVERY_ACL = {
   permissionType: 1,
 };
 
-/** Where the answer differs from that of a broker without an authorizer. */
+/** These APIs respond differently on a broker without an authorizer, so they have their own checks. */
 const WITH_AUTHORIZER: Record<string, (answer: Value) => void> = {
   DescribeAcls: (answer) => expect(answer["errorCode"]).toBe(ErrorCode.NONE),
   CreateAcls: (answer) => expect(answer["results"]).toMatchObject([{ errorCode: ErrorCode.NONE }]),
   DeleteAcls: (answer) => expect((answer["filterResults"] as Value[])[0]!["matchingAcls"]).not.toEqual([]),
 };
 
-/** What is left when everything is left out. */
+/** These APIs omit unauthorized entries. Each function returns the list that must then be empty. */
 const HIDDEN: Record<string, (answer: Value) => unknown> = {
   ListGroups: ({ groups }) => groups,
   DescribeLogDirs: ({ results }) => results,

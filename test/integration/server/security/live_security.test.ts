@@ -1,4 +1,4 @@
-/** Security settings that are changed at run time: tried first, in force at once, and no danger to the next start. */
+/** Dynamic security configs are validated first, take effect immediately and cannot break the next startup. */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,7 +31,7 @@ async function restart(properties: Record<string, string> = {}) {
   await start(properties, running.dir);
 }
 
-/** The message of a refusal, or null. */
+/** Alters the broker's configs. Returns the error message, or null on success. */
 async function alter(values: Record<string, string | null>): Promise<string | null> {
   const configs = Object.entries(values).map(([name, value]) => ({
     name,
@@ -44,7 +44,7 @@ async function alter(values: Record<string, string | null>): Promise<string | nu
   return result!.errorMessage;
 }
 
-/** As an earlier release, or Kafka, has stored them. */
+/** Stores configs without validation, as an earlier release or Kafka may have done. */
 const store = (values: Record<string, string>) =>
   running.store.change(() => ({
     records: Object.entries(values).map(([name, value]) => configRecord(4, "1", name, value)),
@@ -233,7 +233,7 @@ test.each([
 test.each([
   ["127.0.0.1", "localhost", "server", "localhost"],
   ["127.0.0.1", "127.0.0.1", "server", "127.0.0.1"],
-  // Not a name that the certificate lacks.
+  // The broker does not advertise a name that the certificate lacks.
   ["127.0.0.1", "localhost", "elsewhere", "127.0.0.1"],
 ])(
   "a TLS listener on %s, reached as %s with the certificate %s, advertises %s",

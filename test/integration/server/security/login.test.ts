@@ -1,4 +1,4 @@
-/** Who gets in where a listener asks who comes, what strangers may do, and what nobody gets to see. */
+/** Tests authentication, the limits on unauthenticated clients, and that secrets are never exposed. */
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
@@ -72,7 +72,7 @@ afterAll(async () => {
 const PLAIN = { "security.protocol": "SASL_PLAINTEXT" };
 const BOTH = { "security.protocol": "SASL_SSL", ...TRUST };
 
-/** Asks something, so that the broker has seen the client, and tells for whom it takes him. */
+/** Sends a request, and returns the principal that the broker attributes it to. */
 async function principalOf(client: Client): Promise<string> {
   const dispatch = spyOn(Router.prototype, "dispatch");
   await client.call(METADATA, { topics: [] });
@@ -172,7 +172,7 @@ describe("is told why not", () => {
   });
 });
 
-/** A stranger who sends what he likes. */
+/** An unauthenticated client that sends arbitrary bytes. */
 class Stranger {
   readonly #peer: Peer;
   #received = Buffer.alloc(0);
@@ -185,14 +185,14 @@ class Stranger {
     this.#peer.on("close", () => void (this.isClosed = true));
   }
 
-  /** `body` behind its length. */
+  /** Sends `body` with a length prefix. */
   send(body: Uint8Array): void {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(body.length);
     this.#peer.write(Buffer.concat([length, body]));
   }
 
-  /** A request with the shortest header of version 1. */
+  /** Sends a request with a minimal version 1 header. */
   ask(apiKey: number, version: number, body: Uint8Array): void {
     const header = Buffer.alloc(10);
     header.writeInt16BE(apiKey, 0);

@@ -1,6 +1,6 @@
 /**
- * The parsers of logins, fed with what is nearly right: good input, changed in a few places by seeded chance.
- * MILLRACE_ROUNDS and MILLRACE_SEED make a longer run, or another one.
+ * Fuzzes the authentication parsers with seeded mutations of valid input. MILLRACE_ROUNDS sets the length of the run,
+ * and MILLRACE_SEED its first seed.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -56,7 +56,7 @@ function anyText(chance: Chance): string {
   return Array.from({ length: 1 + chance.below(6) }, () => chance.one(SIGNS)).join("");
 }
 
-/** One in four stays as it is. */
+/** Applies up to three mutations. One input in four gets none. */
 function changed(chance: Chance, good: string | Buffer): Buffer {
   let bytes = Buffer.from(good);
   for (let left = chance.below(4); left > 0; left--) {
@@ -99,7 +99,7 @@ fuzz("SCRAM lets in a user of any name, and nobody after a change on the way", (
   const right = `${head},p=${Buffer.from(proof).toString("base64")}`;
   const final = changed(chance, right);
   const isIn = exchange.take(final).kind === "done";
-  // The last letter of base64 has bits that mean nothing.
+  // The last base64 character has unused bits, so a mutation there can be harmless.
   if (isIn) expect([isFirstRight, final.toString().slice(0, -2)]).toEqual([true, right.slice(0, -2)]);
   else expect(isFirstRight && final.toString() === right).toBe(false);
 });

@@ -1,4 +1,4 @@
-/** What a client without any permission names does not stay in the broker's memory. */
+/** The broker does not retain names that a client without permissions sends. */
 import { heapStats } from "bun:jsc";
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Client } from "../../../../engine/cluster/client/client.ts";

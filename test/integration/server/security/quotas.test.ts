@@ -1,4 +1,4 @@
-/** Clients with quotas, as they see them. Time passes when a test says so. */
+/** Tests quotas as clients see them. The tests advance the clock explicitly. */
 import { afterEach, expect, test } from "bun:test";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { planClientQuotas } from "../../../../engine/server/security/client_quotas.ts";
@@ -62,7 +62,7 @@ function fetch(client: Client, from = 0) {
   return client.call({ request: fetchRequest, response: fetchResponse }, request, 12);
 }
 
-/** Settles when it is answered; until then nobody may have. */
+/** Tracks whether `response` has resolved, so that a test can assert that it is still pending. */
 function pending(response: Promise<unknown>): { isOver: boolean } {
   const state = { isOver: false };
   void response.then(() => (state.isOver = true));
@@ -72,7 +72,7 @@ function pending(response: Promise<unknown>): { isOver: boolean } {
 test("a producer over its rate is told to wait, and not listened to meanwhile; others are", async () => {
   const { clock, connect } = await limited({ producer_byte_rate: 100_000 });
   const [busy, calm] = [await connect("busy"), await connect("calm")];
-  // A burst within the windows passes.
+  // A burst that fits into the quota windows is not throttled.
   expect((await produce(busy, 500_000)).throttleTimeMs).toBe(0);
   const { responses, throttleTimeMs } = await produce(busy, MB);
   expect(responses[0]!.partitionResponses[0]!.errorCode).toBe(ErrorCode.NONE);
@@ -119,7 +119,7 @@ test("a consumer over its rate gets its records after the wait", async () => {
     responses
       .flatMap(({ partitions }) => partitions)
       .reduce((sum, { records }) => sum + (records as Uint8Array).length, 0);
-  // No more at a time than the windows let through.
+  // The broker caps a response at the size that the quota windows allow.
   const first = await fetch(busy);
   expect(first.throttleTimeMs).toBe(0);
   expect(bytesOf(first)).toBeLessThanOrEqual(MB);
@@ -162,7 +162,7 @@ test("changes of topics over their rate are refused, or done and paid for where 
   const busy = await connect("busy");
   const create = { request: createTopicsRequest, response: createTopicsResponse };
   const topics = (...names: string[]) => ({ topics: names.map((name) => ({ name, ...TOPIC, numPartitions: 8 })) });
-  // Eleven partitions may come at once, and the last change may take more than is left.
+  // The burst allowance is eleven partitions, and the last accepted mutation may overdraw it.
   const first = await busy.call(create, topics("a", "b", "c"), 7);
   expect(first.topics.map(({ errorCode }) => errorCode)).toEqual([0, 0, ErrorCode.THROTTLING_QUOTA_EXCEEDED]);
   expect(first.throttleTimeMs).toBeGreaterThan(4_000);
@@ -266,7 +266,7 @@ test("the windows say how long a burst may be", async () => {
   const create = { request: createTopicsRequest, response: createTopicsResponse };
   const topics = ["a", "b", "c"].map((name) => ({ name, ...TOPIC, numPartitions: 4 }));
   const { throttleTimeMs, topics: created } = await busy.call(create, { topics }, 7);
-  // Six partitions may come at once: the second topic takes two more.
+  // The burst allowance is six partitions, and the second topic overdraws it by two.
   expect(created.map(({ errorCode }) => errorCode)).toEqual([0, 0, ErrorCode.THROTTLING_QUOTA_EXCEEDED]);
   expect(throttleTimeMs).toBeGreaterThan(1_000);
   expect(throttleTimeMs).toBeLessThanOrEqual(2_000);

@@ -1,4 +1,4 @@
-/** OAUTHBEARER: who has a token that the right key has signed gets in, for as long as it holds, and nobody else. */
+/** OAUTHBEARER authenticates only clients with a token signed by a trusted key, and only until it expires. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -49,7 +49,7 @@ afterAll(async () => {
   await provider.stop(true);
 });
 
-/** Who knows the secret of this client gets a token. */
+/** The token endpoint issues a token in exchange for the correct client secret. */
 async function makeToken(request: Request): Promise<Response> {
   const isGood = request.headers.get("authorization") === `Basic ${btoa("app:s3cret")}`;
   const body = await request.formData();
@@ -76,7 +76,7 @@ function token(header: object, body: object, signer: (signed: Buffer) => Buffer)
 const rsa = (body: object, header: object = { alg: "RS256", kid: "r" }, key = RSA.privateKey) =>
   token(header, body, (signed) => sign("sha256", signed, key));
 
-/** What SaslAuthenticate answers to the token, and to the byte that a client then sends when it is refused. */
+/** Returns the final SaslAuthenticate result. After an error challenge, it sends the required acknowledgement byte. */
 async function logIn(
   value: string,
   user = "",

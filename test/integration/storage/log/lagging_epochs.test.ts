@@ -1,4 +1,4 @@
-/** A log with other replicas does not wait for the file of its epochs, and no crash loses one. */
+/** A replicated log does not wait for its leader epoch checkpoint to be written, yet no crash loses an epoch. */
 import { expect, test } from "bun:test";
 import type { Disk } from "../../../../engine/io/disk.ts";
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
@@ -16,7 +16,7 @@ import {
   simulatedDisk,
 } from "../../../support/log_harness.ts";
 
-/** Record n is of epoch n. */
+/** Appends record n with leader epoch n. */
 async function appendNext(log: Log): Promise<void> {
   appended(log, makeBatch(["x"], { producerId: 7, baseSequence: log.logEndOffset }), "client", log.logEndOffset);
   await log.flush();

@@ -1,4 +1,4 @@
-/** What a broker logs when many groups lose their members at once, as after a deployment. */
+/** Tests log rate limiting when many groups lose their members at once, as after a deployment. */
 import { expect, test } from "bun:test";
 import { LineLogger } from "../../../../../engine/io/logger.ts";
 import {

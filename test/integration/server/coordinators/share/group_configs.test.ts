@@ -1,4 +1,4 @@
-/** What a share group may be configured with changes what its members are told and given. */
+/** Tests that each share group config changes the responses and records that members receive. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { incrementalAlterConfigs } from "../../../../../engine/cluster/store/metadata_changes.ts";
 import type { Uuid } from "../../../../../engine/core/base/uuid.ts";
@@ -29,7 +29,7 @@ beforeEach(async () => {
 
 afterEach(() => running.stop());
 
-/** Of two groups: one as it comes, one with these configs. */
+/** Returns one member of a group with the default configs, and one of a group with `configs`. */
 async function readers(configs: Readonly<Record<string, string>>): Promise<ShareMemberClient[]> {
   const members: ShareMemberClient[] = [];
   for (const [group, own] of [

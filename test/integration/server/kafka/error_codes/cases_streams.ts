@@ -28,7 +28,7 @@ async function joined(world: World): Promise<string> {
   return groupId;
 }
 
-/** A broker of a cluster that has not agreed on streams groups. */
+/** Runs `work` on a broker with the streams.version feature disabled. */
 const without = (work: (world: World) => Promise<Value>): Promise<Value> =>
   elsewhere({}, async (world) => {
     const off = { feature: "streams.version", maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE };

@@ -1,4 +1,4 @@
-/** Broker configs that are said to be honoured change something that a client, or a clock, can see. */
+/** Broker configs that are listed as honoured must have an observable effect on clients or timers. */
 import { describe, expect, test } from "bun:test";
 import { Broker } from "../../../../../engine/server/kafka/broker.ts";
 import type { ListenOptions, Net } from "../../../../../engine/io/net.ts";

@@ -1,11 +1,11 @@
-/** Topic configs whose effect shows in what a broker takes, and how it stores it. */
+/** Tests the topic configs that affect which batches a broker accepts and how it stores them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import { World } from "../../../../support/broker/error_codes/world.ts";
 import type { Value } from "../../../../support/broker/error_codes/world.ts";
 import { batchOf } from "../../../../support/broker/harness.ts";
 
-/** Text that leaves a packer something to look for. */
+/** This text is varied enough for the compression level to matter. */
 const WORDS = Array.from({ length: 4000 }, (_, index) => `${(index * 7919) % 613} ${(index * 31) % 97}`).join(" ");
 
 let world: World;
@@ -14,7 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => world.stop());
 
-/** Produces one batch to a new topic; gives the code of the answer, and the bytes that are stored. */
+/** Produces one batch to a new topic. Returns the response's error code and the size of the log. */
 async function produced(configs: Readonly<Record<string, string>>, batch: Uint8Array) {
   const name = world.unused("t");
   const pairs = Object.entries(configs).map(([key, value]) => ({ name: key, value }));

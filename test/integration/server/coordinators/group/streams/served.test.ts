@@ -1,4 +1,4 @@
-/** Streams groups over the wire: lives of members, internal topics, offsets, configs, and what a restart finds. */
+/** Tests streams groups over the wire: member lifecycle, internal topics, offsets and configs. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import type { Client } from "../../../../../../engine/cluster/client/client.ts";
 import { incrementalAlterConfigs } from "../../../../../../engine/cluster/store/metadata_changes.ts";
@@ -31,7 +31,7 @@ const BEAT = { request: streamsGroupHeartbeatRequest, response: streamsGroupHear
 const DESCRIBE = { request: streamsGroupDescribeRequest, response: streamsGroupDescribeResponse };
 const GROUP_RESOURCE = 32;
 const AT_ONCE = { "group.streams.initial.rebalance.delay.ms": "0", "group.streams.assignment.interval.ms": "0" };
-/** offsets.retention.minutes, as it comes. */
+/** The default of offsets.retention.minutes. */
 const RETENTION_MS = 7 * 24 * 3_600_000;
 const NOTHING_OWNED = { activeTasks: [], standbyTasks: [], warmupTasks: [] };
 
@@ -46,7 +46,7 @@ function beat(groupId: string, memberId: string, memberEpoch: number, fields: Be
   return client.call(BEAT, { groupId, memberId, memberEpoch, endpointInformationEpoch: 0, ...fields });
 }
 
-/** Each member is a process of its own. */
+/** Each member joins with its own process ID. */
 function join(groupId: string, memberId: string, fields: Beat = {}) {
   const joining = { rebalanceTimeoutMs: 20_000, topology: WORD_COUNT, processId: memberId, ...NOTHING_OWNED };
   return beat(groupId, memberId, 0, { ...joining, ...fields });
@@ -63,7 +63,7 @@ const tasksOf = ({ activeTasks, standbyTasks, warmupTasks }: Response): Beat => 
 });
 const statusesOf = ({ status }: Response) => status!.map(({ statusCode }) => statusCode);
 
-/** A member of a group whose internal topics are there. */
+/** Joins the group, and joins again once its internal topics exist. */
 async function ready(groupId: string, memberId = "m1", fields: Beat = {}): Promise<Response> {
   await join(groupId, memberId, fields);
   await until(() => running.store.image.topic("word-counts") !== undefined, "internal topics are created");
@@ -77,7 +77,7 @@ async function configure(groupId: string, configs: Readonly<Record<string, strin
   expect(result!.errorMessage).toBeNull();
 }
 
-/** So long that idle connections are closed. */
+/** Advances the clock and reconnects, because the jump exceeds the idle connection timeout. */
 async function wait(ms: number): Promise<void> {
   clock.leap(ms);
   client.close();
@@ -115,7 +115,7 @@ describe("a group", () => {
     expect(await beat("words", "m1", 3)).toMatchObject({ memberEpoch: 3, activeTasks: null });
 
     const second = await join("words", "m2");
-    // The other one must give them up first.
+    // m2 gets no tasks until m1 has revoked them.
     expect([second.memberEpoch, second.activeTasks]).toEqual([4, []]);
     const giving = await beat("words", "m1", 3, tasksOf(alone));
     const half = [
@@ -240,7 +240,7 @@ test("offsets are committed by members at their epoch, and for tasks that they w
   const reported = { activeTasks: [{ subtopologyId: "0", partitions: [0] }], standbyTasks: [], warmupTasks: [] };
   const later = await beat("words", "m1", memberEpoch, reported);
   expect(later.memberEpoch).toBe(memberEpoch + 1);
-  // Given an epoch ago, and still its own; the other one is gone.
+  // The previous epoch is valid for partition 0, which m1 still owns, but not for the revoked partition 1.
   expect(await by(memberEpoch)).toEqual([0]);
   expect(await commit(client, "words", "lines", { 1: 5 }, { memberId: "m1", epoch: memberEpoch })).toEqual([
     ErrorCode.STALE_MEMBER_EPOCH,
@@ -256,7 +256,7 @@ test("offsets expire once nobody is left, and the group with them", async () => 
   await beat("words", "m1", -1);
   await wait(RETENTION_MS - 60_000);
   expect(await fetch(client, "words", "lines", [0])).toEqual([5]);
-  // The look for what has expired comes every ten minutes.
+  // The coordinator checks for expired offsets every ten minutes.
   await wait(11 * 60_000);
   await until(async () => (await listed(client))["words"] === undefined, "the group is gone");
   expect(await fetch(client, "words", "lines", [0])).toEqual([-1]);
