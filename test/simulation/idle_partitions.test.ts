@@ -1,4 +1,4 @@
-/** What followers do for idle partitions, counted by how often a fetcher examines one. */
+/** Measures the work that followers do for idle partitions, by counting how often a fetcher examines one. */
 import { expect, spyOn, test } from "bun:test";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { Follower } from "../../engine/cluster/replication/follower.ts";

@@ -6,7 +6,7 @@ import { DiskHarness } from "./disk_harness.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 const MIB = 1 << 20;
-/** Between the floor at which clients are refused and the one at which followers stop copying. */
+/** Between the threshold at which produce requests are rejected and the one at which followers stop fetching. */
 const NEARLY_FULL_BYTES = 100 * MIB;
 const HOUR_MS = 3_600_000;
 /** The defaults: with the simulation's short lag time the leader would shrink the ISR by itself. */
@@ -35,7 +35,7 @@ test.each([true, false])(
     expect(isrOf(harness.state("t"))).toEqual(others);
     expect(world.wait(waiting, 2_000)).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER);
     expect(harness.produce("t", "two")).toBe(ErrorCode.NONE);
-    // Clients that ask the hung node must learn of the new leader, too.
+    // Clients that query the hung node must also learn of the new leader.
     expect(hung.store!.image.topic("t")!.partitions[0]!.leader).toBe(harness.state("t").leader);
     expect(hung.broker!.health()).toMatchObject({ ok: false, details: { problems: [{ kind: "disk_stalled" }] } });
     expect(harness.logged(`${hung.name} error disk is stalled`)).toBe(true);

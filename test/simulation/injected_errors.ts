@@ -16,7 +16,7 @@ export class InjectedErrors {
     this.#untilMs.set(code, untilMs);
   }
 
-  /** An error that has ended stays an explanation until now, because it may have latched the disk. */
+  /** Forgets errors that have ended. They count until the next start, because they may have latched the disk. */
   processStarts(nowMs: number): void {
     for (const [code, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(code);
   }

@@ -1,4 +1,4 @@
-/** What must be true of a cluster's replicas at every moment. Looks into the brokers, as no client could. */
+/** Invariants of a cluster's replicas that must hold at every moment, checked on the brokers' internal state. */
 import type { Log } from "../../engine/storage/log/log.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
@@ -9,9 +9,9 @@ import type { Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 
-/** What is known of one partition. */
+/** The observed history of one partition. */
 interface Past {
-  /** By epoch. */
+  /** Indexed by leader epoch. */
   readonly leaders: number[];
   committed: number;
 }
@@ -26,10 +26,10 @@ interface Rotten extends Pick<Rot, "first" | "last"> {
 /**
  * Invariants:
  *  OneLeaderAnEpoch       at most one broker leads a partition in an epoch
- *  CommittedStays         what a broker takes for committed it does not cut off, while it runs
- *  NoRecordsOfTheFuture   a replica has no records of a later epoch than the one it is in
- *  InSyncHasAll           who may be elected, being in sync or eligible, has all that a leader took for committed: in
- *                         mode commit on its device, so that no power has to fail before a story shows it
+ *  CommittedStays         a running broker never truncates records that it considers committed
+ *  NoRecordsOfTheFuture   a replica has no records from an epoch later than its current one
+ *  InSyncHasAll           a replica in the ISR or ELR has every record that a leader has committed. With
+ *                         flush.mode=commit it has fsynced them, so a violation shows without a power loss
  */
 export class Invariants {
   readonly #pasts = new Map<Partition["topicId"], Past[]>();
@@ -78,7 +78,7 @@ export class Invariants {
     const isRefetching = this.#hasDroppedRot(partition, replica.committed) && partition.isFollowing;
     if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed))
       return null;
-    // A replica that starts over has nothing in between, and is not electable: InSyncHasAll.
+    // A replica that starts over is temporarily empty. InSyncHasAll checks that it is not electable then.
     if (highWatermark < replica.committed && log.sizeBytes > 0)
       return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
@@ -101,7 +101,7 @@ export class Invariants {
   }
 }
 
-/** Nothing that was fenced has got into this log: no batch or marker lies behind one of a later epoch of its producer. */
+/** Checks that the log has no fenced write: no batch or marker follows one with a later epoch of its producer. */
 export function checkFencing(index: number, log: Uint8Array): void {
   const epochs = new Map<number, number>();
   for (const { start } of batchesIn(log, 0, log.length)) {
@@ -115,7 +115,7 @@ export function checkFencing(index: number, log: Uint8Array): void {
   }
 }
 
-/** A broker may apply a commit before any controller does: their leader waits for its own sync. */
+/** A broker may apply a commit before any controller does, because the quorum leader waits for its own fsync. */
 function newestImage({ image, nodes }: WholeCluster): MetadataImage {
   let newest = image;
   for (const { store } of nodes) {

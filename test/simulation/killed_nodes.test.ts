@@ -12,7 +12,7 @@ import type { WholeNode } from "./whole_node.ts";
 const DIR = `${DATA_DIR}/${TOPIC}-0`;
 const SEGMENT = `${DIR}/00000000000000000000.log`;
 const RECORDS = 3;
-/** Enough for the checkpoint of high watermarks, and for every session to end. */
+/** Long enough for the high watermark checkpoint, and for every session to expire. */
 const LONG_MS = 10_000;
 
 /** Three nodes with records in TOPIC and a topic of one replica, all killed in one instant. */

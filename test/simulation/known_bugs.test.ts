@@ -1,6 +1,6 @@
 /**
- * Each known bug shows in a sequence that waits for conditions, and so holds when the product's timing changes. That
- * stories find them, too: npm run simulate -- --bug all
+ * Each known bug is reproduced by a sequence that waits for conditions, so timing changes do not break it.
+ * To check that random simulation runs also find the bugs: npm run simulate -- --bug all
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ test.each(Object.keys(KNOWN_BUGS))(
   async (name) => {
     runSequence(name);
     const wrong = Bun.spawn([process.execPath, join(import.meta.dir, "sequence.ts"), name, name], {
-      // It ends before the optimizing compilers would pay.
+      // The process exits before the optimizing compilers would pay off.
       env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
       stdout: "ignore",
       stderr: "pipe",

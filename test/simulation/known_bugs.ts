@@ -1,6 +1,6 @@
 /**
- * Faults that other systems, or earlier drafts, had in replication or in a quorum. Each is put in place of the right line while
- * the source is loaded; a simulation that does not find it again proves little.
+ * Known replication and quorum bugs, which test the simulation's ability to find them. Each one replaces the correct
+ * line while the source is loaded.
  */
 import { plugin } from "bun";
 import { readFileSync } from "node:fs";
@@ -14,9 +14,9 @@ interface Place {
 
 interface KnownBug extends Place {
   readonly what: string;
-  /** Where the same rule stands again, or another one that holds without it. */
+  /** A second check that would mask the bug, and so is patched too. */
   readonly also?: Place;
-  /** Random stories do not come to it: `--bug all` leaves it to its sequence. */
+  /** Random runs do not trigger the bug, so `--bug all` skips it and only its sequence covers it. */
   readonly isOfSequenceOnly?: boolean;
 }
 
@@ -118,7 +118,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
       "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
     wrong: "",
     also: {
-      // there is a journal from the first sync on
+      // Makes the journal start at the first fsync.
       file: "engine/storage/journal/journal.ts",
       right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
       wrong: "return true;",
@@ -277,7 +277,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
 };
 
-/** Before anything of the engine is imported. */
+/** Must be called before any engine module is imported. */
 export function plant(name: string): void {
   const { also, ...place } = KNOWN_BUGS[name]!;
   const places = also === undefined ? [place] : [place, also];

@@ -28,6 +28,6 @@ test("the process that lives takes its place back", () => {
   harness.until(() => registered().incarnationId !== incarnationId);
   harness.until(() => cluster.image.topic("t")!.partitions[0]!.leader === node.id, 10_000);
   expect(registered()).toMatchObject({ incarnationId, fenced: false, epoch: node.member!.epoch });
-  // Its leader stays and nothing is written, so no fetch names it again.
+  // This partition keeps its leader and gets no writes, so no fetch request lists it again.
   harness.until(() => cluster.image.topic("quiet")!.partitions[0]!.isr.includes(node.id), 10_000);
 }, 60_000);

@@ -1,6 +1,6 @@
 /**
- * A leader of Apache Kafka may send from a log that was cut and written anew meanwhile (KAFKA-18723). Ours close the
- * connection then, so here the network does it in their place.
+ * An Apache Kafka leader may send data from a log that was concurrently truncated and rewritten (KAFKA-18723).
+ * A Millrace leader closes the connection instead, so the simulated network injects this fault.
  */
 import { readInt32, readUint32, writeInt32 } from "../../engine/core/base/int64.ts";
 import type { SimulatedNetwork } from "../support/simulated/network_simulated.ts";
@@ -14,10 +14,10 @@ import {
 import { native } from "../support/log_harness.ts";
 import { PORT } from "./world.ts";
 
-/** No story comes so far. */
+/** No simulation run reaches this epoch. */
 const LATER_EPOCH = 10_000;
 
-/** Of the next batch that gets to this follower in one piece. */
+/** Raises the leader epoch of the next batch that reaches this follower unfragmented. */
 export function sendLaterEpoch(network: SimulatedNetwork, follower: string): void {
   network.onAnswer = (to, port, bytes) => {
     if (to !== follower || port !== PORT) return;

@@ -1,4 +1,4 @@
-/** Stories of a topic with unclean elections: nothing is lost but what such an election may lose. */
+/** Simulates a topic with unclean elections, and checks that only those elections lose records. */
 import { expect, test } from "bun:test";
 import { Chance } from "../support/chance.ts";
 import { Caller } from "./caller.ts";
@@ -9,7 +9,7 @@ const IDS = [1, 2, 3];
 const ROUNDS = 3;
 const PAUSE_MS = 200;
 
-/** Again and again one broker misses records, and is the only one that is left. */
+/** In each round one broker misses records and then becomes the only live replica. */
 function story(seed: number): LooseTopic {
   const harness = new ClusterHarness(seed, IDS.length);
   const { cluster, world } = harness;

@@ -1,7 +1,4 @@
-/**
- * A topic that would rather lose records than stand still, and what may be lost of it: only what was acknowledged in
- * an epoch before an election that says so.
- */
+/** A topic with unclean elections. It may lose only records acknowledged in an epoch before such an election. */
 import { RecoveryState } from "../../engine/cluster/controller/partition_change.ts";
 import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
@@ -21,7 +18,7 @@ const NAME = "loose";
 interface Acknowledged {
   readonly offset: number;
   readonly value: string;
-  /** Of the leader, or an older one. */
+  /** The leader's epoch at the time of the write, or an older one. */
   readonly epoch: number;
 }
 
@@ -29,10 +26,10 @@ export class LooseTopic {
   readonly #caller: Caller;
   readonly #cluster: SteadyCluster;
   readonly #acknowledged: Acknowledged[] = [];
-  /** The last epoch that began with a leader who may lack records. */
+  /** The last epoch that began with an unclean election. */
   #lossyEpoch = -1;
   #count = 0;
-  /** Acknowledged records that are there in the end, and those that are not. */
+  /** The numbers of acknowledged records that survived and that were lost. */
   kept = 0;
   lost = 0;
 
@@ -61,7 +58,7 @@ export class LooseTopic {
     }
   }
 
-  /** When all replicas are in sync. */
+  /** Validates the leader's log. All replicas must be in sync. */
   judge(): void {
     const state = this.#partition;
     if (state === undefined) return;
@@ -97,7 +94,7 @@ export class LooseTopic {
     const assignments = [{ partitionIndex: 0, brokerIds: [3, 1, 2] }];
     const topic = { name: NAME, numPartitions: -1, replicationFactor: -1, configs, assignments };
     for (;;) {
-      // somebody has to be alive
+      // Topic creation needs a live broker.
       const { results } = await this.#cluster.controller.change((context) => planCreateTopics(context, [topic]));
       if (results[0]!.errorCode === ErrorCode.NONE) return;
       await this.#caller.pause();

@@ -1,4 +1,4 @@
-/** The high watermark waits for a follower that is about to join the ISR, but not once that one is gone. */
+/** The high watermark waits for a follower that is about to join the ISR, but not after that follower has failed. */
 import { expect, spyOn, test } from "bun:test";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { MEMBER_SETTINGS, SESSION_MS } from "./cluster.ts";

@@ -1,4 +1,4 @@
-/** A controller that comes back on an empty disk, at the worst moment: what docs/cluster.md says of it. */
+/** A controller that returns with an empty disk at the worst moment behaves as docs/cluster.md describes. */
 import { expect, test } from "bun:test";
 import { numberedId } from "../support/images.ts";
 import { WholeHarness } from "./whole_harness.ts";

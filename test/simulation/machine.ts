@@ -1,4 +1,4 @@
-/** A machine of a simulated cluster: its disks, one process at a time, and what can happen to them. */
+/** A machine of a simulated cluster: its disks, one process at a time, and fault injection for both. */
 import type { Broker } from "../../engine/server/kafka/broker.ts";
 import { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import type { CrashChoice } from "../support/simulated/disk_simulated_tree.ts";
@@ -21,16 +21,16 @@ import type { SeededRandom, World } from "./world.ts";
 import { checkErrors } from "../support/check_errors.ts";
 import { SECOND_DIR } from "./cluster.ts";
 
-/** From one host to another. */
+/** A one-way link between two hosts. */
 export type Way = readonly [from: string, to: string];
 
 export interface MachineOptions {
-  /** How long a sync takes, at most; 0: no time. */
+  /** The maximum fsync latency. 0 makes fsyncs instant. */
   readonly syncMsMax?: number;
   readonly logger?: (name: string) => Logger;
 }
 
-/** One process. When it is dead its code may still run, but reaches nobody. */
+/** One process. Its code may still run after it is killed, but has no outside effect. */
 export interface Life {
   readonly parts: {
     readonly clock: SimulatedClock;
@@ -39,7 +39,7 @@ export interface Life {
     readonly logger: Logger;
   };
   readonly isAlive: () => boolean;
-  /** The network, from one of the machine's hosts. */
+  /** Returns the network as seen from one of the machine's hosts. */
   readonly at: (host: string) => Net & Dialer;
 }
 
@@ -49,7 +49,7 @@ export abstract class Machine {
   /** Its addresses; the first is its name. */
   readonly hosts: readonly string[];
   disk: SimulatedDisk;
-  /** Of the second data directory. */
+  /** Holds the second data directory. */
   secondDisk: SimulatedDisk | null = null;
   store: Store | null = null;
   broker: Broker | null = null;
@@ -75,22 +75,22 @@ export abstract class Machine {
     this.disk = this.newDisk();
   }
 
-  /** Resolves when it is in service. */
+  /** Resolves when the node is ready. */
   abstract start(): Promise<void>;
 
-  /** Others take over first. */
+  /** Performs a controlled shutdown, in which other nodes take over first. */
   abstract stop(): Promise<void>;
 
   get isRunning(): boolean {
     return this.broker !== null;
   }
 
-  /** Running, or on its way to it. */
+  /** Whether the process is running or starting. */
   get isUp(): boolean {
     return this.#clock !== null;
   }
 
-  /** The process dies; its system goes on. */
+  /** Kills the process. The operating system keeps running. */
   kill(): void {
     this.disk = this.disk.kill();
     this.secondDisk = this.secondDisk?.kill() ?? null;
@@ -98,7 +98,7 @@ export abstract class Machine {
     this.gone();
   }
 
-  /** The machine dies, and with it any part of what was not synced. */
+  /** Simulates a power loss, which may lose any data that was not fsynced. */
   powerOff(chance: Chance): void {
     const half = () => chance.is(0.5);
     const choice: CrashChoice = { sector: () => chance.one(SECTOR_FATES), size: half, name: half };
@@ -112,14 +112,14 @@ export abstract class Machine {
     for (const host of this.hosts) this.world.network.powerOn(host);
   }
 
-  /** The process stands still, as after SIGSTOP; its system takes connections. */
+  /** Suspends the process like SIGSTOP. The operating system still accepts connections. */
   freeze(ms: number): void {
     this.#clock?.freeze(ms);
     this.watch.frozen(this.world.time.nowMs + ms);
     for (const host of this.hosts) this.world.network.freeze(host, ms);
   }
 
-  /** The device answers no sync for so long; with "everything", no call of an I/O thread either. */
+  /** Blocks fsyncs for `ms`. With "everything", all calls on I/O threads block too. */
   stallDisk(ms: number, what: "syncs" | "everything" = "syncs"): void {
     this.#stalledUntilMs = this.world.time.nowMs + ms;
     if (what === "everything") this.#hungUntilMs = this.#stalledUntilMs;
@@ -131,19 +131,19 @@ export abstract class Machine {
     this.injected.inject("ENOSPC", capacityBytes === Infinity ? this.world.time.nowMs : Infinity);
   }
 
-  /** There is no descriptor for a new connection, in or out, for so long. */
+  /** New inbound and outbound connections get no file descriptor for `ms`. */
   exhaustDescriptors(ms: number): void {
     this.#exhaustedUntilMs = this.world.time.nowMs + ms;
     this.injected.inject("EMFILE", this.#exhaustedUntilMs);
   }
 
-  /** Nor is there one for a file, while this process lives: it has no idle ones to give up. */
+  /** Also denies the current process descriptors for files, as if it had no idle ones to close. */
   exhaustAllDescriptors(ms: number): void {
     this.exhaustDescriptors(ms);
     if (this.isUp) this.disk.lacksDescriptors = () => this.world.time.nowMs < this.#exhaustedUntilMs;
   }
 
-  /** Its wall clock is wrong by so much from now on. */
+  /** Offsets the process's wall clock by `ms`. */
   jumpClock(ms: number): void {
     if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
   }
@@ -161,7 +161,7 @@ export abstract class Machine {
   protected begin(): Life {
     this.injected.processStarts(this.world.time.nowMs);
     if (!this.disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) this.watch.forgetEnds();
-    // A process may stop while its fsyncs hang. They never end, and are not the next one's.
+    // A process may stop while its fsyncs hang. They never complete, and the next process must not inherit them.
     for (const disk of [this.disk, this.secondDisk]) if (disk !== null) disk.pendingSyncs = new PendingSyncs();
     for (const disk of [this.disk, this.secondDisk]) {
       if (disk === null) continue;
@@ -203,7 +203,7 @@ export abstract class Machine {
     };
   }
 
-  /** The broker's connections, not the controller's. */
+  /** Tracks the broker's connections, but not the controller's. */
   #watched(host: string, handler: SocketHandler | null): SocketHandler | null {
     if (handler === null || !host.startsWith("n")) return handler;
     const onClose = handler.onClose.bind(handler);
@@ -215,7 +215,7 @@ export abstract class Machine {
     return handler;
   }
 
-  /** An I/O thread: mostly quicker than a sync. A third of the calls are inline. */
+  /** Simulates the latency of an I/O thread, usually less than that of an fsync. A third of the calls run inline. */
   #working(): Promise<void> | null {
     const stalledMs = this.#hungUntilMs - this.world.time.nowMs;
     const roll = this.#device.below(30);
@@ -231,5 +231,5 @@ export abstract class Machine {
   }
 }
 
-/** Written, not written, or caught in between. */
+/** After a power loss, a sector is written, unwritten or torn. */
 const SECTOR_FATES = [true, true, true, true, false, false, false, "garbage"] as const;

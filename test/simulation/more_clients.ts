@@ -1,4 +1,4 @@
-/** Clients of stories that do more than produce and consume. */
+/** Simulation clients that do more than produce and consume. */
 import type { Chance } from "../support/chance.ts";
 import type { Caller } from "./caller.ts";
 import type { Machine } from "./machine.ts";
@@ -11,21 +11,21 @@ import { ShareReader } from "./share_reader.ts";
 export interface StoryClient {
   readonly name: string;
   readonly act: (chance: Chance) => Promise<void>;
-  /** Though enough is done. */
+  /** Whether the client continues after the run has reached its operation count. */
   readonly goesOn?: () => boolean;
-  /** A last look, when all is calm. */
+  /** A final check, run after the cluster has recovered. */
   readonly check?: () => Promise<void>;
 }
 
 export interface MoreClientsOptions {
   readonly nodes: readonly Machine[];
-  /** A client of this name. */
+  /** Creates a client with this name. */
   readonly caller: (name: string) => Caller;
-  /** Nobody begins anything any more. */
+  /** Whether clients must stop starting new operations. */
   readonly isOver: () => boolean;
-  /** Whose disks fill up. */
+  /** The machines whose disks fill up. */
   readonly filled: readonly Machine[];
-  /** Partitions are moved to no fewer. */
+  /** The minimum replica count of a reassignment. */
   readonly replicasMin: number;
   readonly hasShareGroups: boolean;
   readonly restart: (brokerId: number) => void;

@@ -1,4 +1,4 @@
-/** An administrator who has partitions move to other brokers, and changes its mind at times. */
+/** An admin client that reassigns partitions, and sometimes cancels a reassignment or changes a topic config. */
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
 import { configure, reassign, someBrokers } from "./admin.ts";
@@ -6,7 +6,7 @@ import type { Caller } from "./caller.ts";
 
 const TOPICS = [TOPIC, TOPIC, "__consumer_offsets", "__transaction_state"];
 const PAUSE_MS_MAX = 3_000;
-/** None of them lets a record go. */
+/** None of these values causes records to be deleted. */
 const CONFIGS: Readonly<Record<string, readonly string[]>> = {
   "min.insync.replicas": ["2", "2", "3"],
   "internal.segment.bytes": ["300", "500", "1000000"],

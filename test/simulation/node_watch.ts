@@ -4,13 +4,13 @@ import { KafkaConnection } from "../../engine/server/kafka/kafka_connection.ts";
 import type { SocketHandler } from "../../engine/io/net.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
 
-/** The timeout that the stories' clients give, and the steps in which a broker looks at deadlines. */
+/** The request timeout of the simulation's clients, plus the interval at which a broker checks deadlines. */
 const OWN_TIMEOUT_MS = 1_500 + 1_100;
 /** The same for a broker that writes to `__remote_log_metadata`. */
 const CATALOG_TIMEOUT_MS = 5_000 + 1_100;
-/** Requests without a timeout of their own: the longest chain of the broker's. */
+/** The limit for requests without their own timeout: the longest chain of broker-side timeouts. */
 const BROKER_TIMEOUT_MS = 16_000;
-/** Not fetches, which a broker drops with their connection, nor forwarded requests, which close it when they time out. */
+/** Omits fetches, which a broker drops with their connection, and forwarded requests, which close it on timeout. */
 const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
   Produce: OWN_TIMEOUT_MS,
   DeleteRecords: OWN_TIMEOUT_MS,
@@ -65,20 +65,20 @@ export class NodeWatch {
     this.#frozenUntilMs = Math.max(this.#frozenUntilMs, untilMs);
   }
 
-  /** The process answers nobody any more. */
+  /** Forgets pending requests, because the process sends no more responses. */
   ended(): void {
     this.#connections.clear();
     this.#calls.clear();
   }
 
-  /** Just before the store closes. */
+  /** Records the log end offsets just before the store closes. */
   closing(store: Store): void {
     this.ended();
     const open = [...store.partitions.opened()].filter(({ isGone }) => !isGone);
     this.#endsAtStop = new Map(open.map(({ index, log, topicId }) => [`${topicId} ${index}`, log.writtenOffset]));
   }
 
-  /** Before its followers have fetched anything. */
+  /** Checks the log end offsets. Must be called before the node's followers fetch anything. */
   opened(store: Store): void {
     for (const { index, log, topic, topicId } of store.partitions.opened()) {
       const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
@@ -88,7 +88,7 @@ export class NodeWatch {
     this.forgetEnds();
   }
 
-  /** The disk is another one, or the stop was not clean. */
+  /** Called when the disk was replaced or the shutdown was unclean. */
   forgetEnds(): void {
     this.#endsAtStop.clear();
   }

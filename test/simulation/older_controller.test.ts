@@ -1,4 +1,4 @@
-/** A forwarded request reaches the controller as it is, so a broker offers only the versions that its controller serves. */
+/** A broker forwards requests unchanged, so it advertises only the versions that its controller supports. */
 import { expect, spyOn, test } from "bun:test";
 import { SERVED_APIS } from "../../engine/server/kafka/apis.ts";
 import { Client } from "../../engine/cluster/client/client.ts";

@@ -1,4 +1,4 @@
-/** One seed, one story: a whole broker and its client do the same in every run. */
+/** The simulation is deterministic: with the same seed, a broker and its client behave identically in every run. */
 import { expect, test } from "bun:test";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
@@ -9,7 +9,7 @@ import { World } from "./world.ts";
 
 const NAME = { name: "t", topic: "t" };
 
-/** What happened, in lines: each with its time. */
+/** Returns a timestamped trace of the run. */
 function story(seed: number): string[] {
   const world = new World(seed);
   const lines: string[] = [];

@@ -1,4 +1,4 @@
-/** Known bugs that ordinary operations and late packets bring out, step by step. As sequences.ts, but each makes its cluster. */
+/** Like sequences.ts, for bugs caused by routine operations and late packets. Each sequence creates its own cluster. */
 import { expect } from "bun:test";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
@@ -32,7 +32,7 @@ function movedAfterDeletion(offset: number): ClusterHarness {
   return harness;
 }
 
-/** The next such request is held by a proxy, which delivers it although its sender has reset the connection. */
+/** Delays the next matching request like a proxy, and delivers it even if its sender has reset the connection. */
 function holdBack({ world: { network } }: ClusterHarness | WholeHarness, sender: string, apiKey: number): void {
   network.deliversAbandoned = true;
   network.delayOf = (from, bytes) => {
@@ -43,7 +43,7 @@ function holdBack({ world: { network } }: ClusterHarness | WholeHarness, sender:
   };
 }
 
-/** Broker 1 coordinates; broker 2 leads the topic, and has had a marker. */
+/** Broker 1 is the coordinator. Broker 2 leads the topic and has received one marker. */
 function afterOneTransaction(replicas: readonly number[]): { harness: ClusterHarness; producer: TransactionSteps } {
   const harness = new ClusterHarness(1, 3);
   harness.createTopic(STATE_TOPIC, [[1]]);
@@ -146,7 +146,7 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     harness.node(3).kill();
     stuck!.end(true);
     const { time } = harness.world;
-    // Before the dead follower leaves the ISR, and after.
+    // The loop covers the time before and after the dead follower leaves the ISR.
     for (const endMs = time.nowMs + 5_000; time.nowMs < endMs; time.advance(100)) {
       const beganMs = time.nowMs;
       other!.write("healthy", "v");

@@ -73,7 +73,7 @@ test("a replica whose disk is full when it starts over gets in sync later, and k
   expect(harness.produce("t", "c").baseOffset).toBe(2);
 });
 
-/** A compacted topic with one batch a segment, whose records all stay. */
+/** Creates a compacted topic with one batch per segment, from which compaction removes no record. */
 function compactedOnTwo(): ClusterHarness {
   const harness = new ClusterHarness(1, 2, {
     "flush.mode": "os",

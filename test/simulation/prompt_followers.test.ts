@@ -1,11 +1,11 @@
-/** Producers do not wait for the timers of followers, nor for what those have to catch up with. */
+/** Producers wait neither for the timers of followers nor for their catch-up traffic. */
 import { expect, spyOn, test } from "bun:test";
 import { Client } from "../../engine/cluster/client/client.ts";
 import { fetchRequest } from "../../engine/core/wire/api/01_fetch.ts";
 import type { InputOf } from "../../engine/core/wire/schema.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
-/** A fetch waits for 1,000 simulated ms here, and a partition that failed for 200 at most. */
+/** Here a fetch waits for 1,000 simulated ms, and a failed partition backs off for at most 200. */
 const SOON_MS = 120;
 
 test("a partition that is new to a follower is copied at once, whoever hears of it first", () => {

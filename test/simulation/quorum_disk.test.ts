@@ -1,4 +1,4 @@
-/** The disk of a controller refuses something, without having failed for good. */
+/** A controller's disk rejects a write without failing permanently. */
 import { expect, test } from "bun:test";
 import { QUORUM_STATE_FILE } from "../../engine/cluster/raft/quorum_state.ts";
 import { WholeHarness } from "./whole_harness.ts";

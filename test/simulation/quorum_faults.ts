@@ -1,4 +1,4 @@
-/** What is aimed at the controllers of a story: at the active one, at elections, and at who has a vote. */
+/** Faults that target the quorum: the active controller, elections and the voter set. */
 import { CLUSTER_ID } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import type { Weapons } from "./sieges.ts";
@@ -10,12 +10,12 @@ interface Targets {
   readonly active: WholeNode;
   /** One of the other controllers. */
   readonly standby: WholeNode;
-  /** How long it lasts. */
+  /** The duration of the fault. */
   readonly ms: number;
 }
 
 const HARM_MS_MAX = 4_000;
-/** Of the steps that controllers take in elections. */
+/** One in this many election events triggers a power loss. */
 const DISTURBED_ONE_IN = 20;
 
 const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => void>> = {
@@ -26,7 +26,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
   "the active controller's disk stands still": (_, { active, ms }) => active.stallDisk(ms),
   "the active controller is deaf": (weapons, { active, cluster, ms }) => sever(weapons, cluster.machines, [active], ms),
   "the active controller is mute": (weapons, { active, cluster, ms }) => sever(weapons, [active], cluster.machines, ms),
-  // It writes what nobody will commit.
+  // The active controller appends records that it cannot commit.
   "only brokers reach the active controller": ({ part }, { active, cluster, ms }) => {
     for (const other of cluster.controllers) part(active.seat.controllerHost!, other.seat.controllerHost!, ms);
   },
@@ -35,7 +35,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
     sever(weapons, here, there, ms);
     sever(weapons, there, here, ms);
   },
-  // Each of five sees a majority, and no two the same. Of three, one is the bridge between the others.
+  // With five controllers, each reaches a different majority. With three, one bridges the other two.
   "a ring": (weapons, { active, cluster: { controllers }, ms, standby }) => {
     const pairs =
       controllers.length === 3
@@ -43,7 +43,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
         : controllers.map((node, at) => [node, controllers[(at + 2) % controllers.length]!]);
     for (const pair of pairs) sever(weapons, pair, pair, ms);
   },
-  // They must have on their devices what the leader has counted.
+  // The followers must have fsynced everything that the leader counted toward a commit.
   "all lose power, and the active controller is back last": (
     { after, powerOff },
     { active, cluster: { controllers } },
@@ -53,7 +53,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
       for (const node of controllers) powerOff(node, node === active ? HARM_MS_MAX : 0);
     });
   },
-  // It looks like a death, and may cost a change of leaders, but nothing that acks=all has acknowledged.
+  // This looks like a crash and may cause a leader change, but must lose no write acknowledged with acks=all.
   "a firewall refuses for a node that lives": (
     { chance },
     {
@@ -73,7 +73,7 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
   "the active controller loses its vote": (_, { active }) => takeVote(active, active),
 };
 
-/** Returns the way to deal one blow. Elections are disturbed from now on. */
+/** Starts disrupting elections, and returns a function that injects one random fault. */
 export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons): () => void {
   const { after, chance, powerOff, tell } = weapons;
   cluster.onElection = (node, leaderId) => {
@@ -93,7 +93,7 @@ export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons): () => void
   };
 }
 
-/** Nothing gets from these machines to those. */
+/** Blocks all traffic from `these` to `those`. */
 function sever({ cut }: Weapons, these: readonly Machine[], those: readonly Machine[], ms: number): void {
   for (const one of these) {
     const others = those.filter((other) => other !== one).flatMap(({ hosts }) => hosts);
@@ -101,7 +101,7 @@ function sever({ cut }: Weapons, these: readonly Machine[], those: readonly Mach
   }
 }
 
-/** Fixed voters refuse. */
+/** A quorum with a static voter set rejects the request. */
 function takeVote({ quorum }: WholeNode, { directoryId, id }: WholeNode): void {
   void quorum?.requests.removeRaftVoter({ clusterId: CLUSTER_ID, voterId: id, voterDirectoryId: directoryId }, 0);
 }

@@ -1,4 +1,4 @@
-/** What must be true of a quorum and its controllers, looked at whenever one of them votes, leads or commits. */
+/** Invariants of a quorum, checked whenever a controller votes, becomes leader or commits. */
 import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import { QUORUM_STATE_FILE, parseQuorumState } from "../../engine/cluster/raft/quorum_state.ts";
@@ -11,12 +11,12 @@ import type { WholeNode } from "./whole_node.ts";
 /**
  * Invariants:
  *  OneLeaderAnEpoch   all controllers name the same leader for an epoch
- *  OneVoteAnEpoch     a directory votes for one candidate in an epoch, however often it is started
- *  VoteIsStored       a vote that is told would outlast a loss of power at that moment
- *  OnePast            all nodes have the same metadata at an offset, be it from the log or from a snapshot
- *  CommitsOwnEpoch    what a leader calls committed ends with a record of its own epoch
- *  LeaderHasAll       a controller begins to decide with all that was committed in earlier epochs
- *  SoundPartitions    a leader is in sync and in service, who is in sync is a replica, and no epoch goes back
+ *  OneVoteAnEpoch     a directory votes for one candidate per epoch, even across restarts
+ *  VoteIsStored       a vote is fsynced before the response that grants it is sent
+ *  OnePast            all nodes have the same metadata at an offset, whether from the log or from a snapshot
+ *  CommitsOwnEpoch    the last record that a leader reports as committed is from its own epoch
+ *  LeaderHasAll       a controller becomes active with everything that was committed in earlier epochs
+ *  SoundPartitions    a leader is in the ISR and unfenced, the ISR holds only replicas, and no epoch decreases
  */
 export class QuorumInvariants {
   readonly #failed: (error: Error) => void;
@@ -28,7 +28,7 @@ export class QuorumInvariants {
   readonly #seen = new WeakSet<MetadataImage>();
   #latest: MetadataImage | null = null;
 
-  /** Not thrown: the product would catch it. */
+  /** Violations go to `failed`, because the engine would catch an exception. */
   constructor(failed: (error: Error) => void) {
     this.#failed = failed;
   }
@@ -63,7 +63,7 @@ export class QuorumInvariants {
     };
   }
 
-  /** A node takes this for committed. */
+  /** Checks an image that a node considers committed. */
   saw(name: string, image: MetadataImage): void {
     if (this.#seen.has(image)) return;
     this.#seen.add(image);

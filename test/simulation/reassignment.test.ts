@@ -1,4 +1,4 @@
-/** Partitions that move to other brokers: asked for by clients, as administrators do. */
+/** Partition reassignments requested through the admin API. */
 import { expect, test } from "bun:test";
 import {
   alterPartitionReassignmentsRequest,
@@ -12,7 +12,7 @@ import { ClusterHarness } from "./cluster_harness.ts";
 
 const ALTER = { request: alterPartitionReassignmentsRequest, response: alterPartitionReassignmentsResponse } as const;
 const LIST = { request: listPartitionReassignmentsRequest, response: listPartitionReassignmentsResponse } as const;
-/** Deleted files go after this. */
+/** Shortens the delay before deleted files are removed. */
 const SOON = { "log.segment.delete.delay.ms": "1000" };
 
 function reassign(harness: ClusterHarness, replicas: number[] | null, through = 1): number {

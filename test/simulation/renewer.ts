@@ -1,4 +1,4 @@
-/** Somebody who deletes a topic and makes it anew, again and again, and looks whether each has its own records. */
+/** A client that repeatedly deletes and recreates a topic, and checks that each incarnation has its own records. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
@@ -22,7 +22,7 @@ const NAME = "renewed";
 
 interface Topic {
   readonly topicId: Uuid;
-  /** What its values begin with. */
+  /** The prefix of the topic's record values. */
   readonly mark: string;
   readonly acknowledged: Map<number, string>;
 }
@@ -31,7 +31,7 @@ export class Renewer {
   readonly #caller: Caller;
   #topic: Topic | null = null;
   #count = 0;
-  /** Some brokers hear late that a topic is gone. */
+  /** Brokers with stale metadata may still report these topics. */
   readonly #deleted = new Set<Uuid>();
 
   constructor(caller: Caller) {
@@ -79,7 +79,7 @@ export class Renewer {
     else if (errorCode !== NOTHING.errorCode) this.#judgeError(errorCode);
   }
 
-  /** All that was acknowledged is there, and nothing of a topic before. */
+  /** Checks that the topic has every acknowledged record, and none from an earlier incarnation. */
   async #check({ acknowledged, mark, topicId }: Topic): Promise<void> {
     const last = Math.max(-1, ...acknowledged.keys());
     for (let fetchOffset = 0; fetchOffset <= last;) {
@@ -109,7 +109,7 @@ export class Renewer {
     throw new Violation(`the topic that is made anew answers ${errorName(errorCode as ErrorCode)}`);
   }
 
-  /** Null: no answer. */
+  /** Resolves to null if there is no response. */
   async #askLeader<Response>(ask: (host: string) => Promise<Response>): Promise<Response | null> {
     const host = await this.#caller.leaderOf(NAME, 0);
     try {

@@ -1,4 +1,4 @@
-/** Three brokers, a topic with three replicas: what is written is everywhere, and outlives its leader. */
+/** With three replicas on three brokers, a write reaches every replica and survives the loss of its leader. */
 import { expect, test } from "bun:test";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";

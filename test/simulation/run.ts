@@ -1,4 +1,4 @@
-/** Stories of failing clusters, one a seed, for as long as one likes: npm run simulate -- --help */
+/** Runs seeded simulations of failing clusters: npm run simulate -- --help */
 import { parseArgs } from "node:util";
 import { KNOWN_BUGS, plant } from "./known_bugs.ts";
 import { CONTROLLERS, shapeOf } from "./shapes.ts";
@@ -42,7 +42,7 @@ const { values } = parseArgs({
   },
 });
 
-/** A whole number of at least one, or an end with a line that says so. */
+/** Parses an option as a positive integer, or exits with an error message. */
 function count(name: "first" | "minutes" | "nodes" | "operations" | "seeds" | "story", byDefault: number): number {
   const text = values[name];
   if (text === undefined) return byDefault;
@@ -78,7 +78,7 @@ interface Failure {
   readonly reason: string;
 }
 
-/** Resolves to the first story that went wrong. */
+/** Resolves to the first failure, or null. */
 async function runSeeds(): Promise<Failure | null> {
   const { runStory } = await import("./story.ts");
   const first = count("first", 1);
@@ -136,7 +136,7 @@ function usedSeconds(): number {
   return Math.round((system + user) / 1e5) / 10;
 }
 
-/** A process for each: a bug is planted while the source is loaded. */
+/** Each bug needs its own process, because it is planted while the source is loaded. */
 function findsAllBugs(): boolean {
   const found = Object.keys(KNOWN_BUGS)
     .filter((bug) => KNOWN_BUGS[bug]!.isOfSequenceOnly !== true)

@@ -1,4 +1,4 @@
-/** One of the sequences in sequences.ts: bun test/simulation/sequence.ts NAME [BUG], BUG being planted. */
+/** Runs one sequence from sequences.ts, optionally with a planted bug: bun test/simulation/sequence.ts NAME [BUG] */
 import { plant } from "./known_bugs.ts";
 
 const [name, bug] = process.argv.slice(2);

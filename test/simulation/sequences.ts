@@ -1,4 +1,4 @@
-/** The shortest way to what some known bugs do, step by step: stories meet it by chance, and now and then. */
+/** Minimal step-by-step reproductions of known bugs, which random runs trigger only occasionally. */
 import { expect } from "bun:test";
 import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
@@ -19,7 +19,7 @@ const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const PRODUCE_BY_NAME = 12;
 const STATE = "__transaction_state";
 
-/** To the leader by now; the answer comes when it comes. */
+/** Produces to the current leader without waiting for the response. */
 function send(harness: ClusterHarness, value: string, acks: number, topic = "t"): Promise<number> {
   const client = harness.world.connect(harness.node(harness.partition(topic).leader).name);
   const partitionData = [{ index: 0, records: [makeBatch([value])] }];
@@ -43,7 +43,7 @@ function untilLedBy(harness: ClusterHarness, id: number): void {
   harness.until(() => harness.partition("t").leader === id && harness.isLed("t"));
 }
 
-/** The controller has a replica in the set; its leader does not know, and the replica gets nothing. */
+/** The controller adds a replica to the ISR, but the leader does not learn of it and the replica cannot fetch. */
 function joinUnheard(harness: ClusterHarness): void {
   const { network, time } = harness.world;
   harness.node(3).kill();
@@ -124,7 +124,7 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
   "fenced-marker": (harness) => {
     const { network } = harness.world;
     const transactionalId = "x";
-    /** Until nothing is in its way. */
+    /** Retries the request until it succeeds. */
     const ask = <Response extends { errorCode: number }>(
       to: () => number,
       question: (id: number) => Response,
@@ -241,7 +241,7 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
     while (network.onAnswer !== null) {
       let errorCode: number | null = null;
       void send(harness, "all", -1).then((code) => (errorCode = code));
-      // At every step: a follower that took the batch cuts it off again at its next fetch.
+      // Checked at every step, because a follower that accepted the batch truncates it at its next fetch.
       harness.until(() => {
         const { leaderEpoch, log } = harness.node(3).store!.partitions.openedAt("t", 0)!;
         expect(log.epochs.latestEpoch).toBeLessThanOrEqual(leaderEpoch);
@@ -316,15 +316,15 @@ const QUORUM_SEQUENCES: Readonly<Record<string, (harness: WholeHarness) => void>
   },
 };
 
-/** Bugs that the way to another one shows, too. */
+/** Bugs that the sequence of another bug also reproduces. */
 const SAME_WAY: Readonly<Record<string, string>> = { "kip-101": "kip-279", "leader-alone": "early-acknowledgement" };
 
-/** Throws when what was acknowledged is lost, or replicas differ for good. */
+/** Throws if acknowledged records are lost or replicas diverge permanently. */
 export function runSequence(name: string): void {
   if (Object.hasOwn(GROUP_SEQUENCES, name)) return GROUP_SEQUENCES[name]!();
   if (Object.hasOwn(OPERATION_SEQUENCES, name)) return OPERATION_SEQUENCES[name]!();
   if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
-  // Where nothing waits for the disk, a machine without power forgets what it had.
+  // These sequences need flush.mode=os, in which a power loss drops acknowledged records from a replica.
   const mode = name === "kip-903" || name === "lost-last-replica" ? "os" : "commit";
   const harness = new ClusterHarness(1, 3, { "transaction.state.log.num.partitions": "1", "flush.mode": mode });
   harness.createTopic("t", [[1, 2, 3]], { "min.insync.replicas": "2" });

@@ -1,4 +1,4 @@
-/** Share groups where partitions, groups and what is stored of them are led by different brokers. */
+/** Share groups whose partition leader, group coordinator and share coordinator are different brokers. */
 import { expect, test } from "bun:test";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../engine/core/wire/api/10_find_coordinator.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
@@ -13,7 +13,7 @@ const PROPERTIES = {
   "group.share.heartbeat.interval.ms": "5000",
 };
 
-/** With heartbeats until it has something to read. */
+/** Joins the group and sends heartbeats until the member has an assignment. */
 function join(harness: ClusterHarness, groupId: string): void {
   let host = "";
   harness.until(() => {
@@ -69,7 +69,7 @@ test("members wait while what is stored of their group moves to another broker",
   expect(got().map(({ errorCode }) => errorCode)).toEqual([0]);
   for (const value of ["one", "two", "three"]) expect(harness.produce("t", value).errorCode).toBe(0);
   expect(got()[0]!.values).toEqual(["one", "two", "three"]);
-  // The coordinator dies; nobody has taken its place when the member speaks.
+  // The share coordinator is killed, and has no successor yet when the member acknowledges.
   const leader = () => harness.partition("__share_group_state").leader;
   const before = leader();
   expect(before).not.toBe(1);

@@ -1,4 +1,4 @@
-/** A member of a share group, who wants nothing again of which the cluster has said that it is done. */
+/** A share group member that checks that no record is redelivered after the cluster has confirmed its acceptance. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
@@ -33,7 +33,7 @@ export class ShareReader {
   readonly #member = { groupId: GROUP, memberId: "reader-of-shares" };
   #memberEpoch = 0;
   #topicId: Uuid | null = null;
-  /** Offsets of which it was said that they are done, by partition. */
+  /** The offsets whose acceptance the broker has confirmed, by partition. */
   readonly #done = new Map<number, Set<number>>();
   /** How many records were accepted: a group that gets nothing proves nothing. */
   accepted = 0;
@@ -75,7 +75,7 @@ export class ShareReader {
     this.#caller.forgetCoordinator("group", GROUP);
   }
 
-  /** One session: what is acquired in it is accepted or given back. */
+  /** Runs one share session, and accepts or releases the records that it acquires. */
   async #read(host: string, topicId: Uuid, partitionIndex: number, type: number): Promise<void> {
     const about = (acknowledgementBatches: readonly (Range & { acknowledgeTypes: number[] })[]) => [
       { topicId, partitions: [{ partitionIndex, acknowledgementBatches }] },

@@ -1,18 +1,18 @@
 /**
- * Sequences of faults around one partition that have lost records in one system or another. Each leaves the moments
- * to chance; what happens in between is up to the clients.
+ * Fault sequences that target one partition and are known to lose records in some systems. Their timing is random,
+ * and the clients keep running between the faults.
  */
 import type { Chance } from "../support/chance.ts";
 import { CONTROLLER, SESSION_MS } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 
-/** What a siege can do. Everything ends by itself. */
+/** The faults that a sequence can inject. Each one ends automatically. */
 export interface Weapons {
   readonly chance: Chance;
   after(ms: number, action: () => void): void;
   cut(from: string, to: string, ms: number): void;
   part(one: string, other: string, ms: number): void;
-  /** Dead, or alone where too many must not die. */
+  /** Kills the node, or only isolates it in runs with flush.mode=os. */
   remove(node: Machine, ms: number): void;
   isolate(node: Machine, ms: number): void;
   powerOff(node: Machine, downMs: number): void;
@@ -20,19 +20,19 @@ export interface Weapons {
   tell(line: string): void;
 }
 
-/** Who leads, who does so next, and who last. */
+/** The current leader and its successors, in election order. */
 export interface Replicas {
   readonly leader: Machine;
   readonly next: Machine;
   readonly last: Machine;
 }
 
-/** Where a siege belongs, when it is no matter of chance. */
+/** The topic that a sequence targets, if it is not chosen at random. */
 export const SIEGED_TOPICS: ReadonlyMap<string, string> = new Map([["a late letter", "__transaction_state"]]);
 
-/** Each says how long it takes, where that is longer than usual. */
+/** A sequence that takes longer than usual returns its duration in ms. */
 export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replicas) => number | void>> = {
-  // A follower that acknowledged too early is the last one, and dies as well.
+  // A follower that may have acknowledged too early becomes the last replica, and then loses power.
   "one after the other": (weapons, { last, leader, next }) => {
     const { after, chance, powerOff, remove } = weapons;
     remove(last, 7_000);
@@ -44,7 +44,7 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
       });
     });
   },
-  // Who lost its memory is the only one there.
+  // A replica that lost its unsynced records becomes the only one available.
   "back with less than all, alone": (weapons, { last, leader, next }) => {
     const { after, chance, part, powerOff, remove } = weapons;
     remove(last, 8_000);
@@ -54,14 +54,14 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
       after(untilReplaced(chance) + 500, () => remove(leader, 4_000));
     });
   },
-  // It is counted by what it had before.
+  // The leader still remembers the offset that the follower had before its power loss.
   "back with less than all": (weapons, { leader, next }) => {
     const { after, chance, isolate, part, powerOff } = weapons;
     part(leader.name, next.name, 7_000);
     powerOff(next, 0);
     after(untilReplaced(chance) + 500 + chance.below(1_500), () => isolate(leader, 4_000));
   },
-  // Two leaders, one after the other, write what the next one has not.
+  // Two consecutive leaders each write records that their successor lacks.
   "two histories": (weapons, { last, leader, next }) => {
     const { after, chance, part, remove } = weapons;
     part(leader.name, next.name, 8_000);
@@ -71,12 +71,12 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
       after(untilReplaced(chance), () => remove(next, 2_000));
     });
   },
-  // It goes on following who leads anew in a later epoch.
+  // A follower with stale metadata keeps fetching from a leader that was re-elected in a later epoch.
   "slow to learn": (weapons, { last, leader }) => {
     weapons.cut(CONTROLLER, last.name, 9_000);
     weapons.remove(leader, 0);
   },
-  // Each leads for a while what the other one does not hear of, then the first of them leads again (KIP-279).
+  // Two replicas lead in turn without replicating to each other, and then the first leads again (KIP-279).
   "in turns": (weapons, { last, leader, next }) => {
     const { after, chance, isolate, part, remove } = weapons;
     part(next.name, last.name, 9_000);
@@ -88,14 +88,14 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
     });
     return 7_500;
   },
-  // What it had sent arrives when others have long done its work.
+  // The old leader's requests arrive long after its successor has completed the same work.
   "a late letter": (weapons, { last, leader, next }) => {
     const { after, chance, part, remove } = weapons;
     part(leader.name, chance.one([next, last]).name, 8_000 + chance.below(2_000));
     after(4_000 + chance.below(1_000), () => remove(leader, 4_000));
     return 10_000;
   },
-  // One follower cannot say what it has, then neither hears any more of what is committed, or of what comes after.
+  // One follower cannot report its offset. Then both stop receiving the high watermark and new records.
   "link by link": (weapons, { last, leader, next }) => {
     const { after, chance, cut, remove } = weapons;
     const silentMs = 600 + chance.below(600);
@@ -104,7 +104,7 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
     after(silentMs * (0.5 + chance.below(50) / 100), () => cut(leader.name, last.name, 4_000));
     after(silentMs + 50 + chance.below(200), () => remove(leader, 6_000));
   },
-  // It does not know that another one has taken over, and finishes what it had begun.
+  // The leader does not learn that it was replaced, and completes its in-flight work.
   forgotten: (weapons, { last, leader, next }) => {
     const { chance, part } = weapons;
     part(leader.name, CONTROLLER, 6_000);
@@ -112,7 +112,7 @@ export const SIEGES: Readonly<Record<string, (weapons: Weapons, replicas: Replic
   },
 };
 
-/** Until the controller has given up a silent broker, and a bit more. */
+/** Returns slightly more than the time that the controller takes to fence a silent broker. */
 function untilReplaced(chance: Chance): number {
   return SESSION_MS + 200 + chance.below(700);
 }

@@ -3,7 +3,7 @@ import { writeTxnMarkersRequest, writeTxnMarkersResponse } from "../../engine/co
 import { SESSION_MS } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
-/** More than from one heartbeat to the next. */
+/** Longer than the heartbeat interval. */
 const SOON_MS = 600;
 
 test("nobody waits for the answer of a broker that was fenced for its silence", () => {

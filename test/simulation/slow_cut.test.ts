@@ -1,4 +1,4 @@
-/** A follower whose log has to be cut is followed on, however long its disk takes for that. */
+/** A follower resumes fetching after a truncation, however long the truncation takes on its disk. */
 import { expect, test } from "bun:test";
 import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
@@ -43,7 +43,7 @@ test.each([
   };
   until(() => cluster.nodes.every(({ store }) => store!.partitions.openedAt("t", 0) !== undefined));
   produce("n1", "everywhere", -1);
-  // The leader alone has this one, and dies.
+  // Only the leader has this record when it is killed.
   for (const other of ["n2", "n3"]) world.network.cut("n1", other);
   produce("n1", "nowhere else", 1);
   cluster.nodes[0]!.kill();

@@ -1,4 +1,4 @@
-/** A partition that cannot commit, or cannot be copied, holds up nobody else, and somebody says so. */
+/** A partition that cannot commit or replicate blocks no other partition, and the failure is reported. */
 import { expect, spyOn, test } from "bun:test";
 import { FollowedMetadata } from "../../engine/cluster/store/followed_metadata.ts";
 import { partitionOfKey } from "../../engine/server/coordinators/runtime/key_partition.ts";
@@ -100,7 +100,7 @@ test("a coordinator loads its healthy partitions beside one that cannot commit",
     .catch(() => {});
   harness.world.time.advance(50);
   harness.restart(1);
-  // Nobody asks for the second shard: only its load lets the open transaction time out.
+  // No request reaches the second shard, so the transaction times out only if the shard is loaded eagerly.
   harness.until(() => stableAt(harness, 2, "t") === 2);
 });
 

@@ -8,7 +8,7 @@ import type { World } from "./world.ts";
 
 type Listeners = Partial<Pick<WholeClusterOptions, "failed" | "gaveUp">>;
 
-/** Requests to the controller are given up soon, and large batches fill a fetch. */
+/** Requests to the controller time out quickly, and large batches fill a fetch response. */
 const PROPERTIES = {
   "controller.socket.timeout.ms": "700",
   "replica.fetch.response.max.bytes": String(MEMBER_SETTINGS.answerBytesMax),

@@ -1,9 +1,9 @@
-/** A few stories of failing clusters; npm run simulate tells as many as one likes. */
+/** A few simulations of failing clusters. `npm run simulate` runs more. */
 import { expect, test } from "bun:test";
 import { shapeOf } from "./shapes.ts";
 import { runStory } from "./story.ts";
 
-// One of each shape. What a story has found becomes a test of its own: stories change with the product.
+// One seed per shape. A bug that a seed finds needs its own test, because runs change whenever the engine does.
 test.each([1, 2, 3, 4, 5, 6])(
   "all is well in the end of story %d",
   async (seed) => {

@@ -1,6 +1,6 @@
 /**
- * One seed, one story: a cluster whose nodes die, whose network breaks, and clients that go on all the same. In the
- * end all is mended, everybody must come to an end in time, and the logs must hold what the clients were told.
+ * A seeded simulation in which clients keep working while nodes crash and the network fails. After the faults end,
+ * all clients must finish within a deadline, and the logs must match the responses that the clients received.
  */
 import { CALM_NETWORK } from "../support/simulated/network_simulated.ts";
 import type { Logger } from "../../engine/io/logger.ts";
@@ -41,19 +41,19 @@ export interface StoryOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly controllers: Controllers;
-  /** What clients do, in all. */
+  /** The total number of client operations. */
   readonly operations: number;
-  /** What the nodes log is told, too. */
+  /** Also passes the nodes' log lines to `tell`. */
   readonly isVerbose?: boolean;
-  /** Each fault and what came of it, as it happens. */
+  /** Receives each fault and its outcome as they happen. */
   readonly tell?: (line: string) => void;
 }
 
 export interface StoryReport {
   readonly operations: number;
-  /** Of simulated time: whatever happened at some moment. */
+  /** The number of events that the simulated scheduler ran. */
   readonly events: number;
-  /** Between clients and brokers, and among brokers. */
+  /** Messages between clients and brokers, and among brokers. */
   readonly messages: number;
   readonly faults: number;
   /** Leaders that the quorum has had. */
@@ -65,15 +65,15 @@ export interface StoryReport {
 
 const PARTITIONS = 3;
 const REPLICAS = 3;
-/** Of each client, between two operations. */
+/** A client's longest pause between two operations. */
 const PAUSE_MS_MAX = 50;
-/** Of a transaction, after each record. */
+/** A transaction's longest pause after each record. */
 const SEND_PAUSE_MS_MAX = 60;
-/** After everything was mended: sessions that expire, elections, transactions that time out. */
+/** The deadline for recovery after the faults end. It covers session expiry, elections and transaction timeouts. */
 const LIVENESS_MS_MAX = 90_000;
-/** Between two looks whether all is well. */
+/** The interval between checks for recovery. */
 const LOOK_MS = 50;
-/** Where clients take longer than this for each operation, faults end before they are done. */
+/** If operations take longer than this on average, the faults end before the clients are done. */
 const OPERATION_MS_MAX = 600;
 const PROPERTIES = {
   ...GROUP_PROPERTIES,
@@ -89,25 +89,25 @@ const PROPERTIES = {
   "log.cleaner.dedupe.buffer.size": "2097152",
 };
 
-/** Who was away for some seconds needs a snapshot, and gets it in pieces. */
+/** A node that was down for a few seconds needs a snapshot, and fetches it in chunks. */
 const SHORT_METADATA_LOG = {
   "metadata.log.max.record.bytes.between.snapshots": "2000",
   "metadata.max.retention.bytes": "1",
   "metadata.log.segment.ms": "500",
   "controller.quorum.fetch.snapshot.max.bytes": "2000",
 };
-/** Some batches each: cuts and losses of power meet rolls. */
+/** Segments hold only a few batches, so that truncations and power losses coincide with rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
 const DAMAGE_MESSAGE = "a log is damaged";
 const SETTLE_MS = 3_000;
-/** After a disk was damaged. */
+/** The number of additional operations after a disk was damaged. */
 const LATER_OPERATIONS = 40;
-/** A mistake in the program that was caught, and logged. */
+/** Matches a programming error that a node caught and logged. */
 const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
-/** Rejects with Violation, or whatever else must not happen. */
+/** Rejects with a Violation or any other unexpected error. */
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
-  // No property says this, and a story's load would seldom make a journal, or hold a segment's tail in memory.
+  // No property sets these. By default, this light load would seldom start a journal or hold a segment tail in memory.
   const journal = { ...JOURNAL_DEFAULTS };
   if (options.seed % 3 === 0)
     Object.assign(JOURNAL_DEFAULTS, { sharingLogsMin: 1, sharedSyncsMin: 0, heldFromBytes: 0 });
@@ -128,20 +128,20 @@ class Story {
   readonly #options: StoryOptions;
   readonly #world: World;
   readonly #cluster: WholeCluster;
-  /** The same, when it has a quorum. */
+  /** The same as `#cluster`, or null if that is a SteadyCluster. */
   readonly #whole: WholeCluster | null;
   readonly #chance: Chance;
-  /** Whose disks fill up at times. */
+  /** The machines whose disks occasionally fill up. */
   readonly #filled: readonly Machine[];
   readonly #faults: Faults;
   readonly #history = new History();
   readonly #output = new TransformOutput();
-  /** Of the group that transforms, once it has finished. */
+  /** The offsets of the transforming group after it has finished. */
   #finalOffsets: readonly number[] = [];
   readonly #invariants = new Invariants();
   /** Clients that have not finished. */
   readonly #busy = new Set<string>();
-  /** Clients go on until they have done so much. */
+  /** The total operation count at which the clients stop. */
   #goal: number;
   #wrong: unknown = null;
   /** A disk is replaced or damaged when the first faults are over. */
@@ -158,17 +158,17 @@ class Story {
     const { nodes, seed } = options;
     this.#options = options;
     this.#world = new World(seed);
-    // On some networks everything takes its time.
+    // A quarter of the runs have a high-latency network.
     if (this.#world.random("network speed").below(4) === 0) {
       this.#world.network.settings = { ...CALM_NETWORK, latencyMsMin: 5, latencyMsMax: 150 };
     }
     this.#goal = options.operations;
     const chance = (this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`)));
-    // Where nothing waits for the disk, a record is safe because several machines have it.
+    // With flush.mode=os, only replication protects a record from a power loss.
     const losesMemory = chance.is(0.3);
     this.#endsInDamage = options.controllers !== "steady" && chance.is(0.25);
     this.#endsInRot = !this.#endsInDamage && chance.is(0.35);
-    // One replica, and a cluster without eligible leader replicas, lose what one machine loses.
+    // With one replica, or without eligible leader replicas, the cluster loses whatever one machine loses.
     const isDurable = !losesMemory && !this.#endsInDamage;
     this.#replicasMin = isDurable && !this.#endsInRot && chance.is(0.8) ? 1 : 2;
     this.#metadataVersion = isDurable && chance.is(0.3) ? chance.one(OLD_METADATA_VERSIONS) : undefined;
@@ -194,7 +194,7 @@ class Story {
     };
     this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
     this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
-    // A controller ends when its disk is full: that is a death, too.
+    // A controller exits when its disk is full, which counts as another crash.
     this.#filled = this.#whole === null || (!losesMemory && chance.is(0.3)) ? this.#cluster.machines : [];
     this.#faults = new Faults({
       cluster: this.#cluster,
@@ -220,7 +220,7 @@ class Story {
         });
   }
 
-  /** The story ends with this, after the event at hand. */
+  /** Fails the run with this error after the current event. */
   #fail(error: unknown): void {
     this.#wrong ??= error;
   }
@@ -252,7 +252,7 @@ class Story {
     };
   }
 
-  /** What a broker logs may be the moment for a fault. */
+  /** Returns a logger that fails the run on unexpected errors, and lets a logged truncation trigger a fault. */
   #listen(name: string): Logger {
     const log: Logger["info"] = (message, fields) => {
       if (this.#options.isVerbose === true) this.#tell(`    ${name}: ${message} ${JSON.stringify(fields ?? {})}`);
@@ -292,7 +292,7 @@ class Story {
     this.#comeToRest();
     if (this.#endsInDamage) {
       this.#damage(this.#whole!);
-      // A full disk ends a controller, and two deaths at once may leave a partition to an unclean election.
+      // A full disk stops a controller, and two simultaneous crashes may force an unclean election.
       this.#play(actors.filter(({ name }) => name !== "filler"));
       this.#comeToRest();
     } else if (this.#endsInRot) {
@@ -326,7 +326,7 @@ class Story {
     for (const actor of actors) this.#act(actor).catch((error: unknown) => this.#fail(error));
   }
 
-  /** The next `#comeToRest` does. */
+  /** Makes the next `#comeToRest` wait for `work`. */
   #waitFor(name: string, work: Promise<void>): void {
     this.#busy.add(name);
     work.then(
@@ -335,7 +335,7 @@ class Story {
     );
   }
 
-  /** Hung fsyncs and held packets outlast the calm. */
+  /** Waits for hung fsyncs and delayed packets, which outlast the end of fault injection. */
   #settle(): void {
     const { time } = this.#world;
     for (const endMs = Math.max(this.#faults.lateUntilMs, this.#faults.hungUntilMs) + SETTLE_MS; time.nowMs < endMs;)
@@ -459,7 +459,7 @@ class Story {
         return producer.run(sends, chance.is(0.7), chance.below(SEND_PAUSE_MS_MAX));
       });
     });
-    // A late request does its harm to a later transaction.
+    // These producers continue while requests are delayed, because a late request can harm a later transaction.
     const goesOn = () => this.#world.time.nowMs < this.#faults.lateUntilMs;
     const hasty = new HastyProducer(caller("hasty"));
     const reader = new Reader(caller("reader"), history);
@@ -536,9 +536,9 @@ class Story {
     }
   }
 
-  // The end
+  // Final checks
 
-  /** Empty: all replicas are in sync, and every transaction has ended. */
+  /** Returns "" once all clients have finished, all replicas are in sync and every transaction has ended. */
   #whatIsMissing(): string {
     const waiting = this.#busy.size === 0 ? "" : `${[...this.#busy].join(", ")} still waits`;
     const lacking = (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack();

@@ -1,14 +1,14 @@
-/** Topics that are deleted and made anew under their old name while replicas of them are anywhere. */
+/** Topics that are deleted and recreated under the same name while old replicas still exist. */
 import { expect, test } from "bun:test";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 const DELETE_RECORDS = { request: deleteRecordsRequest, response: deleteRecordsResponse } as const;
 const ALL = [1, 2, 3];
-/** What the files of a directory say of its logs is as old as this at most. */
+/** The maximum age of a data directory's checkpoint files. */
 const CHECKPOINTED_MS = 90_000;
 
-/** A topic whose checkpoints say that nothing below offset 4 is there. */
+/** Creates a topic whose checkpointed log start offset is 4. */
 function withDeletedRecords(seed: number): ClusterHarness {
   const harness = new ClusterHarness(seed, 3);
   harness.createTopic("t", [ALL]);

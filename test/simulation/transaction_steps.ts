@@ -40,7 +40,7 @@ export class TransactionSteps {
     return this.#harness.partition(STATE_TOPIC, this.#statePartition).leader;
   }
 
-  /** To the topic's first partition, with acks=1. */
+  /** Produces to the topic's first partition with acks=1. */
   write(topic: string, value: string): void {
     const harness = this.#harness;
     const { producerEpoch, producerId, transactionalId } = this.who;

@@ -1,4 +1,4 @@
-/** Where a topic would rather lose records than stand still, and what its replicas make of that. */
+/** Unclean leader elections, and how replicas recover from them. */
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import type { Offset } from "../../engine/core/model/offsets.ts";

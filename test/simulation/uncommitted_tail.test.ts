@@ -1,4 +1,4 @@
-/** A broker that comes back does not take for committed what it alone had written. */
+/** A restarted broker does not treat its unreplicated records as committed. */
 import { expect, test } from "bun:test";
 import { ClusterHarness } from "./cluster_harness.ts";
 
@@ -9,7 +9,7 @@ test("the records at the end of a dead leader's log are not committed", () => {
   expect(harness.produce("t", "everywhere").errorCode).toBe(0);
   for (const other of ["n2", "n3"]) network.cut("n1", other);
   expect(harness.produce("t", "nowhere else", 0, 1).errorCode).toBe(0);
-  // Before it has written down what was committed.
+  // The leader is killed before it checkpoints its high watermark.
   harness.node(1).kill();
   harness.until(() => harness.partition("t").leader === 2);
   harness.world.wait(harness.node(1).start());

@@ -1,4 +1,4 @@
-/** A fetch offset acknowledges all below it: however a follower came by records, it asks behind them only when they are on its device. */
+/** A fetch offset acknowledges all records below it, so a follower must fsync them first, whatever their origin. */
 import { expect, test } from "bun:test";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";

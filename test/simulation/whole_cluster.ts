@@ -1,4 +1,4 @@
-/** Brokers, controllers and their quorum in one world: all of it is the product, and all talk over the network. */
+/** A cluster of brokers and controllers that all run production code and communicate over the simulated network. */
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import type { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
@@ -15,13 +15,13 @@ import { SILENT_LOGGER } from "../../engine/io/logger.ts";
 
 export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptions, "gaveUp"> {
   readonly controllers: number;
-  /** Controllers have machines of their own. Else they run in the first brokers. */
+  /** Controllers run on dedicated machines. Otherwise they run in the first brokers. */
   readonly isApart?: boolean;
   /** The one controller is not among `machines`, and its fsyncs take no time. */
   readonly sparesController?: boolean;
-  /** The log says who has a vote (KIP-853), and who loses it asks for it again. */
+  /** The log defines the voter set (KIP-853), and removed voters rejoin automatically. */
   readonly hasChangeableVoters?: boolean;
-  /** An invariant of the quorum does not hold. */
+  /** Called when a quorum invariant is violated. */
   readonly failed: (error: Error) => void;
 }
 
@@ -57,9 +57,9 @@ export class WholeCluster {
   readonly #all: readonly WholeNode[];
   readonly sparesController: boolean;
   image!: MetadataImage;
-  /** Called for each commit of the metadata, when it is committed. */
+  /** Called at each metadata commit. */
   onCommit: (image: MetadataImage, delta: ImageDelta) => void = () => {};
-  /** A controller has come to another epoch, or has heard who leads it. */
+  /** Called when a controller enters a new epoch or learns the epoch's leader. */
   onElection: (node: WholeNode, leaderId: number) => void = () => {};
 
   constructor(world: World, options: WholeClusterOptions) {
@@ -92,7 +92,7 @@ export class WholeCluster {
     for (const node of this.#all) node.format(firstDirectoryOf(node.id), voting.includes(node.seat) ? controls : []);
   }
 
-  /** Who takes itself for the leader of the quorum, in the latest epoch. */
+  /** Of the nodes that consider themselves the quorum leader, the one with the latest epoch. */
   get active(): WholeNode | undefined {
     const leading = this.controllers.filter(({ id, quorum }) => quorum?.leaderId === id);
     return leading.sort((one, other) => other.quorum!.epoch - one.quorum!.epoch)[0];
@@ -124,7 +124,7 @@ export class WholeCluster {
     return clone;
   }
 
-  /** What has to be cut so that nothing gets through. One of the two may be CONTROLLER. */
+  /** Returns the links that carry traffic from `from` to `to`. One of the two may be CONTROLLER. */
   ways(from: string, to: string): readonly Way[] {
     if (from === CONTROLLER) return this.ways(to, from).map(([one, other]) => [other, one]);
     if (to !== CONTROLLER) return [[from, to]];
@@ -133,7 +133,7 @@ export class WholeCluster {
     return others.flatMap(({ seat }) => node.hosts.map((host): Way => [host, seat.controllerHost!]));
   }
 
-  /** Empty: all nodes run, have all metadata, and each controller has a vote. */
+  /** Returns "" once all nodes are running and have all metadata, and every controller is a voter. */
   whatIsMissing(): string {
     const { offset } = this.image.position;
     const { active } = this;

@@ -1,4 +1,4 @@
-/** A cluster with its quorum for tests of single events. Each wait looks at the invariants of the quorum. */
+/** A cluster with a quorum, for tests of single scenarios. `until` also checks the quorum invariants. */
 import { expect } from "bun:test";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
 import { Caller } from "./caller.ts";
@@ -33,7 +33,7 @@ export class WholeHarness {
     this.cluster.startAll();
   }
 
-  /** With one partition. */
+  /** Creates a topic with one partition. */
   createTopic(name: string, brokerIds: readonly number[]): void {
     const topic = {
       name,

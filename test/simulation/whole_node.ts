@@ -1,4 +1,4 @@
-/** The node that `millrace serve` runs, under a supervisor that starts it again when it gives up. */
+/** The node that `millrace serve` runs, under a supervisor that restarts it when it fails. */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
@@ -19,7 +19,7 @@ import { Machine } from "./machine.ts";
 import type { Life, MachineOptions } from "./machine.ts";
 import type { World } from "./world.ts";
 
-/** Broker and controller of one process have an address each, so that their links can be cut apart. */
+/** The broker and the controller of one process have separate addresses, so their links can fail independently. */
 export interface Seat {
   readonly id: number;
   readonly brokerHost: string | null;
@@ -31,9 +31,9 @@ export interface WholeNodeOptions extends MachineOptions {
   readonly config: BrokerConfig;
   readonly metadataVersion?: number | undefined;
   readonly hasSecondDirectory?: boolean;
-  /** Its controller has read its directory, and has talked to nobody yet. */
+  /** Called after the controller has read its directory, and before it contacts any peer. */
   readonly opened: (node: WholeNode, quorum: MetadataQuorum) => void;
-  /** The process ends by itself. */
+  /** Called when the process exits with an error. */
   readonly gaveUp: (node: WholeNode, error: Error) => void;
 }
 
@@ -43,16 +43,16 @@ const HAND_OVER_MS_MAX = 5_000;
 export class WholeNode extends Machine {
   readonly seat: Seat;
   directoryId!: Uuid;
-  /** The store of its next start. */
+  /** The object store that the next start uses. */
   bucket = this.world.bucket;
-  /** Replaces the first one from the next start on. */
+  /** Overrides the initial config from the next start on. */
   config: BrokerConfig | null = null;
-  /** While a controller runs here. */
+  /** Set while a controller runs on this node. */
   controller: ControllerNode | null = null;
   /** The one-shot timers that its last clean stop left. */
   timersAfterStop: string[] | null = null;
   readonly #options: WholeNodeOptions;
-  /** While it is in service: what SIGTERM does. */
+  /** Simulates SIGTERM. Set while the node is in service. */
   #signal: (() => void) | null = null;
   #ended = Promise.withResolvers<void>();
 
@@ -76,7 +76,7 @@ export class WholeNode extends Machine {
     return this.#signal !== null;
   }
 
-  /** On a new disk. `controls`: the first voters, where they can change. */
+  /** Formats a new disk. `controls` holds the initial voters of a dynamic quorum. */
   format(directoryId: Uuid, controls: readonly ControlRecord[] = []): void {
     const disk = (this.disk = this.newDisk());
     this.directoryId = directoryId;

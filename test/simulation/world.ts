@@ -1,6 +1,6 @@
 /**
- * A world under one seed: time, network, and nodes on disks of their own. Two worlds of one seed that are told the
- * same do the same, byte for byte.
+ * A seeded simulation of time, a network, and nodes with their own disks. Two worlds with the same seed and the same
+ * inputs behave identically, byte for byte.
  */
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Broker } from "../../engine/server/kafka/broker.ts";
@@ -25,7 +25,7 @@ export const PORT = 9092;
 const DATA_DIR = "/data";
 const WAIT_MS_MAX = 600_000;
 
-/** What a thread would do is done at once: a thread has a time of its own. */
+/** Runs codecs synchronously, because a real thread would not follow simulated time. */
 export class SimulatedCodecs extends NativeCodecs {
   override async compress(codec: Codec, bytes: Uint8Array, level?: number): Promise<Uint8Array> {
     return this.compressNow(codec, bytes, level);
@@ -36,7 +36,7 @@ export class SimulatedCodecs extends NativeCodecs {
   }
 }
 
-/** One stream of chance for each concern: what one draws does not move the others. */
+/** Each concern has its own random stream, so that its draws do not affect the others. */
 export class SeededRandom implements Random {
   readonly #chance: Chance;
 
@@ -75,7 +75,7 @@ export class World {
     return new SimulatedNode(this, name, properties, logger);
   }
 
-  /** Lets time go on until the promise has settled. */
+  /** Advances time until the promise has settled. */
   wait<Value>(promise: Promise<Value>, msMax = WAIT_MS_MAX): Value {
     return this.time.wait(promise, msMax);
   }
@@ -87,7 +87,7 @@ export class World {
   }
 }
 
-/** A machine with a disk, on which a broker runs or not. */
+/** A machine with a disk that can run a single node. */
 export class SimulatedNode {
   readonly name: string;
   disk = new SimulatedDisk();
@@ -107,7 +107,7 @@ export class SimulatedNode {
     this.#logger = logger;
   }
 
-  /** `more`: properties of this start alone. */
+  /** The properties in `more` apply only to this start. */
   start(more: Readonly<Record<string, string>> = {}): void {
     const properties = new Map(
       Object.entries({ listeners: `PLAINTEXT://${this.name}:${PORT}`, ...this.#properties, ...more }),
@@ -133,13 +133,13 @@ export class SimulatedNode {
     this.store = this.broker!.store;
   }
 
-  /** A clean stop. */
+  /** Shuts down cleanly. */
   stop(): void {
     this.#world.wait(this.#node!.stop());
     this.#gone();
   }
 
-  /** The process dies; its system goes on, and has all that was written. */
+  /** Kills the process. The operating system keeps running, so no written data is lost. */
   kill(): void {
     this.disk = this.disk.kill();
     this.#world.network.kill(this.name);

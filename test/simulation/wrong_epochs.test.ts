@@ -1,4 +1,4 @@
-/** Snapshots of early releases hold partition epochs that are too low: the ISR must not freeze over that. */
+/** Snapshots of early releases hold partition epochs that are too low. These must not block ISR changes. */
 import { expect, spyOn, test } from "bun:test";
 import type { MetadataSource } from "../../engine/cluster/quorum/metadata_source.ts";
 import { QuorumObserver } from "../../engine/cluster/quorum/quorum_observer.ts";

@@ -39,7 +39,7 @@ export class CertificateMint {
     this.#folder = folder;
   }
 
-  /** Of the file with its key and certificate. */
+  /** Returns the path of the file that holds the key and the certificate. */
   path(name: string): string {
     return join(this.#folder, `${name}.pem`);
   }

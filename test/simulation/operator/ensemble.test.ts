@@ -1,4 +1,4 @@
-/** An ensemble in operation: resizing, slow and broken links, and what it tells its operator. */
+/** Operation of an ensemble: resizing, slow and broken links, monitoring and logs. */
 import { expect, test } from "bun:test";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { World } from "../world.ts";

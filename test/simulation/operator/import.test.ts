@@ -12,7 +12,7 @@ const LOG = `${DATA_DIR}/version-2/log.1`;
 const namesUpTo = (count: number) => Array.from({ length: count }, (_, at) => `z-${1001 + at}`);
 const importedOn = (voter: Voter) => voter.names.filter((name) => /\d{4}/.test(name)).toSorted();
 
-/** ZooKeeper has created so many znodes. */
+/** Writes a ZooKeeper transaction log that creates `count` znodes. */
 function runZooKeeper(voter: Voter, count: number, epoch = 0): void {
   const records = namesUpTo(count).flatMap((name, at) => {
     const header = new JuteWriter()

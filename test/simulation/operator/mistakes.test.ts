@@ -24,7 +24,7 @@ const flipIn = (voter: Voter, name: string) =>
   voter.disk.flip(segmentOf(voter), Buffer.from(voter.disk.readAll(segmentOf(voter))!).indexOf(name), 1);
 
 describe.each([...KINDS])("%s", (kind) => {
-  /** Killed after three writes. The last of three voters has missed two of them. */
+  /** Returns a site that was killed after three writes. Voter 3, if configured, has missed two of them. */
   function stopped(...ids: number[]): Site {
     const site = new Site(new World(1), kind, "ours", ids);
     site.serve(...ids);

@@ -2,7 +2,7 @@
  * An operator's mistakes, chosen by one seed. Invariants:
  *
  *  OneHistory   a node that acknowledges a write has all earlier ones, and none of another cluster
- *  KeepsBytes   a node that refuses still has every batch that it had
+ *  KeepsBytes   a node that refuses to run still has every batch that it had
  *  Undoable     when the mistake is undone, all nodes serve everything that was acknowledged
  */
 import { validBatchesIn } from "../../../engine/cluster/raft/log_damage.ts";
@@ -25,7 +25,7 @@ export class OperatorStory {
   readonly site: Site;
   readonly #chance: Chance;
   readonly #world: World;
-  /** Damage that does a node no harm may remain, as in a snapshot that it does not read. */
+  /** Paths of damaged files. Harmless damage may remain, for example in a snapshot that the node does not read. */
   readonly #damaged: string[] = [];
 
   constructor(seed: number) {
@@ -71,7 +71,7 @@ export class OperatorStory {
     requireNoErrors(errors.filter((line) => !this.#damaged.some((path) => line.includes(path))));
   }
 
-  /** Two empty nodes that start first cannot know of the old one, and found a cluster of their own. */
+  /** Two empty nodes that start first cannot know of the old node, so they bootstrap a separate cluster. */
   #growFromOne(): void {
     const [{ site }, old] = [this, this.site.at(1)];
     site.configure([1]);
@@ -108,7 +108,7 @@ export class OperatorStory {
     this.#mistake(victim, mistake, THREE);
   }
 
-  /** Nobody lags here: an old directory and a lagging node look just like a quorum that was down. */
+  /** No node lags here, because an old directory plus a lagging node looks just like a quorum that was down. */
   #bringBackOld(victim: Voter): void {
     this.#end(victim);
     const old = victim.files();
@@ -136,7 +136,7 @@ export class OperatorStory {
     site.configure(ids);
   }
 
-  /** There and back, with a rolling restart. */
+  /** Changes the voter set to `ids` and back, each time with a rolling restart. */
   #resize(ids: readonly number[]): void {
     const { site } = this;
     for (const next of [ids, THREE]) {
@@ -161,7 +161,7 @@ export class OperatorStory {
   #stranger(id: number): Voter {
     const other = new Site(this.#world, this.site.kind, `other${this.site.lines.length}x`, THREE);
     other.settings = this.site.settings;
-    // Its epoch and its offset may be below ours, or above.
+    // The other cluster's epoch and offset may be lower or higher than this one's.
     for (let count = this.#chance.below(3); count >= 0; count--) {
       other.serve(...THREE);
       for (const voter of other.voters) this.#end(voter);
@@ -202,7 +202,7 @@ export class OperatorStory {
     for (let count = this.#chance.below(5); count >= 0; count--) this.site.serve(...ids);
   }
 
-  /** Whoever serves is tested after each start. */
+  /** Attempts a write on every voter after each start. */
   #startInAnyOrder(ids: readonly number[]): void {
     const left = [...ids];
     while (left.length > 0) {
@@ -224,7 +224,7 @@ function othersOf({ id }: Voter): number[] {
 
 function batchesOf(voter: Voter): Set<string> {
   const files = [...voter.files(voter.folder)].filter(([path]) => !path.endsWith(".deleted"));
-  // Without offset and epoch, which recovery may repair.
+  // The key omits the offset and the epoch, which recovery may repair.
   return new Set(
     files.flatMap(([, bytes]) => Array.from(validBatchesIn(bytes), (batch) => batch.subarray(16, 40).toHex())),
   );

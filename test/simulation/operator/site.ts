@@ -22,13 +22,13 @@ export type Kind = (typeof KINDS)[number];
 const CLIENT_PORT = 2181;
 const WRITE_MS_MAX = 1_500;
 const WAIT_MS_MAX = 60_000;
-/** So long that a clean stop soon writes a snapshot. */
+/** Large enough that a clean shutdown writes a snapshot after a few writes. */
 const VALUE = "x".repeat(700);
 
 export class Site {
   readonly world: World;
   readonly kind: Kind;
-  /** Begins the names of its hosts, and of all that is written to it. */
+  /** The prefix of the site's host names and of all keys written to it. */
   readonly name: string;
   readonly voters: readonly Voter[];
   readonly acknowledged: string[] = [];
@@ -55,7 +55,7 @@ export class Site {
     this.lines.push(`${Math.round(this.world.time.nowMs)} ${line}`);
   }
 
-  /** Returns whether the node has acknowledged a write. It must then have the one history, and all of it. */
+  /** Returns whether the node acknowledged a write. If so, it must have all earlier writes and no foreign ones. */
   write(voter: Voter): boolean {
     const name = `${this.name}-${this.#writes++}`;
     if (!voter.write(name)) return false;
@@ -110,7 +110,7 @@ export class Voter extends Machine {
     this.voterIds = voterIds;
   }
 
-  /** Why its last process has ended by itself. Anything but a refusal of its data fails the run. */
+  /** Why the last process exited on its own. Any failure other than a DataDirectoryError fails the run. */
   get refusal(): string | null {
     if (this.#failure !== null && !(this.#failure instanceof DataDirectoryError)) throw this.#failure;
     return this.#failure?.message ?? null;
@@ -120,7 +120,7 @@ export class Voter extends Machine {
     return this.node !== null;
   }
 
-  /** Of its Raft log. */
+  /** The directory of the Raft log. */
   get folder(): string {
     return this.#site.kind === "znodes"
       ? `${DATA_DIR}/millrace/__cluster_metadata-1`
@@ -161,7 +161,7 @@ export class Voter extends Machine {
     const { at, isAlive, parts } = this.begin();
     const [{ disk }, net] = [this, at(this.name)];
     const platform = { ...parts, hostName: this.name, diskOf: () => disk, netOf: () => net, dialerOf: () => net };
-    // As a container does it: every cluster has the image's id.
+    // Formats like a container, where every cluster gets the image's cluster id.
     if (this.#site.kind !== "znodes" && !disk.exists(`${DATA_DIR}/meta.properties`)) {
       disk.makeDirectory(DATA_DIR);
       formatDirectory({ ...parts, disk, dir: DATA_DIR, nodeId: this.id, clusterId: CLUSTER_ID });

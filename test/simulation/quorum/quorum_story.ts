@@ -1,6 +1,6 @@
 /**
- * One seed is one story: voters are killed, lose power and links, while operations go through whoever leads. What
- * was acknowledged must be there at the end, everywhere, and nobody may ever see two pasts.
+ * A seeded simulation in which voters are killed and lose power and links, while the current leader takes writes.
+ * Every voter must have all acknowledged writes at the end, and committed histories must never diverge.
  */
 import type { MetadataImage } from "../../../engine/cluster/metadata/image.ts";
 import { Chance } from "../../support/chance.ts";
@@ -12,29 +12,29 @@ import { DATA_DIR } from "../../support/log_harness.ts";
 export interface StoryOptions {
   readonly seed: number;
   readonly size: number;
-  /** Of simulated time, before all is mended. */
+  /** The simulated time until all faults end. */
   readonly seconds: number;
 }
 
 export interface StoryResult {
-  /** Null: all is well. */
+  /** Null if the run passed. */
   readonly failure: string | null;
   readonly acknowledged: number;
   readonly leaders: number;
-  /** Of who has a vote. */
+  /** The number of voter set changes. */
   readonly changes: number;
 }
 
 class Violation extends Error {}
 
-/** Small snapshots, so that voters take them from each other. */
+/** Small limits, so that voters have to fetch snapshots from each other. */
 const SETTINGS = { snapshotBytes: 3000, retentionBytes: 6000, segmentBytes: 4000 };
 const MEND_MS_MAX = 60_000;
 
 export function quorumStory({ seconds, seed, size }: StoryOptions): StoryResult {
   const chance = new Chance(seed);
   const syncMsMax = chance.one([0, 10, 40]);
-  // Where everybody loses patience soon, candidates meet.
+  // A short election timeout produces competing candidates.
   const electionMs = chance.one([300, 1000]);
   const patience = { electionMs, fetchMs: 2 * electionMs };
   const quorum = new Quorum({ seed, size, syncMsMax, settings: SETTINGS, quorum: patience, areFaithful: true });
@@ -54,7 +54,7 @@ class Story {
   readonly #chance: Chance;
   readonly #acknowledged: string[] = [];
   #next = 0;
-  /** What was committed up to each offset at which somebody looked. */
+  /** The committed state at each observed offset. */
   readonly #past = new Map<number, string>();
   readonly #leaders = new Map<number, number>();
   readonly #down = new Set<VoterNode>();
@@ -155,7 +155,7 @@ class Story {
     }
   }
 
-  /** Half of the stories have voters that can change; who loses its vote asks for it again. */
+  /** Runs with odd seeds have a dynamic voter set. A removed voter rejoins automatically. */
   #exclude(node: VoterNode): void {
     const {
       nodes,
@@ -176,7 +176,7 @@ class Story {
     world.time.settle();
   }
 
-  /** While others vote a machine loses power for a moment, and with it what it has just promised. */
+  /** Power-cycles a machine during an election, so that it may lose a vote that it has just granted. */
   #flickerInElections(): void {
     const { nodes, world } = this.#quorum;
     const epoch = Math.max(...nodes.map((node) => node.epoch));
@@ -193,7 +193,7 @@ class Story {
     this.#restart(node);
   }
 
-  /** All lose power; whoever led comes back last. */
+  /** All nodes lose power, and the leader restarts last. */
   #blackout(): void {
     const { nodes } = this.#quorum;
     const leader = nodes.find(({ led }) => led !== null);
@@ -216,7 +216,7 @@ class Story {
     this.#start(node);
   }
 
-  /** One leader an epoch, and one past. */
+  /** Checks that each epoch has one leader, and throws any recorded violation. */
   #look(): void {
     if (this.#violation !== null) throw new Violation(this.#violation);
     for (const node of this.#quorum.nodes) {
@@ -229,7 +229,7 @@ class Story {
     }
   }
 
-  /** What is committed is so for everybody, for ever. */
+  /** Checks that the committed state at an offset is the same on every node and never changes. */
   #saw(node: VoterNode, image: MetadataImage): void {
     const { epoch, offset } = image.position;
     const content = `epoch ${epoch}: ${[...image.configs(4, "").keys()].toSorted().join(" ")}`;
@@ -240,7 +240,7 @@ class Story {
     this.#past.set(offset, content);
   }
 
-  /** Leaders may still come and go while old messages arrive. */
+  /** Retries, because leadership may still change while delayed messages arrive. */
   #writeLast(): number {
     for (;;) {
       const written = this.#quorum.leader(MEND_MS_MAX).led!.append([setting("", "last")]);

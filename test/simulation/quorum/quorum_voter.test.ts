@@ -1,4 +1,4 @@
-/** A quorum of three on simulated machines: who leads, what is committed, and what survives. */
+/** Elections, commits and durability in a quorum of three simulated machines. */
 import { expect, test } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";

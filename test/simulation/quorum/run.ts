@@ -1,4 +1,4 @@
-/** Stories of a quorum, one a seed: bun test/simulation/quorum/run.ts [--first N] [--seeds N] [--size 3|5] [--bug NAME] */
+/** Seeded quorum simulations: bun test/simulation/quorum/run.ts [--first N] [--seeds N] [--size 3|5] [--bug NAME] */
 import { parseArgs } from "node:util";
 import { plant } from "../known_bugs.ts";
 

@@ -1,4 +1,4 @@
-/** A few stories of quorums whose voters die; more: bun test/simulation/quorum/run.ts --seeds 1000 --size 5 */
+/** A few simulations of failing voters. For more: bun test/simulation/quorum/run.ts --seeds 1000 --size 5 */
 import { expect, test } from "bun:test";
 import { quorumStory } from "./quorum_story.ts";
 

@@ -1,4 +1,4 @@
-/** Voters come and go while the quorum works (KIP-853). */
+/** Voters are added and removed while the quorum runs (KIP-853). */
 import { describe, expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { CLUSTER_ID, Quorum, setting } from "./voters.ts";

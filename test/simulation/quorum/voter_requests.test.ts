@@ -1,4 +1,4 @@
-/** What a voter answers to odd requests, and what becomes of one whose disk refuses. */
+/** How a voter handles unusual requests and disk errors. */
 import { describe, expect, test } from "bun:test";
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";

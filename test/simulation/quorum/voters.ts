@@ -1,4 +1,4 @@
-/** A quorum of voters on simulated machines: each has a disk, an address, and a log of what it was told. */
+/** A quorum of voters on simulated machines, each with its own disk, address and log. */
 import type { MetadataLogSettings } from "../../../engine/cluster/raft/log_files.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
@@ -46,15 +46,15 @@ const QUORUM: QuorumSettings = {
 export interface QuorumOptions {
   readonly seed?: number;
   readonly size?: number;
-  /** Nodes beside the voters: they know the first one alone, and join by themselves. */
+  /** The number of additional nodes, which know only the first voter and join automatically. */
   readonly joining?: number;
-  /** Voters that lost their vote ask for it again. */
+  /** Removed voters rejoin automatically. */
   readonly areFaithful?: boolean;
   readonly waitsForSilence?: boolean;
   readonly settings?: Partial<MetadataLogSettings>;
   readonly quorum?: Partial<QuorumSettings>;
   readonly logger?: (id: number) => Logger;
-  /** How long a device takes for a sync, at most. */
+  /** The maximum fsync latency. */
   readonly syncMsMax?: number;
 }
 
@@ -78,7 +78,7 @@ export class Quorum {
     return this;
   }
 
-  /** The one that leads in the latest epoch, once it may decide; time goes on until there is one. */
+  /** Advances time until the latest epoch has a leader that may append, and returns that leader. */
   leader(msMax = 30_000): VoterNode {
     const untilMs = this.world.time.nowMs + msMax;
     for (;;) {
@@ -105,9 +105,9 @@ export class VoterNode {
   readonly #quorum: Quorum;
   disk: SimulatedDisk;
   voter: QuorumVoter | null = null;
-  /** While this node may decide. */
+  /** Set while this node leads and may append. */
   led: LedLog | null = null;
-  /** Epochs that it has led, by what its listener was told. */
+  /** The epochs that this node has led, as reported to its leadership listener. */
   readonly ledEpochs: number[] = [];
   #clock: SimulatedClock | null = null;
   #starts = 0;
@@ -124,7 +124,7 @@ export class VoterNode {
     const whileSyncing = () => {
       const clock = this.#clock;
       if (syncMsMax === 0 || clock === null) return Promise.resolve();
-      // Who dies meanwhile does not hear of it.
+      // If the process dies first, the fsync never completes.
       return new Promise<void>((resolve) => clock.after(chance.below(syncMsMax), resolve));
     };
     this.disk = new SimulatedDisk({ whileSyncing });
@@ -180,7 +180,7 @@ export class VoterNode {
       connect: ({ host, port }) => {
         if (this.#clock !== clock) return new Promise(() => {}); // a dead process connects to nobody
         const dialer: Dialer = {
-          // What was on its way when the process died comes to nothing, too.
+          // A connection attempt that was in flight when the process died never completes either.
           connect: async (...to) => {
             const stream = await world.network.host(this.name).connect(...to);
             return this.#clock === clock ? stream : new Promise(() => {});
@@ -221,14 +221,14 @@ export class VoterNode {
     this.#gone();
   }
 
-  /** The process dies; its system goes on. */
+  /** Kills the process. The operating system keeps running. */
   kill(): void {
     this.disk = this.disk.kill();
     this.#quorum.world.network.kill(this.name);
     this.#gone();
   }
 
-  /** The machine dies, and with it what `choice` does not save of what was not synced. */
+  /** Simulates a power loss. `choice` selects the unsynced data that survives. */
   powerOff(choice: CrashChoice = {}): void {
     this.disk = this.disk.crash(choice);
     this.#quorum.world.network.powerOff(this.name);
@@ -249,7 +249,7 @@ export class VoterNode {
 
 const APIS = [1, 18, 52, 53, 54, 55, 59, 80, 81, 82].map((key) => findApi(key)!);
 
-/** Requests of one connection are answered in their order. */
+/** Sends responses in request order. */
 class Connection implements SocketHandler {
   readonly #socket: Socket;
   readonly #requests: QuorumRequests;

@@ -1,4 +1,4 @@
-/** A broker of a cluster with several data directories: what the controllers hear of them. */
+/** What a broker with several data directories reports about them to the controller. */
 import { expect, test } from "bun:test";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { LOST_DIRECTORY } from "../../../engine/cluster/controller/directories.ts";
@@ -132,7 +132,7 @@ test("all are registered, replicas are spread, and a failed disk is told without
   expect(heartbeats.at(-1)!.wantsFence).toBe(false);
   expect(await append(store.partitions.find("t", well!)!, "more")).toBe(1);
 
-  // Without the disk of the metadata log it cannot go on.
+  // The broker self-fences when the disk of the metadata log fails.
   disks[0]!.plan = ({ kind }) => (kind === "write" ? "EIO" : "go");
   await append(store.partitions.find("t", well!)!, "lost").catch(() => null);
   await microtasks();

@@ -1,9 +1,9 @@
 /**
- * The tiered topic of a story. While the story's faults last, the store is slow and fails at times. Afterwards an operator
- * makes one mistake.
+ * The tiered topic of a simulation run. During fault injection, the object store is sometimes slow or fails.
+ * Afterwards an operator makes one mistake.
  *
  * Invariants:
- *  OnlyAskedDeletions   an object goes only below a requested DeleteRecords, or if its records are on a disk or in other objects
+ *  OnlyAskedDeletions   an object is deleted only below a DeleteRecords offset, or if its records have another copy
  *  OnlyTheOwnerWrites   a clone changes nothing in the store, and no segment goes to a wrong store
  *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
  */
@@ -32,7 +32,7 @@ export interface StoryTierOptions extends Omit<HousekeeperOptions, "isTiered" | 
   readonly cluster: WholeCluster;
   readonly tell: (line: string) => void;
   readonly failed: (error: unknown) => void;
-  /** Lets one event happen, and throws what has failed. */
+  /** Runs one event, and throws any recorded failure. */
   readonly step: () => void;
   /** Every node runs, and every replica is in sync. */
   readonly isAtRest: () => boolean;
@@ -66,7 +66,7 @@ export class StoryTier {
     };
   }
 
-  /** When the rest of the story is over. */
+  /** Makes the operator's mistake and checks all records. Called after the rest of the run has finished. */
   end(): void {
     this.#isCalm = true;
     if (this.#cluster.image.topic(TIERED_TOPIC) === undefined)
@@ -122,7 +122,7 @@ export class StoryTier {
     }
   }
 
-  /** A story may replace the first owner's disk before that has confirmed any other node. The others then ask for --take-over. */
+  /** A run may replace the first owner's disk before it confirms another node. The others then need --take-over. */
   #takeOverIfOwnerIsLost(): void {
     const { nodes } = this.#cluster;
     const allAsk = () =>
@@ -157,7 +157,7 @@ export class StoryTier {
     this.#restart([this.#leader!], ({ disk }) => disk.removeTree(`${DATA_DIR}/${TIERED_TOPIC}-0`));
   }
 
-  /** As after a restore of backups that were taken at different times. */
+  /** Simulates a restore from backups that were taken at different times. */
   #rewindCatalog(): void {
     const kept = this.#chance.below(8);
     this.#restart(this.#cluster.nodes, ({ disk }) => {
@@ -174,7 +174,7 @@ export class StoryTier {
     });
   }
 
-  /** A Kafka controller allows both. */
+  /** Deletes the catalog topic or adds partitions to it. A Kafka controller allows both. */
   #alterCatalog(): void {
     const { image } = this.#cluster;
     const { id: topicId, partitions } = image.topic(REMOTE_METADATA_TOPIC)!;
@@ -202,7 +202,7 @@ export class StoryTier {
     const kind = this.#chance.one(["files", "snapshot"] as const);
     const clone = this.#cluster.clone(kind);
     if (kind === "snapshot") {
-      // Nothing tells a snapshot from its original until that has changed something.
+      // A snapshot is indistinguishable from its original until the original changes something.
       this.#wait("a config", configure(this.#caller, TIERED_TOPIC, "segment.ms", "123456"));
       this.#until("the topic's note", () =>
         Buffer.from(objects.get(`millrace/topics/${topicId}.json`) ?? []).includes("123456"),

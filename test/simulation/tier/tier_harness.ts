@@ -18,7 +18,7 @@ type Texts = Readonly<Record<string, string>>;
 
 export class TierHarness extends ClusterHarness {
   readonly bucket = this.world.bucket;
-  /** What `write` was acknowledged for. */
+  /** The values that `write` has produced successfully. */
   readonly written: string[] = [];
 
   constructor(
@@ -55,7 +55,7 @@ export class TierHarness extends ClusterHarness {
     }
   }
 
-  /** Until these replicas keep no more than local retention asks for. */
+  /** Waits until these replicas keep no more than local retention requires. */
   untilOffloaded(ids = [this.leader]): void {
     this.until(
       () =>
@@ -70,7 +70,7 @@ export class TierHarness extends ClusterHarness {
     return new TransactionSteps(this, id);
   }
 
-  /** Returns the refusal. */
+  /** Returns the error message, or null on success. */
   configure(configs: Texts): string | null {
     const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
     const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: changes }];
@@ -91,7 +91,7 @@ export class TierHarness extends ClusterHarness {
     return this.call(at, { request: fetchRequest, response: fetchResponse }, request, 12).responses[0]!.partitions[0]!;
   }
 
-  /** As a consumer does. No response may have an error. */
+  /** Reads like a consumer. No response may have an error. */
   read(from = 0, how: { at?: number; committed?: boolean } = {}): string[] {
     const values: string[] = [];
     for (let [next, empty] = [from, 0]; ;) {

@@ -1,4 +1,4 @@
-/** The download cache: its room, its directory, and many partitions at once. */
+/** The download cache: its disk space, its directory, and concurrent reads of many partitions. */
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../../engine/cluster/metadata/image.ts";
 import { planIncrementalAlterConfigs } from "../../../engine/cluster/metadata/plans/plan_configs.ts";

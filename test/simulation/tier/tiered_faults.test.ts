@@ -1,4 +1,4 @@
-/** Whatever dies, and whenever: every acknowledged record stays readable, and no object outlives its topic. */
+/** After a crash at any point, every acknowledged record stays readable and no object outlives its topic. */
 import { expect, test } from "bun:test";
 import { Chance } from "../../support/chance.ts";
 import { SECOND_DIR } from "../cluster.ts";
@@ -20,7 +20,7 @@ function expectWhole(harness: TierHarness, start: number): void {
     [1, 2, 3].every((id) => harness.node(id).store!.partitions.find("t", 0)!.highWatermark === harness.written.length),
   );
   for (const at of [1, 2, 3]) expect(harness.read(start, { at })).toEqual(harness.written.slice(start));
-  // What is left of a failed copy goes while the topic lives.
+  // The leftovers of a failed copy must be removed while the topic still exists.
   harness.until(
     () =>
       ![...harness.bucket.unfinished].some(isOfSegment) &&
@@ -66,7 +66,7 @@ test(
   TIMEOUT_MS,
 );
 
-// A copy has nine steps at the store. The next one is hit too, after the first has been published and deleted locally.
+// A copy takes nine store steps. Later steps hit the next copy, after the first is published and deleted locally.
 test.each(Array.from({ length: 11 }, (_, step) => step))(
   "the leader loses power at step %d of a copy",
   (step) => {

@@ -1,4 +1,4 @@
-/** Nothing is deleted, no log start moves and no wrong record is served because something is missing. */
+/** Missing data never causes a node to delete anything, move a log start offset or serve a wrong record. */
 import { expect, test } from "bun:test";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { isOfSegment } from "./settings.ts";

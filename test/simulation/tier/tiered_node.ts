@@ -34,7 +34,7 @@ export class TieredNode extends SimulatedNode {
     return node;
   }
 
-  /** Not started. A snapshot keeps the inodes. */
+  /** Returns a copy of the node that is not started yet. A snapshot keeps the inodes. */
   copy(kind: "files" | "snapshot"): TieredNode {
     const copy = new TieredNode(this.world, "copy");
     copy.disk = this.disk.kill();
@@ -90,7 +90,7 @@ export class TieredNode extends SimulatedNode {
       this.disk.removeTree(`/data/${name}`);
   }
 
-  /** From the log start, as far as it is served. */
+  /** Reads from the log start offset for as long as the node serves records. */
   read(): string[] {
     const [client, values, { log }] = [this.world.connect(this.name), [] as string[], this.partition];
     for (let [next, empty] = [log.logStartOffset, 0]; next < log.logEndOffset && empty < 20; empty++) {

@@ -1,4 +1,4 @@
-/** MILLRACE_ROUNDS=500 tells more stories. */
+/** MILLRACE_ROUNDS=500 runs more seeds. */
 import { expect, test } from "bun:test";
 import { zooStory } from "./zoo_story.ts";
 

@@ -9,7 +9,7 @@ export const SERVERS = ["z1", "z2", "z3"];
 export const CLIENT_PORT = 2181;
 const TIMEOUT_MS = 4_000;
 const EPHEMERAL = 1;
-/** In a Stat. */
+/** The byte offset of the version in a Stat. */
 const VERSION_AT = 32;
 
 /** What all clients have seen. */
@@ -19,7 +19,7 @@ export class Findings {
   locks = 0;
   expiries = 0;
   holder: string | null = null;
-  /** Of the register: the highest version of a finished write or synced read, and each version's value. */
+  /** The register's highest version in a completed write or synced read. The maps pair versions with values. */
   version = -1;
   readonly #values = new Map<number, string>();
   readonly #versions = new Map<string, number>();
@@ -86,7 +86,7 @@ export class ZooActor {
     return hasExpired ? null : client;
   }
 
-  /** It pings after a third of the timeout, and leaves a server that is silent for two. */
+  /** Pings every third of the session timeout, and disconnects from a server that is silent for two thirds. */
   async #use(client: ZooClient): Promise<void> {
     const { time } = this.#world;
     const leave = () => {

@@ -55,7 +55,7 @@ export function zooStory(seed: number): Findings {
   startAll();
   const actors = Array.from({ length: CLIENTS }, (_, at) => new ZooActor(world, `client${at}`, findings));
   const working = Promise.all(actors.map((actor) => actor.work()));
-  // Its server loses the others, and then it does not even hear that its connection is closed.
+  // Isolates the lock holder's server, and then the holder, so that it does not see its connection close.
   const strandHolder = () => {
     const holder = actors.find(({ name }) => name === findings.holder) ?? actors[0]!;
     part(

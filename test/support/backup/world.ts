@@ -1,4 +1,4 @@
-/** Brokers in this process, their backups, and what a restored directory serves. */
+/** Helpers that run in-process brokers, back them up and serve the restored directories. */
 import { afterAll } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ import { recordsIn } from "../../../engine/embed/testing/read_records.ts";
 import { loadNative } from "../../../native/native.ts";
 import { batchOf } from "../broker/harness.ts";
 
-/** Gives paths that nothing has, and removes them after the tests of the file. */
+/** Returns a generator of unused paths, which are removed after the file's tests. */
 export function newPaths(): () => string {
   const root = mkdtempSync(join(tmpdir(), "millrace-backup-"));
   afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -31,7 +31,7 @@ export function newPaths(): () => string {
 export const SILENT = { out() {}, error() {}, drained: () => Promise.resolve(), interactive: false };
 const COMMANDS = { backup: backupCommand, restore: restoreCommand, check: checkCommand };
 
-/** What a command printed, in this process. Rejects unless it succeeds. */
+/** Runs a command in this process and resolves to its output. Rejects if the command fails. */
 export async function command(name: keyof typeof COMMANDS, ...args: (string | number)[]): Promise<string> {
   let out = "";
   const write = (text: string | Uint8Array) => void (out += String(text));
@@ -99,14 +99,14 @@ export async function startNode(dirs: string | string[], topics: TestTopics = {}
   };
 }
 
-/** Restores, has `check` find nothing at all, and starts a broker there. */
+/** Restores a backup, requires `check --strict` to pass, and starts a broker on the directory. */
 export async function restored(backups: string, dir: string, ...flags: (string | number)[]): Promise<Node> {
   await command("restore", backups, dir, ...flags);
   await command("check", "--strict", dir);
   return startNode(dir);
 }
 
-/** A time that all before this call has at most, and all after it exceeds. */
+/** Returns a timestamp that is at least any taken before this call, and less than any taken after it. */
 export async function moment(): Promise<number> {
   const now = Date.now();
   while (Date.now() <= now) await Bun.sleep(1);

@@ -1,6 +1,6 @@
 /**
- * What each API needs, written down from Kafka's rules a second time, for the requests of version_cases.ts. Each
- * need is met by any one of its rights, and told by its code when all of them are missing.
+ * The permissions that the requests in version_cases.ts need, derived independently from Kafka's rules. Any one of
+ * a need's permissions satisfies it. If all are missing, the response has the need's error code.
  */
 import type { Acl } from "../../../engine/core/model/acl.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
@@ -9,7 +9,7 @@ type Right = readonly [type: keyof typeof TYPES, operation: keyof typeof OPERATI
 
 export interface Need {
   readonly any: readonly Right[];
-  /** Null: what may not be seen is left out. Undefined: without it, the answer only tells less. */
+  /** Null: the response omits unauthorized resources. Undefined: the response only has less detail. */
   readonly code: ErrorCode | null | undefined;
 }
 
@@ -44,7 +44,7 @@ export const NEEDS: Readonly<Record<string, readonly Need[] | ((version: number)
   Produce: [topic("WRITE")],
   Fetch: [topic("READ")],
   ListOffsets: [topic("DESCRIBE")],
-  // Before version 4 a topic that is not there is always to be created.
+  // Before version 4, the request always allows auto-creation of missing topics.
   Metadata: [topic("DESCRIBE"), either(undefined, ["cluster", "CREATE"], ["topic", "CREATE"])],
   OffsetCommit: [group("READ"), topic("READ")],
   OffsetFetch: [group("DESCRIBE"), topic("DESCRIBE")],
@@ -145,7 +145,7 @@ const aclOf = (type: Right[0], operation: number, permissionType: number): Acl =
 const ALL = 2;
 const [DENY, ALLOW] = [2, 3];
 
-/** For everything of every kind, but for what meets this need. */
+/** Returns ACLs that allow everything except the permissions that satisfy this need. */
 export function allBut(missing: Need): Acl[] {
   const types = Object.keys(TYPES) as Right[0][];
   return [
@@ -154,7 +154,7 @@ export function allBut(missing: Need): Acl[] {
   ];
 }
 
-/** One right for each need, and no other: the first of those that would do, the second, and so on. */
+/** Returns ACLs that grant exactly one permission per need. `which` selects among the alternatives. */
 export function justEnough(needs: readonly Need[], which: number): Acl[] {
   return needs.map(({ any }) => {
     const [type, operation] = any[which % any.length]!;
@@ -162,7 +162,7 @@ export function justEnough(needs: readonly Need[], which: number): Acl[] {
   });
 }
 
-/** Every error code in an answer. */
+/** Returns every error code in a response. */
 export function codesIn(response: unknown): Set<number> {
   const codes = new Set<number>();
   const look = (value: unknown): void => {

@@ -1,4 +1,4 @@
-/** A broker with a listener of each kind, and clients of ours for it. */
+/** A broker with a listener for each security protocol, and helpers that connect Millrace's client to it. */
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
 import type { Clock } from "../../../engine/io/clock.ts";
@@ -39,7 +39,7 @@ export function portOf(running: TestBroker, listener: string): number {
   return running.broker.addresses.find((address) => address.listener === listener)!.port;
 }
 
-/** As a client.properties says it. */
+/** `properties` has the keys of a client.properties file. */
 export function connectAs(
   running: TestBroker,
   listener: string,

@@ -40,7 +40,7 @@ export class Serving {
     return code;
   }
 
-  /** Lines of a log in JSON, as far as they are there. */
+  /** The JSON log lines that are complete so far. */
   get logged(): readonly Record<string, unknown>[] {
     const lines = this.error.split("\n").slice(0, -1);
     return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
@@ -48,14 +48,14 @@ export class Serving {
 }
 
 export interface ServingWorld {
-  /** Holds everything that the tests make. */
+  /** The directory that holds everything the tests create. */
   readonly root: string;
-  /** The name of a folder that is not there yet. */
+  /** Returns the path of a directory that does not exist yet. */
   newFolder(): string;
   serve(...args: readonly string[]): Serving;
 }
 
-/** What it starts ends with each test. */
+/** The processes that `serve` starts are killed after each test. */
 export function servingWorld(): ServingWorld {
   const root = mkdtempSync(join(tmpdir(), "millrace-serve-"));
   const started: Serving[] = [];

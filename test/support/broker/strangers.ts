@@ -1,11 +1,11 @@
-/** Clients of a SASL_SSL listener on 127.0.0.1 that never log in, for a broker that a test or benchmark has started. */
+/** Clients that never authenticate, for the SASL_SSL listener on 127.0.0.1 of a test's or benchmark's own broker. */
 import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { certificateText } from "../certificates.ts";
 
-/** Resolves when the stranger has done its part, or was hung up on. The connection is the caller's to end. */
+/** Resolves when the client has written its data or was disconnected. The caller must close the socket. */
 export type Stranger = (port: number) => Promise<Socket>;
 
 const HOST = "127.0.0.1";
@@ -55,7 +55,7 @@ export function sending(bytes: Uint8Array): Stranger {
   return encrypted((socket) => socket.resume().write(bytes));
 }
 
-/** A ClientHello of 16,000 bytes, in a record that lacks its end. */
+/** A ClientHello of 16,000 bytes in a truncated TLS record. */
 const HALF_HELLO = Buffer.concat([Buffer.from([22, 3, 1, 0x3e, 0x84, 1, 0, 0x3e, 0x80]), Buffer.alloc(15_000)]);
 const FORGED = [JSON.stringify({ alg: "RS256" }), JSON.stringify({ sub: "admin" }), "x".repeat(256)]
   .map((part) => Buffer.from(part).toString("base64url"))

@@ -1,4 +1,4 @@
-/** What is asked of the APIs of streams groups in each of their versions. */
+/** Test cases for every version of the streams group APIs. */
 import { expect } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { topologyOf } from "../group/streams/topologies.ts";
@@ -6,7 +6,7 @@ import type { MembershipCase } from "./membership_cases.ts";
 
 const GROUP = "every-stream";
 
-/** Lives of members are told in test/unit/server/coordinators/group/streams. */
+/** Member lifecycles are tested in test/unit/server/coordinators/group/streams. */
 export function streamsCases(topic: string): Record<string, MembershipCase> {
   return {
     StreamsGroupHeartbeat: {

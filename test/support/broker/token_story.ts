@@ -1,4 +1,4 @@
-/** The life of delegation tokens, told to any broker: one of ours alone, one in a cluster, or Apache Kafka. */
+/** Tests the delegation token lifecycle against any broker: a single node, a cluster member or Apache Kafka. */
 import { expect } from "bun:test";
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { Operation, PatternType, Permission, ResourceType } from "../../../engine/core/model/acl.ts";
@@ -24,7 +24,7 @@ export const DESCRIBE = {
 export const DAY_MS = 86_400_000;
 export const OWN_TOKEN = { ownerPrincipalType: "", ownerPrincipalName: "", renewers: [], maxLifetimeMs: -1 };
 
-/** What the story expects of every node, beside the USERS of secured.ts and SCRAM-SHA-512. */
+/** The properties that every node needs, in addition to the USERS of secured.ts and SCRAM-SHA-512. */
 export const WITH_TOKENS = {
   "delegation.token.secret.key": "the same on every node",
   "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -76,7 +76,7 @@ async function allowBob(
   return results[0]!.errorCode;
 }
 
-/** Tokens are asked for through `connect`, and used through `elsewhere`. */
+/** Requests tokens through `connect`, and authenticates with them through `elsewhere`. */
 export async function tellTokenStory(connect: Connect, elsewhere: Connect = connect): Promise<void> {
   const admin = await connect(credentials("PLAIN", "node", "n"));
   const alice = await connect(credentials("PLAIN", "alice", "wonder land"));
@@ -86,7 +86,7 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
     if (made.errorCode === ErrorCode.NONE) await eventually(() => sees(admin, made), Boolean);
     return { ...made, hmac: made.hmac.slice() };
   };
-  // Kafka's controller finds a token a little later than it has made it.
+  // Kafka's controller may not find a token immediately after creating it.
   const isFound = ({ errorCode }: { readonly errorCode: number }) => errorCode !== ErrorCode.DELEGATION_TOKEN_NOT_FOUND;
   const renew = (client: Client, { hmac }: Token, renewPeriodMs = -1) =>
     eventually(() => client.call(RENEW, { hmac, renewPeriodMs }), isFound);
@@ -103,7 +103,7 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   const ofGroup = await create(alice, { renewers: [{ principalType: "Group", principalName: "g" }] });
   expect(ofGroup.errorCode).toBe(ErrorCode.INVALID_PRINCIPAL_TYPE);
 
-  // A token has the rights of its owner, and gives no further tokens.
+  // A token has its owner's permissions, but cannot be used to obtain more tokens.
   const worker = await eventually(() => elsewhere(withToken(own)));
   const deputy = await create(admin).then((token) => eventually(() => elsewhere(withToken(token))));
   expect(await allowBob(worker, Operation.READ, ResourceType.TOPIC, "t")).toBe(ErrorCode.CLUSTER_AUTHORIZATION_FAILED);
@@ -116,7 +116,7 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   const asPassword = credentials("SCRAM-SHA-512", own.tokenId, Buffer.from(own.hmac).toString("base64"));
   await expect(elsewhere(asPassword)).rejects.toThrow("invalid credentials");
 
-  // Others see it by an ACL alone, and not even a super user changes it.
+  // Other users need an ACL to see the token, and not even a super user can change it.
   const seen = [
     sees(alice, own),
     sees(alice, own, ["alice"]),
@@ -145,7 +145,7 @@ export async function tellTokenStory(connect: Connect, elsewhere: Connect = conn
   await allowBob(admin, Operation.DESCRIBE_TOKENS, ResourceType.USER, other);
   await eventually(() => sees(bob, foreign), Boolean);
 
-  // A renewer moves the end, never beyond the last one.
+  // A renewer can move the expiry time, but never beyond the maximum lifetime.
   const short = await create(alice, { renewers: [user("bob")], maxLifetimeMs: DAY_MS / 2 });
   expect(await sees(bob, short, ["bob"])).toBe(true);
   expect((await renew(bob, short, DAY_MS / 4)).expiryTimestampMs).toBeWithin(

@@ -1,4 +1,4 @@
-/** A broker with what the cases of every version need, and these cases. */
+/** Test cases for every API version, and a broker that is set up for them. */
 import { expect } from "bun:test";
 import { ZERO_UUID } from "../../../engine/core/base/uuid.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
@@ -44,7 +44,7 @@ export async function startVersionWorld(properties: Readonly<Record<string, stri
   return { running, topicId, cases: versionCases(running, topicId) };
 }
 
-/** Asks in one version; the client refuses an answer that does not decode. */
+/** Sends a request in the given version. The client rejects a response that does not decode. */
 export function ask(client: Client, api: Api, version: number, request: Value): Promise<Value> {
   const call = { request: api.request as Message<Fields>, response: api.response as Message<Fields> };
   return client.call(call, request as never, version) as Promise<Value>;
@@ -59,7 +59,7 @@ export function servedVersions(): [name: string, version: number, api: Api][] {
   });
 }
 
-/** By version, because fields that a version cannot express are refused by the encoder. */
+/** Includes fields by version, because the encoder rejects fields that a version cannot express. */
 const since = (version: number, first: number, value: Value): Value => (version >= first ? value : {});
 const upTo = (version: number, last: number, value: Value): Value => (version <= last ? value : {});
 
@@ -73,7 +73,7 @@ const path = (value: unknown, ...keys: (string | number)[]): unknown =>
 
 const NO_ERROR = ErrorCode.NONE;
 
-/** What is asked of each API that is served, in each version, and what a client without limits is answered. */
+/** For each served API and version: a request, and a check of the response that an unrestricted client gets. */
 export function versionCases(running: TestBroker, topicId: Uuid): Record<string, VersionCase> {
   return {
     ...CONSUMER_CASES,

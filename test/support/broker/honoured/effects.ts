@@ -1,7 +1,4 @@
-/**
- * What broker configs change for whoever talks to the broker: for each name another value than the default, and a
- * question whose answer must then be another one.
- */
+/** The visible effects of broker configs: for each, a non-default value and a request whose response it changes. */
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import type { Cancel } from "../../../../engine/io/clock.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
@@ -15,12 +12,12 @@ type Properties = Readonly<Record<string, string>>;
 export interface Effect {
   readonly properties: Properties;
   readonly ask: (world: World) => Promise<unknown>;
-  /** The answer without the properties, and under them. */
+  /** The expected result without the properties (`usual`) and with them (`then`). */
   readonly usual: unknown;
   readonly then: unknown;
 }
 
-/** Remembers how long every timer was to run. */
+/** Records the delay of every timer. */
 export class TimerClock extends SystemClock {
   readonly delaysMs = new Set<number>();
 
@@ -53,7 +50,7 @@ const created =
 
 const LOADING: readonly number[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE];
 
-/** Asks until the coordinator is there. */
+/** Retries the request until the coordinator is available. */
 async function coordinated(world: World, api: string, keyType: number, request: Value): Promise<Value> {
   let response: Value = {};
   await until(async () => {
@@ -153,7 +150,7 @@ const hasRequestMemory =
   (world: World): Promise<unknown> =>
     Promise.resolve(world.running.broker.memory.budget.requestBytes === bytes);
 
-/** A request of some kilobytes: the connection ends when that is too much. */
+/** Sends a request of about 20 KB. The broker closes the connection if that exceeds its limit. */
 async function largeRequest(world: World): Promise<unknown> {
   const client = await world.running.connect();
   const topics = Array.from({ length: 100 }, () => ({ name: "x".repeat(200) }));
@@ -168,7 +165,7 @@ async function largeRequest(world: World): Promise<unknown> {
 
 const VOTERS = { "controller.quorum.voters": "1@a.example:9093" };
 
-/** The first of `properties` is the one that is meant. */
+/** The first entry of `properties` is the config under test. */
 export const EFFECTS: readonly Effect[] = [
   {
     properties: { "advertised.listeners": "PLAINTEXT://b.example:7" },
@@ -218,7 +215,7 @@ export const EFFECTS: readonly Effect[] = [
   { properties: { "transaction.partition.verification.enable": "false" }, ask: unverified, usual: 120, then: 0 },
 ];
 
-/** Configs that are the length of a timer of a broker at work. */
+/** Configs that set the delay of a timer in a running broker. */
 export const TIMERS: readonly string[] = [
   "log.flush.offset.checkpoint.interval.ms",
   "log.flush.start.offset.checkpoint.interval.ms",
@@ -233,7 +230,7 @@ export const TIMERS: readonly string[] = [
   "transaction.remove.expired.transaction.cleanup.interval.ms",
 ];
 
-/** Asks all coordinators for something, so that they are there. */
+/** Sends a request for each coordinator, so that all of them start. */
 export async function wakeCoordinators(world: World): Promise<void> {
   await joined(10_000)(world);
   await committed(world);
@@ -241,7 +238,7 @@ export async function wakeCoordinators(world: World): Promise<void> {
   await world.ask("FindCoordinator", { keyType: 2, coordinatorKeys: [`g:${String(world.topicId)}:0`] });
 }
 
-/** A first member, of a group that waits for more. */
+/** Joins as the first member of a group, which then waits for more members. */
 export async function firstRebalance(world: World): Promise<unknown> {
   const protocols = [{ name: "p", metadata: new Uint8Array(0) }];
   const request = {
