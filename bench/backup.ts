@@ -1,4 +1,4 @@
-/** `bun bench/backup.ts [MB] [PARTITIONS]`: backup and restore beside `cp` and `sync` of the same files. */
+/** `bun bench/backup.ts [MB] [PARTITIONS]` times backup and restore against `cp` and `sync` of the same files. */
 import { scratchDirectory } from "../engine/io/system/disk_scratch.ts";
 import { startNode } from "../test/support/backup/world.ts";
 import { batchOf } from "../test/support/broker/harness.ts";

@@ -1,4 +1,4 @@
-/** Real clients at their defaults, against Millrace and Apache Kafka in turn: the figures that a user reproduces. */
+/** Runs real clients at their defaults against Millrace and Apache Kafka, for figures that users can reproduce. */
 import { mkdirSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { measureClients } from "./clients/measure.ts";

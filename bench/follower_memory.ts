@@ -1,4 +1,4 @@
-/** Resident memory of a broker that follows many partitions, each with a record: bun bench/follower_memory.ts [PARTITIONS] */
+/** `bun bench/follower_memory.ts [PARTITIONS]` measures the RSS of a follower of many one-record partitions. */
 import { readFileSync } from "node:fs";
 import { produceRequest, produceResponse } from "../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../engine/core/wire/api/03_metadata.ts";
@@ -8,12 +8,12 @@ import { makeBatch } from "../test/support/log_harness.ts";
 
 const TOPIC_PARTITIONS = 1_000;
 const PATIENCE_MS = 120_000;
-/** The follower goes on fetching meanwhile. */
+/** Idle time before the measurement, during which the follower keeps fetching. */
 const REST_MS = 20_000;
 
 const wanted = Number(process.argv[2] ?? 10_000);
 if (!Number.isInteger(wanted) || wanted < 1) throw new Error("PARTITIONS: write a whole number from 1 on");
-// Nobody is to leave the in-sync sets on a busy machine.
+// Long timeouts keep replicas in the ISR on a busy machine.
 const nodes = new Nodes(["broker", "broker", "controller"], {
   "broker.session.timeout.ms": String(PATIENCE_MS),
   "replica.lag.time.max.ms": String(PATIENCE_MS),

@@ -1,8 +1,8 @@
 /**
- * What metrics cost.
+ * Measures the overhead of metrics.
  *
- *   bun bench/metrics.ts page [--topics 100]   a page of 10,000 partitions, and of 1,000 groups with ten offsets each
- *   bun bench/metrics.ts cost [--rounds 20]    small produce and fetch requests, scraped each second and without metrics
+ *   bun bench/metrics.ts page [--topics 100]   a scrape of 10,000 partitions and 1,000 groups with ten offsets each
+ *   bun bench/metrics.ts cost [--rounds 20]    small produce and fetch requests, scraped each second vs. no metrics
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -38,7 +38,7 @@ const metricsPort = freePort();
 const PLAIN: BrokerOptions = { flush: "os", dirRoot: null, properties: {}, environment: {}, bunArguments: [] };
 const MEASURED: BrokerOptions = { ...PLAIN, flags: ["--metrics-port", String(metricsPort)] };
 
-/** `madeMs`: until the answer begins. */
+/** `madeMs` is the time to the first byte of the response. */
 async function scrape(): Promise<{ madeMs: number; tookMs: number; bytes: number }> {
   const startMs = performance.now();
   const { body } = await fetch(`http://127.0.0.1:${metricsPort}/metrics`);
@@ -94,7 +94,7 @@ async function page(): Promise<void> {
     const { madeMs, tookMs } = await scrape();
     times.push(tookMs);
     made.push(madeMs);
-    // The probe tells by how much a timer of 1 ms came late.
+    // The probe reports how late a 1 ms timer fired.
     turns.push((((await askProbe(probe)) as Stalls).own?.maxMs ?? NaN) + 1);
   }
   console.log(`a scrape: ${spread(times)}; goal 50; of it until the first byte ${spread(made)}`);

@@ -1,4 +1,4 @@
-/** Three Millrace nodes beside three of Apache Kafka: start, and what applications notice when nodes go. */
+/** Compares three-node clusters of Millrace and Apache Kafka: startup, and the effect of node outages on clients. */
 import { parseArgs } from "node:util";
 import { median } from "../engine/cli/bench/statistics.ts";
 import { Program } from "../test/support/programs/process.ts";

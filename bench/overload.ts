@@ -1,4 +1,4 @@
-/** Three nodes that get more than they can write, optionally beside three of Apache Kafka. */
+/** Overloads three nodes with produce requests, and optionally compares them with Apache Kafka. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -22,7 +22,7 @@ const USAGE = `bun bench/overload.ts [options]
   --json             a line of JSON for each row`;
 const MIB = 1024 * 1024;
 const TOPICS = 8;
-/** Of both sides: the disk must not fill up, and all producers must be able to connect at once. */
+/** On both sides, the disk must not fill up and all producers must be able to connect at once. */
 const COMMON = {
   "log.retention.check.interval.ms": "500",
   "log.initial.task.delay.ms": "0",

@@ -1,9 +1,9 @@
 /**
- * What the page costs. Needs Chromium for `view`.
+ * Measures the cost of the web UI. `view` needs Chromium.
  *
- *   bun bench/page.ts view             the first view with 10,000 topics, and its weight
+ *   bun bench/page.ts view             load time and transfer size of the first view with 10,000 topics
  *   bun bench/page.ts search           the speed of a search, and how long other clients wait meanwhile
- *   bun bench/page.ts start [MAIN.js]  start and idle memory, in turns with no page or with another bundle
+ *   bun bench/page.ts start [MAIN.js]  startup time and idle memory, compared with no web UI or another bundle
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -51,7 +51,7 @@ async function view(): Promise<void> {
     await cluster.any({ request: createTopicsRequest, response: createTopicsResponse }, { topics });
   }
   cluster.close();
-  // Started here, so that it is scheduled like the broker: Playwright would detach it.
+  // Chromium is started here so that it is scheduled like the broker. Playwright would detach it.
   const flags = [
     "--headless",
     "--no-sandbox",
@@ -86,7 +86,7 @@ async function view(): Promise<void> {
   await beside("sorting all by size", site, "topic-0-0", () => site.call("topics", { ...LIST, sort: "bytes" }));
 }
 
-/** Times the work, and the requests of another client meanwhile. */
+/** Times `work` and another client's concurrent requests. */
 async function beside(name: string, site: Site, topic: string, work: () => Promise<unknown>): Promise<void> {
   const cluster = await Cluster.connect(site.broker, "bench");
   await cluster.topic(topic, false);

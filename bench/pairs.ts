@@ -6,13 +6,13 @@ const RESAMPLES = 4000;
 
 export interface Rounds<Side, Sample> {
   readonly rounds: number;
-  /** Rounds before these, whose samples are dropped. They have numbers below 0. */
+  /** Warm-up rounds have negative numbers, and their samples are dropped. */
   readonly warmRounds?: (side: Side) => number;
-  /** Ends the run early. Asked before each round, with the samples so far. */
+  /** Called before each round with the samples so far. Returning true ends the run early. */
   readonly isEnough?: (samples: readonly (readonly Sample[])[]) => boolean;
 }
 
-/** By side, then by round. The order alternates, because a side finds the machine as the last one left it. */
+/** Returns samples by side, then by round. The order alternates because each run affects the next. */
 export async function inRounds<Side, Sample>(
   sides: readonly Side[],
   { isEnough, rounds, warmRounds = () => 0 }: Rounds<Side, Sample>,
@@ -31,7 +31,7 @@ export async function inRounds<Side, Sample>(
 }
 
 /**
- * The quotient of the two medians, so that it agrees with the figures beside it. Its 95% interval comes from
+ * Returns the ratio of the two medians, so that it agrees with the reported figures. Its 95% interval comes from
  * resampling whole rounds, so a slowdown that hit both sides cancels out.
  */
 export function ratioOf(ours: readonly number[], theirs: readonly number[], seed = 1): Interval {

@@ -1,5 +1,5 @@
 /**
- * The installed package on Node.js and Deno, in pairs with Bun. The source of docs/costs.md, "Node.js and Deno".
+ * Compares the installed package on Node.js and Deno with Bun. The source of docs/costs.md, "Node.js and Deno".
  *
  *   bun bench/runtimes.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
  *

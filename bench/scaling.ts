@@ -1,4 +1,4 @@
-/** The nodes' CPU time for six operations, at one size and at ten times that: bun bench/scaling.ts [--json] [NAME...] */
+/** `bun bench/scaling.ts [--json] [NAME...]` measures node CPU time for six operations at 1x and 10x scale. */
 import { parseArgs } from "node:util";
 import type { Client } from "../engine/cluster/client/client.ts";
 import { Operation, PatternType, Permission, ResourceType } from "../engine/core/model/acl.ts";
@@ -121,7 +121,7 @@ const write = (size: number): Promise<number> =>
     return cpuMs(nodes, 3_000, () => produce(makeBatch(["v"], { nowMs: Date.now() })));
   });
 
-/** From the kill of a broker until both survivors know the new leaders, and two seconds for their fetchers. */
+/** Measures from a broker kill until both survivors know the new leaders, plus two seconds for their fetchers. */
 const failover = (size: number): Promise<number> =>
   onCluster(size, async (trio) => {
     const victim = trio.after(await trio.activeController());
@@ -260,7 +260,7 @@ const producers = (size: number): Promise<number> =>
       await Promise.all(range(500).map((id) => produce(makeBatch(["v"], { nowMs, producerId: step * 500 + id }))));
     }
     const batch = makeBatch([{ value: new Uint8Array(512 * 1024) }], { nowMs });
-    // A whole segment, so that the producer snapshot of one roll is included.
+    // The runs fill a whole segment, so they include the producer snapshot of one roll.
     return cpuMs([node], 2_048, () => produce(batch), 200);
   });
 

@@ -1,8 +1,8 @@
 /**
  * What the scrub costs a producer: bun bench/scrub.ts [--rounds 20] [--flush commit|os] [--rate 5000]
  *
- * One broker with 1 GiB of history takes records of 1 KB at a steady rate. Each round measures it without the
- * scrub and with the scrub at two rates, in changing order. The ratios are of slices of the same round.
+ * One broker with 1 GiB of history receives 1 KB records at a steady rate. Each round measures it without the scrub and
+ * at two scrub rates, in alternating order. Ratios pair the slices of the same round.
  */
 import { parseArgs } from "node:util";
 import { ConfigResourceType } from "../engine/cluster/metadata/image.ts";
@@ -26,7 +26,7 @@ const HISTORY_BATCHES = 65_536;
 const HISTORY_BATCH_BYTES = 16_384;
 const WARMUP_MS = 200;
 const SLICE_MS = 2_000;
-/** In MiB/s: off; the default limit of a pass; that of a repair. */
+/** Rates in MiB/s: off, the default limit for a pass, and the limit for a repair. */
 const SCRUB_RATES = [0, 16, 64];
 const ALTER = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
 

@@ -1,5 +1,5 @@
 /**
- * What TLS, logins and ACLs cost: the figures of docs/security.md.
+ * Measures the overhead of TLS, authentication and ACLs for docs/security.md.
  *
  *   bun bench/security.ts [acls] [tls] [handshakes] [start] [strangers] [--vs-kafka] [--rounds 10] [--json]
  */

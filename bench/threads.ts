@@ -37,7 +37,7 @@ interface Side {
 const PARTITIONS = 16;
 const WARM_MS = 4_000;
 const SLICE_MS = 800;
-/** The loop, and by default at most eight threads of each kind. */
+/** The event loop, plus the default maximum of eight threads of each kind. */
 const THREADS_MAX = 17;
 
 const LARGE = {
@@ -83,7 +83,7 @@ async function start(
   return { target, tlsPort: tlsPort! };
 }
 
-/** By side, a slice for each round. */
+/** Returns figures by side, then by round. */
 async function measure(row: Row, topic: string, sides: readonly Side[], rounds: number): Promise<Figures[][]> {
   const settings = { ...row.generator, "batch-bytes": row.batchBytes, topic };
   const { batches, mode } = row.generator;

@@ -1,6 +1,6 @@
 /**
- * Three servers of Millrace beside three of Apache ZooKeeper, with fsync, under one client. The source of the table in
- * docs/zookeeper.md.
+ * Compares three-server ensembles of Millrace and Apache ZooKeeper, with fsync and the same client. The source of the
+ * table in docs/zookeeper.md.
  *
  *   bun bench/zookeeper.ts [--rounds 3] [--warm-seconds 20] [--json]
  */
@@ -28,7 +28,7 @@ const { values } = parseArgs({
   options: { rounds: { ...text, default: "3" }, "warm-seconds": { ...text, default: "20" }, json: { type: "boolean" } },
 });
 
-/** At a follower, where two of three clients are. */
+/** Connects to a follower, as two out of three clients do. */
 async function connect(ensemble: Ensemble): Promise<ZooClient> {
   return ZooClient.connect(ensemble.ports[(await ensemble.byRole())[1]!]!, { timeoutMs: 40_000 });
 }
@@ -90,7 +90,7 @@ async function fanOut(ensemble: Ensemble): Promise<Figures> {
   return { "One change to 1,000 watchers: last event, ms": median(times) };
 }
 
-/** The client comes back at once, which no library does. */
+/** Unlike real libraries, this client reconnects immediately. */
 async function failover(ensemble: Ensemble): Promise<Figures> {
   const [leader, follower] = await ensemble.byRole();
   const first = await ZooClient.connect(ensemble.ports[follower!]!);

@@ -15,14 +15,14 @@ export interface ClientsRun {
   readonly nodes: number;
   readonly records: number;
   readonly rounds: number;
-  /** Rounds before these. Both JIT compilers need about two million records. */
+  /** Extra rounds of warm-up. Both JIT compilers need about two million records. */
   readonly warmRounds: number;
   readonly sides: readonly Side[];
   readonly tools: readonly ClientTool[];
   readonly tell: (line: string) => void;
 }
 
-/** In each round every side gets every client, on topics of its own. A consumer reads what its producer wrote. */
+/** Each round runs every client against every side, on new topics. A consumer reads what its producer wrote. */
 export async function measureClients(run: ClientsRun): Promise<ClientRow[]> {
   const { nodes, rounds, sides, tools } = run;
   const warmRounds = (): number => run.warmRounds;

@@ -12,7 +12,7 @@ export const PARTITIONS = 6;
 
 export interface Side {
   readonly name: string;
-  /** The side that its ratios are taken to; null: it is one of those. */
+  /** The baseline side for this side's ratios, or null if this side is a baseline. */
   readonly peer: string | null;
   readonly servers: string;
   readonly tlsServers: string;
@@ -25,7 +25,7 @@ export interface Side {
 export interface SidesOptions {
   readonly nodes: number;
   readonly properties: Readonly<Record<string, string>>;
-  /** Of another checkout, which then takes Kafka's place. */
+  /** The entry point of another checkout, which then replaces Kafka as the baseline. */
   readonly otherEntry: string | undefined;
 }
 

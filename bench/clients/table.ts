@@ -6,7 +6,7 @@ import { ratioOf } from "../pairs.ts";
 export interface Sample {
   /** What the client printed. */
   readonly value: number;
-  /** Of all brokers, from the client's start to its end. */
+  /** CPU time of all brokers while the client ran. */
   readonly cpuSecondsPerGib: number;
   /** The same for their main threads, which in Millrace run the event loop. */
   readonly loopSecondsPerGib: number;
@@ -15,7 +15,7 @@ export interface Sample {
 export interface SideSamples {
   readonly name: string;
   readonly peer: string | null;
-  /** By round. */
+  /** One sample per round. */
   readonly samples: readonly Sample[];
 }
 

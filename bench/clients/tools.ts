@@ -1,4 +1,4 @@
-/** The performance tools of Kafka and librdkafka: their command lines, and where their result stands in their output. */
+/** Command lines and result patterns for the performance tools of Kafka and librdkafka. */
 import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir } from "../load/native_build.ts";
@@ -18,11 +18,11 @@ export interface Job {
 
 export interface ClientTool {
   readonly name: string;
-  /** Tools of one family share a topic, in their order. */
+  /** Tools of one family share a topic and run in list order. */
   readonly family: string;
   readonly title: string;
   readonly unit: "MB/s" | "ms";
-  /** The last match counts, times `scale`. */
+  /** The result is the last match, multiplied by `scale`. */
   readonly pattern: RegExp;
   readonly scale: number;
   command(job: Job): readonly string[];
@@ -166,13 +166,13 @@ export function payloadFile(dir: string): string {
 
 const EXAMPLE = "/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c";
 
-/** Compiled from the example that Debian's librdkafka-dev carries; null without it. */
+/** Compiles the example in Debian's librdkafka-dev. Returns null if the example or a C compiler is missing. */
 export function rdkafkaPerformance(): string | null {
   const folder = join(cacheDir(), "rdkafka_performance");
   const program = join(folder, "rdkafka_performance");
   if (existsSync(program)) return program;
   if (!existsSync(EXAMPLE) || Bun.which("cc") === null) return null;
-  // It looks for its headers in ../src.
+  // The example looks for its headers in ../src.
   mkdirSync(join(folder, "src"), { recursive: true });
   mkdirSync(join(folder, "examples"), { recursive: true });
   for (const name of ["rd.h", "rdtime.h"]) copyFileSync(join(import.meta.dir, "rd.h"), join(folder, "src", name));

@@ -8,9 +8,9 @@ import { openLog } from "../../engine/embed/index.ts";
 import { BATCH_RECORDS } from "./work.ts";
 
 export interface FollowResult {
-  /** Appended a hundred at a time, as fast as that is acknowledged, and followed one by one. */
+  /** Throughput when records are appended 100 at a time in a closed loop and followed one by one. */
   readonly recordsPerSecond: number;
-  /** From the call of `append` until the follower has the record; one is under way at a time. */
+  /** Latency from the `append` call until the follower has the record, with one record in flight. */
   readonly p50Us: number;
 }
 

@@ -1,12 +1,12 @@
-/** What is done to a store, and how it is timed. It runs on every runtime. */
+/** The workloads for embedded stores, and their timing. This file must run on every runtime. */
 import type { EmbeddedLog } from "../../engine/embed/index.ts";
 
 export interface Store {
   /** Resolves when the record is stored: on the device, if the store was opened as durable. */
   append(value: Uint8Array): unknown;
-  /** All of them, or none. */
+  /** Appends the values atomically. */
   appendAll(values: readonly Uint8Array[]): unknown;
-  /** Bytes of all values, each of which was looked at. */
+  /** Reads every value and returns the total size in bytes. */
   readAll(): Promise<number>;
   close(): unknown;
 }
@@ -14,7 +14,7 @@ export interface Store {
 export interface EmbeddedResult {
   readonly recordsPerSecond: number;
   readonly p50Us: number;
-  /** Processor time a record, of all threads: what tells on a machine that others use. */
+  /** CPU time per record across all threads. On a shared machine it is more reliable than wall time. */
   readonly cpuNs: number;
 }
 
@@ -22,7 +22,7 @@ const VALUE_BYTES = 100;
 export const BATCH_RECORDS = 100;
 const READ_RECORDS = 200_000;
 const FILL_RECORDS = 1000;
-/** A compiler needs some thousand calls. */
+/** The JIT compiler needs a few thousand calls. */
 const WARMUP_SHARE = 0.4;
 
 export function storeOfLog(log: EmbeddedLog): Store {

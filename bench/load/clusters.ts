@@ -1,4 +1,4 @@
-/** Three brokers of one kind on one machine. Broker 1 leads what is made here, 2 and 3 follow. */
+/** Three brokers of one kind on one machine. Broker 1 leads the topics created here; 2 and 3 follow. */
 import type { Client } from "../../engine/cluster/client/client.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
@@ -14,17 +14,17 @@ const LOOK_MS = 20;
 
 process.on("exit", () => void Program.killAll());
 
-/** One broker, which can be away for a while. */
+/** A broker that can be stopped and restarted. */
 export interface ClusterBroker {
   readonly port: number;
-  /** Of the process that runs now. */
+  /** Changes with each restart. */
   readonly pid: number;
   start(): Promise<void>;
-  /** As an operator stops it: others lead first. */
+  /** Performs a controlled shutdown, which moves leadership first. */
   stop(): Promise<void>;
 }
 
-/** Owner: whoever started it; `stop` it. Its data are below the folder that was given. */
+/** The code that starts a cluster must `stop` it. Its data is stored under the given directory. */
 export class BenchCluster {
   readonly name: string;
   readonly brokers: readonly ClusterBroker[];
@@ -42,7 +42,7 @@ export class BenchCluster {
     return this.brokers.slice(1);
   }
 
-  /** One partition with three replicas, all in sync when this resolves. */
+  /** Creates one partition with three replicas and waits until all are in the ISR. */
   async createTopic(name: string, configs: Properties): Promise<void> {
     await this.#ask(async (client) => {
       const topic = {
@@ -60,7 +60,7 @@ export class BenchCluster {
     await this.untilInSync(name);
   }
 
-  /** Resolves when the leader says so of all replicas. */
+  /** Resolves when the leader reports a full ISR. */
   async untilInSync(name: string): Promise<void> {
     await this.#ask(async (client) => {
       for (;;) {

@@ -5,7 +5,7 @@ import { connect, oneRecord } from "./many_partitions.ts";
 const TICK_MS = 1;
 const CONNECTIONS = 50;
 const TIMEOUT_MS = 60_000;
-/** By topic name. */
+/** This version addresses topics by name. */
 const PRODUCE_VERSION = 9;
 const PRODUCE = { request: produceRequest, response: produceResponse };
 
@@ -15,11 +15,9 @@ interface Sample {
 }
 
 /**
- * SteadyProducer: one record at a time, so many a second whatever the broker does, acknowledged by all replicas in
- * sync, for as long as something happens whose length nobody knows. Latency runs from the moment at which a record was
- * due. Its connections take turns: Apache Kafka takes up no request of a connection before the last is answered.
- *
- * Owner: whoever started it; `stop` it.
+ * An open-loop producer that sends single records with acks=all at a fixed rate until its owner calls `stop`. Latency
+ * is measured from each record's scheduled send time. Requests rotate over many connections, because Apache Kafka
+ * processes only one request per connection at a time.
  */
 export class SteadyProducer {
   readonly #clients: readonly Client[];
@@ -46,7 +44,7 @@ export class SteadyProducer {
     this.#timer = setInterval(() => this.#sendDue(), TICK_MS);
   }
 
-  /** Of the records that were due from `fromMs` on and before `toMs`, when all of them are answered. */
+  /** Waits for the responses, then returns the latencies of the records scheduled in [fromMs, toMs). */
   async latenciesMs(fromMs: number, toMs: number): Promise<readonly number[]> {
     while (this.#nextMs < toMs) await Bun.sleep(TICK_MS);
     const sent = this.#samples.length + this.#underWay;

@@ -1,13 +1,13 @@
-/** When a broker counts as warm: a slow processor takes minutes to compile what a fast one does in seconds. */
+/** Detects the end of JIT warm-up, which takes seconds on a fast CPU and minutes on a slow one. */
 import { readdirSync } from "node:fs";
 import { taskTime } from "./machine.ts";
 
-/** Names of the threads that compile, as Linux shortens them: those of the JVM, and of Bun's engine. */
+/** JIT thread names of the JVM and JavaScriptCore, as Linux truncates them. */
 const COMPILERS = /^(C[12] Compiler|JITWorker)/;
-/** Of one processor. */
+/** A fraction of one core. */
 const COMPILING_SHARE_MAX = 0.05;
 
-/** Processor time so far, by thread: they come and go. */
+/** Cumulative CPU time, kept per thread because compiler threads start and exit. */
 export type CompilerTimes = ReadonlyMap<string, number>;
 
 export function compilerTimes(pid: number): CompilerTimes {
@@ -17,7 +17,7 @@ export function compilerTimes(pid: number): CompilerTimes {
       const { name, ms } = taskTime(`/proc/${pid}/task/${id}`);
       if (COMPILERS.test(name)) times.set(id, ms);
     } catch {
-      // It has ended meanwhile.
+      // The thread has exited since the listing.
     }
   }
   return times;
@@ -29,7 +29,7 @@ export function isWarm(before: CompilerTimes, after: CompilerTimes, betweenMs: n
   return compiledMs <= COMPILING_SHARE_MAX * betweenMs;
 }
 
-/** Repeats `load`, which takes `loadMs`, until the process compiles next to nothing. False: it still does. */
+/** Repeats `load`, which takes `loadMs`, until the JIT is nearly idle. Returns false if it is still busy. */
 export async function warm(
   pid: number,
   load: () => Promise<unknown>,

@@ -1,6 +1,6 @@
 /**
- * One decision of the authorizer among 10,000 ACLs, each timed by itself: of the ACLs alone, as the first request
- * for a topic has it, and of a connection that asks again for the topics that it uses.
+ * Times individual authorizer decisions with 10,000 ACLs: an index lookup, as on the first request for a topic, and a
+ * connection's repeated check of the topics that it uses.
  */
 import { Authorizer } from "../../engine/server/security/authorizer.ts";
 import { WRITE_TOPIC } from "../../engine/server/security/needs.ts";
@@ -18,7 +18,7 @@ const TEAMS = 500;
 const ALLOW = 3;
 const DENY = 2;
 
-/** Of each ten: six topics by name, three prefixes of teams, one denial. */
+/** Every ten ACLs consist of six literal topics, three team prefixes and one denial. */
 function aclAt(at: number): Acl {
   const team = at % TEAMS;
   const isPrefix = at % 10 >= 6 && at % 10 < 9;

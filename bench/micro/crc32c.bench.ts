@@ -1,5 +1,5 @@
 /**
- * The ways to compute a CRC-32C that this processor has (native/crc32c.c), in turn.
+ * Compares the CRC-32C implementations in native/crc32c.c that this CPU supports.
  *
  *   bun bench/micro/crc32c.bench.ts
  */

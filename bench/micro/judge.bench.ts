@@ -1,7 +1,7 @@
 /**
- * What it costs to judge a compressed batch: within the call, and beside the event loop, in processor time of the
- * whole process. Batches of 1,000 B records of words, by their size once packed; two numbers decide where the one
- * becomes the other (engine/storage/log/batch_preparation.ts).
+ * Measures the process CPU time to validate a compressed batch, inline and off the event loop. Batches hold 1,000 B
+ * text records and are listed by compressed size. Two thresholds in engine/storage/log/batch_preparation.ts choose
+ * between the two paths.
  */
 import { encodeBatch } from "../../engine/cli/bench/batch.ts";
 import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
@@ -29,7 +29,7 @@ function packedTo(codec: Codec, bytes: number): Uint8Array {
   return encode(Math.round((bytes * bytes) / encode(bytes).length));
 }
 
-/** Microseconds of processor time a call, of all threads: the best quarter of the blocks begins there. */
+/** Returns CPU microseconds per call across all threads, as the lower quartile of the blocks. */
 async function cost(call: () => unknown): Promise<number> {
   const found: number[] = [];
   for (let block = 0; block < BLOCKS; block++) {

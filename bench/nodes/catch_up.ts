@@ -1,4 +1,4 @@
-/** Loads with acks=all, and a follower that comes back after it missed a gibibyte. */
+/** Measures how a follower catches up on 1 GiB under acks=all load. */
 import { quantile } from "../../engine/cli/bench/statistics.ts";
 import { deleteTopic } from "../load/admin.ts";
 import type { BenchCluster } from "../load/clusters.ts";
@@ -12,13 +12,13 @@ const ALL = -1;
 const AWAY_BATCHES = 4096;
 
 export const STEADY = { topic: "steady", rate: 200, recordBytes: 1024 };
-/** The producer alone, before the follower comes back. */
+/** How long the producer's baseline is measured before the follower restarts. */
 const ALONE_MS = 5_000;
 
 interface Return {
-  /** From its start until it is in sync. */
+  /** Time from the follower's start until it is in the ISR. */
   readonly inSyncSeconds: number;
-  /** Of this, until it said that it serves. */
+  /** Time from the follower's start until it reports that it is ready. */
   readonly startSeconds: number;
   readonly p99AloneMs: number;
   readonly p99BesideMs: number;

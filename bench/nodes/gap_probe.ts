@@ -1,4 +1,4 @@
-/** How long an application waits while something happens to its cluster: see gap_probe.c. */
+/** Measures how long a client stalls during a cluster event. See gap_probe.c. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { librdkafkaFolder, obtainLibrdkafka } from "../../test/support/programs/obtain_librdkafka.ts";
@@ -8,7 +8,7 @@ import type { Trio } from "./trio.ts";
 const REPORT_MS_MAX = 60_000;
 const BEFORE_MS = 500;
 
-/** At its defaults librdkafka waits half a minute for a frozen broker, whoever leads by then. */
+/** By default librdkafka waits 30 s for a frozen broker, even if leadership has moved. */
 export const IMPATIENT: readonly string[] = [
   "linger.ms=0",
   "retry.backoff.ms=20",
@@ -42,7 +42,7 @@ async function build(dir: string): Promise<string> {
   return program;
 }
 
-/** Seconds, from before `event` until every partition of `topic` takes records after it. Rejects when a record failed. */
+/** Returns the longest stall in seconds until all partitions recover from `event`. Rejects if a record failed. */
 export async function longestGap(
   trio: Trio,
   topic: string,
@@ -63,7 +63,7 @@ export async function longestGap(
   };
   try {
     await probe.waitFor(/^ready/m, REPORT_MS_MAX);
-    // At any place between the ticks of the client's timers.
+    // The random delay decouples the event from the phase of the client's timers.
     await Bun.sleep(BEFORE_MS * 2 * Math.random());
     await report(1);
     await event();

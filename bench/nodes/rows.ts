@@ -1,4 +1,4 @@
-/** What is measured of three nodes: for each row how one sample is taken, and the goals. */
+/** The three-node scenarios. Each row defines its goals and how to take one sample. */
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
@@ -13,18 +13,18 @@ import type { Trio, TrioNode } from "./trio.ts";
 export interface Figure {
   readonly label: string;
   readonly unit: string;
-  /** Of the median. */
+  /** Applies to the median. */
   readonly goal?: Omit<Goal, "figure">;
-  /** With it the worst sample is shown, too. */
+  /** The limit for the worst sample, which is shown only if this is set. */
   readonly worstMax?: number;
 }
 
 export interface Row {
   readonly name: string;
   readonly figures: readonly Figure[];
-  /** Kafka has fewer where one takes it many seconds. */
+  /** Kafka gets fewer samples where each takes many seconds. */
   readonly samples: { readonly millrace: number; readonly kafka: number };
-  /** A value for each figure; NaN where this sample says nothing of it. */
+  /** Returns one value per figure, or NaN for a figure that this sample does not measure. */
   sample(trio: Trio, index: number): Promise<readonly number[]>;
 }
 
@@ -42,7 +42,7 @@ async function secondsOf(work: () => Promise<unknown>): Promise<number> {
   return (performance.now() - startMs) / 1_000;
 }
 
-/** Until each partition has acknowledged a record with acks=all, from whoever leads it as `informer` says. */
+/** Retries until every partition has acknowledged an acks=all record. `informer` supplies the leader metadata. */
 async function writeToAll(trio: Trio, name: string, count: number, informer: TrioNode): Promise<void> {
   const done = new Set<number>();
   await eventually(
@@ -85,7 +85,7 @@ export const START: Row = {
   },
 };
 
-/** The active controller and another node take turns. */
+/** Alternates between the active controller and another node. */
 async function victimOf(trio: Trio, index: number): Promise<TrioNode> {
   const active = await trio.activeController();
   return index % 2 === 0 ? active : trio.after(active);

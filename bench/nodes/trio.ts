@@ -46,7 +46,7 @@ export class TrioNode implements ClusterBroker {
     return this.#program?.output ?? "";
   }
 
-  /** Unless it runs. */
+  /** Does nothing if the node is already running. */
   async start(): Promise<void> {
     if (this.#program?.hasExited === false) return;
     this.#program = Program.start(this.#kind.serve(this.#file), { env: LAUNCHER_ENVIRONMENT });
@@ -65,10 +65,10 @@ export class TrioNode implements ClusterBroker {
 export class Trio extends BenchCluster {
   readonly dir: string;
   readonly nodes: readonly TrioNode[];
-  /** For clients; none unless the properties name a key store. */
+  /** Client TLS ports. Empty unless the properties name a key store. */
   readonly tlsPorts: readonly number[];
 
-  /** Nothing runs yet. The folder goes when this process ends. */
+  /** Formats the nodes without starting them. The directory is removed when this process exits. */
   static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
     const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
@@ -91,7 +91,7 @@ export class Trio extends BenchCluster {
               "min.insync.replicas": "2",
               "auto.create.topics.enable": "false",
               "auto.leader.rebalance.enable": "false",
-              // Or the warming fills the disk.
+              // With a longer delay, the warm-up fills the disk.
               "log.segment.delete.delay.ms": "100",
               ...kind.properties,
             }),
@@ -111,7 +111,7 @@ export class Trio extends BenchCluster {
     this.tlsPorts = tlsPorts;
   }
 
-  /** The next in the circle. */
+  /** Returns the next node, wrapping around. */
   after({ id }: TrioNode): TrioNode {
     return this.nodes[id % IDS.length]!;
   }
@@ -122,7 +122,7 @@ export class Trio extends BenchCluster {
     return this.nodes[response.topics[0]!.partitions[0]!.leaderId - 1]!;
   }
 
-  /** Each node leads a third of it. Asks again until it is made. */
+  /** Creates a topic with leaders spread evenly over the nodes. Retries until the topic exists. */
   async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
     const assignments = Array.from({ length: partitions }, (_, partitionIndex) => ({
       partitionIndex,
@@ -136,7 +136,7 @@ export class Trio extends BenchCluster {
     );
   }
 
-  /** All nodes run and are in sync, and the first replica of each partition leads. */
+  /** Starts any stopped nodes, waits for full ISRs and restores the preferred leaders. */
   async makeWhole(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.start()));
     for (const { port } of this.nodes) {

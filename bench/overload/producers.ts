@@ -8,7 +8,7 @@ import { loadNative } from "../../native/native.ts";
 
 const VERSION = 7;
 const IN_FLIGHT = 5;
-/** The Java producer's. With the system's, a thousand producers on one machine exhaust its TCP memory. */
+/** The Java producer's default. With the OS default, 1,000 producers on one machine exhaust its TCP memory. */
 const SEND_BUFFER_BYTES = 128 * 1024;
 const DRAIN_MS_MAX = 180_000;
 

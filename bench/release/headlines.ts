@@ -6,7 +6,7 @@ import type { Release } from "./release_file.ts";
 
 interface Headline {
   readonly scenario: string;
-  /** A line of it by its `figure`. */
+  /** Selects one of the scenario's result lines. */
   readonly figure: string;
   readonly title: string;
 }

@@ -1,4 +1,4 @@
-/** The same rows on several kinds of processor, side by side: a lead on one may be none on another. */
+/** Compares results across CPU models, because a lead on one may vanish on another. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { shortNumber } from "../../engine/cli/shell/units.ts";
@@ -11,11 +11,11 @@ import { isCpu } from "./table.ts";
 
 export interface ProcessorColumn {
   readonly release: Release;
-  /** Where its files lie below bench/results: nothing, or a name and a slash. */
+  /** The path prefix under bench/results: empty, or a name with a trailing slash. */
   readonly folder: string;
 }
 
-/** What `--to bench/results/NAME` has written of this version. */
+/** Reads the results that `--to bench/results/NAME` wrote for this version. */
 export function otherProcessors(version: string): ProcessorColumn[] {
   return readdirSync(RESULTS, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -24,7 +24,7 @@ export function otherProcessors(version: string): ProcessorColumn[] {
     .sort((one, other) => one.folder.localeCompare(other.folder));
 }
 
-/** Millrace through Kafka, in the rows that all columns have. `results`: the way to bench/results. */
+/** Tabulates Millrace/Kafka ratios for the rows that all columns have. `results` is the path to bench/results. */
 export function processorsTable(columns: readonly ProcessorColumn[], results: string): string {
   const rows = GROUPS.flatMap((group) => {
     const own = group.rows
@@ -39,7 +39,7 @@ export function processorsTable(columns: readonly ProcessorColumn[], results: st
   return markdownTable(["Millrace / Kafka", ...heads], rows);
 }
 
-/** Empty for a row that is no rate, or was not measured beside Kafka. */
+/** Returns an empty cell if the row is not a rate or has no Kafka comparison. */
 function cellOf(measurement: Measurement | undefined): string {
   const first = measurement?.lines[0];
   if (measurement === undefined || first?.toKafka == null || first.better !== "more") return "";

@@ -1,5 +1,5 @@
 /**
- * What a runtime runs in a project that has installed the package. Each but `broker` prints one number:
+ * Each runtime runs this in a project with the package installed. Every mode except `broker` prints one number:
  *
  *   broker DIR                               serves until it is killed
  *   ready                                    milliseconds from the import to a test broker with a topic
@@ -11,10 +11,10 @@ import type { EmbeddedLog } from "../../engine/embed/index.ts";
 import { measure, storeOfLog } from "../embedded/work.ts";
 import type { Store } from "../embedded/work.ts";
 
-/** V8 needs longer than JavaScriptCore until its last compiler has run. */
+/** V8 takes longer than JavaScriptCore to reach its top JIT tier. */
 const SLICE_MS = 1_200;
 
-/** As bun:sqlite in embedded/stores.ts. */
+/** Mirrors the bun:sqlite store in embedded/stores.ts. */
 async function openSqlite(dir: string, isDurable: boolean): Promise<Store> {
   const { DatabaseSync } = await import("node:sqlite");
   const database = new DatabaseSync(join(dir, "log.sqlite"));

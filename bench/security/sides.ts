@@ -15,7 +15,7 @@ import { inRounds } from "../pairs.ts";
 export interface Run {
   readonly rounds: number;
   readonly hasKafka: boolean;
-  /** What Bun runs. */
+  /** The broker's entry point. */
   readonly entry: string;
   tell(row: string, figures: Readonly<Record<string, number>>): void;
 }
@@ -26,7 +26,7 @@ export interface SecuredTarget extends Target {
   readonly securedPort: number;
 }
 
-/** Where a load goes. */
+/** The endpoint that the load generator targets. */
 export interface Side {
   readonly name: string;
   readonly target: Target;
@@ -93,14 +93,14 @@ export function median(values: readonly number[]): number {
   return bootstrapMedian(values, 1).median;
 }
 
-/** Tells the medians of each side, and the ratios of the first to each other one within a round. */
+/** Reports each side's medians, and the paired ratios of the first side to each other side. */
 export async function inPairs(
   run: Run,
   { metrics, row }: { readonly row: string; readonly metrics: readonly (keyof Figures)[] },
   sides: readonly Side[],
   measure: (side: Side) => Promise<Measured>,
 ): Promise<void> {
-  // Java takes that long to compile.
+  // The JVM needs a longer JIT warm-up.
   const warmRounds = ({ target }: Side): number => (target.name === "millrace" ? 3 : 3 * run.rounds);
   const slices = (
     await inRounds(sides, { rounds: run.rounds, warmRounds }, async (side, round): Promise<Slice> => ({

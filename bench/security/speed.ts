@@ -1,4 +1,4 @@
-/** Requests with ACLs, bytes and handshakes under TLS, and a start with TLS and SCRAM. */
+/** Measures request rate with ACLs, TLS throughput and handshakes, and startup time with TLS and SCRAM. */
 import { Operation, PatternType, Permission, ResourceType } from "../../engine/core/model/acl.ts";
 import { createAclsRequest, createAclsResponse } from "../../engine/core/wire/api/30_create_acls.ts";
 import { connectAt } from "../../test/support/broker/secured.ts";
@@ -95,7 +95,7 @@ export function handshakes(run: Run): Promise<void> {
   });
 }
 
-/** Until the line that says that it is ready, on a directory that is there. */
+/** Measures the time until the ready line, on an existing data directory. */
 export async function start(run: Run): Promise<void> {
   const dir = newDir(null, "start");
   const tookMs = async (properties: Properties) => {

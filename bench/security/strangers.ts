@@ -1,6 +1,6 @@
 /**
- * What clients that never log in cost a broker of this run: its memory for each of them, and the p99 of a producer
- * while they come, over that just before.
+ * Measures what unauthenticated clients cost a broker that this run starts: memory per connection, and a producer's p99
+ * latency while they connect, relative to its p99 just before.
  */
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -36,7 +36,7 @@ async function memoryOfEach({ pid, securedPort }: SecuredTarget, stranger: Stran
     for (let made = 0; made < count; made++) sockets.push(await stranger(securedPort));
     return Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]);
   };
-  // The first ones make the broker load and compile its code.
+  // The first connections make the broker load and compile its code.
   const [before, after] = [await kibWith(HELD / 5), await kibWith(HELD)];
   for (const socket of sockets) socket.destroy();
   return (after - before) / HELD;

@@ -1,4 +1,4 @@
-/** What a long list of remote segments costs at a start. Their objects do not exist: nobody reads them. */
+/** Measures the startup cost of many remote segments. Their objects are never read, so they are not created. */
 import { readFileSync } from "node:fs";
 import { encodeEvent, metadataPartitionOf } from "../../engine/cluster/tier/metadata_records.ts";
 import type { SegmentEvent } from "../../engine/cluster/tier/metadata_records.ts";
@@ -22,7 +22,7 @@ const AT_ONCE = 500;
 const SETTLE_MS = 8_000;
 const TOPIC = "long";
 
-/** A segment for each record. Each event is a batch of its own, as a broker writes it. */
+/** Registers one segment per record. Each event gets its own batch, as when a broker writes it. */
 async function prepare(s3: Seaweed, dir: string, count: number): Promise<void> {
   const broker = await startTiered(s3, { "flush.mode": "os" }, dir);
   const { port } = broker;

@@ -1,4 +1,4 @@
-/** A consumer of remote history, and what it and the uploads cost a producer. */
+/** Measures remote read throughput, and the effect of remote reads and uploads on producer latency. */
 import { rangesOf } from "../../engine/io/object_store.ts";
 import type { Seaweed } from "../../test/support/objects/seaweed.ts";
 import { createTopic, deleteTopic } from "../load/admin.ts";
@@ -22,7 +22,7 @@ import type { Figures } from "./tools.ts";
 
 const HISTORY_MIB = 1024;
 const RANGE_BYTES = 4 * MIB;
-/** Far less than the history, so no round finds a chunk of the one before. */
+/** The cache is far smaller than the history, so no round hits a chunk from the previous round. */
 const SMALL_CACHE = { "rsm.config.fetch.chunk.cache.size": String(256 * MIB) };
 const SLICE_MS = 2_000;
 const LIMITED_MIB = 20;
@@ -101,7 +101,7 @@ async function p99MsBeside(broker: Target, sizes: AsyncIterable<number>): Promis
   return measured;
 }
 
-/** The same traffic between this process and the store: the share of the S3 server and of the shared disk. */
+/** Generates the same traffic without the broker, to isolate the effect of the S3 server and the shared disk. */
 async function* plainTraffic(s3: Seaweed, limitMib: number): AsyncGenerator<number> {
   const [requests, body, startMs] = [s3.requests(), new Uint8Array(RANGE_BYTES), performance.now()];
   let bytes = 0;
@@ -115,7 +115,7 @@ async function* plainTraffic(s3: Seaweed, limitMib: number): AsyncGenerator<numb
 export async function* latency(s3: Seaweed, count: number): Figures {
   let broker = await startTiered(s3, SMALL_CACHE, newDir(null, "data"));
   const end = await offloadHistory(broker);
-  // A real store has processors of its own.
+  // The store runs at idle priority, because a real store has its own CPUs.
   Bun.spawnSync(["chrt", "--all-tasks", "--idle", "--pid", "0", String(s3.program!.pid)]);
   await createTopic(broker.port, { name: "live", partitions: 1, configs: {} });
   for (const limitMib of [LIMITED_MIB, Infinity]) {

@@ -1,4 +1,4 @@
-/** A second replica of a large partition, with and without tiering. */
+/** Times adding a second replica to a large partition, with and without tiering. */
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import {
   alterPartitionReassignmentsRequest,

@@ -1,4 +1,4 @@
-/** What the rows of tiered.ts share. */
+/** Helpers for the scenarios of tiered.ts. */
 import { median } from "../../engine/cli/bench/statistics.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { nextOffsetOf } from "../../engine/core/model/record_batch.ts";
@@ -85,7 +85,7 @@ export async function offsetOf(port: number, name: string, timestamp: number): P
   return response.topics[0]!.partitions[0]!.offset;
 }
 
-/** One fetch at a time, of a default consumer's size. Yields the bytes of each. */
+/** Fetches sequentially with a consumer's default size limits. Yields the byte count of each fetch. */
 export async function* consume(port: number, topic: string, from: number, upTo: number): AsyncGenerator<number> {
   const client = await connect(port);
   try {

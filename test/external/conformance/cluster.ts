@@ -1,6 +1,6 @@
 /**
- * Three brokers below a controller of Apache Kafka's, for suites that want topics with several replicas: two of
- * Millrace and one of Apache Kafka, or, to tell what the suite itself reaches, all three of Apache Kafka.
+ * Three brokers under an Apache Kafka controller, for suites that need replicated topics. Either two are Millrace and
+ * one is Kafka, or all three are Kafka to give the suite's baseline.
  */
 import manifest from "../../../package.json" with { type: "json" };
 import { KAFKA_VERSION } from "../../support/kafka/kafka.ts";
@@ -13,9 +13,9 @@ const OURS = [1, 2];
 
 type Properties = Readonly<Record<string, string>>;
 
-/** What a cluster has and one node has not. Topics that nobody gives a number of replicas have all. */
+/** Cluster-only settings. By default, topics are replicated to all brokers. */
 const CLUSTER_PROPERTIES: Properties = {
-  // Five Java programs start at one time, maybe on a busy machine.
+  // Five JVMs start at once, possibly on a busy machine.
   "initial.broker.registration.timeout.ms": "300000",
   "default.replication.factor": "3",
   "offsets.topic.replication.factor": "3",
@@ -33,7 +33,7 @@ interface Node {
   stop(): Promise<void>;
 }
 
-/** Starts them in `dir`; they get the same properties, the controller too. Where one does not start, none is left. */
+/** Starts the brokers and the controller in `dir` with the same properties. Kills all if one fails to start. */
 export async function startCluster(
   kind: "millrace" | "kafka",
   dir: string,
@@ -53,7 +53,7 @@ async function startNodes(kind: "millrace" | "kafka", dir: string, properties: P
   const ids = Array.from({ length: CLUSTER_BROKERS }, (_, index) => index + 1);
   const brokers = await Promise.all(
     ids.map(async (id) => {
-      // Named as librdkafka's test of racks wants them.
+      // librdkafka's rack test expects these names.
       const own = { ...all, "broker.rack": `RACK${id}` };
       if (kind === "kafka" || !OURS.includes(id)) {
         const [port] = freePorts(1) as [number];
@@ -102,7 +102,7 @@ class Cluster implements OwnedBroker {
   readonly host = "127.0.0.1";
   readonly port: number;
   readonly address: string;
-  /** In the order in which they are stopped: the controller last. */
+  /** Listed in shutdown order, with the controller last. */
   readonly #nodes: readonly Node[];
 
   constructor(kind: "millrace" | "kafka", title: string, ports: readonly number[], nodes: readonly Node[]) {

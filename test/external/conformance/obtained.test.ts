@@ -37,7 +37,7 @@ test("two that make the same folder at once do not disturb each other", async ()
 });
 
 test("what failed or was killed leaves nothing", async () => {
-  // No process has this number.
+  // No process has this PID.
   mkdirSync(join(root, "millrace-foreign", "unfinished-suite-99999999-x"), { recursive: true });
   const failed = keepInCache("suite", async () => {
     throw new Error("no network");

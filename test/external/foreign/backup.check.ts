@@ -1,4 +1,4 @@
-/** Backups with whole processes: Apache Kafka on a restored directory, a cluster, kill -9, a disk that is full. */
+/** Tests backups with real processes: Apache Kafka on a restored directory, a cluster, kill -9 and a full disk. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { command, newPaths, refusal, restored, startNode } from "../../support/backup/world.ts";
@@ -135,7 +135,7 @@ test("a cluster: one node comes back, all come back, one goes on alone", async (
 
 const LARGE_COUNT = 200;
 
-/** A small backup, and then 200 MB that are in none. */
+/** Takes a small backup, then appends 200 MB. */
 async function outgrow(node: Node, backups: string): Promise<void> {
   await node.append("t", ["small"]);
   await command("backup", node.dir, backups);

@@ -1,4 +1,4 @@
-/** The examples of docs/clients.md, against a plain broker and one set up by `millrace secure`. Only the port differs. */
+/** Runs the docs/clients.md examples on a plain broker and a `millrace secure` one, changing only the port. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +15,7 @@ interface Example {
   readonly heading: string;
   readonly language: string;
   readonly file: string;
-  /** Null: the client is there. */
+  /** The reason to skip the example, or null if the client is available. */
   readonly whyNot: string | null;
   /** Runs the file in the working directory `cwd`, and returns what it printed. */
   run(file: string, cwd: string): Promise<string>;
@@ -88,7 +88,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** A broker for each example, so that each finds the topic and the group as new as a reader does. */
+/** Each example gets its own broker, so it starts with a fresh topic and group, as a reader would. */
 async function startBroker(cwd: string, isSecured: boolean): Promise<Millrace> {
   const dataDir = join(cwd, "data");
   const args = ["--page-port", "off", "--set", "group.initial.rebalance.delay.ms=0"];

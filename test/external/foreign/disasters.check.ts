@@ -1,4 +1,4 @@
-/** Each row of "Disaster recovery" in docs/cluster.md, on three nodes that are processes. */
+/** Tests each row of "Disaster recovery" in docs/cluster.md on three node processes. */
 import { afterEach, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ afterEach(async () => {
   disk = null;
 });
 
-/** The first is the active controller, and leads the topic. */
+/** The first node is the active controller and leads the topic. */
 async function three(first = machine(), ...flags: string[]): Promise<[Machine, Machine, Machine]> {
   const [second, third] = [machine(), machine()];
   await first.start(...flags);
@@ -86,7 +86,7 @@ test(
     expect(await stranger.refusal(...here.join)).toMatch(
       /^1: .* is of the cluster \S+, and that of \S+ is \S+: name a new/,
     );
-    // Another cluster has come to the address that the directory remembers.
+    // Another cluster now listens on the address stored in the directory.
     await killAll(here, there);
     await here.start("--controller-port", String(there.port + 1));
     expect(await stranger.refusal()).toMatch(/^1: .*belongs to another cluster/);
@@ -111,7 +111,7 @@ test(
     process.on("SIGUSR2", () => console.log("jumped to", days[1], "from", days.shift()));`,
     );
     first.command = [process.execPath, "--preload", jumping, MAIN];
-    // No stall of a busy machine is that long, and a day is longer.
+    // The timeouts are longer than any stall on a busy machine, but shorter than the clock jump.
     const patient = ["controller.quorum.fetch.timeout.ms", "broker.session.timeout.ms"].flatMap((name) => [
       "--set",
       `${name}=600000`,
@@ -160,7 +160,7 @@ test.skipIf(NO_DEVICES !== null).each(["full", "failed"])(
     const [a, b] = nodes;
     await whileWriting(nodes, async (writer) => {
       if (kind === "failed") disk!.fail();
-      // The log has some room ahead of its end, and the node gives up a reserve.
+      // This takes many writes, because the log has preallocated space and the node releases a reserve.
       for (let turn = 0; !a.program!.hasExited; turn++) {
         if (kind === "full")
           await run(["dd", "if=/dev/zero", `of=${mountPoint}/filler`, "bs=4k", "oflag=append", "conv=notrunc,fsync"]);

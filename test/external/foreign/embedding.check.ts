@@ -1,6 +1,6 @@
 /**
- * Projects of their own that use the package, installed from its archive and from a git URL: what the compiler says of
- * their types, and one file that runs where nothing else is. And what Apache Kafka makes of a program's positions.
+ * Tests separate projects that install the package from its tarball and from a git URL: type checks, and a standalone
+ * executable in an empty environment. Also checks how Apache Kafka treats a program's saved positions.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
@@ -46,7 +46,7 @@ async function must(command: readonly string[], cwd: string, env: Record<string,
   return stdout;
 }
 
-/** `bun init` in an empty folder, then the package. */
+/** Runs `bun init` in an empty directory and installs the package. */
 async function newProject(name: string, source: string): Promise<string> {
   const folder = join(base, name);
   mkdirSync(folder);
@@ -65,7 +65,7 @@ function examples(): string[] {
     .filter((text) => text.includes('from "millrace"'));
 }
 
-/** Each type of the package is used once; numbers are numbers. */
+/** Uses each exported type once, and checks that numeric values are plain numbers. */
 const EVERYTHING = `
 import { AppendAborted, DataDirectoryError, DiskFault, EmbeddedLog, KafkaError, UsageError } from "millrace";
 import { openLog, startBroker } from "millrace";
@@ -112,7 +112,7 @@ await broker.close();
 await log.close();
 `;
 
-/** What `bun init` leaves to the user's taste, all of it switched on. */
+/** The strictest values of the compiler options that `bun init` leaves to the user. */
 const STRICT = {
   skipLibCheck: false,
   allowImportingTsExtensions: false,
@@ -144,7 +144,7 @@ async function checkTypes(project: string): Promise<void> {
   }
 }
 
-/** Writes and reads with each codec, by position, and serves; says which native functions it found. */
+/** Writes and reads with each codec, saves a position and starts a broker. */
 const PROGRAM = `
 import { openLog, startBroker } from "millrace";
 const [dir] = process.argv.slice(2);
@@ -185,7 +185,7 @@ describe.skipIf(WHY_NOT !== null)("a project made by bun init", () => {
       rmSync(project, { recursive: true });
       const bare = ["/usr/bin/env", "-i", `HOME=${join(elsewhere, "home")}`, "PATH=/nowhere"];
       expect(await must([...bare, "./app", "data"], elsewhere)).toBe(SAID);
-      // The sources of the native functions are within: refused, if they could not be had without a compiler.
+      // The executable embeds the shim's sources. This run fails if building them needs an external compiler.
       if (process.platform === "linux" && process.arch === "x64") {
         expect(await must([...bare, "MILLRACE_NATIVE=tcc", "./app", "again"], elsewhere)).toBe(SAID);
       }

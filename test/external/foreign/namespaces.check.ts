@@ -1,8 +1,9 @@
 /**
- * Real nodes, each in a network namespace and on a disk of its own, under faults; what their clients were told is held
- * against the logs. The machine's own network, firewall and mounts are not touched.
+ * Injects faults into real nodes, each with its own network namespace and disk, and checks the clients' history against
+ * the logs. The host's network, firewall and mounts are not touched.
  *
- *   MILLRACE_ROUNDS=200 MILLRACE_NODES=5 MILLRACE_FAULTS=ring,kill npm test -- ./test/external/foreign/namespaces.check.ts
+ *   MILLRACE_ROUNDS=200 MILLRACE_NODES=5 MILLRACE_FAULTS=ring,kill \
+ *     npm test -- ./test/external/foreign/namespaces.check.ts
  */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -22,7 +23,7 @@ const PLAN: Plan = {
   faults: process.env["MILLRACE_FAULTS"]?.split(",") ?? Object.keys(FAULTS),
   properties: {},
 };
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const ROUND_MS_MAX = 600_000;
 const WHY_NOT = whyNoPowerCuts() ?? whyNoNamespaces();
 if (WHY_NOT !== null) console.error(`skipped: network namespaces: ${WHY_NOT}`);
@@ -35,7 +36,7 @@ function whyNoNamespaces(): string | null {
   return success ? null : stderr.toString().trim();
 }
 
-/** The verdict in the first line; after a bad one, the logs of the nodes. */
+/** Returns the verdict on the first line, followed by the node logs on failure. */
 async function play(plan: Plan): Promise<string> {
   const unknown = plan.faults.find((name) => !(name in FAULTS));
   if (unknown !== undefined) throw new Error(`no fault ${unknown}: there are ${Object.keys(FAULTS).join(", ")}`);
@@ -66,7 +67,7 @@ test.skipIf(WHY_NOT !== null)(
 test.skipIf(WHY_NOT !== null)(
   "a loss is noticed: nodes that do not wait for their disks lose power together",
   async () => {
-    // It ends at the first anomaly. More rounds are for the case that all had just been written back.
+    // The run ends at the first anomaly. Extra rounds cover a power cut that comes just after a writeback.
     const plan = { ...PLAN, nodes: 3, rounds: 10, faults: ["blackout"], properties: { "flush.mode": "os" } };
     const verdict = await play(plan);
     console.error(verdict.split("\n", 1)[0]);

@@ -1,6 +1,6 @@
 /**
- * What is shipped: the libraries in the archive of `npm pack`, and the one file that the Dockerfile builds, which
- * runs here without its sources, a compiler or anything else in PATH.
+ * Tests the release artifacts: the libraries in the `npm pack` tarball, and the single executable that the Dockerfile
+ * builds. The executable runs here without its sources, a compiler or anything else in PATH.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {

@@ -1,6 +1,6 @@
 /**
- * Chromium walks every view of the page: on a node of a cluster, started from the bundle as by `npm start`.
- * MILLRACE_SCREENSHOTS names a folder for pictures of each: light, dark, and on a phone.
+ * Drives Chromium through every view of the web UI, on a cluster node started from the bundle as by `npm start`.
+ * MILLRACE_SCREENSHOTS names a directory for light, dark and phone screenshots of each view.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -59,7 +59,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     await see(found);
   };
 
-  /** No view is wider than a phone. */
+  /** Takes the screenshots and checks that the view fits a phone's width. */
   async function look(name: string): Promise<void> {
     const picture = (kind: string) => PICTURES && page.screenshot({ path: join(PICTURES, `${name}-${kind}.png`) });
     await page.emulateMedia({ colorScheme: "dark" });
@@ -81,7 +81,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
       startChromium(),
     ]);
     await Promise.all([nodes.node(2).start(), nodes.node(3).start()]);
-    // The first node opens its data anew when others come. Its page keeps the address.
+    // The first node reopens its store when others join. Its web UI keeps the same address.
     await eventually(
       () => site.call("overview", { since: 0 }),
       ({ brokersInService }) => brokersInService === 3,

@@ -1,6 +1,6 @@
 /**
- * A real Prometheus, with the files of docs/monitoring, scrapes a node under load for
- * MILLRACE_SECONDS. What it has then is held against what the clients counted.
+ * A real Prometheus, configured from docs/monitoring, scrapes a node under load for MILLRACE_SECONDS. The tests compare
+ * its samples with the clients' own counts.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -17,7 +17,7 @@ import { Program, freePort, hasProgram, mustRun, run } from "../../support/progr
 const DOCS = join(import.meta.dir, "../../../docs/monitoring");
 const ALERTS = join(DOCS, "alerts.yml");
 const SECONDS = Number(process.env["MILLRACE_SECONDS"] ?? 10);
-/** Prometheus waits no longer for a scrape than until the next one, and the machine may be busy. */
+/** The scrape interval also caps the scrape timeout, and the machine may be busy. */
 const SCRAPE_SECONDS = 5;
 const HAS_PROMETHEUS = hasProgram("prometheus") && hasProgram("promtool");
 const HAS_EXPORTER = hasProgram("kafka_exporter");
@@ -62,7 +62,7 @@ const root = mkdtempSync(join(tmpdir(), "millrace-prometheus-"));
 const [port, metricsPort, prometheusPort] = [freePort(), freePort(), freePort()];
 const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING, connectionTimeout: 60_000 });
 const admin = kafka.admin();
-/** Each request of the producer, with a record for each partition. */
+/** One entry per produce request. Each request has one record per partition. */
 const sends: { sentMs: number; answeredMs: number }[] = [];
 
 afterAll(async () => {
@@ -99,7 +99,7 @@ async function startBoth(): Promise<void> {
     "group.initial.rebalance.delay.ms=0",
   ]).waitFor(/^millrace ready/m, 120_000);
   await admin.createTopics({ topics: [{ topic: "orders", numPartitions: PARTITIONS }] });
-  // From the sources, these compile when they are first asked for.
+  // When the node runs from source, it compiles these handlers on first use.
   await Promise.all([scrape(metricsPort), admin.describeGroups(["billing"])]);
   writeFileSync(
     join(root, "prometheus.yml"),
@@ -124,7 +124,7 @@ async function startBoth(): Promise<void> {
   );
 }
 
-/** It ends with a group that is behind, and a partition whose first records are deleted. */
+/** Leaves a lagging group, and a partition whose first records are deleted. */
 async function load(): Promise<void> {
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
   const consumer = kafka.consumer({ groupId: "billing", maxWaitTimeInMs: 500, minBytes: 1 << 20 });
@@ -153,7 +153,7 @@ async function load(): Promise<void> {
   );
 }
 
-/** The series of kafka_exporter for one topic, from the answers that another client gets to the same questions. */
+/** Computes kafka_exporter's series for one topic by sending the same requests from another client. */
 async function askedOverTheWire(): Promise<Series> {
   const series = new Map<string, number>([["kafka_brokers", (await admin.describeCluster()).brokers.length]]);
   const { partitions } = (await admin.fetchTopicMetadata({ topics: ["orders"] })).topics[0]!;
@@ -248,7 +248,7 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
     await mustRun(["promtool", "check", "config", join(DOCS, "prometheus.yml")]);
     const page = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text();
     const { stderr } = await run(["promtool", "check", "metrics"], { input: page });
-    // These names are not ours to choose.
+    // These names must match existing Kafka metrics, so their lint warnings are ignored.
     expect(stderr.split("\n").filter((line) => !/^(kafka_\w+_sum |kafka_\w+purgatorysize |$)/.test(line))).toEqual([]);
     expect(readFileSync(ALERTS, "utf8").match(/(?<=alert: Millrace)\w+/g)).toEqual(
       Object.keys(ALERT_CASES) as RegExpMatchArray,

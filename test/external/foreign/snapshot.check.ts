@@ -1,6 +1,6 @@
 /**
- * Backups of a broker under load by snapshots of its file system (btrfs): what was acknowledged before one is
- * in it, in either mode, and a broker that starts on a copy of it goes on.
+ * Backs up a broker under load with btrfs snapshots. In both flush modes, a snapshot must contain every record
+ * acknowledged before it, and a broker must be able to serve a copy of it.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -41,7 +41,7 @@ for (const mode of ["commit", "os"]) {
         topics: [
           { name: "plain", partitions: 2, configs: {} },
           { name: "rolled-by-size", partitions: 1, configs: { "segment.bytes": "1048576" } },
-          // So many that their syncs go through the journal.
+          // With this many partitions, fsyncs go through the journal.
           { name: "many", partitions: 16, configs: {} },
         ],
         idempotentProducers: 5,
@@ -66,7 +66,7 @@ for (const mode of ["commit", "os"]) {
           const running = load.run(broker.port);
           await until("something to lose", () => load.acknowledgedRecords > before + RECORDS_A_ROUND);
           load.freeze();
-          // What only the page cache has is written for a snapshot, but not the page that a write-back is busy with.
+          // A snapshot flushes dirty pages, but can miss a page that is already under writeback.
           if (mode === "os") mustRunNow("sync", "--file-system", volume);
           const snapshot = join(mount, `snapshot-${round}`);
           mustRunNow("btrfs", "subvolume", "snapshot", "-r", volume, snapshot);

@@ -6,11 +6,11 @@ import { runTests, type TestChoice } from "../librdkafka/test_runner.ts";
 import type { Suite } from "../suite.ts";
 
 /**
- * They want three replicas, or ask for as many as there are brokers; 0101 reads from a follower. 0111 is not among
- * them: it wants no automatic topics, and others want some.
+ * These tests need three replicas or one per broker; 0101 reads from a follower. 0111 is excluded because it needs
+ * automatic topic creation off, and others need it on.
  */
 const NUMBERS = ["0081", "0098", "0101", "0103", "0107"];
-/** What is left of them on one node, and what stops for want of an authorizer, wherever it runs. */
+/** Excludes the single-node variants, and a test that aborts on any broker without an authorizer. */
 const LEFT_OUT = /^0081_admin$|\/one_replica$/;
 
 function choice(scenario: TestChoice["scenario"]): TestChoice {
@@ -23,7 +23,7 @@ function choice(scenario: TestChoice["scenario"]): TestChoice {
   };
 }
 
-/** The tests of librdkafka that one node cannot pass, or passes with less in them. */
+/** The librdkafka tests that a single node cannot pass, or passes only in reduced form. */
 export const librdkafkaCluster: Suite = {
   name: "librdkafka_cluster",
   title: "librdkafka, what needs several brokers",

@@ -1,4 +1,4 @@
-/** The clients of the suite. Each gives a line for each way: its name, a space, and what it read back or the error. */
+/** The suite's clients. Each returns one line per `Way`: its name, a space, and the value read back or the error. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Consumer, MessagesStreamModes, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
@@ -18,7 +18,7 @@ import type { Way } from "./ways.ts";
 
 export interface Surroundings {
   readonly workDir: string;
-  /** Where an identity provider gives bearer tokens. */
+  /** The identity provider's token endpoint. */
   readonly tokenUrl: string;
 }
 
@@ -85,13 +85,13 @@ async function kcat(way: Way, { tokenUrl }: Surroundings): Promise<string> {
     ...(way.mechanism === "OAUTHBEARER" ? oidc.map((setting) => `sasl.oauthbearer.${setting}`) : []),
   ];
   const command = ["kcat", "-m", "60", "-t", way.name, ...settings.flatMap((setting) => ["-X", setting])];
-  // The machine's librdkafka may lack OIDC, and before 2.6.1 Apache Kafka refuses its SCRAM.
+  // The system's librdkafka may lack OIDC, and Apache Kafka rejects SCRAM from librdkafka before 2.6.1.
   const env = /SCRAM|OAUTH/.test(way.mechanism) ? { LD_PRELOAD: newLibrdkafka() } : {};
   await mustRun([...command, "-P"], { env, input: `${way.name}\n` });
   return (await mustRun([...command, "-C", "-q", "-c", "1"], { env })).stdout.trim();
 }
 
-/** The one that the Python client brings. */
+/** Returns the path of the librdkafka bundled with the Python client. */
 function newLibrdkafka(): string {
   const [path] = new Bun.Glob("lib/*/site-packages/confluent_kafka.libs/librdkafka*").scanSync({
     cwd: join(python(), "../.."),

@@ -1,4 +1,4 @@
-/** Seven clients on every protocol and mechanism, and the cases of other people's suites that want a login. */
+/** Runs seven clients on every protocol and mechanism, plus the third-party tests that need authentication. */
 import manifest from "../../../../package.json" with { type: "json" };
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { USERS, SECURED, connectAt, credentials } from "../../../support/broker/secured.ts";
@@ -19,12 +19,12 @@ import type { LoginClient, Surroundings } from "./clients.ts";
 import { ALICE, PROTOCOLS, WRONG, librdkafkaSettings, waysTo } from "./ways.ts";
 import type { Addresses, Secrets, Way } from "./ways.ts";
 
-/** The tests of franz-go log in without TLS, and use TLS without a login. */
+/** The franz-go tests use SASL without TLS, and TLS without SASL. */
 const KGO_SCRAM = ["TestSCRAMAuth", "TestSCRAMAuthBadCredentials"];
 const KGO_TLS = ["TestGroupETL", "TestTxnEtl"];
 const LIBRDKAFKA = ["0135_sasl_credentials", "0142_reauthentication"];
 
-/** Of the broker that was prepared last. */
+/** Describes the most recently prepared broker. */
 let prepared: { readonly addresses: Addresses; readonly bearer: string } | null = null;
 
 export const logins: Suite = {
@@ -122,7 +122,7 @@ async function createTopics(port: number, ways: readonly Way[]): Promise<void> {
   admin.close();
 }
 
-/** False: none of the cases is wanted, or they were reported as skipped. */
+/** Returns false if no case is selected, or after reporting the cases as skipped. */
 async function isReady(
   names: readonly string[],
   means: Pick<LoginClient, "obtain">,

@@ -4,17 +4,17 @@ import { certificatePath } from "../../../support/certificates.ts";
 
 type Settings = Readonly<Record<string, string>>;
 
-/** A client writes its name to the topic of that name, and reads it back. Texts that do not apply are empty. */
+/** A way to connect. A client writes `name` to the topic of that name and reads it back. Unused strings are empty. */
 export interface Way {
   readonly name: string;
   readonly address: string;
   readonly protocol: string;
-  /** Files: whom it trusts; its own key and certificate. */
+  /** `authority` is the trusted CA file. `identity` is the file with the client's key and certificate. */
   readonly authority: string;
   readonly identity: string;
   readonly mechanism: string;
   readonly user: string;
-  /** With OAUTHBEARER the token. */
+  /** Holds the token for OAUTHBEARER. */
   readonly password: string;
   readonly isDelegated: boolean;
 }
@@ -27,7 +27,7 @@ export interface Secrets {
 export const PROTOCOLS = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"] as const;
 export type Addresses = Readonly<Record<(typeof PROTOCOLS)[number], string>>;
 export const ALICE = { user: "alice", password: "wonder land" };
-/** The way that must end with an error of authentication. */
+/** The case that must fail with an authentication error. */
 export const WRONG = "wrong-password";
 
 export function waysTo(addresses: Addresses, { bearer, delegation }: Secrets): Way[] {
@@ -59,7 +59,7 @@ export function waysTo(addresses: Addresses, { bearer, delegation }: Secrets): W
   ];
 }
 
-/** Without the source of a bearer token. */
+/** The caller must add the bearer token source. */
 export function librdkafkaSettings({
   address,
   authority,

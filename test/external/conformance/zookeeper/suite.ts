@@ -1,4 +1,4 @@
-/** The suites of ZooKeeper's clients. Each starts its own servers, and gets `millrace zookeeper` by server.sh. */
+/** ZooKeeper client suites. Each starts its own servers, for which server.sh substitutes `millrace zookeeper`. */
 import { cpSync, existsSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { MAIN } from "../../../support/cli/harness.ts";
@@ -16,7 +16,7 @@ const SERVER = join(import.meta.dir, "server.sh");
 const ENV = { MILLRACE_BUN: process.execPath, MILLRACE_MAIN: MAIN, ZOOKEEPER_SERVER: SERVER };
 const OF_ZOOKEEPER = { brokerProperties: {}, prepareMillrace: () => ({}) };
 
-/** `obtain` for a folder of the cache that `make` fills with the help of `programs`. */
+/** Builds an `obtain` function for a cache directory that `make` fills using `programs`. */
 function obtaining(name: string, programs: string[], make: (folder: string) => Promise<unknown>): Suite["obtain"] {
   return async (say) => {
     if (existsSync(join(cacheDir(), name))) return null;
@@ -29,7 +29,7 @@ function obtaining(name: string, programs: string[], make: (folder: string) => P
 }
 
 const KAZOO = "kazoo-2.11.0";
-/** The harness makes its certificates with calls that pyOpenSSL has dropped since. */
+/** The harness creates its certificates with APIs that newer pyOpenSSL versions lack. */
 const KAZOO_PACKAGES = [
   "kazoo==2.11.0",
   "pytest==9.2.0",

@@ -1,8 +1,8 @@
 /**
- * What is refused, beside Apache Kafka: every API in its first and last version, with all rights but one. Both answer
- * with the same error codes.
+ * Compares authorization failures with Apache Kafka. Every API is called in its first and last version with all
+ * permissions but one, and both brokers must return the same error codes.
  *
- * Nobody logs in. Kafka and whoever sets its ACLs come from ::1, the client that is refused from 127.0.0.1.
+ * No client authenticates. Kafka and the ACL admin connect from ::1, and the denied client from 127.0.0.1.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -63,7 +63,7 @@ async function kafkaSide(): Promise<Side> {
     "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,ADMIN:PLAINTEXT,CONTROLLER:PLAINTEXT",
     "inter.broker.listener.name": "ADMIN",
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    // Until there is one about everything.
+    // This applies only until the wildcard ACLs below exist.
     "allow.everyone.if.no.acl.found": "true",
   };
   const propertiesText = (ports: { readonly client: number; readonly controller: number }) =>
@@ -82,7 +82,7 @@ async function kafkaSide(): Promise<Side> {
   const call = { request: createTopicsRequest, response: createTopicsResponse };
   const { topics } = await master.call(call, { topics: [topic, grown] });
   const topicId = topics.find(({ name }) => name === TOPIC)!.topicId as Uuid;
-  // The topics of the coordinators are made by whoever looks for one.
+  // FindCoordinator creates the coordinators' internal topics.
   const find = { request: findCoordinatorRequest, response: findCoordinatorResponse };
   for (const [keyType, key] of [
     [0, "every"],
@@ -117,13 +117,13 @@ async function kafkaSide(): Promise<Side> {
     const found = await master.call({ request: describeAclsRequest, response: describeAclsResponse }, OF_CLIENT);
     return found.resources.reduce((sum, { acls }) => sum + acls.length, 0);
   };
-  /** The broker hears of a change a little later than its controller. */
+  /** The broker applies a change slightly later than its controller. */
   const settled = async (expected: number) => {
     while ((await count()) !== expected) await Bun.sleep(1);
   };
   const side = {
     client: await connect(),
-    // Nothing else of the broker is asked for where it refuses.
+    // Denied requests need no other fields of the broker.
     cases: versionCases({ port: kafka.port, store: { dir: dataDir, clusterId: "" } } as never, topicId),
     async setAcls(acls: readonly Acl[]) {
       await master.call({ request: deleteAclsRequest, response: deleteAclsResponse }, { filters: [OF_CLIENT] });
@@ -155,7 +155,7 @@ async function ownSide(): Promise<Side & { stop(): Promise<void> }> {
   return side;
 }
 
-/** Every error code, each as often as it occurs. */
+/** Returns all error codes in the response, sorted and including duplicates. */
 function codesOf(response: unknown): number[] {
   const codes: number[] = [];
   const look = (value: unknown): void => {

@@ -1,4 +1,4 @@
-/** Who may do what: thousands of cases by chance, beside the authorizer of Apache Kafka. */
+/** Compares thousands of random authorization decisions with Apache Kafka's authorizer. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { AclIndex } from "../../../../engine/server/security/acl_index.ts";
@@ -12,20 +12,17 @@ import { planContext, replayed } from "../../../support/images.ts";
 import { seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
 import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
-/** Sets of ACLs. */
+/** The number of ACL sets. */
 const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 1_500);
-/** For one run of Java. */
+/** The maximum per JVM run. */
 const ROUNDS_AT_ONCE = 50_000;
-/** For each set; a long run spends its time on more sets. */
+/** Decisions per ACL set. A long run spends its time on more sets instead. */
 const QUESTIONS = ROUNDS > ROUNDS_AT_ONCE ? 3 : 20;
 const TIMEOUT_MS = 600_000;
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: decisions of the authorizer beside Kafka: ${WHY_NOT}`);
 
-/**
- * A name like "*a" is left out: Kafka finds no ACL of "*" for it. Here "*" is every name: a denial of all holds for
- * that, too.
- */
+/** Skips the name "*a": Kafka applies no "*" ACL to it, while in Millrace "*" allows or denies every name. */
 test.skipIf(WHY_NOT !== null)(
   "every decision is that of Kafka's authorizer",
   async () => {
@@ -48,7 +45,7 @@ async function compare(chance: Chance, rounds: number): Promise<number> {
   for (let round = 0; round < rounds; round++) {
     const isOpen = chance.is(0.3);
     const acls = Array.from({ length: chance.below(12) }, () => randomAcl(chance));
-    // What cannot be created is in no metadata.
+    // Invalid ACLs never reach the metadata, so Kafka does not get them either.
     const { records, results } = planAclCreation(planContext(EMPTY_IMAGE), acls);
     const stored = [
       ...new Set(

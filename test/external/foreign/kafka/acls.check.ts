@@ -1,6 +1,6 @@
 /**
- * ACLs between Apache Kafka 4.3.1 and Millrace: its kafka-acls works with our broker, and each finds in a data
- * directory what the other one stored.
+ * Tests ACL compatibility with Apache Kafka 4.3.1: kafka-acls works against Millrace, and each broker loads the ACLs
+ * that the other stored in a data directory.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -35,7 +35,7 @@ async function kafkaAcls(port: number, ...args: string[]): Promise<string> {
   return stdout;
 }
 
-/** As either tool lists them, in an order of their own. */
+/** Extracts the rules from either tool's listing and sorts them, because the order differs. */
 const rulesIn = (text: string): string[] =>
   text
     .split("\n")

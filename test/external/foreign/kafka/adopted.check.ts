@@ -21,7 +21,7 @@ const root = mkdtempSync(join(tmpdir(), "millrace-adopted-"));
 afterEach(() => Program.killAll());
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-/** What never held a record has no folder of its own, or only one that says nothing. */
+/** Drops empty partitions, which have either no directory or one with nothing to adopt. */
 function withRecords(everything: Everything): Everything {
   return Object.fromEntries(Object.entries(everything).filter(([, { records }]) => records.length > 0));
 }
@@ -37,7 +37,7 @@ describe.skipIf(WHY_NOT !== null)("topics made from the folders", () => {
         await fillBroker(first.address, "m");
         const open = await fillGroups(first.port, "g");
         const lines = Array.from({ length: 100 }, (_, index) => `key ${index}:value\n`).join("");
-        // Into all partitions: those that never held a record are not brought back.
+        // The keys cover all partitions, because a partition that never held a record is not adopted.
         const to = ["--bootstrap-server", first.address, "--topic", "g-topic", "--key-separator", ":"];
         const produced = await millrace(["produce", ...to], lines);
         expect(produced).toMatchObject({ code: 0 });

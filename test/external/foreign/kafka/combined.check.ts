@@ -1,10 +1,10 @@
 /**
- * Three nodes that are brokers and controllers at once, of Apache Kafka 4.3.1 and of ours.
+ * Tests three combined broker/controller nodes, mixing Apache Kafka 4.3.1 and Millrace.
  *
- * - Kafka's are replaced in place, one by one, while Kafka's clients work; then all go back. MILLRACE_VOTERS=fixed names
- *   the voters in the properties instead of the log.
- * - With MILLRACE_MIXES=KKK,KKM,KMM,MMM, for minutes: in each of these mixes each kind leads in turn, answers Kafka's
- *   tools, and takes back a voter of the other kind with an empty disk, by a snapshot.
+ * - Millrace replaces the Kafka nodes in place, one by one, under load from Kafka's clients; then all roll back.
+ *   MILLRACE_VOTERS=fixed lists the voters in the properties instead of the log.
+ * - With MILLRACE_MIXES=KKK,KKM,KMM,MMM (takes minutes), each kind in each mix leads in turn, serves Kafka's tools,
+ *   and restores a wiped voter of the other kind from a snapshot.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -114,7 +114,7 @@ async function startCluster(mix: string, isFixed = false): Promise<Combined[]> {
   return nodes;
 }
 
-/** When one of these leads. */
+/** Waits until one of `nodes` leads, and returns its view of the quorum. */
 function quorumOf(nodes: readonly Combined[]) {
   return eventually(async () => {
     for (const leader of nodes) {
@@ -126,7 +126,7 @@ function quorumOf(nodes: readonly Combined[]) {
   });
 }
 
-/** Three voters follow, and `asked` has all replicas in sync. Resolves to its topics. */
+/** Waits until three voters have caught up and `asked` reports full ISRs. Returns its topic names. */
 async function whole(nodes: readonly Combined[], asked: Combined): Promise<string[]> {
   await eventually(
     () => quorumOf(nodes),
@@ -140,7 +140,7 @@ async function whole(nodes: readonly Combined[], asked: Combined): Promise<strin
   return topics.map(({ name }) => name!);
 }
 
-/** Whoever leads stands still until the others have chosen: at least once. */
+/** Forces elections by suspending the leader, at least once, until a node of `kind` wins. */
 async function elect(nodes: readonly Combined[], kind: Kind): Promise<Combined> {
   for (;;) {
     const { leader: before } = await quorumOf(nodes);

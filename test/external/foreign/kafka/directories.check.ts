@@ -1,7 +1,6 @@
 /**
- * A broker of a cluster of Apache Kafka 4.3.1 has its data on two disks, and one of them dies: Kafka's controller moves
- * away the leaders that were on it, and those alone. The broker starts again without that disk, and when it is mended
- * everything is in sync.
+ * A Millrace broker in an Apache Kafka 4.3.1 cluster loses one of its two disks. Kafka's controller must move only the
+ * leaders on that disk. The broker restarts without the disk, and all replicas rejoin the ISR after its repair.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -58,7 +57,7 @@ async function until(seat: Seat, holds: (partition: Partition, index: number) =>
   while (!(await partitionsAt(seat)).every(holds)) await Bun.sleep(LOOK_MS);
 }
 
-/** By directory: its error, and the topic's partitions in it. */
+/** Returns each log directory's error code and its partitions of the topic. */
 const directoriesOf = (seat: Seat) =>
   ask(seat, async (client) => {
     const calls = { request: describeLogDirsRequest, response: describeLogDirsResponse };
@@ -89,7 +88,7 @@ test.skipIf(WHY_NOT !== null)(
     expect(created, created.stderr).toMatchObject({ code: 0 });
 
     let sent = 0;
-    /** With keys that go to all partitions. */
+    /** The keys cover all partitions. */
     const produce = async (): Promise<void> => {
       const lines = Array.from({ length: 100 }, () => `${sent}:${sent++}\n`).join("");
       const result = await millrace(["produce", ...servers, "--key-separator", ":"], lines);
@@ -109,7 +108,7 @@ test.skipIf(WHY_NOT !== null)(
     await until(theirs, ({ isrNodes }, index) => isrNodes.length === (isLost(index) ? 1 : 2));
     await produce();
 
-    // A stop does not succeed on a disk that takes nothing.
+    // A clean shutdown cannot succeed on a disk that rejects writes.
     await ours.kill();
     await ours.start("millrace");
     expect(ours.log).toContain("a data directory is offline");

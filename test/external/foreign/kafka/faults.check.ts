@@ -1,8 +1,7 @@
 /**
- * Clients of every kind on one cluster of Apache Kafka 4.3.1 and Millrace, while each broker in turn is stopped, killed
- * and frozen, and one gives its place to the other kind. No client has an error to tell, and nothing that was
- * acknowledged is lost or there twice. Coordinators move from one kind to the other and back with all that they know: no
- * group has to begin anew.
+ * Runs every kind of client on a mixed cluster of Apache Kafka 4.3.1 and Millrace while each broker is stopped, killed
+ * and frozen, and one is replaced by the other kind. No client may see an error, and no acknowledged record may be lost
+ * or duplicated. Coordinators must keep their state as they move between kinds, so no group rebalances.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -34,12 +33,12 @@ import type { ServingKind } from "../../../support/programs/serving.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 1_500_000;
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const PATIENCE_MS = 600_000;
 const FREEZE_MS = 20_000;
 const LOOK_MS = 100;
 const HEAP_MEGABYTES = 512;
-/** Of each client's work, between one fault and the next. */
+/** The progress that each client must make between faults. */
 const SOME = 50;
 
 const WHY_NOT = whyNoKafka() ?? (await obtainJava(console.error));
@@ -67,14 +66,14 @@ const COMMON = {
   "broker.heartbeat.interval.ms": "500",
   "replica.lag.time.max.ms": "5000",
 };
-/** Leaders go back to the first replica as soon as it is there again. */
+/** Leadership returns to the preferred replica as soon as it is back. */
 const CONTROLLER = {
   ...COMMON,
   "broker.session.timeout.ms": "3000",
   "leader.imbalance.check.interval.seconds": "1",
   "leader.imbalance.per.broker.percentage": "0",
 };
-/** Broker 1 is Kafka's, the others are ours: who coordinates, in this order, as far as they are there. */
+/** The coordinating brokers in order of preference. Broker 1 is Kafka; the others are Millrace. */
 const COORDINATORS: Readonly<Record<string, readonly number[]>> = {
   __consumer_offsets: [1, 2, 3],
   __share_group_state: [1, 3, 2],
@@ -112,7 +111,7 @@ class Clients {
     return last?.split(" ").slice(1).map(Number) ?? [0, 0, 0, 0];
   }
 
-  /** Resolves when each of them has done some more. */
+  /** Resolves when every client has advanced by `SOME`. */
   async goOn(): Promise<void> {
     const before = this.#progress();
     while (this.#progress().some((done, at) => done < before[at]! + SOME)) await Bun.sleep(LOOK_MS);
@@ -145,7 +144,7 @@ async function until(seat: Seat, holds: (topics: Topics) => boolean): Promise<vo
   while (!holds(await topicsAt(seat))) await Bun.sleep(LOOK_MS);
 }
 
-/** The coordinators that a broker has while everybody is there. */
+/** Returns the coordinator topics whose preferred leader is this broker. */
 const ofBroker = (id: number) => Object.keys(COORDINATORS).filter((topic) => COORDINATORS[topic]![0] === id);
 const leaderOf = (topics: Topics, topic: string) => topics.find(({ name }) => name === topic)!.partitions[0]!.leaderId;
 const isWhole = (topics: Topics) =>
@@ -164,7 +163,7 @@ async function orderCoordinators(seat: Seat): Promise<void> {
   ]);
 }
 
-/** Who is in each group, since when. A group whose coordinator has forgotten anything has other epochs. */
+/** Returns each group's members and epochs. The epochs change if a coordinator loses state. */
 const groupsAt = (seat: Seat) =>
   ask(seat, async (client) => {
     const consumers = { request: consumerGroupDescribeRequest, response: consumerGroupDescribeResponse };
@@ -182,7 +181,7 @@ const groupsAt = (seat: Seat) =>
     }));
   });
 
-/** When every member has what it is to have. */
+/** Waits until every member has its target assignment. */
 async function settledGroups(seat: Seat): ReturnType<typeof groupsAt> {
   for (;;) {
     const groups = await groupsAt(seat);
@@ -200,7 +199,7 @@ test.skipIf(WHY_NOT !== null)(
     await Promise.all([one.start("kafka"), two.start("millrace"), three.start("millrace")]);
     const clients = await Clients.start(seats.map(({ address }) => address).join(), join(root, "state"));
 
-    /** As others than the one that was away see it: that one has news to catch up with. */
+    /** Waits for recovery as another broker sees it, because `away` may still have stale metadata. */
     const settle = async (away: Seat): Promise<void> => {
       await until(
         seats.find((each) => each !== away)!,
@@ -208,7 +207,7 @@ test.skipIf(WHY_NOT !== null)(
       );
       await clients.goOn();
     };
-    /** While one is frozen, `meanwhile` happens to the others, who have its coordinators. */
+    /** Freezes a broker, and runs `meanwhile` once its coordinators have moved to the others. */
     const freeze = async (seat: Seat, meanwhile: () => Promise<void>): Promise<void> => {
       seat.freeze();
       await Promise.all([

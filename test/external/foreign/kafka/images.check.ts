@@ -1,4 +1,4 @@
-/** Random metadata logs, replayed here and by Apache Kafka: the snapshots must say the same, epochs included. */
+/** Replays random metadata logs in Millrace and Apache Kafka. The snapshots must match, including epochs. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
@@ -23,7 +23,7 @@ const UNORDERED: ReadonlySet<string> = new Set(["endPoints", "features", "entity
 const hexOf = (record: MetadataRecord): string => Buffer.from(encodeMetadataRecord(record)).toString("hex");
 const recordOf = (hex: string): MetadataRecord => decodeMetadataRecord(Buffer.from(hex, "hex"));
 
-/** Kafka 4 drops the state of a migration from ZooKeeper, and who was given the last block of producer ids. */
+/** Kafka 4 drops the ZooKeeper migration state and the owner of the last producer ID block. */
 function linesOf(snapshot: readonly string[]): string[] {
   return snapshot
     .map(recordOf)

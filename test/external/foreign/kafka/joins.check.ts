@@ -1,7 +1,4 @@
-/**
- * A broker joins a cluster of Apache Kafka 4.3.1, and one that cannot says why. What becomes of the data when brokers
- * of both kinds die is in faults.check.ts.
- */
+/** A broker joins an Apache Kafka 4.3.1 cluster or reports why it cannot. faults.check.ts covers broker failures. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

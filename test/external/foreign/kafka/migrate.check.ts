@@ -1,6 +1,6 @@
 /**
- * The commands of docs/migrate.md: a cluster of three brokers of Apache Kafka 4.3.1 is replaced by Millrace, each broker
- * on its own directory and with its own file of properties, while Kafka's clients work; and it goes back.
+ * Runs the commands of docs/migrate.md under load from Kafka's clients. Millrace replaces three Apache Kafka 4.3.1
+ * brokers, reusing each one's directory and properties file, and is then rolled back.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -26,7 +26,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** Without the program's name. */
+/** The arguments of each command, without the program name. */
 const COMMANDS = blocksOf(readPage("docs/migrate.md"), "sh").map(({ text }) =>
   text
     .trim()
@@ -61,7 +61,7 @@ class Place {
     return kafka;
   }
 
-  /** The page's command, with the path of the file, and every other command with an address. */
+  /** Runs the documented `serve` command with this broker's properties file. */
   async startMillrace(): Promise<Program> {
     const args = serve.map((arg) => (arg === "server.properties" ? this.#config : arg));
     const program = Program.start([process.execPath, MAIN, ...args]);

@@ -1,6 +1,6 @@
 /**
- * Three controllers, one of Apache Kafka 4.3.1 and two of ours, as one quorum: they elect each other, whoever leads
- * dies again and again, and each takes over what the others have decided.
+ * One Apache Kafka 4.3.1 controller and two Millrace controllers form a quorum. The leader is repeatedly stopped or
+ * killed; both kinds must win elections and keep what earlier leaders committed.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -31,7 +31,7 @@ const shared = {
   "broker.session.timeout.ms": "4000",
   "broker.heartbeat.interval.ms": "500",
 };
-// The broker is in a process of its own kind, and outlives the controllers.
+// The broker runs in a separate process, so it survives controller failures.
 const place = (id: number, role: "broker" | "controller", port: number) => ({ id, role, port, controllerPort: port });
 const ours = [2, 3].map((id) => new WholeNode(root, place(id, "controller", ports[id - 1]!), shared));
 const broker = new WholeNode(root, place(4, "broker", freePort()), shared);
@@ -53,7 +53,7 @@ async function startKafka(): Promise<void> {
 
 const QUORUM = { topics: [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }] };
 
-/** As the leader itself tells it. */
+/** Returns the leader's view of the quorum. */
 async function quorum() {
   for (const port of ports) {
     const response = await ask(port, describeQuorumRequest, describeQuorumResponse, QUORUM).catch(() => null);
@@ -71,7 +71,7 @@ async function create(name: string): Promise<void> {
   );
 }
 
-/** By Kafka's own tool, at whichever controller leads. */
+/** Upgrades kraft.version on the active controller with Kafka's own tool. */
 async function raiseVersion(): Promise<void> {
   const server = ["--bootstrap-controller", ports.map((port) => `127.0.0.1:${port}`).join(",")];
   await eventually(() =>
@@ -100,7 +100,7 @@ describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
       const names: string[] = [];
       const raiseAt = 3;
       for (let round = 0; round < 12 && (round < 6 || led.size < 2); round++) {
-        // From here on the log says who has a vote, and both kinds read and write it.
+        // After the upgrade the voter set is stored in the log, where both kinds read and write it.
         if (round === raiseAt) await raiseVersion();
         const { leaderId } = await eventually(quorum);
         led.add(leaderId === KAFKA);
@@ -111,7 +111,7 @@ describe.skipIf(WHY_NOT !== null)("a quorum of both kinds", () => {
         await create(`${names.at(-1)!}-after`);
         names.push(`${names.at(-1)!}-after`);
         await (leaderId === KAFKA ? startKafka() : ours[leaderId - 2]!.start());
-        // Who was away has everything again before the next one goes.
+        // The restarted voter must catch up before the next one stops.
         await eventually(
           quorum,
           ({ currentVoters, highWatermark }) =>

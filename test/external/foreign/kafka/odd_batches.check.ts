@@ -1,7 +1,7 @@
 /**
- * Batches whose head, records or compressed stream disagree, sent in every codec to Apache Kafka and to Millrace:
- * both take the same ones and keep the same heads. What differs on purpose says why, and must still differ. Then
- * a Java consumer reads all that Millrace took.
+ * Sends batches with inconsistent headers, records or compressed streams to Apache Kafka and Millrace, in every codec.
+ * Both must accept the same batches and store the same headers, except for the deliberate differences in REFUSED_HERE.
+ * A Java consumer then reads everything that Millrace accepted.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -35,7 +35,7 @@ const TOPICS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 const UNREADABLE = "Kafka keeps what no consumer can pass";
 const NO_PLACE = "Kafka keeps offsets that belong to the next batches: consumers lose those";
 const JAVA_ONLY = "only Java's consumers pass it: librdkafka stops";
-/** Kafka takes these, Millrace does not: why, and in which codecs. */
+/** Batches that Kafka accepts and Millrace rejects, with the reason and the affected codecs. */
 const REFUSED_HERE: Readonly<Record<string, readonly [string, ...CodecName[]]>> = {
   "record length too low": [UNREADABLE, "gzip", "snappy", "lz4", "zstd"],
   "record length too high": [UNREADABLE, "gzip", "snappy", "lz4", "zstd"],
@@ -53,7 +53,7 @@ const REFUSED_HERE: Readonly<Record<string, readonly [string, ...CodecName[]]>> 
   "bytes behind the stream": ["nothing writes it", "gzip"],
 };
 
-/** What a broker made of a batch: its error, or what the stored head says. */
+/** A broker's result for a batch: the error, or fields of the stored header. */
 interface Outcome {
   readonly error: string;
   readonly blames?: readonly number[];
@@ -106,7 +106,7 @@ async function produce(client: Client, topic: string, records: Uint8Array) {
   for (;;) {
     const response = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
     const [partition] = response.responses[0]!.partitionResponses;
-    // Kafka grants a topic before it leads it.
+    // Kafka acknowledges topic creation before it leads the partition.
     const isEarly =
       partition!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
       partition!.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER;
@@ -117,7 +117,7 @@ async function produce(client: Client, topic: string, records: Uint8Array) {
 async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promise<Outcome> {
   const response = await produce(client, topic, sent);
   if (response.errorCode !== 0) {
-    // Kafka has no code for a stream that it cannot unpack; and names records only for keys and timestamps.
+    // Kafka has no error code for failed decompression, and reports record errors only for keys and timestamps.
     const isNameless = response.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR;
     const error = isNameless ? ErrorCode.INVALID_RECORD : response.errorCode;
     const blames = response.recordErrors.map(({ batchIndex }) => batchIndex);
@@ -136,7 +136,7 @@ async function outcomeOf(client: Client, topic: string, sent: Uint8Array): Promi
   const maxTimestamp = batch.maxTimestampOf(stored, 0) as number;
   return {
     error: "none",
-    // Kafka notes times before 1970 as none.
+    // Kafka stores a maximum timestamp before 1970 as -1.
     maxTimestamp:
       response.logAppendTimeMs > 0 && response.logAppendTimeMs === maxTimestamp ? "now" : Math.max(-1, maxTimestamp),
     isAsSent: stored.subarray(batch.BATCH_HEADER_BYTES).equals(sent.subarray(batch.BATCH_HEADER_BYTES)),

@@ -1,7 +1,7 @@
 /**
  * Topics from before Kafka 0.11: Millrace and Apache Kafka 4.3.1 serve copies of one directory whose older
- * segments hold message formats 0 and 1. A Java consumer, librdkafka (kcat) and searches by time must find the
- * same; then both compact such a topic, and each goes on with what the other left.
+ * segments hold message formats 0 and 1. A Java consumer, librdkafka (kcat) and timestamp lookups must get the same
+ * results. Then both brokers compact such a topic, and each opens the other's output.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { readFileSync, utimesSync } from "node:fs";
@@ -12,7 +12,7 @@ import { hasProgram, mustRun, Program } from "../../../support/programs/process.
 import { Kafka, kafkaTool, TOOLS, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const CLEANING_TIMEOUT_MS = 240_000;
 const WHY_NOT = whyNoKafka() ?? (hasProgram("kcat") ? null : "no kcat on this machine");
 if (WHY_NOT !== null) console.error(`skipped: old message formats beside Kafka: ${WHY_NOT}`);
@@ -20,15 +20,15 @@ if (WHY_NOT !== null) console.error(`skipped: old message formats beside Kafka: 
 const PLAIN = "old";
 const COMPACTED = "old.keys";
 const RECORDS = 380;
-/** Before, within and behind the old segments. */
+/** Timestamps before, within and after the old segments. */
 const TIMES = [1, 1_420_000_060_000, 1_420_000_100_123, 1_420_000_200_000, 1_420_000_359_000, 1_500_000_000_000];
 
 const opened: Golden[] = [];
 function unpacked(): string {
   const golden = unpackGolden("upgraded");
   opened.push(golden);
-  // The first segment holds no times. Kafka takes that of its last change then, which lies years back in a topic
-  // that old, and otherwise finds no time in the segments behind it.
+  // The first segment has no timestamps, so Kafka uses its mtime. That must be old, as in a real topic of this age, or
+  // Kafka's timestamp lookups never reach the later segments.
   utimesSync(join(golden.dir, `${PLAIN}-0`, "00000000000000000000.log"), 0, 0);
   return golden.dir;
 }
@@ -80,7 +80,7 @@ async function told(broker: Broker) {
 const CLEANER = { "log.cleaner.backoff.ms": "200", "log.initial.task.delay.ms": "100" };
 const settings = Object.entries(CLEANER).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
 
-/** Has the broker compact all but the last segment, and tells what is left. */
+/** Makes the broker compact all but the last segment, and returns the remaining records. */
 async function compacted(broker: Broker, dir: string): Promise<string[]> {
   await throughKcat(broker.address, COMPACTED); // Millrace compacts logs that are open
   await kafkaTool(TOOLS.configs, [

@@ -1,6 +1,6 @@
 /**
- * What an operator does with a cluster of Apache Kafka 4.3.1 and Millrace, through brokers of both kinds: moves
- * partitions, elects leaders, looks at the controllers, and has consumers read from the replica in their rack.
+ * Tests operator tasks on a mixed cluster of Apache Kafka 4.3.1 and Millrace, through brokers of both kinds:
+ * reassignment, leader election, describing the quorum, and rack-aware follower fetching.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -53,7 +53,7 @@ function planFile(name: string, replicas: readonly (readonly number[])[]): strin
   return ["--reassignment-json-file", path];
 }
 
-/** What a consumer in this rack is told of partition 0, from its beginning on. */
+/** Fetches partition 0 from the beginning as a consumer in this rack. */
 async function fetchAt(port: number, rackId: string) {
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "near" });
   try {
@@ -98,7 +98,7 @@ describe.skipIf(WHY_NOT !== null)("an operator of Kafka and Millrace", () => {
       const to = ["--bootstrap-server", `127.0.0.1:${two.port}`, "--topic", TOPIC, "--partition", "0"];
       expect(await millrace(["produce", ...to], lines)).toMatchObject({ code: 0 });
 
-      // Both partitions get other leaders, through a broker of ours, with a throttle that is taken away in the end.
+      // Reassign both partitions to new leaders through a Millrace broker. --verify removes the throttle.
       const plan = planFile("plan.json", [
         [2, 3, 1],
         [3, 1],
@@ -113,7 +113,7 @@ describe.skipIf(WHY_NOT !== null)("an operator of Kafka and Millrace", () => {
         () => printed(kafka, "reassign", "--verify", ...plan),
       );
       expect(await printed(three.port, "topics", "--describe", "--topics-with-overrides")).not.toContain(TOPIC);
-      // Kafka's own tool reads the same file, and finds the same.
+      // Kafka's own tool must verify the same plan file.
       const theirs = await kafkaTool("org.apache.kafka.tools.reassign.ReassignPartitionsCommand", [
         "--bootstrap-server",
         `127.0.0.1:${two.port}`,
@@ -131,12 +131,12 @@ describe.skipIf(WHY_NOT !== null)("an operator of Kafka and Millrace", () => {
       expect(quorum.leaderId).toBe(100);
       expect(quorum.observers.map(({ id }: { id: number }) => id).sort()).toEqual([1, 2, 3]);
 
-      // Ours leads partition 0: it names the broker in the reader's rack, and brokers of both kinds give records.
+      // Millrace leads partition 0 and redirects consumers to their rack. Followers of both kinds serve records.
       for (const [rack, id, port] of [
         ["a", 1, kafka],
         ["c", 3, three.port],
       ] as const) {
-        // A leader of this moment has not heard of its followers yet, and a follower learns what is committed later.
+        // A new leader has seen no follower fetch yet, and a follower's high watermark lags, so both checks poll.
         const told = await until(
           ({ preferredReadReplica }) => preferredReadReplica >= 0,
           () => fetchAt(two.port, rack),

@@ -1,6 +1,6 @@
 /**
- * Our controller with a broker of Apache Kafka 4.3.1 beside one of ours: Kafka's loads our snapshot of the metadata,
- * holds replicas, takes over when ours dies, and passes its tools' requests on to our controller.
+ * Runs an Apache Kafka 4.3.1 broker and a Millrace broker under a Millrace controller. Kafka loads our metadata
+ * snapshot, holds replicas, takes over when our broker dies, and forwards its tools' requests to our controller.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
@@ -70,7 +70,7 @@ describe.skipIf(WHY_NOT !== null)("a broker of Kafka's", () => {
       });
       expect(kafka.log).toContain("loading snapshot");
 
-      // Asked of Kafka's broker, which passes it on to our controller.
+      // The Kafka broker forwards this request to our controller.
       const server = ["--bootstrap-server", `127.0.0.1:${port}`];
       await kafkaTool(TOOLS.topics, [
         ...server,
@@ -112,13 +112,13 @@ describe.skipIf(WHY_NOT !== null)("a broker of Kafka's", () => {
       expect(quorum.stdout).toMatch(/^1\s.*Leader/m);
       expect(quorum.stdout).toMatch(new RegExp(`^${KAFKA_ID}\\s.*Observer`, "m"));
 
-      // A clean stop: ours leads before Kafka's goes.
+      // A controlled shutdown moves leadership to our broker before Kafka exits.
       await kafka.stop();
       expect((await partitions("shared", ours.port)).map(({ leaderId }) => leaderId)).toEqual([ours.id, ours.id]);
       await goOn();
       await Promise.all(writers.map((writer) => writer.stop()));
       expect(await Promise.all(writers.map((writer) => writer.lost()))).toEqual([[], []]);
-      // It misses the broker that was killed, and a machine's clock may be put right meanwhile.
+      // Kafka logs errors about the killed broker, and the system clock may be adjusted during the test.
       expect(kafka.complaints([/ReplicaFetcher|Connection to node|future timestamp/])).toEqual([]);
     },
     TIMEOUT_MS,

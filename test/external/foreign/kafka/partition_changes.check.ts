@@ -1,4 +1,4 @@
-/** Elections, in-sync sets and reassignments: thousands of cases by chance, beside the controller of Apache Kafka. */
+/** Compares thousands of random elections, ISR changes and reassignments with Apache Kafka's controller. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { nextPartition } from "../../../../engine/cluster/controller/partition_change.ts";
@@ -53,10 +53,10 @@ const EPOCH = 7;
 const ELIGIBLE = 8;
 
 /**
- * Kafka keeps the eligible in a hash set: their order means nothing, but is a change to it, which raises the
- * partition's epoch. So an answer is compared with its eligible sorted, and its epoch where something else changed.
- * Where a replica is taken from a partition that nobody leads, Kafka notes "nobody" (-1) as its last leader. It
- * takes those for eligible, too, that are no replicas any more: they could lead without a log when they are added again.
+ * Normalizes three Kafka quirks. Kafka keeps the ELR in a hash set and bumps the partition epoch when only its order
+ * changes, so the ELR is sorted and the epoch is compared only if another field changed. Kafka records -1 as the last
+ * leader when a replica is removed from a leaderless partition. It also keeps removed replicas in the ELR, although
+ * they could lead without a log if they were added again.
  */
 function essence(line: string, before: string): string {
   const sorted = (text: string) => {
@@ -85,8 +85,8 @@ function waitsForLeader(given: RandomCase): boolean {
 }
 
 /**
- * With a minimum of 1, several are eligible only where our controller has given them back after a config change.
- * An election must clear them then.
+ * With a minimum ISR of 1, several replicas are eligible only if our controller restored them after a config change. An
+ * election must then clear them.
  */
 function isOursAlone({ minIsr, partition: { eligibleLeaderReplicas, isr } }: RandomCase): boolean {
   return minIsr === 1 && eligibleLeaderReplicas.length > 0 && eligibleLeaderReplicas.length + isr.length > 1;

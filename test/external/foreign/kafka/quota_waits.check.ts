@@ -1,4 +1,4 @@
-/** How long quotas make clients wait: thousands of cases by chance, beside the arithmetic of Apache Kafka. */
+/** Compares quota throttle times with Apache Kafka's in thousands of random cases. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Credit } from "../../../../engine/server/kafka/quotas/credit.ts";
@@ -10,7 +10,7 @@ import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 const ROUNDS = 500;
 const STEPS = 60;
 const TIMEOUT_MS = 600_000;
-/** Its buckets fill by the time since 1970. */
+/** Kafka's token buckets fill according to the time since the Unix epoch. */
 const BEGAN_AT_MS = 1_800_000_000_000;
 const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: waits for quotas beside Kafka: ${WHY_NOT}`);

@@ -1,6 +1,6 @@
 /**
- * Apache Kafka 4.3.1's own tools and brokers where nothing goes in the clear: its tools log in to a cluster of its
- * controller, a broker of its own and one of ours, which copy from each other.
+ * Tests TLS and SASL with Apache Kafka 4.3.1. Kafka's tools authenticate to a cluster with a Kafka controller, in which
+ * a Kafka broker and a Millrace broker replicate from each other.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * A directory whose voters stand in its own log (`format --standalone`, as in Apache Kafka 4.3's quickstart): each
- * opens what the other has formatted and served.
+ * Tests directories whose voter set is in the metadata log (`format --standalone`, as in Apache Kafka 4.3's
+ * quickstart). Kafka and Millrace must each open what the other has formatted and served.
  */
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

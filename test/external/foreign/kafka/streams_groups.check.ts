@@ -1,7 +1,7 @@
 /**
- * Kafka Streams with `group.protocol=streams`, on Millrace and on Apache Kafka side by side: a word count, exactly
- * once, whose instances come and are killed, counts right on both, and both describe its group in the same words.
- * Then both take turns on one directory while the members of a group live on; and tasks are divided as Kafka does it.
+ * Compares Kafka Streams with `group.protocol=streams` on Millrace and Apache Kafka. An exactly-once word count must
+ * stay correct while instances join and are killed, and both brokers must describe its group identically. Members must
+ * survive a broker swap on one directory, and task assignment must be as good as Kafka's.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -36,7 +36,7 @@ import type { ServingKind } from "../../../support/programs/serving.ts";
 import { Kafka, formatKafka, kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const PATIENCE_MS = 240_000;
 const HEAP_MEGABYTES = 256;
 const GROUP = "word-count";
@@ -45,7 +45,7 @@ const WHY_NOT =
   whyNoKafka() ?? (await obtainJava(console.error).catch((error: unknown) => String(error).split("\n", 1)[0]!));
 if (WHY_NOT !== null) console.error(`skipped: streams groups on both brokers: ${WHY_NOT}`);
 
-/** Nobody waits long for a heartbeat, nor for a killed instance to be missed. */
+/** Short intervals speed up heartbeats and the detection of a killed instance. */
 const PROPERTIES = {
   "group.streams.min.heartbeat.interval.ms": "500",
   "group.streams.heartbeat.interval.ms": "500",
@@ -93,7 +93,7 @@ async function until<T>(what: string, find: () => Promise<T | null>): Promise<T>
   }
 }
 
-/** What a group says that does not hang on chance or time: members are told apart by what they have. */
+/** Returns the deterministic part of a group description. Members are identified by their assignments. */
 function essence({ authorizedOperations, errorCode, groupState, members, topology }: Described) {
   const told = members.map(
     ({ assignment, instanceId, isClassic, rackId, targetAssignment, topologyEpoch, userEndpoint }) =>
@@ -112,7 +112,7 @@ function essence({ authorizedOperations, errorCode, groupState, members, topolog
   return { errorCode, groupState, authorizedOperations, epoch: topology!.epoch, subtopologies, members: told.sort() };
 }
 
-/** What a tool printed, without what is another in each run: ids, ports, epochs, and the order of rows. */
+/** Normalizes the parts of a tool's output that vary between runs: IDs, ports, epochs and row order. */
 function toolEssence(text: string): string[] {
   return text
     .split("|")
@@ -136,7 +136,7 @@ afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true });
 });
 
-/** Everything that one broker said while the application ran. */
+/** Runs the application and collects the broker's group descriptions and tool output. */
 async function wordCount(kind: ServingKind): Promise<{ told: unknown[]; verdict: string }> {
   const dataDir = join(scratch, kind, "data");
   if (kind === "kafka") await formatKafka({ dataDir, properties: PROPERTIES });
@@ -166,7 +166,7 @@ async function wordCount(kind: ServingKind): Promise<{ told: unknown[]; verdict:
     });
     told.push([args, toolEssence(said!)]);
   };
-  // A standby needs a second process: whoever comes later has copies of the other one's state.
+  // Standby tasks need a second process, so they appear when the second instance joins.
   const configs = [{ name: "streams.num.standby.replicas", configOperation: 0, value: "1" }];
   const resources = [{ resourceType: GROUP_RESOURCE, resourceName: GROUP, configs }];
   const alter = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
@@ -187,7 +187,7 @@ async function wordCount(kind: ServingKind): Promise<{ told: unknown[]; verdict:
   feeder.write("send 300\n");
   await settled(1);
   feeder.write("send 300\n");
-  // The second one ends before the counts are read: its last transaction is then over, too.
+  // The feeder must have sent all input before it verifies the counts.
   await until(`${kind}: everything is read`, async () => {
     await Promise.resolve();
     return /^sent 3600$/m.exec(feeder.output);
@@ -223,7 +223,7 @@ async function beat(client: Client, groupId: string, memberId: string, memberEpo
   });
 }
 
-/** With epochs: a change of brokers is no rebalance. Kafka forgets at a stop how large internal topics are to be. */
+/** Includes epochs, as a broker swap must not rebalance. Omits internal topic sizes, which Kafka loses on restart. */
 async function standing(client: Client, groupId: string) {
   const group = await groupOf(client, groupId);
   const { assignmentEpoch, groupEpoch } = group;
@@ -237,7 +237,7 @@ async function standing(client: Client, groupId: string) {
   };
 }
 
-/** Two members of a group of their own, each with its half. */
+/** Creates a group of two members that split the tasks. */
 async function fill(client: Client, groupId: string): Promise<void> {
   await findGroup(client, groupId);
   await createTopic(client, `${groupId}-lines`, 3);
@@ -267,7 +267,7 @@ async function fill(client: Client, groupId: string): Promise<void> {
   });
 }
 
-/** Everybody goes on as if nothing had happened. */
+/** Checks that every member keeps its epoch and assignment. */
 async function goesOn(client: Client, groupId: string, before: Awaited<ReturnType<typeof standing>>): Promise<void> {
   for (const [memberId, epoch] of before.epochs) {
     const answer = await beat(client, groupId, memberId, epoch);
@@ -319,7 +319,7 @@ const assignmentText = (assignment: Iterable<readonly [string, TasksByKind]>): s
     .map(([memberId, { active, standby }]) => `${memberId}=${taskNames(active)}/${taskNames(standby)}`)
     .join(";");
 
-/** Groups that begin with one member and go on from assignment to assignment, as StickyTasks.java reads them. */
+/** Yields successive assignments of groups that start with one member, in the input format of StickyTasks.java. */
 function* assignments(chance: Chance): Generator<{ question: string; answer: string }, void> {
   for (;;) {
     const subtopologies = Array.from({ length: 1 + chance.below(4) }, (_, index) => ({
@@ -343,7 +343,7 @@ function* assignments(chance: Chance): Generator<{ question: string; answer: str
   }
 }
 
-/** How even an assignment is, and what it moved. */
+/** Measures an assignment's balance and how many tasks it moved. */
 function measure(question: string, answer: string) {
   const parse = (text: string) =>
     text.split(";").map((member) => {
@@ -372,7 +372,7 @@ test.skipIf(WHY_NOT !== null)(
     const cases = assignments(new Chance(seedFromEnvironment())).take(CASES).toArray();
     const input = cases.map(({ question }) => `${question}\n`).join("");
     const { stdout } = await kafkaTool(join(import.meta.dir, "StickyTasks.java"), [], { input });
-    // Between them it warns of standbys for which there is no process.
+    // Kafka's output also contains warnings about standbys that it cannot place.
     const theirs = stdout.split("\n").filter((line) => /^\w\.\d=/.test(line));
     expect(theirs.length).toBe(CASES);
     const total = { same: 0, unevenness: 0, moved: 0 };
@@ -387,7 +387,7 @@ test.skipIf(WHY_NOT !== null)(
       usual.unevenness += their.unevenness;
       usual.moved += their.moved;
     }
-    // Where two processes have as much to do, Kafka takes the one that its hash map gives first.
+    // Kafka breaks ties between equally loaded processes by hash map order.
     expect(total.same).toBeGreaterThan(CASES / 2);
     expect(total.unevenness).toBeLessThanOrEqual(usual.unevenness * 1.02);
     expect(total.moved).toBeLessThanOrEqual(usual.moved * 1.02);

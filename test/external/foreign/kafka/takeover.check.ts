@@ -1,4 +1,4 @@
-/** A cluster of Apache Kafka 3.9, with metadata.log.dir apart from log.dirs, is taken over node by node. */
+/** Millrace takes over an Apache Kafka 3.9 cluster node by node, with metadata.log.dir separate from log.dirs. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -58,7 +58,7 @@ async function replace(kafka: Program, config: string): Promise<Program> {
   return ours;
 }
 
-/** A command of ours, sent to node 2. */
+/** Runs a Millrace command against node 2. */
 async function says(line: string, input = ""): Promise<string> {
   const { code, error, out } = await millrace([...line.split(" "), "-b", `127.0.0.1:${ports[1]}`], input);
   expect(code, error).toBe(0);

@@ -37,7 +37,7 @@ const STAND_IN = {
   "remote.log.storage.manager.class.path": classes,
 };
 
-/** Whoever leads offloads more, and serves all. */
+/** Checks that the current leader offloads new records and serves the whole log. */
 async function writeAndRead(topic: TieredTopic, round: number): Promise<void> {
   await topic.produce(linesOf(ROUND * round, ROUND));
   await topic.untilLocalFrom(ROUND * round + ROUND / 2);

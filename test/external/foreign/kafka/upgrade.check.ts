@@ -1,6 +1,6 @@
 /**
- * Earlier releases, out of this repository's history, give way to this one while Kafka's producer and consumer work:
- * no error reaches them, and nothing is lost.
+ * Upgrades from earlier releases in this repository's history while Kafka's producer and consumer run. The clients must
+ * see no error and lose no record.
  */
 import { afterEach, describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
@@ -13,7 +13,7 @@ import { SteadyLoad } from "../../../support/programs/steady_load.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-/** The first release, which knew no cluster, and the one before this. */
+/** The first release, which has no cluster support, and the previous release. */
 const [FIRST, BEFORE] = ["b466281", "60d37ca"];
 const WHY_NOT = whyNoKafka() ?? ([FIRST, BEFORE].every(hasRelease) ? null : "this clone lacks the earlier releases");
 if (WHY_NOT !== null) console.error(`skipped: upgrades under load: ${WHY_NOT}`);
@@ -22,7 +22,7 @@ const NOW = [process.execPath, MAIN];
 const machine = machines();
 afterEach(() => Program.killAll());
 
-/** Its command. */
+/** Unpacks a release and returns the command that runs it. */
 async function release(commit: string): Promise<string[]> {
   return [process.execPath, await unpackRelease(commit, machine().dir)];
 }

@@ -1,4 +1,4 @@
-/** The clients of the simulated stories, at work on real nodes. What they are told goes into one history. */
+/** Runs the simulation's clients against real nodes and records their results in one history. */
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { Committer, IdempotentProducer, Reader, TransactionalProducer } from "../../../simulation/actors.ts";
@@ -10,7 +10,7 @@ import type { Chance } from "../../../support/chance.ts";
 import { PORT } from "./machine.ts";
 
 export const PARTITIONS = [0, 1, 2];
-/** Of each client, between two operations. */
+/** The longest pause between two operations of a client. */
 const PAUSE_MS_MAX = 200;
 const clock = new SystemClock();
 
@@ -21,11 +21,11 @@ export function callerOf(name: string, hosts: readonly string[], first = 0): Cal
 
 export class Clients {
   readonly history = new History();
-  /** The first thing that a client was told and that cannot be. */
+  /** The first violation or other error that a client threw. */
   wrong: Error | null = null;
   readonly #chance: Chance;
   readonly #acts = new Map<string, () => Promise<void>>();
-  /** Those who have finished nothing since `goOn` was called. */
+  /** Clients that have not completed an operation since `goOn` was called. */
   readonly waiting = new Set<string>();
   #running: Promise<void>[] = [];
   #isResting = true;
@@ -34,7 +34,7 @@ export class Clients {
   constructor(hosts: readonly string[], chance: Chance) {
     this.#chance = chance;
     const caller = (name: string) => callerOf(name, hosts, chance.below(hosts.length));
-    // One for each partition, so that those whose leader is well go on during a fault.
+    // Each partition has its own clients, so those with a healthy leader continue during a fault.
     for (const partition of PARTITIONS) {
       const producer = new IdempotentProducer(caller("producer"), this.history);
       this.#acts.set(`producer ${partition}`, () => producer.produce(partition, this.#value("p")));
@@ -55,7 +55,7 @@ export class Clients {
     this.#acts.set("share group", () => shares.act(chance, chance.one(PARTITIONS)));
   }
 
-  /** Resolves when each has finished one more operation. */
+  /** Resolves when every client has completed one more operation. */
   async goOn(): Promise<void> {
     for (const name of this.#acts.keys()) this.waiting.add(name);
     if (this.#isResting) {
@@ -65,13 +65,13 @@ export class Clients {
     while (this.waiting.size > 0) await Bun.sleep(20);
   }
 
-  /** Resolves when nothing is under way. */
+  /** Pauses the clients, and resolves when no operation is in flight. */
   async rest(): Promise<void> {
     this.#isResting = true;
     await Promise.all(this.#running);
   }
 
-  /** A new producer that knows of these hosts alone gets a record into every partition. */
+  /** Writes a record to every partition with a new producer that bootstraps from only these hosts. */
   async writeThrough(hosts: readonly string[]): Promise<void> {
     const caller = callerOf("newcomer", hosts);
     const producer = new IdempotentProducer(caller, this.history);

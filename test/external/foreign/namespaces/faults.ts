@@ -1,9 +1,9 @@
-/** What is done to the machines in a round. `Machine.mend` undoes each. */
+/** The faults that a round can inject. `Machine.mend` undoes each. */
 import type { Machine } from "./machine.ts";
 import { CLIENTS_HOST } from "./network.ts";
 
 export interface Fault {
-  /** The others must take records in every partition while it lasts. */
+  /** Whether the other nodes must accept writes to every partition during the fault. */
   readonly isSurvived: boolean;
   strike(victim: Machine, others: readonly Machine[]): Promise<unknown>;
 }
@@ -16,7 +16,7 @@ function part(one: Machine, others: readonly Machine[]): Promise<unknown> {
   return Promise.all([one.block(hostsOf(others)), ...others.map((other) => other.block([one.host]))]);
 }
 
-/** Each reaches its two neighbours alone. Three would all be neighbours: their ring is open, and one is in the middle. */
+/** Each node reaches only its two neighbours. Three nodes would stay fully connected, so they form a chain. */
 async function ring(victim: Machine, others: readonly Machine[]): Promise<void> {
   if (others.length === 2) await part(victim, others.slice(1));
   const all = [victim, ...others];
@@ -28,7 +28,7 @@ async function blackout(all: readonly Machine[]): Promise<void> {
   for (const machine of all) await machine.cutPower();
 }
 
-/** Clients reach both sides of a partition, but for "unplugged". */
+/** Clients reach both sides of a network partition, except with "unplugged". */
 export const FAULTS: Readonly<Record<string, Fault>> = {
   kill: { isSurvived: true, strike: (victim) => victim.kill() },
   "two-way": { isSurvived: true, strike: part },
@@ -42,7 +42,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     strike: (victim, others) => Promise.all(others.map((other) => other.block([victim.host]))),
   },
   unplugged: { isSurvived: true, strike: (victim, others) => victim.block([CLIENTS_HOST, ...hostsOf(others)]) },
-  // It can call others, and its own ports refuse them: it seems dead, and is not.
+  // The victim can connect to its peers but refuses their connections, so it looks dead while it is alive.
   refusing: {
     isSurvived: false,
     strike: (victim, others) => victim.block(hostsOf(others), "tcp dport 9092-9093 reject with tcp reset"),

@@ -1,4 +1,4 @@
-/** Looks at the cluster as an operator does: who leads, what is not in sync, what the logs hold. */
+/** Inspects leaders, ISRs and log contents, as an operator would. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
@@ -18,7 +18,7 @@ const FETCH_BY_NAME = 12;
 const LOOK_MS = 150;
 
 export class Inspector {
-  /** What it waits for. */
+  /** Describes what the inspector is waiting for. */
   missing = "";
   readonly #machines: readonly Machine[];
   readonly #caller: Caller;
@@ -36,7 +36,7 @@ export class Inspector {
       partitionIndex: index,
       brokerIds: this.#replicasOf(index).map(({ id }) => id),
     }));
-    // These clients stamp all records with one day long ago.
+    // The simulation's clients give all records a fixed timestamp far in the past.
     const configs = [
       { name: "message.timestamp.type", value: "LogAppendTime" },
       { name: "segment.ms", value: "20000" },
@@ -63,7 +63,7 @@ export class Inspector {
     );
   }
 
-  /** Until every node says that all nodes are in service, and all replicas in sync. */
+  /** Waits until every node reports all brokers live and all ISRs full. */
   async untilWhole(): Promise<void> {
     do {
       await Bun.sleep(LOOK_MS);
@@ -74,7 +74,7 @@ export class Inspector {
     } while (this.missing !== "");
   }
 
-  /** All that a consumer of committed records gets, once no transaction is open. */
+  /** Reads the whole partition with read_committed, waiting for open transactions to end. */
   async read(partition: number): Promise<Seen[]> {
     const all: Seen[] = [];
     for (let offset = 0; ;) {
@@ -96,7 +96,7 @@ export class Inspector {
     }
   }
 
-  /** Of stopped nodes: every directory is sound, and replicas are the same byte for byte. */
+  /** Validates every data directory and checks that replicas are byte-identical. The nodes must be stopped. */
   async judgeFiles(): Promise<void> {
     for (const { dataDir, id } of this.#machines) {
       const problems = await problemsIn(dataDir);

@@ -11,7 +11,7 @@ import { Namespace, hostOf } from "./network.ts";
 
 export const PORT = 9092;
 export const CONTROLLER_PORT = 9093;
-/** A bundle starts with less work. */
+/** MILLRACE_ENTRY can name a bundle, which needs less CPU to start. */
 const ENTRY = process.env["MILLRACE_ENTRY"] ?? MAIN;
 const LEFT_FOR_ROOM = /has left the quorum.*(ENOSPC|full|space)/;
 const LOG_KEPT = 200_000;
@@ -51,10 +51,7 @@ export class Machine {
     return this.#earlierLog + (this.#program?.output ?? "");
   }
 
-  /**
-   * Throws when the node has ended by itself. But a controller does so that has no room for its log: it is started again
-   * once there is.
-   */
+  /** Throws if the node exited on its own, unless its disk was full: then restarts it once there is space. */
   supervise(): void {
     if (this.#program?.hasExited !== true) return;
     const { output } = this.#program;
@@ -69,7 +66,7 @@ export class Machine {
     await mustRun([process.execPath, MAIN, "format", "--cluster-id", CLUSTER_ID, "--config", this.#config]);
   }
 
-  /** Undoes whatever was done to it. The node runs then, but may not be in service yet. */
+  /** Undoes all faults. The node is then running, but may not be ready yet. */
   async mend(): Promise<void> {
     rmSync(this.#filler, { force: true });
     if (this.#rules.length > 0) await this.#network?.filter([]);
@@ -98,20 +95,20 @@ export class Machine {
     });
   }
 
-  /** `verdict`: what its firewall does with packets of these hosts, in the words of nftables. */
+  /** `verdict` is the nftables action for packets from these hosts. */
   async block(hosts: readonly string[], verdict = "drop"): Promise<void> {
     this.#rules = [...this.#rules, ...hosts.map((host) => `ip saddr ${host} ${verdict}`)];
     await this.#network?.filter(this.#rules);
   }
 
   async fillDisk(): Promise<void> {
-    // It asks for more than there is, and keeps what it got.
+    // fallocate requests more than the free space, and the file keeps the partial allocation.
     const { stderr } = await run(["fallocate", "--length", "2G", this.#filler], { env: { LC_ALL: "C" } });
     if (!stderr.includes("No space left")) throw new Error(`the disk of node ${this.id} is not full: ${stderr}`);
     await run(["dd", "if=/dev/zero", `of=${this.#filler}`, "bs=4k", "count=8192", "oflag=append", "conv=notrunc"]); // the rest
   }
 
-  /** What had not reached the device is lost, and nobody is told. */
+  /** Discards writes that have not reached the device. Peers get no FIN or RST. */
   async cutPower(): Promise<void> {
     this.freeze();
     await this.#network?.unplug();

@@ -1,16 +1,16 @@
 /**
- * A network that nothing else on the machine can see: a bridge in the namespace of this process, where the clients are,
- * and a namespace for each node, with its firewall. Namespaces have no names here, so each ends with its last process.
+ * An isolated network: a bridge in this process's namespace, where the clients run, and a namespace with a firewall for
+ * each node. The namespaces are anonymous, so each disappears with its last process.
  */
 import { Program, mustRun } from "../../../support/programs/process.ts";
 
-/** Kept for documentation (RFC 5737). No route leads out of these namespaces. */
+/** This range is reserved for documentation (RFC 5737). No route leads out of these namespaces. */
 const PREFIX = "192.0.2";
 const BRIDGE = "switch";
 const START_MS_MAX = 180_000;
 
 export const CLIENTS_HOST = `${PREFIX}.100`;
-/** Put before a program: its network, mounts and processes are its own, and go when it ends, in whichever way. */
+/** A command prefix for private network, mount and PID namespaces, which vanish however the program exits. */
 export const APART = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
 
 export function hostOf(id: number): string {
@@ -36,7 +36,7 @@ export async function makeBridge(): Promise<void> {
 
 /** The network of one machine, from when it is switched on until it loses power. */
 export class Namespace {
-  /** Put before a program that is to run there. */
+  /** A command prefix that runs a program in this namespace. */
   readonly inside: readonly string[];
   readonly #holder: Program;
   readonly #cable: string;
@@ -60,7 +60,7 @@ export class Namespace {
     this.inside = ["nsenter", `--net=/proc/${holder.pid}/ns/net`];
   }
 
-  /** Rules of nftables for what comes in, in place of those before. */
+  /** Replaces the nftables rules for incoming packets. */
   async filter(rules: readonly string[]): Promise<void> {
     const input = [
       "add table ip faults",
@@ -71,7 +71,7 @@ export class Namespace {
     await mustRun([...this.inside, "nft", input]);
   }
 
-  /** Nobody hears that its connections have ended. */
+  /** Deletes the link first, so peers do not see the connections close. */
   async unplug(): Promise<void> {
     await ip([], `link delete ${this.#cable}`);
     await this.#holder.kill();

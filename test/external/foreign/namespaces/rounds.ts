@@ -1,6 +1,6 @@
 /**
- * The program that namespaces.check.ts runs apart from the machine: a cluster under load, and one fault after the other.
- * Its argument is a Plan as JSON. It removes nothing: all ends with its namespaces and its temporary folder.
+ * Injects a series of faults into a cluster under load. namespaces.check.ts runs this program in isolation, with a Plan
+ * as its JSON argument. It needs no cleanup: all state lives in its namespaces and temporary directory.
  */
 import { Violation } from "../../../simulation/history.ts";
 import { Chance } from "../../../support/chance.ts";
@@ -14,15 +14,15 @@ export interface Plan {
   readonly seed: number;
   readonly nodes: number;
   readonly rounds: number;
-  /** Names in FAULTS. They take turns; after the first turn a second one may come on top. */
+  /** Keys of FAULTS, used in rotation. After the first cycle, a round may add a second fault. */
   readonly faults: readonly string[];
   readonly properties: Readonly<Record<string, string>>;
 }
 
-/** Only against hanging. */
+/** This timeout only guards against hangs. */
 const STEP_MS_MAX = 120_000;
 const JUDGE_EVERY = 20;
-/** Faults end before and after the timeouts below. */
+/** A fault may be shorter or longer than the timeouts below. */
 const FAULT_MS_MAX = 3_500;
 const LOG_LINES_SHOWN = 100;
 const PROPERTIES = {
@@ -57,7 +57,7 @@ function tell(line: string): void {
   console.error(`${new Date().toISOString().slice(11, 23)} ${line}`);
 }
 
-/** Waits for `work`, unless something goes wrong meanwhile. */
+/** Waits for `work`. Rejects on a node exit, a client error or a timeout. */
 async function step<Result>(what: string, work: Promise<Result>): Promise<Result> {
   const failed = Promise.withResolvers<never>();
   const deadline = performance.now() + STEP_MS_MAX;
@@ -111,7 +111,7 @@ async function playRound(round: number): Promise<void> {
 
 async function judge(): Promise<void> {
   await step("clients come to rest", clients.rest());
-  // Behind these records all is committed, also what was sent with acks=1.
+  // Once these records are acknowledged, all earlier ones are committed, including those sent with acks=1.
   await step("records are taken", clients.writeThrough(ids.map(hostOf)));
   const { history } = clients;
   history.judge(await step("transactions end", Promise.all(PARTITIONS.map((partition) => inspector.read(partition)))));

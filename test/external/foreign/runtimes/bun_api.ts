@@ -1,4 +1,4 @@
-/** What the tests take from bun:test, over vitest's globals. */
+/** Implements the parts of bun:test that the tests use on top of vitest's globals. */
 import type * as BunTest from "bun:test";
 
 type Globals = typeof BunTest & { readonly expect: { addEqualityTesters(testers: readonly unknown[]): void } };

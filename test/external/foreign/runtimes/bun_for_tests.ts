@@ -1,4 +1,4 @@
-/** What the tests themselves use of `Bun`, over node: modules. The engine never sees it. */
+/** Implements the `Bun` APIs that the tests use on top of node: modules. The engine never sees this object. */
 import { spawnSync } from "node:child_process";
 import { createServer as createHttpServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -24,7 +24,7 @@ interface BindsAtOnce {
   _createServerHandle(host: string, port: number, family: number): { fd: number; getsockname(name: object): void };
 }
 
-/** Bun's handlers on a socket of node:net. */
+/** Attaches Bun-style handlers to a node:net socket. */
 function handled(socket: net.Socket, handlers: Handlers, data?: unknown) {
   const own = {
     data,
@@ -35,7 +35,7 @@ function handled(socket: net.Socket, handlers: Handlers, data?: unknown) {
     end: (bytes?: string | Uint8Array) => (bytes === undefined || socket.write(bytes), socket.destroySoon()),
     shutdown: () => socket.end(),
     terminate: () => socket.resetAndDestroy(),
-    // Once it was paused, a TLS client of Deno never hears of the end, whatever the server is.
+    // Once paused, a Deno TLS client never sees the end of the stream, with any server.
     pause: () => (socket instanceof tls.TLSSocket && "Deno" in globalThis) || socket.pause(),
     resume: () => socket.resume(),
   };
@@ -50,7 +50,7 @@ function connect({ allowHalfOpen, hostname: host, port, socket: handlers, tls: s
   return new Promise((resolve, reject) => {
     const socket = secure ? tls.connect({ host, port, ...secure }) : net.connect({ host, port, allowHalfOpen });
     const own = handled(socket, handlers);
-    // Bun has the socket open when a reset comes right behind the handshake.
+    // Bun treats the connect as successful if a reset immediately follows the handshake.
     socket
       .on("error", (error: NodeJS.ErrnoException) => (error.code === "ECONNRESET" ? resolve(own) : reject(error)))
       .on("secureConnect", () => handlers.handshake?.(own, true, null));
@@ -58,7 +58,7 @@ function connect({ allowHalfOpen, hostname: host, port, socket: handlers, tls: s
   });
 }
 
-/** Bound within the call, as by Bun. */
+/** Binds synchronously, as Bun does. */
 function listening(server: net.Server, hostname: string, wanted: number) {
   const handle = (net as unknown as BindsAtOnce)._createServerHandle(hostname, wanted, net.isIP(hostname));
   const name = { port: 0 };

@@ -17,7 +17,7 @@ const FILES = [
   ),
 ].map((name) => `${name}.test.ts`);
 
-/** They start processes of Bun, or reach into it. installed.check.ts has processes of each runtime. */
+/** These tests spawn Bun or use its internals. installed.check.ts covers processes of each runtime. */
 const ABOUT_BUN = [
   "a short write is told as the count",
   "a process lives until it has heard",
@@ -33,15 +33,15 @@ const ABOUT_BUN = [
   "follows a log that another process appends to",
   "a closed port refuses",
 ];
-/** Their OpenSSL has no RC2: docs/embedding.md. */
+/** The OpenSSL of these runtimes lacks RC2. See docs/embedding.md. */
 const LIMITS = ["key store employee\\.p12"];
 const LIMITS_OF_DENO = [
-  // Such a listener is refused: installed.check.ts.
+  // The broker rejects such a listener under Deno, which installed.check.ts tests.
   "the runtime's TLS",
   // The test's own client, Deno's node:tls, neither resumes a session nor takes a leaf as an anchor.
   "a client resumes his session",
   "client alone is an anchor",
-  // Deno's servers do not tell their descriptor.
+  // Deno's servers do not expose their file descriptor.
   "the queue of a listening socket",
 ];
 

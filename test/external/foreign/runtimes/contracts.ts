@@ -1,4 +1,4 @@
-/** Bundles test files that were written for Bun as the engine is bundled for Node.js and Deno, and runs them in vitest. */
+/** Bundles Bun test files the way the engine is bundled for Node.js and Deno, and runs them in vitest. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
@@ -7,7 +7,7 @@ import { run } from "../../../support/programs/process.ts";
 import { DENO, PACKAGES, ROOT, RUNTIME_ENV } from "../../../support/runtimes/runtimes.ts";
 import type { Runtime } from "../../../support/runtimes/runtimes.ts";
 
-/** Within the checkout, where the bundles find the project's packages. */
+/** This is inside the checkout so that the bundles can resolve the project's packages. */
 const FOLDER = join(ROOT, "build/contracts");
 
 const standIns: BunPlugin = {
@@ -54,7 +54,7 @@ export interface Outcome {
   readonly failures: string[];
 }
 
-/** `except`: patterns in the full names of tests that are left out. */
+/** Skips tests whose full name matches a pattern in `except`. */
 export async function runTests(runtime: Runtime, except: readonly string[]): Promise<Outcome> {
   const report = join(FOLDER, "report.json");
   rmSync(report, { force: true });

@@ -1,4 +1,4 @@
-/** The package as users of Node.js and Deno get it: installed with npm, outside the checkout, beside Bun. */
+/** Tests the package on Node.js, Deno and Bun as users get it: installed with npm, outside the checkout. */
 import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -54,7 +54,7 @@ type Environment = Record<string, string>;
 const commandOf = ({ command }: Runtime, env: Environment) =>
   command === DENO.command && env === PORTABLE ? [...command, "--allow-run"] : command;
 
-/** It has to end by itself. */
+/** Runs a program that must exit on its own. */
 function program(runtime: Runtime, args: readonly string[], env: Environment = {}, folder = cwd) {
   return mustRun([...commandOf(runtime, env), ...args], {
     cwd: folder,

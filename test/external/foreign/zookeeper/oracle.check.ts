@@ -1,4 +1,4 @@
-/** Apache ZooKeeper as the oracle: the same calls give the same results. And its data, and its own client, with Millrace. */
+/** Differential tests against Apache ZooKeeper. Also tests importing its data and serving its Java client. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ const WHY_NOT = whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: Apache ZooKeeper as the oracle: ${WHY_NOT}`);
 setDefaultTimeout(3_600_000);
 
-/** The third client is nobody. */
+/** The third client is unauthenticated. */
 async function clientOf({ ports }: Ensemble, index: number): Promise<ZooClient> {
   const client = await ZooClient.connect(ports[0]!, { timeoutMs: 40_000 });
   const user = USERS[index];
@@ -25,7 +25,7 @@ async function clientOf({ ports }: Ensemble, index: number): Promise<ZooClient> 
 }
 
 class Side {
-  /** By zxid: the first call after which the server has shown it. */
+  /** Maps each zxid to the first call whose response carried it. */
   readonly #calls = new Map<number, number>([[0, -1]]);
   readonly clients: ZooClient[];
 
@@ -43,7 +43,7 @@ class Side {
     if (!this.#calls.has(zxid)) this.#calls.set(zxid, call);
   }
 
-  /** A response comes behind all events so far. Those of a closed session have no order. */
+  /** A round trip flushes all earlier watch events. Events caused by closing a session are unordered. */
   async events(isOrdered: boolean): Promise<string[][]> {
     await Promise.all(this.clients.map((client) => client.read(Op.EXISTS, "/")));
     return this.clients.map(({ events }) => (isOrdered ? events.splice(0) : events.splice(0).sort()));
@@ -77,7 +77,7 @@ async function compare(ensembles: readonly Ensemble[], count: number): Promise<S
   return errors;
 }
 
-/** All znodes that outlive their session. A parent's count of children depends on the others. */
+/** Lists all persistent znodes. Child counts are omitted because they depend on ephemeral znodes. */
 async function contents(client: ZooClient, path = "/"): Promise<unknown[]> {
   const { body } = await client.read(Op.GET_DATA, path);
   const [data, { isEphemeral, versions, zxids }] = [body.buffer()?.join(), readStat(body, (zxid) => zxid)];

@@ -51,7 +51,7 @@ export function readStat(body: JuteReader, named: Named) {
 
 export class RandomCalls {
   readonly #random: SeededRandom;
-  /** Sequential znodes that a server has made, so that they are deleted, too. */
+  /** Paths of the sequential znodes created so far, so that deletes can target them. */
   readonly made: string[] = [];
 
   constructor(random: SeededRandom) {
@@ -95,7 +95,7 @@ export class RandomCalls {
           .sort(),
         readStat(body, named),
       ]);
-    // ZooKeeper fails on paths without a first slash here.
+    // For the calls below, ZooKeeper fails on paths without a leading slash.
     if (!path.startsWith("/")) return call(Op.SYNC, nothing, (body) => body.string());
     if (kind < 92) return call(Op.GET_ALL_CHILDREN_NUMBER, nothing, (body) => body.int());
     if (kind < 94) return call(Op.GET_EPHEMERALS, nothing, (body) => body.strings().sort());
@@ -168,7 +168,7 @@ export class RandomCalls {
     return this.#pick([-1, -1, -1, 0, 1]);
   }
 
-  /** Ann can always change it again. */
+  /** Every valid ACL gives Ann full permissions, so she can always change it again. */
   #acl(): Acl {
     if (this.#random.between(0, 2) > 0) return OPEN_ACL;
     const other = () => {

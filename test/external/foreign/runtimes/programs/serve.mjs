@@ -1,4 +1,4 @@
-// Serves the directory until SIGTERM, and then leaves the end of the process to the event loop.
+// Serves the directory until SIGTERM. The process must then exit because its event loop is empty.
 import process from "node:process";
 import { DataDirectoryError, UsageError, startBroker } from "millrace";
 
