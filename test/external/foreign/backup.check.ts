@@ -22,10 +22,9 @@ async function commit(brokers: string[], value: string): Promise<void> {
   await using producer = await producerAt(brokers, { transactionalId: "id" });
   const transaction = await producer.transaction();
   await transaction.send({ topic: "t", messages: [{ value }] });
-  await transaction.sendOffsets({
-    consumerGroupId: value,
-    topics: [{ topic: "t", partitions: [{ partition: 0, offset: "6" }] }],
-  });
+  const topics = [{ topic: "t", partitions: [{ partition: 0, offset: "6" }] }];
+  // A new coordinator may respond with COORDINATOR_NOT_AVAILABLE, which is retriable, but KafkaJS 2.2 gives up.
+  await eventually(() => transaction.sendOffsets({ consumerGroupId: value, topics }));
   await transaction.commit();
 }
 
