@@ -24,7 +24,8 @@ async function commit(brokers: string[], value: string): Promise<void> {
   await transaction.send({ topic: "t", messages: [{ value }] });
   const topics = [{ topic: "t", partitions: [{ partition: 0, offset: "6" }] }];
   // A new coordinator may respond with COORDINATOR_NOT_AVAILABLE, which is retriable, but KafkaJS 2.2 gives up.
-  await eventually(() => transaction.sendOffsets({ consumerGroupId: value, topics }));
+  const send = () => transaction.sendOffsets({ consumerGroupId: value, topics }).then(() => "sent", String);
+  expect(await eventually(send, (outcome) => !outcome.includes("coordinator is not available"))).toBe("sent");
   await transaction.commit();
 }
 
