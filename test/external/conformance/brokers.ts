@@ -47,11 +47,11 @@ const COMMON_PROPERTIES: Readonly<Record<string, string>> = {
 export async function startBroker(
   choice: BrokerChoice,
   dir: string,
-  { brokerProperties, needsCluster, prepareMillrace }: Pick<Suite, "brokerProperties" | "needsCluster" | "prepareMillrace">,
+  { brokerProperties, cluster, prepareMillrace }: Pick<Suite, "brokerProperties" | "cluster" | "prepareMillrace">,
 ): Promise<OwnedBroker> {
   if (choice.kind === "address") return new GivenBroker(choice.host, choice.port);
   const all = { ...COMMON_PROPERTIES, ...brokerProperties, ...prepareMillrace?.(dir) };
-  if (needsCluster === true) return startCluster(choice.kind, dir, all);
+  if (cluster !== undefined) return startCluster(choice.kind, cluster, dir, all);
   const dataDir = join(dir, "data");
   const starter = choice.kind === "kafka" ? await kafkaStarter(dataDir, all) : millraceStarter(dir, dataDir, all);
   const title = choice.kind === "kafka" ? `Apache Kafka ${KAFKA_VERSION}` : `Millrace ${manifest.version}`;

@@ -1,14 +1,17 @@
 /**
- * Three brokers under an Apache Kafka controller, for suites that need replicated topics. Either two are Millrace and
- * one is Kafka, or all three are Kafka to give the suite's baseline.
+ * Clusters of three brokers, for suites that need replicated topics. A mixed cluster has an Apache Kafka controller,
+ * two Millrace brokers and one Kafka broker. A Millrace cluster has three combined nodes and no Kafka node. The
+ * baseline of both is three Kafka brokers.
  */
 import manifest from "../../../package.json" with { type: "json" };
 import { KAFKA_VERSION } from "../../support/kafka/kafka.ts";
 import { Member, brokerProperties, startController, startNode } from "../../support/programs/kafka_cluster.ts";
 import { Program, freePorts } from "../../support/programs/process.ts";
 import type { OwnedBroker } from "./brokers.ts";
+import type { ClusterKind, Suite } from "./suite.ts";
 
 export const CLUSTER_BROKERS = 3;
+const IDS = Array.from({ length: CLUSTER_BROKERS }, (_, index) => index + 1);
 const OURS = [1, 2];
 
 type Properties = Readonly<Record<string, string>>;
@@ -33,28 +36,60 @@ interface Node {
   stop(): Promise<void>;
 }
 
+/** The same cases as a suite for a mixed cluster, on a cluster without Kafka nodes. */
+export function withoutKafkaNodes(suite: Suite): Suite {
+  const name = suite.name.replace(/_cluster$/, "_millrace_cluster");
+  return { ...suite, name, cluster: "millrace", listsOf: suite.listsOf ?? suite.name };
+}
+
 /** Starts the brokers and the controller in `dir` with the same properties. Kills all if one fails to start. */
 export async function startCluster(
   kind: "millrace" | "kafka",
+  cluster: ClusterKind,
   dir: string,
   properties: Properties,
 ): Promise<OwnedBroker> {
+  const all = { ...CLUSTER_PROPERTIES, ...properties };
   try {
-    return await startNodes(kind, dir, properties);
+    if (kind === "millrace" && cluster === "millrace") return await startCombinedNodes(dir, all);
+    return await startUnderKafkaController(kind, dir, all);
   } catch (error) {
     await Program.killAll();
     throw error;
   }
 }
 
-async function startNodes(kind: "millrace" | "kafka", dir: string, properties: Properties): Promise<Cluster> {
-  const all = { ...CLUSTER_PROPERTIES, ...properties };
+/** librdkafka's rack test expects these names. */
+function rackOf(id: number): Properties {
+  return { "broker.rack": `RACK${id}` };
+}
+
+async function startCombinedNodes(dir: string, all: Properties): Promise<Cluster> {
+  const ports = freePorts(2 * CLUSTER_BROKERS);
+  const controllerAddress = (id: number) => `127.0.0.1:${ports[CLUSTER_BROKERS + id - 1]}`;
+  const members = await Promise.all(
+    IDS.map((id) =>
+      Member.format(dir, id, ports[id - 1]!, {
+        ...all,
+        ...rackOf(id),
+        "node.id": String(id),
+        "process.roles": "broker,controller",
+        "controller.quorum.voters": IDS.map((voter) => `${voter}@${controllerAddress(voter)}`).join(","),
+        "controller.listener.names": "CONTROLLER",
+        listeners: `PLAINTEXT://127.0.0.1:${ports[id - 1]},CONTROLLER://${controllerAddress(id)}`,
+      }),
+    ),
+  );
+  await Promise.all(members.map((member) => member.start()));
+  const nodes = members.map((member) => named(`millrace ${member.id}`, member));
+  return new Cluster("millrace", `three of Millrace ${manifest.version}`, ports.slice(0, CLUSTER_BROKERS), nodes);
+}
+
+async function startUnderKafkaController(kind: "millrace" | "kafka", dir: string, all: Properties): Promise<Cluster> {
   const controller = await startController(dir, all);
-  const ids = Array.from({ length: CLUSTER_BROKERS }, (_, index) => index + 1);
   const brokers = await Promise.all(
-    ids.map(async (id) => {
-      // librdkafka's rack test expects these names.
-      const own = { ...all, "broker.rack": `RACK${id}` };
+    IDS.map(async (id) => {
+      const own = { ...all, ...rackOf(id) };
       if (kind === "kafka" || !OURS.includes(id)) {
         const [port] = freePorts(1) as [number];
         return {

@@ -155,7 +155,8 @@ describe("a report", () => {
     const end = "<!-- end of the report card -->";
     const page = `top\n${begin}\nold\n${end}\nbottom\n`;
     const changed = withReportCard(page, [section("one", 4)], [section("one", 9)]);
-    expect(changed).toContain("| Suite one | 1.0 | 4 | 1 | 0 | 2 | 9 / 1 / 0 | `bun run conformance one` |");
+    expect(changed).toContain("| Suite one | 1.0 | Millrace 0.1.0, 2026-01-02 | 4 | 1 | 0 | 2 | 9 / 1 / 0 |");
+    expect(changed).toContain("| `bun run conformance one` |");
     expect(changed).not.toContain("old");
     expect(changed.startsWith("top\n") && changed.endsWith("bottom\n")).toBe(true);
     expect(withReportCard(changed, [section("one", 4)], [section("one", 9)])).toBe(changed);

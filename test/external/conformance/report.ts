@@ -117,11 +117,12 @@ export function withReportCard(
   const rows = sections.map(({ summary: each }) => {
     const command = `\`bun run conformance ${each.suite}\``;
     const cells = [each.passed, each.failed, each.skipped, each.expected, byKafka.get(each.suite) ?? "-", command];
-    return `| ${[each.title, each.version, ...cells].join(" | ")} |`;
+    return `| ${[each.title, each.version, `${each.broker}, ${each.date}`, ...cells].join(" | ")} |`;
   });
   const table = [
-    "| suite | version | passed | failed | skipped | must pass | Apache Kafka: passed / failed / skipped | command |",
-    "|---|---|---:|---:|---:|---:|---:|---|",
+    "| suite | version | ran on | passed | failed | skipped | must pass " +
+      "| Apache Kafka: passed / failed / skipped | command |",
+    "|---|---|---|---:|---:|---:|---:|---:|---|",
     ...rows,
   ].join("\n");
   return `${page.slice(0, begin)}${CARD_BEGIN}\n${table}\n${page.slice(end)}`;

@@ -86,7 +86,7 @@ function listsOf({ listsOf: other, name }: Suite): SuiteLists {
 
 /** To start a cluster takes longer than the quick part has. */
 function hasNoQuickCase(suite: Suite): boolean {
-  return suite.needsCluster === true || listsOf(suite).quick?.size === 0;
+  return suite.cluster !== undefined || listsOf(suite).quick?.size === 0;
 }
 
 async function list(): Promise<number> {

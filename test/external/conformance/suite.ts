@@ -7,7 +7,6 @@
  *   <folder>/FINDINGS.md     for every case that does not pass a line that holds its name in backticks, and why
  *
  * The runner starts a broker with `brokerProperties`, calls `obtain`, then `run`, and judges what comes back.
- * Cases of must_pass.txt that failed are run a second time, alone, through the same `run`.
  */
 
 /** "skipped" is the suite's own decision: what it did not try. */
@@ -44,7 +43,7 @@ export interface BrokerUnderTest {
 }
 
 export interface RunOptions {
-  /** Whether a case was asked for, by `--quick`, by a pattern, or because it is run a second time. */
+  /** Whether a case was asked for, by `--quick` or by a pattern. */
   wants(caseName: string): boolean;
   /** True in `--quick`: for suites of one long case that have a size to choose. */
   readonly quick: boolean;
@@ -58,6 +57,8 @@ export interface RunOptions {
   report(result: CaseResult): void;
 }
 
+export type ClusterKind = "mixed" | "millrace";
+
 export interface Suite {
   /** As on the command line; also the folder's name. */
   readonly name: string;
@@ -69,8 +70,8 @@ export interface Suite {
   readonly brokerProperties: Readonly<Record<string, string>>;
   /** Further properties, listeners among them, with their files in `dir`. Such a suite runs against Millrace alone. */
   readonly prepareMillrace?: (dir: string) => Readonly<Record<string, string>>;
-  /** True: it wants a cluster of three brokers (cluster.ts), for topics with as many replicas. */
-  readonly needsCluster?: boolean;
+  /** The cluster of three brokers (cluster.ts) that the suite runs on. Without it, the suite runs on a single node. */
+  readonly cluster?: ClusterKind;
   /** The suite of the same cases whose lists hold here as well; absent: it has its own. */
   readonly listsOf?: string;
   /** Jobs unless `--jobs` says otherwise. */

@@ -1,3 +1,4 @@
+import { withoutKafkaNodes } from "./cluster.ts";
 import { franzGo, franzGoCluster } from "./franz_go/suite.ts";
 import { java, javaCluster } from "./java/suite.ts";
 import { confluent, kafkajs, platformatic } from "./javascript/suite.ts";
@@ -29,6 +30,7 @@ export const SUITES: readonly Suite[] = [
   librdkafkaCluster,
   franzGoCluster,
   javaCluster,
+  ...[librdkafkaCluster, franzGoCluster, javaCluster].map(withoutKafkaNodes),
   kazoo,
   goZookeeper,
   curator,

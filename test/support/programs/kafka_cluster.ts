@@ -88,15 +88,24 @@ export class Member {
     rest: Properties = {},
     clusterId = KAFKA_CLUSTER_ID,
   ): Promise<Member> {
-    const [port] = freePorts(1);
+    const [port] = freePorts(1) as [number];
+    return Member.format(dir, id, port, brokerProperties(controller, id, port, rest), clusterId);
+  }
+
+  /** Like `create`, for a node in any role. `port` is the client port that `properties` name. */
+  static async format(
+    dir: string,
+    id: number,
+    port: number,
+    properties: Properties,
+    clusterId = KAFKA_CLUSTER_ID,
+  ): Promise<Member> {
     mkdirSync(dir, { recursive: true });
     const config = `${dir}/member-${id}.properties`;
-    const directory = { "log.dirs": `${dir}/member-${id}` };
-    const properties = { ...directory, ...brokerProperties(controller, id, port!, rest) };
-    writeFileSync(config, formatProperties(Object.entries(properties)));
+    writeFileSync(config, formatProperties(Object.entries({ "log.dirs": `${dir}/member-${id}`, ...properties })));
     const { code, stderr } = await millrace(["format", "--cluster-id", clusterId, "--config", config]);
     if (code !== 0) throw new Error(stderr);
-    return new Member(id, port!, config);
+    return new Member(id, port, config);
   }
 
   private constructor(id: number, port: number, config: string) {

@@ -34,7 +34,7 @@ export const franzGoCluster: Suite = {
   ...franzGo,
   name: "franz_go_cluster",
   title: "franz-go (kgo), on a cluster",
-  needsCluster: true,
+  cluster: "mixed",
   listsOf: franzGo.name,
   obtain: async (say) => whyNoKafka() ?? await obtain(say),
   run: (broker, options) => runKgo(broker, options, CLUSTER_BROKERS),

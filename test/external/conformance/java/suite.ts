@@ -28,7 +28,7 @@ export const javaCluster: Suite = {
   ...java,
   name: "java_cluster",
   title: "Java client, tools and Streams, on a cluster",
-  needsCluster: true,
+  cluster: "mixed",
   listsOf: java.name,
   obtain: async (say) => whyNoKafka() ?? await obtainJava(say),
   run: (broker, options) => run(broker, options, CLUSTER_BROKERS),

@@ -26,10 +26,10 @@ function choice(scenario: TestChoice["scenario"]): TestChoice {
 /** The librdkafka tests that a single node cannot pass, or passes only in reduced form. */
 export const librdkafkaCluster: Suite = {
   name: "librdkafka_cluster",
-  title: "librdkafka, what needs several brokers",
+  title: "librdkafka, tests that need a cluster",
   version: LIBRDKAFKA_VERSION,
   brokerProperties: { "num.partitions": "4" },
-  needsCluster: true,
+  cluster: "mixed",
   jobs: 4,
   obtain: async (say) => whyNoKafka() ?? (await obtainLibrdkafka(say)),
   run: async (broker, options) => {
