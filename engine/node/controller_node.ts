@@ -33,6 +33,7 @@ import { SameCluster } from "../cluster/member/same_cluster.ts";
 import { SelfRegistration } from "../cluster/member/self_registration.ts";
 import { VoteGiver, metadataVoting } from "../cluster/member/vote_giver.ts";
 import type { DirectoryPlace } from "../cluster/store/several_directories.ts";
+import { Lifetime } from "../io/async/lifetime.ts";
 import type { Dialer } from "../io/tcp_stream.ts";
 import { RewoundMark } from "../cluster/metadata/rewound.ts";
 
@@ -74,6 +75,8 @@ export class ControllerNode {
   /** Connects to another controller with this node's credentials. */
   readonly connect: ConnectController;
   readonly #options: ControllerNodeOptions;
+  /** Ends every connection and probe of this controller. */
+  readonly #lifetime: Lifetime;
   readonly #listener: ControllerListener;
   readonly #registration: SelfRegistration;
   readonly #sameCluster: SameCluster;
@@ -83,9 +86,10 @@ export class ControllerNode {
   constructor(options: ControllerNodeOptions) {
     const { clusterId, config, dir, environment } = options;
     this.#options = options;
+    const lifetime = (this.#lifetime = new Lifetime(options.clock));
     let configNow = () => config; // until the metadata log is open
     const security = followSecurity(securityTowardsControllers, config, () => configNow());
-    const connect = (this.connect = (address) => connectController(options, security(), address));
+    const connect = (this.connect = (address) => connectController(options, lifetime, security(), address));
     const quorum = (this.quorum = openQuorum(options, connect));
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
@@ -109,6 +113,7 @@ export class ControllerNode {
     }));
     const watch = new DeathWatch({
       ...options,
+      lifetime,
       ownBrokerId,
       role,
       preferredListener: quorumPlace(config).interBrokerListener,
@@ -199,6 +204,7 @@ export class ControllerNode {
     this.#sameCluster.stop();
     for (const each of this.#growth) each.stop();
     const [isWhole] = await Promise.all([this.quorum.close(), this.#listener.stop()]);
+    this.#lifetime.stop();
     return isWhole;
   }
 }
@@ -245,10 +251,11 @@ type ConnectController = (address: HostAndPort) => Promise<Client>;
 
 function connectController(
   { clock, config, dialer }: ControllerNodeOptions,
+  lifetime: Lifetime,
   security: ClientSecurity,
   address: HostAndPort,
 ): Promise<Client> {
   const answerMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
   const clientId = `raft-client-${config.nodeId}`;
-  return connectPeer({ ...address, clientId, clock, dialer, answerMsMax }, security);
+  return connectPeer({ ...address, clientId, clock, dialer, answerMsMax, lifetime }, security);
 }

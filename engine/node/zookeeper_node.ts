@@ -6,6 +6,7 @@ import { parseBrokerConfig } from "../core/config/broker_config.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Platform } from "../io/platform.ts";
+import { Lifetime } from "../io/async/lifetime.ts";
 import { openTlsIdentity, tlsDialer } from "../io/runtime/tls.ts";
 import { inspectDirectory } from "../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../storage/directory/meta_properties.ts";
@@ -38,7 +39,8 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   const [disk, net] = [platform.diskOf(dir), platform.netOf("controller")];
   // Check before importing data: a port in use often means that ZooKeeper is still running.
   for (const port of peerPort === null ? zoo.ports : [...zoo.ports, peerPort]) checkPort(net, port);
-  const connect = peerConnector(platform, zoo);
+  const lifetime = new Lifetime(platform.clock);
+  const connect = peerConnector(platform, zoo, lifetime);
   const found = findData(disk, zoo);
   const plan = planData(found, zoo);
   const directory = holdDirectory(platform, disk, options);
@@ -47,6 +49,7 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   const stop = async (): Promise<boolean> => {
     let isWhole = true;
     for (const step of stops) isWhole = (await step()) !== false && isWhole;
+    lifetime.stop();
     return directory.close(isWhole);
   };
   try {
@@ -96,12 +99,12 @@ function peerPortOf({ id, listensEverywhere, quorumTls, servers }: ZooConfig): P
 }
 
 /** Throws UsageError for key stores that cannot be read. */
-function peerConnector(platform: Platform, { id, quorumTls }: ZooConfig): ZnodePlace["connect"] {
+function peerConnector(platform: Platform, { id, quorumTls }: ZooConfig, lifetime: Lifetime): ZnodePlace["connect"] {
   const dialer =
     quorumTls === null
       ? platform.dialerOf("controller")
       : tlsDialer(openTlsIdentity(quorumTls.settings), quorumTls.verifiesHostname);
-  const peer = { clientId: `znodes-${id}`, clock: platform.clock, dialer, answerMsMax: SILENCE_MS_MAX };
+  const peer = { clientId: `znodes-${id}`, clock: platform.clock, dialer, lifetime, answerMsMax: SILENCE_MS_MAX };
   return (address) => connectPeer({ ...address, ...peer }, {});
 }
 

@@ -60,6 +60,7 @@ export abstract class Machine {
   readonly #options: MachineOptions;
   readonly #device: SeededRandom;
   #clock: SimulatedClock | null = null;
+  readonly #diskCalls = new Set<{ readonly kind: string }>();
   #starts = 0;
   #stalledUntilMs = 0;
   #hungUntilMs = 0;
@@ -154,6 +155,11 @@ export abstract class Machine {
     return [...checkErrors([dir], this.disk.kill()), ...second].map((line) => `${this.name} ${line}`);
   }
 
+  /** A node may stop while its disk hangs, so the calls to a stalled disk are not listed. */
+  protected pendingDiskCalls(): string[] {
+    return this.world.time.nowMs <= this.#stalledUntilMs ? [] : [...this.#diskCalls].map(({ kind }) => kind);
+  }
+
   protected newDisk(): SimulatedDisk {
     return new SimulatedDisk({ whileSyncing: () => this.#syncing() });
   }
@@ -181,6 +187,7 @@ export abstract class Machine {
   protected gone(): void {
     this.#clock?.stop();
     this.#clock = null;
+    this.#diskCalls.clear();
     this.watch.ended();
     this.member?.stop();
     this.store = this.broker = this.member = null;
@@ -221,13 +228,25 @@ export abstract class Machine {
     const roll = this.#device.below(30);
     if (stalledMs <= 0 && roll < 10) return null;
     const usualMs = roll === 29 ? (this.#options.syncMsMax ?? 0) : 0.05;
-    return new Promise((resolve) => this.#clock?.after(Math.max(usualMs, stalledMs), resolve));
+    return this.#diskCall("a call on an I/O thread", Math.max(usualMs, stalledMs));
   }
 
   #syncing(): Promise<void> | null {
     const usualMs = ((this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100))) / 100;
     const ms = Math.max(usualMs, this.#stalledUntilMs - this.world.time.nowMs);
-    return ms === 0 ? null : new Promise((resolve) => this.#clock?.after(ms, resolve));
+    return ms === 0 ? null : this.#diskCall("an fsync", ms);
+  }
+
+  #diskCall(kind: string, ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#clock === null) return;
+      const call = { kind };
+      this.#diskCalls.add(call);
+      this.#clock.after(ms, () => {
+        this.#diskCalls.delete(call);
+        resolve();
+      });
+    });
   }
 }
 

@@ -17,10 +17,8 @@ export class WatchedClock implements Clock {
   after = (ms: number, action: () => void) => this.#watch("after", ms, action);
   every = (ms: number, action: () => void) => this.#watch("every", ms, action);
 
-  pending(kind: TimerKind): string[] {
-    return [...this.#timers]
-      .filter((timer) => timer.kind === kind)
-      .map(({ ms, origin }) => `${ms} ms: ${String(origin)}`);
+  pending(): string[] {
+    return [...this.#timers].map(({ kind, ms, origin }) => `a timer ${kind} ${ms} ms: ${String(origin)}`);
   }
 
   #watch(kind: TimerKind, ms: number, action: () => void): Cancel {

@@ -5,6 +5,7 @@ import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
 import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
+import type { SimulatedObjectClient } from "../support/simulated/objects_simulated.ts";
 import { WatchedClock } from "./watched_clock.ts";
 import { endOfTick } from "../../engine/io/async/turn.ts";
 import type { NodeRole } from "../../engine/io/platform.ts";
@@ -49,8 +50,6 @@ export class WholeNode extends Machine {
   config: BrokerConfig | null = null;
   /** Set while a controller runs on this node. */
   controller: ControllerNode | null = null;
-  /** The one-shot timers that its last clean stop left. */
-  timersAfterStop: string[] | null = null;
   readonly #options: WholeNodeOptions;
   /** Simulates SIGTERM. Set while the node is in service. */
   #signal: (() => void) | null = null;
@@ -180,9 +179,17 @@ export class WholeNode extends Machine {
       await node.stop(HAND_OVER_MS_MAX);
     }
     await endOfTick(parts.clock);
-    if (!isAlive()) return;
-    this.timersAfterStop = clock.pending("after");
-    const periodic = clock.pending("every");
-    if (periodic.length > 0) throw new Error(`periodic timers outlive the stop: ${periodic.join("\n")}`);
+    if (isAlive()) this.#checkNothingRemains(clock, objects);
+  }
+
+  /** A task can only continue when a timer, a socket, the disk or the object store wakes it, so none may be pending. */
+  #checkNothingRemains(clock: WatchedClock, objects: SimulatedObjectClient): void {
+    const remains = [
+      ...clock.pending(),
+      ...this.hosts.flatMap((host) => this.world.network.openSocketsOf(host)),
+      ...this.pendingDiskCalls(),
+      ...objects.pendingCalls(),
+    ];
+    if (remains.length > 0) throw new Error(`${this.name} has stopped, but these remain:\n${remains.join("\n")}`);
   }
 }

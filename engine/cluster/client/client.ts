@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { saslHandshakeRequest, saslHandshakeResponse } from "../../core/wire/api/17_sasl_handshake.ts";
@@ -41,6 +42,8 @@ export interface ClientOptions {
   readonly clientId: string;
   /** With it, a peer that does not answer at all is given up after ten seconds. */
   readonly clock?: Clock;
+  /** Its stop aborts the connection, or the attempt to connect. */
+  readonly lifetime?: Lifetime;
   /** Absent: the system's. */
   readonly dialer?: Dialer;
   /**
@@ -99,6 +102,7 @@ export class Client {
   #lost: Error | null = null;
   /** It has sent requests without a response, which only an orderly close delivers. */
   #hasTold = false;
+  #leaveLifetime: Cancel | undefined;
 
   private constructor(options: ClientOptions) {
     this.host = options.host;
@@ -112,6 +116,8 @@ export class Client {
 
   /** Connects and asks for the versions that the broker serves. Rejects with ConnectionLost. */
   static async connect(options: ClientOptions): Promise<Client> {
+    const stopping = () => new ConnectionLost("this node is stopping");
+    if (options.lifetime?.isStopped === true) throw stopping();
     const client = new Client(options);
     const late = Promise.withResolvers<never>();
     late.promise.catch(() => {});
@@ -120,10 +126,15 @@ export class Client {
       client.#abort(null);
       late.reject(new NoKafkaAnswer(what));
     });
+    client.#leaveLifetime = options.lifetime?.onStop(() => {
+      client.#abort(null);
+      late.reject(stopping());
+    });
     try {
       await Promise.race([client.#greet(), late.promise]);
       return client;
     } catch (error) {
+      client.#leaveLifetime?.();
       client.close(); // a refused login leaves the connection open
       throw error;
     } finally {
@@ -365,6 +376,7 @@ export class Client {
 
   #ended(error: Error | null): void {
     if (this.#lost !== null) return;
+    this.#leaveLifetime?.();
     const address = `${this.host}:${this.port}`;
     this.#lost = new ConnectionClosed(`the connection to ${address} is closed`, { cause: error });
     const waiting = [...this.#waiting.values()];

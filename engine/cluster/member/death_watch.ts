@@ -1,4 +1,4 @@
-import { sleep, within } from "../../io/async/wait.ts";
+import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
@@ -9,6 +9,7 @@ import type { ControllerRole } from "./controller_role.ts";
 
 export interface DeathWatchOptions {
   readonly clock: Clock;
+  readonly lifetime: Lifetime;
   readonly dialer: Dialer;
   readonly logger: Logger;
   readonly role: ControllerRole;
@@ -86,10 +87,10 @@ export class DeathWatch {
 
   /** The kernel closes a dying process's sockets one by one: the first probe may still find its listener. */
   async #isGone(endpoints: readonly EndpointImage[]): Promise<boolean> {
-    const { clock } = this.#options;
+    const { clock, lifetime } = this.#options;
     const sinceMs = clock.monotonicMs();
     for (let probes = 0, refusals = 0; refusals < REFUSALS; probes++) {
-      if (probes > 0) await sleep(clock, PAUSE_MS);
+      if (probes > 0) await lifetime.sleep(PAUSE_MS);
       const outcomes = await Promise.all(endpoints.map((endpoint) => this.#probe(endpoint)));
       if (outcomes.every((outcome) => outcome === "refused")) refusals++;
       else if (probes > 0 || clock.monotonicMs() - sinceMs >= PROBE_TIMEOUT_MS) return false;
@@ -114,7 +115,8 @@ export class DeathWatch {
   }
 
   async #probe(endpoint: EndpointImage): Promise<"there" | "refused" | "unknown"> {
-    const { clock, dialer } = this.#options;
+    const { dialer, lifetime } = this.#options;
+    if (lifetime.isStopped) return "unknown";
     const outcome = dialer.connect(endpoint.host, endpoint.port, { onData() {}, onEnd() {} }).then(
       (stream) => {
         stream.close();
@@ -122,6 +124,6 @@ export class DeathWatch {
       },
       (error: unknown) => (isRefused(error) ? ("refused" as const) : ("unknown" as const)),
     );
-    return within(clock, PROBE_TIMEOUT_MS, outcome, () => "unknown" as const);
+    return lifetime.within(PROBE_TIMEOUT_MS, outcome, () => "unknown" as const);
   }
 }

@@ -8,6 +8,7 @@ import {
   securityTowardsBrokers,
   securityTowardsControllers,
 } from "../client/peer_security.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
@@ -101,6 +102,8 @@ class ClusterConnection {
   readonly #towardsControllers: () => ClientSecurity;
   readonly #towardsBrokers: () => ClientSecurity;
   readonly #leader = new QuorumLeader();
+  /** Ends every connection of this broker to another node. */
+  readonly #lifetime: Lifetime;
   #source: MetadataSource | null = null;
   #controller: RemoteController | null = null;
   #assignments: DirectoryAssignments | null = null;
@@ -109,6 +112,7 @@ class ClusterConnection {
   constructor(options: JoinOptions, clusterId: string) {
     this.#options = options;
     this.#clusterId = clusterId;
+    this.#lifetime = new Lifetime(options.clock);
     const { config } = options;
     const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
     this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
@@ -172,7 +176,11 @@ class ClusterConnection {
     this.#controller?.stop();
     const source = this.#source;
     this.#source = null;
-    await source?.close();
+    try {
+      await source?.close();
+    } finally {
+      this.#lifetime.stop();
+    }
   }
 
   #observe({ directory, directoryId, environment }: Joining): QuorumObserver {
@@ -256,7 +264,7 @@ class ClusterConnection {
       directories.stop();
       this.#repair!.stop();
       controller.stop();
-      return source.close();
+      return source.close().finally(() => this.#lifetime.stop());
     };
     const files = {
       get sizeBytes() {
@@ -294,7 +302,7 @@ class ClusterConnection {
     security = this.#towardsControllers,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
-    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax }, security());
+    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax, lifetime: this.#lifetime }, security());
   }
 }
 

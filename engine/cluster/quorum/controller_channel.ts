@@ -35,6 +35,14 @@ interface Connection {
   end(): void;
 }
 
+/** The progress of one request across its retries. */
+interface Attempt {
+  isOver: boolean;
+  sentOn: Client | null;
+  /** Why the last try failed. */
+  failure: string | null;
+}
+
 /** The retry backoff when a controller is unreachable or no longer active. */
 const RETRY_MS = 50;
 /** A connect outlives requests with a shorter timeout, or a slow handshake or login could never finish. */
@@ -69,43 +77,42 @@ export class ControllerChannel {
   }
 
   async call<Q extends Fields, S extends Fields>(call: Call<Q, S>, value: InputOfFields<Q>): Promise<ValueOfFields<S>> {
-    const { answerMsMax, clock, leader } = this.#options;
-    const late = Promise.withResolvers<never>();
-    late.promise.catch(ignore);
-    let isLate = false;
-    let sentOn: Client | null = null;
-    let last: string | null = null;
-    const cancel = clock.after(answerMsMax, () => {
-      isLate = true;
-      const why = last ?? leader.whyUnknown;
-      late.reject(new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller responds: ${why}`));
-      this.#dropSilent(sentOn);
+    const { answerMsMax } = this.#options;
+    const attempt: Attempt = { isOver: false, sentOn: null, failure: null };
+    return this.#lifetime.within(answerMsMax, this.#send(call, value, attempt), () => {
+      attempt.isOver = true;
+      this.#dropSilent(attempt.sentOn);
+      throw this.#timedOut(attempt);
     });
-    const send = async (): Promise<ValueOfFields<S>> => {
-      while (!isLate && !this.#lifetime.isStopped) {
-        try {
-          const client = await this.#client();
-          if (isLate) break;
-          sentOn = client;
-          this.#lastVersions = client.serverVersions;
-          const answer = await client.call(call, value);
-          if (codeOf(answer) !== ErrorCode.NOT_CONTROLLER) return answer;
-          last = `${client.host}:${client.port} is not the active controller`;
-        } catch (error) {
-          if (!(error instanceof ConnectionLost)) throw error;
-          last = error.message;
-        }
-        sentOn = null;
-        await this.#lifetime.sleep(RETRY_MS);
+  }
+
+  async #send<Q extends Fields, S extends Fields>(
+    call: Call<Q, S>,
+    value: InputOfFields<Q>,
+    attempt: Attempt,
+  ): Promise<ValueOfFields<S>> {
+    while (!attempt.isOver && !this.#lifetime.isStopped) {
+      try {
+        const client = await this.#client();
+        if (attempt.isOver) break;
+        attempt.sentOn = client;
+        this.#lastVersions = client.serverVersions;
+        const response = await client.call(call, value);
+        if (codeOf(response) !== ErrorCode.NOT_CONTROLLER) return response;
+        attempt.failure = `${client.host}:${client.port} is not the active controller`;
+      } catch (error) {
+        if (!(error instanceof ConnectionLost)) throw error;
+        attempt.failure = error.message;
       }
-      if (this.#lifetime.isStopped) last = "this broker is stopping";
-      return late.promise;
-    };
-    try {
-      return await Promise.race([send(), late.promise]);
-    } finally {
-      cancel();
+      attempt.sentOn = null;
+      await this.#lifetime.sleep(RETRY_MS);
     }
+    throw this.#timedOut(attempt);
+  }
+
+  #timedOut({ failure }: Attempt): KafkaError {
+    const why = this.#lifetime.isStopped ? "this broker is stopping" : (failure ?? this.#options.leader.whyUnknown);
+    return new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `no controller responds: ${why}`);
   }
 
   stop(): void {

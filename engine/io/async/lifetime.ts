@@ -1,10 +1,10 @@
 import type { Cancel, Clock } from "../clock.ts";
-import { ignore } from "./wait.ts";
+import { ignore, within } from "./wait.ts";
 
 /** Owns the timers, sleeps and background tasks of one component, so that a single `stop` ends them all. */
 export class Lifetime {
   readonly #clock: Clock;
-  readonly #timers = new Set<Cancel>();
+  readonly #stopActions = new Set<() => void>();
   readonly #sleepers = new Set<() => void>();
   readonly #tasks = new Set<Promise<unknown>>();
   #isStopped = false;
@@ -21,13 +21,31 @@ export class Lifetime {
   after(ms: number, action: () => void): Cancel {
     if (this.#isStopped || ms === Infinity) return ignore;
     const cancel = this.#clock.after(ms, () => {
-      this.#timers.delete(cancel);
+      this.#stopActions.delete(cancel);
       action();
     });
-    this.#timers.add(cancel);
+    this.#stopActions.add(cancel);
     return () => {
-      if (this.#timers.delete(cancel)) cancel();
+      if (this.#stopActions.delete(cancel)) cancel();
     };
+  }
+
+  /** Runs `action` at the stop, or immediately if the stop has already happened. */
+  onStop(action: () => void): Cancel {
+    if (this.#isStopped) action();
+    else this.#stopActions.add(action);
+    return () => void this.#stopActions.delete(action);
+  }
+
+  /** Like the function `within`, but the stop counts as a timeout. */
+  within<Result, Late = undefined>(
+    ms: number,
+    work: Promise<Result>,
+    onTimeout: () => Late = () => undefined as Late,
+  ): Promise<Result | Late> {
+    const stopped = Promise.withResolvers<void>();
+    const forget = this.onStop(stopped.resolve);
+    return within(this.#clock, ms, Promise.race([work, stopped.promise.then(onTimeout)]), onTimeout).finally(forget);
   }
 
   /** Ends early on `wake`, and immediately after the stop, so a loop around it must check `isStopped`. */
@@ -57,8 +75,8 @@ export class Lifetime {
   stop(): void {
     this.#isStopped = true;
     this.wake();
-    for (const cancel of this.#timers) cancel();
-    this.#timers.clear();
+    for (const action of this.#stopActions) action();
+    this.#stopActions.clear();
   }
 
   /** Resolves when all tracked tasks have ended, including those that start in the meantime. */

@@ -106,6 +106,15 @@ export class SimulatedNetwork {
     return state;
   }
 
+  /** Describes the listeners and connections that a process on this host has not closed. */
+  openSocketsOf(host: string): string[] {
+    const listeners = [...this.#listeners].filter(([, listener]) => listener.host === host);
+    return [
+      ...listeners.map(([address]) => `a listener on ${address}`),
+      ...[...this.#connections].flatMap((connection) => connection.openEndsOf(host)),
+    ];
+  }
+
   isCut(from: string, to: string): boolean {
     return isCut(this.stateOf(from), this.stateOf(to));
   }
@@ -367,6 +376,14 @@ class Connection {
   hold(ms: number): void {
     this.#up.delay(ms);
     this.#down.delay(ms);
+  }
+
+  openEndsOf(host: string): string[] {
+    const { client, port, server } = this.#ends;
+    return [
+      ...(client === host && this.stream.isOpen ? [`a connection to ${server}:${port}`] : []),
+      ...(server === host && this.socket.isOpen ? [`a connection from ${client} on port ${port}`] : []),
+    ];
   }
 
   isBetween(one: string, other: string): boolean {

@@ -10,6 +10,10 @@ export interface ObjectCall {
   readonly isDone: boolean;
 }
 
+export interface SimulatedObjectClient extends ObjectStore {
+  pendingCalls(): string[];
+}
+
 const PART_BYTES = 4096;
 
 /** An in-memory object store shared by all simulated nodes. A call makes no progress once its caller's clock stops. */
@@ -20,13 +24,13 @@ export class SimulatedBucket {
   /** Runs before and after each call, and returns that step's duration in ms, or "fail". */
   onStep: (call: ObjectCall) => number | "fail" = () => 1;
 
-  clientOf(caller: string, clock: Clock): ObjectStore {
-    const waits = new Set<() => void>();
+  clientOf(caller: string, clock: Clock): SimulatedObjectClient {
+    const waits = new Map<() => void, ObjectCall>();
     let isClosed = false;
     const step = async (call: ObjectCall): Promise<void> => {
       const outcome = this.onStep(call);
       const { promise, resolve } = Promise.withResolvers<void>();
-      waits.add(resolve);
+      waits.set(resolve, call);
       if (isClosed) resolve();
       else clock.after(outcome === "fail" ? 1 : outcome, resolve);
       await promise.finally(() => waits.delete(resolve));
@@ -70,8 +74,9 @@ export class SimulatedBucket {
       },
       close() {
         isClosed = true;
-        for (const end of waits) end();
+        for (const end of waits.keys()) end();
       },
+      pendingCalls: () => [...waits.values()].map(({ key, operation }) => `an object call: ${operation} ${key}`),
     };
   }
 }

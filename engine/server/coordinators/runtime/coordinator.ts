@@ -1,3 +1,4 @@
+import { Lifetime } from "../../../io/async/lifetime.ts";
 import { within } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
@@ -74,7 +75,6 @@ export class Coordinator<S extends StateMachine> {
   readonly #crc32c: Crc32c;
   readonly #slots = new Map<number, Slot<S>>();
   readonly #failures = new Map<number, Failure>();
-  readonly #cancels: Cancel[] = [];
   /** Loads that are to be tried again (C4), by partition. */
   readonly #retries = new Map<number, Cancel>();
   /** Why partitions were unloaded, until they are loaded: each try would say it again. */
@@ -82,10 +82,11 @@ export class Coordinator<S extends StateMachine> {
   #creating: Promise<void> | null = null;
   /** C6. Null: no partitions were added since the start. */
   #keptCount: number | null = null;
-  #isStopped = false;
+  readonly #lifetime: Lifetime;
 
   constructor(options: CoordinatorOptions<S>) {
     this.#options = options;
+    this.#lifetime = new Lifetime(options.clock);
     const native = scans();
     this.#crc32c = native.crc32c;
   }
@@ -96,9 +97,9 @@ export class Coordinator<S extends StateMachine> {
 
   /** Returns at once; what has files is loaded in the background, one partition after the other. */
   start(): void {
-    const { clock, store, topic } = this.#options;
-    this.#cancels.push(store.problems.add(() => this.#problems()));
-    this.#cancels.push(store.onImage((image, delta) => {
+    const { store, topic } = this.#options;
+    this.#lifetime.onStop(store.problems.add(() => this.#problems()));
+    this.#lifetime.onStop(store.onImage((image, delta) => {
       for (const deleted of delta.deletedTopics.values()) {
         if (deleted.name === topic.name) this.#unloadAll(`${topic.name} was deleted`);
       }
@@ -108,7 +109,7 @@ export class Coordinator<S extends StateMachine> {
       if (delta.changedTopics.has(present.id)) this.#followLeaders();
     }));
     if (store.image.topic(topic.name) === undefined) return;
-    this.#cancels.push(clock.after(0, () => void this.#loadAll()));
+    this.#lifetime.after(0, () => void this.#loadAll());
   }
 
   /** C6 */
@@ -131,7 +132,7 @@ export class Coordinator<S extends StateMachine> {
     for (const { shard } of [...this.#slots.values()]) {
       if (!shard.partition.isLed) shard.unload(this.#notLed(shard.index));
     }
-    this.#options.clock.after(0, () => void this.#loadAll());
+    this.#lifetime.after(0, () => void this.#loadAll());
   }
 
   /** Creates the internal topic when it is not there. Rejects with COORDINATOR_NOT_AVAILABLE. */
@@ -207,9 +208,8 @@ export class Coordinator<S extends StateMachine> {
 
   /** Unloads everything: who is parked is answered NOT_COORDINATOR. What was appended stays on its way. */
   stop(): void {
-    if (this.#isStopped) return;
-    this.#isStopped = true;
-    for (const cancel of this.#cancels) cancel();
+    if (this.#lifetime.isStopped) return;
+    this.#lifetime.stop();
     this.#unloadAll("the broker stops");
   }
 
@@ -238,7 +238,7 @@ export class Coordinator<S extends StateMachine> {
   /** Begins to load. Throws KafkaError. */
   #open(index: number): Slot<S> {
     const { clock, store, topic } = this.#options;
-    if (this.#isStopped) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "the broker stops");
+    if (this.#lifetime.isStopped) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "the broker stops");
     const failure = this.#failures.get(index);
     if (failure !== undefined && clock.monotonicMs() - failure.at < RETRY_MS) {
       throw this.#unavailable(index, failure.error);
@@ -289,7 +289,7 @@ export class Coordinator<S extends StateMachine> {
 
   #forget(shard: PartitionShard<S>, error: KafkaError): void {
     if (this.#slots.get(shard.index)?.shard === shard) this.#slots.delete(shard.index);
-    if (this.#isStopped || !shard.partition.isLed) return;
+    if (this.#lifetime.isStopped || !shard.partition.isLed) return;
     const reason = error.message;
     if (this.#told.get(shard.index) !== reason) {
       this.#told.set(shard.index, reason);
@@ -339,7 +339,7 @@ export class Coordinator<S extends StateMachine> {
 
   async #loadAll(): Promise<void> {
     const { clock } = this.#options;
-    for (let index = 0; index < this.#partitionCount && !this.#isStopped; index++) {
+    for (let index = 0; index < this.#partitionCount && !this.#lifetime.isStopped; index++) {
       try {
         await (this.#slots.get(index) ?? this.#open(index)).idle;
       } catch {

@@ -15,6 +15,7 @@ interface Unconfirmed {
   readonly end: TransactionEnd;
   readonly leaderEpoch: LeaderEpoch;
   readonly outcome: Promise<MarkerOutcome>;
+  readonly expiresAtMs: number;
 }
 
 /** A sender retries long before this. */
@@ -38,7 +39,7 @@ export async function commitMarker(
   deadline: Promise<void>,
 ): Promise<MarkerOutcome> {
   const { leaderEpoch } = partition;
-  const outcome = takeUnconfirmed(partition, end) ?? append(partition, end);
+  const outcome = takeUnconfirmed(clock, partition, end) ?? append(partition, end);
   const first = await Promise.race([outcome, deadline.then(() => TIMED_OUT)]);
   if (first === TIMED_OUT) remember(clock, partition, { end, leaderEpoch, outcome });
   return first;
@@ -56,21 +57,25 @@ async function append(partition: Partition, end: TransactionEnd): Promise<Marker
   }
 }
 
-function remember(clock: Clock, partition: Partition, marker: Unconfirmed): void {
+function remember(clock: Clock, partition: Partition, marker: Omit<Unconfirmed, "expiresAtMs">): void {
   const markers = UNCONFIRMED.get(partition) ?? new Map<number, Unconfirmed>();
-  const { producerId } = marker.end;
-  UNCONFIRMED.set(partition, markers.set(producerId, marker));
-  clock.after(REMEMBERED_MS, () => {
-    if (markers.get(producerId) === marker) markers.delete(producerId);
-  });
+  const nowMs = clock.monotonicMs();
+  // The map is in order of insertion, so the expired markers come first.
+  for (const [producerId, { expiresAtMs }] of markers) {
+    if (expiresAtMs > nowMs) break;
+    markers.delete(producerId);
+  }
+  markers.delete(marker.end.producerId);
+  UNCONFIRMED.set(partition, markers.set(marker.end.producerId, { ...marker, expiresAtMs: nowMs + REMEMBERED_MS }));
 }
 
-function takeUnconfirmed(partition: Partition, end: TransactionEnd): Promise<MarkerOutcome> | null {
+function takeUnconfirmed(clock: Clock, partition: Partition, end: TransactionEnd): Promise<MarkerOutcome> | null {
   const markers = UNCONFIRMED.get(partition);
   const known = markers?.get(end.producerId);
   if (known === undefined) return null;
   markers!.delete(end.producerId);
   const isRetry =
+    known.expiresAtMs > clock.monotonicMs() &&
     known.leaderEpoch === partition.leaderEpoch &&
     known.end.committed === end.committed &&
     known.end.producerEpoch === end.producerEpoch &&

@@ -1,4 +1,5 @@
-import { nextBackoffMs, sleep } from "../../../io/async/wait.ts";
+import type { Lifetime } from "../../../io/async/lifetime.ts";
+import { nextBackoffMs } from "../../../io/async/wait.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { Turn } from "../../../io/async/turn.ts";
@@ -35,7 +36,7 @@ const ATTEMPTS_PER_LINE = 20;
 
 /**
  * Writes the end of a transaction into every partition, again and again until each has it on the device;
- * writing it twice does no harm. Resolves false when `isWanted` says no any more.
+ * writing it twice does no harm. Resolves false when `lifetime` has stopped.
  *
  *   A  durable                              done
  *   B  the topic or partition is gone       done: there is nothing to end
@@ -46,12 +47,12 @@ export async function writeMarkers(
   tools: MarkerTools,
   end: TransactionEnd,
   partitions: Iterable<TopicPartition>,
-  isWanted: () => boolean,
+  lifetime: Lifetime,
 ): Promise<boolean> {
   let left = [...partitions];
   for (let attempt = 1, pauseMs = 0; left.length > 0; attempt++) {
-    if (!isWanted()) return false;
-    const failures = await writeInSlices(tools, end, left, isWanted);
+    if (lifetime.isStopped) return false;
+    const failures = await writeInSlices(tools, end, left, lifetime);
     if (failures === null) return false;
     const first = failures.find((failure) => failure !== null);
     left = left.filter((_, index) => failures[index] !== null);
@@ -63,17 +64,17 @@ export async function writeMarkers(
       });
     }
     pauseMs = nextBackoffMs(pauseMs, RETRY_MS_FIRST, MARKER_RETRY_MS);
-    await sleep(tools.clock, pauseMs);
+    await lifetime.sleep(pauseMs);
   }
-  return isWanted();
+  return !lifetime.isStopped;
 }
 
-/** Why each was not written, null for one that was; null instead of all when `isWanted` says no any more. */
+/** Why each was not written, null for one that was; null instead of all when `lifetime` has stopped. */
 async function writeInSlices(
   tools: MarkerTools,
   end: TransactionEnd,
   partitions: readonly TopicPartition[],
-  isWanted: () => boolean,
+  lifetime: Lifetime,
 ): Promise<readonly (string | null)[] | null> {
   // Those that open or make the files of a partition take a while.
   const turn = new Turn(tools.clock);
@@ -84,14 +85,14 @@ async function writeInSlices(
     if (turn.isOver) {
       await turn.next();
       // The next transaction of the id may have begun, which an old marker would end.
-      if (!isWanted()) return null;
+      if (lifetime.isStopped) return null;
     }
     const leader = tools.leaderElsewhere(partition.topic, partition.index);
     if (leader === null) failures.push(writeMarker(tools, end, partition, deadline));
     else failures.push(elsewhere.ask(leader, partition));
   }
   elsewhere.send();
-  return Promise.all(failures).finally(tools.clock.after(ATTEMPT_MS_MAX, expire));
+  return Promise.all(failures).finally(lifetime.after(ATTEMPT_MS_MAX, expire));
 }
 
 interface Question {

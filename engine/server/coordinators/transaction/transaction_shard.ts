@@ -1,5 +1,6 @@
 import { assert } from "../../../core/base/assert.ts";
-import { ignore, sleep } from "../../../io/async/wait.ts";
+import { Lifetime } from "../../../io/async/lifetime.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Shard } from "../runtime/shard.ts";
 import { recordRuns } from "../runtime/state_batch.ts";
@@ -53,11 +54,13 @@ export class TransactionShard implements StateMachine {
   readonly #completing = new Map<string, Set<() => void>>();
   /** For the record that is replayed right after it was appended. */
   #lastEpoch: number | null = NO_PRODUCER_EPOCH;
-  #isUnloaded = false;
+  /** Stops when the shard is unloaded. */
+  readonly #lifetime: Lifetime;
 
   constructor(shard: Shard<TransactionShard>, tools: ShardTools) {
     this.#shard = shard;
     this.#tools = tools;
+    this.#lifetime = new Lifetime(tools.clock);
   }
 
   replay(record: StateRecord): void {
@@ -82,7 +85,7 @@ export class TransactionShard implements StateMachine {
   }
 
   unloaded(): void {
-    this.#isUnloaded = true;
+    this.#lifetime.stop();
     for (const transactionalId of [...this.#completing.keys()]) this.#endCompletion(transactionalId);
   }
 
@@ -160,8 +163,8 @@ export class TransactionShard implements StateMachine {
       transactionVersion: transaction.clientVersion,
     };
     const partitions = eachPartition(transaction.partitions);
-    if (!await writeMarkers(this.#tools, end, partitions, () => !this.#isUnloaded)) return;
-    while (!this.#isUnloaded) {
+    if (!await writeMarkers(this.#tools, end, partitions, this.#lifetime)) return;
+    while (!this.#lifetime.isStopped) {
       const stored = this.store(complete(transaction, clock.wallMs()), null);
       const isAppended = !this.#completing.has(transactionalId);
       if (isAppended) {
@@ -172,7 +175,7 @@ export class TransactionShard implements StateMachine {
       await stored.catch((error: unknown) => {
         logger.warn(`the end of a transaction cannot be stored: ${String(error)}`, { transactionalId });
       });
-      await sleep(clock, MARKER_RETRY_MS);
+      await this.#lifetime.sleep(MARKER_RETRY_MS);
     }
   }
 
@@ -185,7 +188,8 @@ export class TransactionShard implements StateMachine {
         const isLate = error instanceof KafkaError && error.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE;
         if (!isLate) throw error;
       }
-      await sleep(this.#tools.clock, MARKER_RETRY_MS);
+      await this.#lifetime.sleep(MARKER_RETRY_MS);
+      if (this.#lifetime.isStopped) return;
     }
   }
 

@@ -1,6 +1,7 @@
 /** Tests when the controller declares a broker dead before its session expires. */
 import { expect, test } from "bun:test";
 import { Controller } from "../../../../engine/cluster/controller/controller.ts";
+import { Lifetime } from "../../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SystemRandom } from "../../../../engine/io/random.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
@@ -74,6 +75,7 @@ async function world(
   const role = { active: controller } as ControllerRole;
   const watch = new DeathWatch({
     clock,
+    lifetime: new Lifetime(clock),
     dialer,
     logger: SILENT_LOGGER,
     role,
@@ -175,6 +177,7 @@ test.each<[string, Record<string, [alive: Response, later: Response]>, boolean]>
   const clock = new ManualClock();
   const watch = new DeathWatch({
     clock,
+    lifetime: new Lifetime(clock),
     dialer: { connect },
     logger: SILENT_LOGGER,
     role,

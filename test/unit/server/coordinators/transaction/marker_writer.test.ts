@@ -1,5 +1,6 @@
 /** Ends of transactions over thousands of partitions. */
 import { expect, test } from "bun:test";
+import { Lifetime } from "../../../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../../../engine/io/logger.ts";
 import { ErrorCode } from "../../../../../engine/core/model/error_code.ts";
 import type { Partition } from "../../../../../engine/storage/partition/partition.ts";
@@ -37,7 +38,7 @@ const pause = () => new Promise((resolve) => setImmediate(resolve));
 
 test("many markers are written in slices", async () => {
   const { clock, tools, written } = stage();
-  const done = writeMarkers(tools, END, PARTITIONS, () => true);
+  const done = writeMarkers(tools, END, PARTITIONS, new Lifetime(clock));
   let slices = 1;
   for (; written.length < PARTITIONS.length; slices++) {
     clock.endTick();
@@ -50,11 +51,11 @@ test("many markers are written in slices", async () => {
 
 test("none is written any more once the coordinator has ended", async () => {
   const { clock, tools, written } = stage();
-  let isWanted = true;
-  const done = writeMarkers(tools, END, PARTITIONS, () => isWanted);
+  const lifetime = new Lifetime(clock);
+  const done = writeMarkers(tools, END, PARTITIONS, lifetime);
   await pause();
   const before = written.length;
-  isWanted = false;
+  lifetime.stop();
   clock.endTick();
   expect(await done).toBe(false);
   expect(written.length).toBe(before);
@@ -64,7 +65,7 @@ test("none is written any more once the coordinator has ended", async () => {
 test("whoever leads a partition writes its marker, and is asked again while it does not", async () => {
   const { asked, clock, tools, written } = stage();
   tools.leaderElsewhere = () => (asked.length === 0 ? 7 : 8);
-  const done = writeMarkers(tools, END, PARTITIONS.slice(0, 3), () => true);
+  const done = writeMarkers(tools, END, PARTITIONS.slice(0, 3), new Lifetime(clock));
   await pause();
   clock.advance(MARKER_RETRY_MS);
   expect(await done).toBe(true);
