@@ -32,7 +32,7 @@ export class RecordWalk {
   /** Shared with native code. */
   readonly memory = new Float64Array(new ArrayBuffer(WALK_WORDS * 8));
   /** Only the TypeScript implementation uses this. Native code keeps its state in `memory`. */
-  readonly cut = new PartialRecord();
+  readonly partial = new PartialRecord();
 
   /** `count` is the record count from the batch header. */
   start(baseTimestamp: number, count: number): void {
@@ -42,7 +42,7 @@ export class RecordWalk {
     memory[BASE_TIMESTAMP] = baseTimestamp;
     memory[COUNT] = count;
     memory[MAX_TIMESTAMP] = memory[MIN_TIMESTAMP] = memory[FIRST_NULL_KEY] = -1;
-    this.cut.clear();
+    this.partial.clear();
   }
 
   /** Called after the last chunk. Returns SCAN_OK or the scan error. */
@@ -134,7 +134,7 @@ class PartialRecord {
 
 /** Mirrors record_walk.c. A property test checks that the two agree. */
 export function walkRecords(walk: RecordWalk, bytes: Uint8Array, start: number, end: number): number {
-  const { memory, cut } = walk;
+  const { memory, partial } = walk;
   let at = start;
   while (memory[REASON] === SCAN_OK && at < end) {
     if (memory[INDEX] === memory[COUNT]) {
@@ -142,94 +142,94 @@ export function walkRecords(walk: RecordWalk, bytes: Uint8Array, start: number, 
       break;
     }
     let reason: number = SCAN_OK;
-    if (cut.skip > 0) {
-      const part = Math.min(cut.skip, end - at);
+    if (partial.skip > 0) {
+      const part = Math.min(partial.skip, end - at);
       at += part;
-      cut.skip -= part;
-      cut.recordLeft -= part;
-      const isLast = cut.skip === 0 && cut.field === Field.headerValue && cut.headers === 0;
-      if (isLast) reason = endRecord(memory, cut);
+      partial.skip -= part;
+      partial.recordLeft -= part;
+      const isLast = partial.skip === 0 && partial.field === Field.headerValue && partial.headers === 0;
+      if (isLast) reason = endRecord(memory, partial);
     } else {
-      reason = takeByte(memory, cut, bytes[at++]!);
+      reason = takeByte(memory, partial, bytes[at++]!);
     }
-    const isOver = cut.field !== Field.length && cut.skip === 0 && cut.recordLeft === 0;
-    memory[REASON] = reason === SCAN_OK && isOver ? FIELD_REASONS[cut.field]! : reason;
+    const isOver = partial.field !== Field.length && partial.skip === 0 && partial.recordLeft === 0;
+    memory[REASON] = reason === SCAN_OK && isOver ? FIELD_REASONS[partial.field]! : reason;
   }
   return memory[REASON]!;
 }
 
-function takeByte(memory: Float64Array, cut: PartialRecord, byte: number): number {
-  const { field } = cut;
-  if (field !== Field.length) cut.recordLeft--;
+function takeByte(memory: Float64Array, partial: PartialRecord, byte: number): number {
+  const { field } = partial;
+  if (field !== Field.length) partial.recordLeft--;
   if (field === Field.attributes) {
-    cut.field++;
+    partial.field++;
     return SCAN_OK;
   }
-  const reason = takeDigits(cut, byte, field === Field.timestamp ? 64 : 32);
+  const reason = takeDigits(partial, byte, field === Field.timestamp ? 64 : 32);
   if (reason === UNFINISHED) return SCAN_OK;
-  return reason === SCAN_OK ? takeNumber(memory, cut) : FIELD_REASONS[field]!;
+  return reason === SCAN_OK ? takeNumber(memory, partial) : FIELD_REASONS[field]!;
 }
 
 /** Consumes one byte of a varint, and rejects a value wider than `bits` bits. */
-function takeDigits(cut: PartialRecord, byte: number, bits: number): number {
-  const { shift } = cut;
+function takeDigits(partial: PartialRecord, byte: number, bits: number): number {
+  const { shift } = partial;
   if (shift + 7 > bits && byte >> (bits - shift) !== 0) return SCAN_BAD_RECORD_LENGTH;
-  if (shift < 28) cut.low |= (byte & 0x7f) << shift;
-  else cut.high += (byte & 0x7f) * 2 ** (shift - 28);
+  if (shift < 28) partial.low |= (byte & 0x7f) << shift;
+  else partial.high += (byte & 0x7f) * 2 ** (shift - 28);
   if (byte >= 0x80) {
-    cut.shift += 7;
+    partial.shift += 7;
     return UNFINISHED;
   }
-  cut.shift = 0;
+  partial.shift = 0;
   return SCAN_OK;
 }
 
-function takeNumber(memory: Float64Array, cut: PartialRecord): number {
-  const magnitude = cut.high * 0x0800_0000 + (cut.low >>> 1); // (high * 2^28 + low) / 2
-  const value = (cut.low & 1) === 0 ? magnitude : -magnitude - 1;
-  cut.low = cut.high = 0;
-  const { field } = cut;
+function takeNumber(memory: Float64Array, partial: PartialRecord): number {
+  const magnitude = partial.high * 0x0800_0000 + (partial.low >>> 1); // (high * 2^28 + low) / 2
+  const value = (partial.low & 1) === 0 ? magnitude : -magnitude - 1;
+  partial.low = partial.high = 0;
+  const { field } = partial;
   switch (field) {
     case Field.length:
       if (value <= 0) return SCAN_BAD_RECORD_LENGTH;
-      cut.recordLeft = value;
+      partial.recordLeft = value;
       break;
     case Field.timestamp:
-      cut.timestamp = memory[BASE_TIMESTAMP]! + value;
+      partial.timestamp = memory[BASE_TIMESTAMP]! + value;
       break;
     case Field.offset:
-      cut.delta = value;
+      partial.delta = value;
       break;
     case Field.headers:
-      if (value < 0 || value > cut.recordLeft) return SCAN_BAD_HEADERS;
-      cut.headers = value;
-      if (value === 0) return endRecord(memory, cut);
+      if (value < 0 || value > partial.recordLeft) return SCAN_BAD_HEADERS;
+      partial.headers = value;
+      if (value === 0) return endRecord(memory, partial);
       break;
     default: // the size of a key or value
       if (value < (field === Field.headerKey ? 0 : -1)) return FIELD_REASONS[field]!;
-      if (value > cut.recordLeft) return FIELD_REASONS[field]!;
+      if (value > partial.recordLeft) return FIELD_REASONS[field]!;
       if (value < 0 && field === Field.key && memory[FIRST_NULL_KEY]! < 0) {
         memory[FIRST_NULL_KEY] = memory[INDEX]!;
       }
-      cut.skip = Math.max(0, value);
+      partial.skip = Math.max(0, value);
       if (field === Field.headerValue) {
-        if (--cut.headers > 0) cut.field = Field.headerKey;
-        else if (cut.skip === 0) return endRecord(memory, cut);
+        if (--partial.headers > 0) partial.field = Field.headerKey;
+        else if (partial.skip === 0) return endRecord(memory, partial);
         return SCAN_OK;
       }
   }
-  cut.field++;
+  partial.field++;
   return SCAN_OK;
 }
 
 /** The record's last field was read. */
-function endRecord(memory: Float64Array, cut: PartialRecord): number {
-  if (cut.recordLeft !== 0) return SCAN_RECORD_LEFT_OVER;
+function endRecord(memory: Float64Array, partial: PartialRecord): number {
+  if (partial.recordLeft !== 0) return SCAN_RECORD_LEFT_OVER;
   const index = memory[INDEX]!;
-  if (index === 0 || cut.timestamp > memory[MAX_TIMESTAMP]!) memory[MAX_TIMESTAMP] = cut.timestamp;
-  if (index === 0 || cut.timestamp < memory[MIN_TIMESTAMP]!) memory[MIN_TIMESTAMP] = cut.timestamp;
-  if (cut.delta !== index && memory[UNEVEN] === 0) memory[UNEVEN] = index + 1;
+  if (index === 0 || partial.timestamp > memory[MAX_TIMESTAMP]!) memory[MAX_TIMESTAMP] = partial.timestamp;
+  if (index === 0 || partial.timestamp < memory[MIN_TIMESTAMP]!) memory[MIN_TIMESTAMP] = partial.timestamp;
+  if (partial.delta !== index && memory[UNEVEN] === 0) memory[UNEVEN] = index + 1;
   memory[INDEX] = index + 1;
-  cut.field = Field.length;
+  partial.field = Field.length;
   return SCAN_OK;
 }

@@ -97,7 +97,7 @@ export class PortableSocket implements Socket {
     // A certificate that is presented must be valid, even if client authentication is optional.
     const isAccepted = certificate === null ? !needsCertificate : this.#raw.authorized && !trustsNobody;
     if (!isDone || !isAccepted) {
-      this.cut();
+      this.abort();
       return isDone ? NOT_TRUSTED : whyNoHandshake(this.#options.tls!);
     }
     const issuers = (): Uint8Array[] =>
@@ -105,7 +105,7 @@ export class PortableSocket implements Socket {
     const { identity } = this.#options.tls!;
     const problem = certificate && identity.problemOf({ certificate, issuers, isVerified: false });
     if (problem !== null) {
-      this.cut();
+      this.abort();
       return `${NOT_TRUSTED} (${problem})`;
     }
     const subject = certificate === null ? null : subjectOf(certificate);
@@ -116,14 +116,14 @@ export class PortableSocket implements Socket {
   received(bytes: Uint8Array): void {
     if (!this.#isLeaving) return this.handler?.onData(bytes);
     this.#droppedBytes += bytes.length;
-    if (this.#droppedBytes > LEAVING_BYTES_MAX) this.cut();
+    if (this.#droppedBytes > LEAVING_BYTES_MAX) this.abort();
   }
 
   write(bytes: Uint8Array, start: number, end: number): number {
     if (!this.#isOpen) return SOCKET_CLOSED;
     const taken = this.#raw.write(bytes, start, end - start);
     if (taken >= 0) return taken;
-    this.cut();
+    this.abort();
     return SOCKET_CLOSED;
   }
 
@@ -156,13 +156,13 @@ export class PortableSocket implements Socket {
   close(): void {
     if (!this.#isOpen) return;
     // Before the handshake there is no response to lose.
-    if (this.identity === null || !this.#leaving.begin()) return this.cut();
+    if (this.identity === null || !this.#leaving.begin()) return this.abort();
     this.#isLeaving = true;
     this.#raw.unref();
     this.#raw.resume();
     this.#raw.shutdown();
     this.#stopTimer();
-    this.#timer = setTimeout(() => this.cut(), LEAVING_MS_MAX);
+    this.#timer = setTimeout(() => this.abort(), LEAVING_MS_MAX);
     this.#timer.unref();
     this.#detach();
   }
@@ -170,11 +170,11 @@ export class PortableSocket implements Socket {
   /** Logs the reason, and resets the connection. */
   fail(reason: unknown): void {
     logReset(this.#options.logger, this.remoteAddress, reason);
-    this.cut();
+    this.abort();
   }
 
   /** Closes immediately, even if the peer sees a reset. */
-  cut(): void {
+  abort(): void {
     this.#raw.terminate();
   }
 

@@ -31,7 +31,7 @@ export interface TlsTarget {
   /** In the runtime's own form. */
   readonly context: object;
   /** Takes the handshake or certificate error code, if any. Returns the error to reject with, or null to accept. */
-  judge(code: string | null): Error | null;
+  validate(code: string | null): Error | null;
 }
 
 /** The peer's certificate was rejected, or the handshake failed for another reason. */

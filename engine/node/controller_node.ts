@@ -255,7 +255,7 @@ function connectController(
   security: ClientSecurity,
   address: HostAndPort,
 ): Promise<Client> {
-  const answerMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
+  const responseMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
   const clientId = `raft-client-${config.nodeId}`;
-  return connectPeer({ ...address, clientId, clock, dialer, answerMsMax, lifetime }, security);
+  return connectPeer({ ...address, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime }, security);
 }

@@ -14,9 +14,9 @@ import { JoinTarget } from "./join_target.ts";
 import { networkAddresses } from "../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "./member_settings.ts";
 import type { NodeOptions } from "./node.ts";
-import { OPENED, freeControllerPort, namedHost, nodeListener, memberStateProperties } from "./seat.ts";
-import type { Properties } from "./seat.ts";
-import { writeMemberState } from "./seat_file.ts";
+import { OPENED, freeControllerPort, namedHost, nodeListener, memberStateProperties } from "./member_state.ts";
+import type { Properties } from "./member_state.ts";
+import { writeMemberState } from "./member_state_file.ts";
 
 type GrowthOptions = Pick<NodeOptions, "adopt" | "config" | "logger"> & { readonly net: Net };
 
@@ -83,12 +83,12 @@ export class Growth {
     const [described] = config.listeners.controllers;
     const below = described === undefined ? bound : { ...described, port: described.port - 1 };
     const controllerPort = this.#listener?.port ?? freeControllerPort(net, below, [request.sparedPort]);
-    const seat = { address, controllerPort, servers: [] };
-    const properties = memberStateProperties(config, store.nodeId, seat);
+    const memberState = { address, controllerPort, servers: [] };
+    const properties = memberStateProperties(config, store.nodeId, memberState);
     const member = this.#memberConfig(properties);
     // As a cluster member, the node must pass its own authentication and authorization.
     await new JoinTarget(address, securityTowardsBrokers(member)).describe();
-    writeMemberState(store.disk, store.dir, seat);
+    writeMemberState(store.disk, store.dir, memberState);
     this.#opened(member);
   }
 

@@ -45,8 +45,8 @@ export class JoinTarget {
     this.#security = security;
   }
 
-  async ask<Result>(work: (client: Client) => Promise<Result>, answerMsMax = RESPONSE_MS_MAX): Promise<Result> {
-    const options = { clientId: "millrace-join", clock: new SystemClock(), answerMsMax };
+  async ask<Result>(work: (client: Client) => Promise<Result>, responseMsMax = RESPONSE_MS_MAX): Promise<Result> {
+    const options = { clientId: "millrace-join", clock: new SystemClock(), answerMsMax: responseMsMax };
     const client = await Client.connect({ ...this.#address, ...options, ...this.#security });
     try {
       return await work(client);
@@ -56,7 +56,7 @@ export class JoinTarget {
   }
 
   /** Also checks that this node has the permissions of a cluster member. */
-  describe(answerMsMax?: number): Promise<FoundCluster> {
+  describe(responseMsMax?: number): Promise<FoundCluster> {
     return this.ask(async (client) => {
       const about = await client.call(
         { request: describeClusterRequest, response: describeClusterResponse },
@@ -74,7 +74,7 @@ export class JoinTarget {
         .flatMap(({ endpoints }) => parseListener(endpoints[0] ?? "") ?? [])
         .filter(({ host }) => isLoopback(this.#address.host) || !isLoopback(host));
       return { ...quorum, brokers: about.brokers, controllers };
-    }, answerMsMax);
+    }, responseMsMax);
   }
 
   /** Resolves if the cluster accepts new nodes. For a single node, requests its restart as a member and rejects. */

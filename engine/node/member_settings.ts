@@ -4,7 +4,7 @@ import { authorizerSettings } from "../core/config/authorizer_settings.ts";
 import { parseBrokerConfig } from "../core/config/broker_config.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import { UsageError } from "../core/model/errors.ts";
-import type { Properties } from "./seat.ts";
+import type { Properties } from "./member_state.ts";
 
 /** Overrides properties without rereading the file, which may have changed. Throws UsageError. */
 export function configWith(given: BrokerConfig, more: Properties): BrokerConfig {

@@ -31,7 +31,7 @@ export function findData(disk: Disk, zoo: ZooConfig): FoundData {
   const folder = znodeFolderOf(zoo.logDir);
   const history = readHistoryFile(disk, folder);
   const hasRecords = hasMetadataFiles(disk, folder);
-  const isNew = typeof history === "object" && history.standing === "new";
+  const isNew = typeof history === "object" && history.voterStatus === "new";
   const isUnused = isNew && (history.seedSource === IMPORT_SOURCE || !hasRecords);
   const { logs, snapshots } = listLogFiles(disk, folder);
   const note = readNote(disk, zoo.dataDir);

@@ -15,7 +15,7 @@ export const MEMBER_SETTINGS: MemberSettings = {
   lagMsMax: 2_000,
   waitMsMax: 1_000,
   minBytes: 1,
-  answerBytesMax: 1 << 20,
+  responseBytesMax: 1 << 20,
   partitionBytesMax: 1 << 18,
   backoffMs: 200,
 };

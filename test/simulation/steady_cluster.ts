@@ -11,7 +11,7 @@ type Listeners = Partial<Pick<WholeClusterOptions, "failed" | "gaveUp">>;
 /** Requests to the controller time out quickly, and large batches fill a fetch response. */
 const PROPERTIES = {
   "controller.socket.timeout.ms": "700",
-  "replica.fetch.response.max.bytes": String(MEMBER_SETTINGS.answerBytesMax),
+  "replica.fetch.response.max.bytes": String(MEMBER_SETTINGS.responseBytesMax),
   "replica.fetch.max.bytes": String(MEMBER_SETTINGS.partitionBytesMax),
 };
 

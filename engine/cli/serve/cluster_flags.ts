@@ -17,9 +17,9 @@ import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../data/no
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { returningAddress } from "./own_host.ts";
-import { OPENED, memberStateProperties } from "../../node/seat.ts";
-import type { Properties } from "../../node/seat.ts";
-import { readMemberState, writeMemberState } from "../../node/seat_file.ts";
+import { OPENED, memberStateProperties } from "../../node/member_state.ts";
+import type { Properties } from "../../node/member_state.ts";
+import { readMemberState, writeMemberState } from "../../node/member_state_file.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 

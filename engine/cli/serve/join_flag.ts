@@ -33,9 +33,9 @@ import {
   freeControllerPort,
   listeningHost,
   memberStateProperties,
-} from "../../node/seat.ts";
-import type { Properties, MemberState } from "../../node/seat.ts";
-import { readMemberState, writeMemberState } from "../../node/seat_file.ts";
+} from "../../node/member_state.ts";
+import type { Properties, MemberState } from "../../node/member_state.ts";
+import { readMemberState, writeMemberState } from "../../node/member_state_file.ts";
 
 /** The timeout is short because a returning node can start without a response. */
 const REJOIN_TIMEOUT_MS = 2_000;
@@ -59,13 +59,13 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   const member = configWith(config, memberStateProperties(config, config.nodeId, draft));
   checkPorts(start.net, member);
   const target = new JoinTarget(at, securityTowardsBrokers(member));
-  const { nodeId, seat } =
+  const { nodeId, memberState } =
     meta === null
       ? await target.patiently(joinTimeoutMs(config), logger, () => joinAsNewNode(start, target, draft))
-      : { nodeId: meta.nodeId!, seat: await rejoin(start, target, draft, remembered) };
-  if (!isSameData(seat, remembered)) writeMemberState(systemDisk({ readOnly: false }), dirs[0], seat);
+      : { nodeId: meta.nodeId!, memberState: await rejoin(start, target, draft, remembered) };
+  if (!isSameData(memberState, remembered)) writeMemberState(systemDisk({ readOnly: false }), dirs[0], memberState);
   ensureFormatted(dirs, { clusterId: null, nodeId });
-  return memberStateProperties(config, nodeId, seat);
+  return memberStateProperties(config, nodeId, memberState);
 }
 
 /** Joins a node whose properties describe its cluster. It may only need to be formatted and made a voter. */
@@ -123,13 +123,13 @@ async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: Member
     !flags.has("controller-port") && takesControllers(found)
       ? freeControllerPort(net, { host, port: draft.address.port }, spared)
       : draft.controllerPort;
-  const seat = { ...draft, controllerPort, servers: found.controllers };
+  const memberState = { ...draft, controllerPort, servers: found.controllers };
   const directoryId = newDirectoryId(new SystemRandom());
-  const member = configWith(config, memberStateProperties(config, nodeId, seat));
+  const member = configWith(config, memberStateProperties(config, nodeId, memberState));
   checkControllerLogin(member);
   if (replaced === undefined) await reserveId(found, member, directoryId);
   ensureFormatted(directoriesOf(config), { clusterId: found.clusterId, nodeId, directoryId });
-  return { nodeId, seat };
+  return { nodeId, memberState };
 }
 
 /** False if the cluster has a static quorum of several voters, or dedicated controllers. */

@@ -6,7 +6,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Flags } from "../shell/command.ts";
-import { isFree, namedHost, nodeListener } from "../../node/seat.ts";
+import { isFree, namedHost, nodeListener } from "../../node/member_state.ts";
 
 /** The inputs of `serve` that are needed to determine the node's cluster membership. */
 export interface NodeStart {

@@ -7,7 +7,7 @@ import type { HostAndPort } from "../../core/config/member_config.ts";
 import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
-import { isFree, nodeListener } from "../../node/seat.ts";
+import { isFree, nodeListener } from "../../node/member_state.ts";
 
 /**
  * The address of a node that comes back: what it is told now, or else what it remembers. A remembered IP

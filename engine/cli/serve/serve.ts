@@ -39,7 +39,7 @@ import { tellUnheard } from "./unheard.ts";
 import type * as EnvironmentProperties from "./environment_properties.ts";
 import type { NodeEvents, NodeOptions } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
-import { DEFAULT_DIRECTORY, SEAT_FILE } from "../../storage/log/directory_names.ts";
+import { DEFAULT_DIRECTORY, MEMBER_STATE_FILE } from "../../storage/log/directory_names.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
 import type * as RemoteFlag from "./remote_flag.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
@@ -157,7 +157,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
 function mayHavePlace({ config, flags }: NodeStart): boolean {
   return ["join", "controller-port", "replace"].some((flag) => flags.has(flag)) ||
     config.listeners.controllers.length > 0 ||
-    existsSync(join(config.dataDirectory ?? DEFAULT_DIRECTORY, SEAT_FILE));
+    existsSync(join(config.dataDirectory ?? DEFAULT_DIRECTORY, MEMBER_STATE_FILE));
 }
 
 /** What stays when a node that was alone becomes one of several. */

@@ -78,7 +78,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   const token = plan.token ?? printed?.token ?? broker.random.uuid();
   const names = [host, ...plan.names, ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let [page, pageEntrance]: [Pages.Page | null, Entrance] = [null, entrance];
-  const answer = async (request: HttpRequest) => {
+  const respond = async (request: HttpRequest) => {
     const { Page } = require("../../tools/ui/page.ts") as typeof Pages;
     const now = entranceNow(broker, host);
     if (page === null || !isSameEntrance(now, pageEntrance)) {
@@ -86,14 +86,14 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
       page = new Page({ broker, entrance: now, token, names, version: releaseVersion(), use: processUse });
       pageEntrance = now;
     }
-    return page.answer(request);
+    return page.respond(request);
   };
   const ofListener = broker.gates.get(entrance.listener)?.tls ?? null;
   const tls = isLoopback(host) || ofListener === null ? null : encrypted(ofListener);
   let listener: Listener | null = null;
   for (const port of new Set([printed?.port ?? plan.ports[0], ...plan.ports])) {
     try {
-      listener ??= serveHttp(net, { host, port, answer, ...LIMITS, ...(tls !== null && { tls }) });
+      listener ??= serveHttp(net, { host, port, respond, ...LIMITS, ...(tls !== null && { tls }) });
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
       if (port === plan.ports.at(-1)) broker.logger.warn(`the web UI did not start: ${error.message} (${error.code})`);

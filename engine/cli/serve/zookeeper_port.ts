@@ -4,7 +4,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Platform } from "../../io/platform.ts";
 import type { ZnodeRole } from "../../node/node.ts";
-import { isFree } from "../../node/seat.ts";
+import { isFree } from "../../node/member_state.ts";
 import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
 import { readHostedConfig } from "../../zookeeper/zoo_cfg.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";

@@ -31,7 +31,7 @@ export interface IsrResponse {
 
 export interface IsrPlan {
   readonly record: MetadataRecord | null;
-  readonly answer: IsrResponse;
+  readonly response: IsrResponse;
 }
 
 /**
@@ -62,9 +62,9 @@ export function planIsr(view: ClusterView, leaderId: number, proposal: IsrPropos
     after.isr,
   );
   if (after.leader !== leaderId) {
-    return { record, answer: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
+    return { record, response: { errorCode: ErrorCode.NEW_LEADER_ELECTED, partition: null } };
   }
-  return { record, answer: { errorCode: ErrorCode.NONE, partition: after } };
+  return { record, response: { errorCode: ErrorCode.NONE, partition: after } };
 }
 
 /** More than any snapshot can lack: one for each change of min.insync.replicas. */
@@ -115,5 +115,5 @@ function validateProposal(
 }
 
 function refuse(errorCode: ErrorCode): IsrPlan {
-  return { record: null, answer: { errorCode, partition: null } };
+  return { record: null, response: { errorCode, partition: null } };
 }

@@ -297,7 +297,7 @@ export class Controller {
     const view = this.#view();
     const plans = proposals.map((proposal) => planIsr(view, leaderId, proposal));
     await this.#append(plans.flatMap(({ record }) => (record === null ? [] : [record])));
-    return plans.map(({ answer }) => answer);
+    return plans.map(({ response }) => response);
   }
 
   /** AssignReplicasToDirs: where a broker keeps its replicas. The codes are in the order of the replicas. */

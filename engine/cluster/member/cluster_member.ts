@@ -166,7 +166,7 @@ export class ClusterMember {
         logger,
         settings,
         connect,
-        cutter: directory,
+        truncator: directory,
         lostLeaders: this.#peers.lostLeaders,
         brokerEpoch: () => this.#epoch,
         alterPartitions: (proposals) => controller.alterPartitions(nodeId, this.#epoch, proposals),

@@ -203,24 +203,24 @@ class ClusterConnection {
         retryMs: memberNumber(config, "controller.quorum.retry.backoff.ms"),
       },
       connect: (address) => {
-        const answerMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
-        return this.#connect(address, `raft-client-${config.nodeId}`, answerMsMax);
+        const responseMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
+        return this.#connect(address, `raft-client-${config.nodeId}`, responseMsMax);
       },
     });
   }
 
   #reach(directories: BrokerDirectories, source: MetadataSource): RemoteController {
     const { clock, config, logger } = this.#options;
-    const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
+    const responseMsMax = memberNumber(config, "controller.socket.timeout.ms");
     return new RemoteController({
       clock,
       logger,
       nodeId: config.nodeId,
       leader: this.#leader,
-      connect: (address) => this.#connect(address, String(config.nodeId), answerMsMax),
+      connect: (address) => this.#connect(address, String(config.nodeId), responseMsMax),
       settings: {
         registrationMsMax: memberNumber(config, "initial.broker.registration.timeout.ms"),
-        answerMsMax,
+        responseMsMax,
         heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),
       },
@@ -236,8 +236,8 @@ class ClusterConnection {
     const native = scans();
     const { address, epoch: leaderEpoch, whyUnknown } = this.#leader;
     if (address === null) throw new ConnectionLost(whyUnknown);
-    const answerMsMax = memberNumber(config, "controller.socket.timeout.ms");
-    const client = await this.#connect(address, String(config.nodeId), answerMsMax);
+    const responseMsMax = memberNumber(config, "controller.socket.timeout.ms");
+    const client = await this.#connect(address, String(config.nodeId), responseMsMax);
     const { crc32c } = native;
     try {
       return await rebuildImage({ client, leaderEpoch, crc32c, clusterId: this.#clusterId }, offset);
@@ -291,18 +291,21 @@ class ClusterConnection {
       const text = `broker ${brokerId} has no listener ${interBrokerListener}`;
       return Promise.reject(new ConnectionLost(text));
     }
-    const answerMsMax = memberNumber(config, "replica.socket.timeout.ms");
-    return this.#connect(endpoint, `broker-${config.nodeId}`, answerMsMax, this.#towardsBrokers);
+    const responseMsMax = memberNumber(config, "replica.socket.timeout.ms");
+    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers);
   }
 
   #connect(
     { host, port }: HostAndPort,
     clientId: string,
-    answerMsMax: number,
+    responseMsMax: number,
     security = this.#towardsControllers,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
-    return connectPeer({ host, port, clientId, clock, dialer, answerMsMax, lifetime: this.#lifetime }, security());
+    return connectPeer(
+      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime },
+      security(),
+    );
   }
 }
 
@@ -313,7 +316,7 @@ function memberSettings(config: BrokerConfig): MemberSettings {
     lagMsMax: memberNumber(config, "replica.lag.time.max.ms"),
     waitMsMax: memberNumber(config, "replica.fetch.wait.max.ms"),
     minBytes: memberNumber(config, "replica.fetch.min.bytes"),
-    answerBytesMax: memberNumber(config, "replica.fetch.response.max.bytes"),
+    responseBytesMax: memberNumber(config, "replica.fetch.response.max.bytes"),
     partitionBytesMax: memberNumber(config, "replica.fetch.max.bytes"),
     backoffMs: memberNumber(config, "replica.fetch.backoff.ms"),
   };

@@ -66,7 +66,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     await log.flush();
     ballots.keep({ epoch, leaderId: NOBODY, voted: null }, { version: 1, voterIds: [nodeId] });
     await ballots.settled();
-    log.history.setStanding("member");
+    log.history.setVoterStatus("member");
     log.commitTo(log.endOffset);
     await log.close();
     if (faults[0] !== undefined) throw faults[0];

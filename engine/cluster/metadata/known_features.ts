@@ -15,7 +15,7 @@ export const KNOWN_FEATURES: readonly FeatureRange[] = [
 ];
 
 /** A message about the first other node that does not support this feature level, or null. */
-export function strangerTo(image: MetadataImage, nodeId: number, name: string, level: number): string | null {
+export function whyUnsupportedBy(image: MetadataImage, nodeId: number, name: string, level: number): string | null {
   const nodes = [
     ...Array.from(image.brokers.values(), (node) => ({ ...node, kind: "Broker" })),
     ...Array.from(image.controllers.values(), (node) => ({ ...node, kind: "Controller" })),

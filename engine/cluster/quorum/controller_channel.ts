@@ -17,7 +17,7 @@ export interface ChannelOptions {
   /** Rejects with ConnectionLost. */
   readonly connect: (address: ServerAddress) => Promise<Client>;
   /** The timeout of a request, across all retries and controllers. */
-  readonly answerMsMax: number;
+  readonly responseMsMax: number;
   /**
    * While no leader is known, an open connection to the last one is still used. Only for requests that are
    * harmless when a frozen controller reads them late.
@@ -77,9 +77,9 @@ export class ControllerChannel {
   }
 
   async call<Q extends Fields, S extends Fields>(call: Call<Q, S>, value: InputOfFields<Q>): Promise<ValueOfFields<S>> {
-    const { answerMsMax } = this.#options;
+    const { responseMsMax } = this.#options;
     const attempt: Attempt = { isOver: false, sentOn: null, failure: null };
-    return this.#lifetime.within(answerMsMax, this.#send(call, value, attempt), () => {
+    return this.#lifetime.within(responseMsMax, this.#send(call, value, attempt), () => {
       attempt.isOver = true;
       this.#dropSilent(attempt.sentOn);
       throw this.#timedOut(attempt);
@@ -168,6 +168,6 @@ function isSame(one: ServerAddress, other: ServerAddress): boolean {
   return one.host === other.host && one.port === other.port;
 }
 
-function codeOf(answer: object): unknown {
-  return "errorCode" in answer ? answer.errorCode : ErrorCode.NONE;
+function codeOf(response: object): unknown {
+  return "errorCode" in response ? response.errorCode : ErrorCode.NONE;
 }

@@ -34,9 +34,9 @@ export async function rebuildImage(rebuilding: Rebuilding, offset: number): Prom
   let lastEpoch = 0;
   while (replay.endOffset <= offset) {
     const from = replay.endOffset;
-    const answer = await fetchFrom(rebuilding, from, lastEpoch);
-    if (answer.snapshotId.endOffset >= 0) {
-      const snapshotId = answer.snapshotId as SnapshotId;
+    const response = await fetchFrom(rebuilding, from, lastEpoch);
+    if (response.snapshotId.endOffset >= 0) {
+      const snapshotId = response.snapshotId as SnapshotId;
       const bytes = await takeSnapshot({
         clusterId,
         snapshotId,
@@ -48,7 +48,7 @@ export async function rebuildImage(rebuilding: Rebuilding, offset: number): Prom
       replay = new MetadataReplay(decodeSnapshot(bytes, snapshotId, crc32c));
       lastEpoch = snapshotId.epoch;
     }
-    const bytes = (answer.records as Uint8Array | null) ?? new Uint8Array();
+    const bytes = (response.records as Uint8Array | null) ?? new Uint8Array();
     const end = [...batchesIn(bytes, 0, bytes.length)].at(-1)?.end ?? 0;
     for (const batch of readRaftBatches(bytes, crc32c, { from, end })) {
       if (batch.lastOffset > offset) break;

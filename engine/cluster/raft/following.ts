@@ -21,7 +21,7 @@ import type { RaftLog } from "./raft_log.ts";
 import { isPeerError, isRefused } from "./peers.ts";
 import type { Peers } from "./peers.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
-import type { Standing } from "./standing.ts";
+import type { VoterStatus } from "./voter_status.ts";
 import { sendHeartbeat, takeSnapshot } from "./take_snapshot.ts";
 
 export interface FollowingOptions {
@@ -156,7 +156,7 @@ export class Following {
       throw new KafkaError(errorCode, `node ${leaderId} answers ${errorName(errorCode)}`);
     }
     this.#options.served();
-    if (log.history.standing === "new") await this.#setStanding("copying"); // F4
+    if (log.history.voterStatus === "new") await this.#setVoterStatus("copying"); // F4
     if (this.#lifetime.isStopped) return;
     const [snapshotId, theirs] = [partition.snapshotId as SnapshotId, decodeHistory(response.history)];
     if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, theirs);
@@ -185,7 +185,7 @@ export class Following {
 
   async #take({ divergingEpoch, highWatermark, records }: FetchedPartition): Promise<void> {
     const { caughtUp, epoch, exclusively, log } = this.#options;
-    if (divergingEpoch.endOffset >= 0) return exclusively(() => log.cutAt(divergingEpoch as EpochEnd));
+    if (divergingEpoch.endOffset >= 0) return exclusively(() => log.truncateAt(divergingEpoch as EpochEnd));
     const batches = records === null ? NO_RECORDS : this.#wholeBatches(records as Uint8Array);
     return exclusively(async () => {
       if (batches.length > 0) log.append(batches);
@@ -198,7 +198,7 @@ export class Following {
       log.commitTo(highWatermark as Offset);
       if (highWatermark >= 0 && log.appliedOffset >= highWatermark) caughtUp(true);
       const hasAll = log.lastEpoch === epoch && log.endOffset >= highWatermark;
-      if (hasAll && log.history.standing !== "member") await this.#setStanding("member"); // F4
+      if (hasAll && log.history.voterStatus !== "member") await this.#setVoterStatus("member"); // F4
     });
   }
 
@@ -206,12 +206,12 @@ export class Following {
     return this.#options.epochStored !== null;
   }
 
-  async #setStanding(standing: Standing): Promise<void> {
+  async #setVoterStatus(voterStatus: VoterStatus): Promise<void> {
     if (!this.#mayVote) return;
     const { history } = this.#options.log;
     await this.#storing;
     if (this.#lifetime.isStopped) return;
-    history.setStanding(standing);
+    history.setVoterStatus(voterStatus);
     await history.settled();
   }
 

@@ -10,18 +10,18 @@ import { EMPTY_HISTORY } from "./history.ts";
 import type { History } from "./history.ts";
 import { LogOutline } from "./log_outline.ts";
 import { flawOfBatch } from "./raft_batch.ts";
-import type { Standing } from "./standing.ts";
+import type { VoterStatus } from "./voter_status.ts";
 
 export interface StoredHistory extends History {
-  /** The replica that `standing` is true of. A copy of the folder on another node has no vote. */
+  /** The replica that `voterStatus` is true of. A copy of the folder on another node has no vote. */
   readonly owner: string;
-  readonly standing: Standing;
+  readonly voterStatus: VoterStatus;
 }
 
 export const ANY_OWNER = "";
 
 /** Marks a folder that a tool has filled, whichever replica opens it. */
-export const NEW_REPLICA: StoredHistory = { ...EMPTY_HISTORY, owner: ANY_OWNER, standing: "new" };
+export const NEW_REPLICA: StoredHistory = { ...EMPTY_HISTORY, owner: ANY_OWNER, voterStatus: "new" };
 
 const CRC_BYTES = 4;
 const FIRST_BATCH_BYTES_MAX = 64 * 1024;
@@ -63,7 +63,7 @@ export async function storeBeginning(disk: Disk, folder: string, nodeId: number)
   }
   const committed = outline.spans.map((span) => ({ ...span, voterIds: [nodeId] }));
   const history = { ...NEW_REPLICA, committed, voterIds: [nodeId] };
-  await disk.replaceFileLater(historyPath(folder), formatHistoryFile({ ...history, standing: "member" }));
+  await disk.replaceFileLater(historyPath(folder), formatHistoryFile({ ...history, voterStatus: "member" }));
 }
 
 export function readHistoryFile(disk: Disk, folder: string): StoredHistory | "missing" | "damaged" {

@@ -8,8 +8,8 @@ import { encodeHistory } from "./history_file.ts";
 import type { ServerAddress } from "./peers.ts";
 import { foreignHistory } from "./raft_log.ts";
 import type { RaftLog } from "./raft_log.ts";
-import { PeerData, dataOf } from "./standing.ts";
-import type { VotingFacts } from "./standing.ts";
+import { PeerData, dataOf } from "./voter_status.ts";
+import type { VotingFacts } from "./voter_status.ts";
 
 /** The error code for a request from another history. Only a peer that has sent its history gets it. */
 export const FOREIGN_HISTORY = ErrorCode.INCONSISTENT_TOPIC_ID;
@@ -30,7 +30,7 @@ export interface HistoryGuardOptions {
 
 /**
  * HistoryGuard: compares the histories of peers with this replica's, before Raft sees their messages. It
- * remembers what they have, for the rules in standing.ts.
+ * remembers what they have, for the rules in voter_status.ts.
  *
  * Owner: one RaftVoter or QuorumObserver. Errors: `failed`.
  */
@@ -55,7 +55,7 @@ export class HistoryGuard {
     const { log, mayFound = true, voterCount } = this.#options;
     const isEmpty = log.endOffset === 0;
     return {
-      standing: log.history.standing,
+      voterStatus: log.history.voterStatus,
       isEmpty,
       mayFound: mayFound || !isEmpty,
       hasAskedPeers: this.hasAskedPeers,

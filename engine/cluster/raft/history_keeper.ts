@@ -17,13 +17,13 @@ import type { ControlRecord } from "./raft_batch.ts";
 import { ReplacedFile } from "./replaced_file.ts";
 import type { RecoveredReplica } from "./replica_recovery.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
-import type { Standing } from "./standing.ts";
+import type { VoterStatus } from "./voter_status.ts";
 import { dynamicVoterIds } from "./voter_set.ts";
 
 /**
- * HistoryKeeper: the History and Standing of one replica while its log changes, and their files.
+ * HistoryKeeper: the History and VoterStatus of one replica while its log changes, and their files.
  *
- * The history file is rewritten when an epoch, the voters or the standing change. In between, the commit mark
+ * The history file is rewritten when an epoch, the voters or the voter status change. In between, the commit mark
  * tells how far the last epoch is committed.
  *
  * Owner: one RaftLog. Errors: `onFault` gets a DiskFault, and `settled` rejects with it from then on.
@@ -48,8 +48,8 @@ export class HistoryKeeper {
     this.#committedOffset = endOf(recovered.history.committed);
   }
 
-  get standing(): Standing {
-    return this.#stored.standing;
+  get voterStatus(): VoterStatus {
+    return this.#stored.voterStatus;
   }
 
   /** Unlike the state machine's position, it survives a restart. */
@@ -110,8 +110,8 @@ export class HistoryKeeper {
     this.#store(EMPTY_HISTORY);
   }
 
-  setStanding(standing: Standing): void {
-    if (standing !== this.standing) this.#store({ standing });
+  setVoterStatus(voterStatus: VoterStatus): void {
+    if (voterStatus !== this.voterStatus) this.#store({ voterStatus });
   }
 
   /** Resolves when the file is durable. */

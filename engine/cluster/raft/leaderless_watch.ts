@@ -2,7 +2,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { HistoryGuard } from "./history_guard.ts";
 import type { Peers } from "./peers.ts";
-import { mayStand } from "./standing.ts";
+import { mayStand } from "./voter_status.ts";
 
 const FIRST_WARNING_MS = 5_000;
 const WARNING_INTERVAL_MS = 60_000;

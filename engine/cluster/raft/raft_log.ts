@@ -278,7 +278,7 @@ export class RaftLog {
    * Truncates a diverged log. `theirs` is the leader's last epoch at or below the local one, with its end offset.
    * Rejects with DataDirectoryError if committed records would be lost.
    */
-  async cutAt(theirs: EpochEnd): Promise<void> {
+  async truncateAt(theirs: EpochEnd): Promise<void> {
     const offset = truncationOffset(this.#log.epochs, this.#endOffset, theirs);
     this.#requireCommittedBelow(offset);
     this.history.truncated(offset);
@@ -328,7 +328,7 @@ export class RaftLog {
       environment: { disk },
       logger,
     } = this.#options;
-    this.history.setStanding("copying");
+    this.history.setVoterStatus("copying");
     await this.history.settled();
     const [ownOffset, chosenOffset] = [this.history.committedOffset, chosen.committed[0]!.endOffset];
     const keptIn = setAside(disk, this.#dir, recordFilesIn(disk, this.#dir));

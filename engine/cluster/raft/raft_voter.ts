@@ -27,7 +27,7 @@ import type { ServerAddress } from "./peers.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
 import type { RaftLog, RaftLogOptions } from "./raft_log.ts";
 import { Searching } from "./searching.ts";
-import { mayStand } from "./standing.ts";
+import { mayStand } from "./voter_status.ts";
 import { announceEpoch, endEpoch } from "./announce_epoch.ts";
 import type { LedEpoch } from "./announce_epoch.ts";
 import { VoterChanges } from "./voter_changes.ts";
@@ -108,7 +108,7 @@ const RESIGNATION_MS_MAX = 1000;
  *  V1  an epoch and a vote are durable before a peer learns of them, or of anything that depends on them
  *  V2  one role at a time changes the log: a leader begins only after its work as a follower has finished
  *  V3  a node whose disk has failed leaves the quorum
- *  V4  a node votes and campaigns only as standing.ts allows, and accepts no epoch of another history
+ *  V4  a node votes and campaigns only as voter_status.ts allows, and accepts no epoch of another history
  *
  * Owner: a controller, from `start` to `close`. Errors: `failed`.
  */
@@ -285,11 +285,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       clock,
       quorum: { fetchMs },
     } = this.#options;
-    const { standing } = this.#log.history;
+    const { voterStatus } = this.#log.history;
     if (this.#election.epoch === 0) this.#hasten();
     this.#leaderless.lost();
     this.#enter(null);
-    if (standing === "member" || this.#otherServers.length === 0) this.#peersAsked();
+    if (voterStatus === "member" || this.#otherServers.length === 0) this.#peersAsked();
     else this.#cancelAsking = clock.after(fetchMs, () => this.#peersAsked());
   }
 
@@ -492,8 +492,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (election.role === "follower") await this.#options.environment.stall.unlessStalled(epochStored);
     else await epochStored;
     await this.#logWork; // V2
-    if (election === this.#election && this.isLeader && this.#log.history.standing !== "member") {
-      this.#log.history.setStanding("member");
+    if (election === this.#election && this.isLeader && this.#log.history.voterStatus !== "member") {
+      this.#log.history.setVoterStatus("member");
       await this.#log.history.settled();
     }
     const { epoch, role } = this.#election;

@@ -20,7 +20,7 @@ import type { StoredHistory } from "./history_file.ts";
 import { lossIn, scanSegments } from "./log_damage.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
 import { recordFilesIn, setAside, truncateAtBreak } from "./set_aside.ts";
-import { isSafeVoterEdit } from "./standing.ts";
+import { isSafeVoterEdit } from "./voter_status.ts";
 import { readStoredLog } from "./stored_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 
@@ -69,7 +69,7 @@ export function recoverReplica(opening: ReplicaOpening): RecoveredReplica {
   }
   // The lost records may have named the voters. Without a vote, the replica can do no harm.
   if (loss !== null) history = giveUpVote(opening, history, loss);
-  else if (replica !== null && history.standing !== "copying") checkVoterEdit(opening, replica, log, history);
+  else if (replica !== null && history.voterStatus !== "copying") checkVoterEdit(opening, replica, log, history);
   if (snapshots.unusable.length > 0) {
     const keptIn = setAside(disk, folder, snapshots.unusable);
     logger.warn("a damaged snapshot was set aside", { keptIn });
@@ -113,14 +113,14 @@ function historyOf({ disk, folder, logger, replica }: ReplicaOpening, log: Store
   const voterIds = log.voterIds.length === 0 && typeof stored === "object" ? stored.voterIds : log.voterIds;
   const hasPeers = voterIds.some((id) => id !== replica?.id);
   if (typeof stored === "object") {
-    const isCopy = stored.standing === "member" && ![owner, ANY_OWNER].includes(stored.owner) && hasPeers;
-    return { ...stored, owner, standing: isCopy ? "copying" : stored.standing };
+    const isCopy = stored.voterStatus === "member" && ![owner, ANY_OWNER].includes(stored.owner) && hasPeers;
+    return { ...stored, owner, voterStatus: isCopy ? "copying" : stored.voterStatus };
   }
   if (stored === "damaged") logger.warn("a damaged file is rebuilt", { path: historyPath(folder) });
   if (log.spans.length === 0 && log.scanned.broken === null) return { ...NEW_REPLICA, owner };
   // Apache Kafka and earlier releases write no such file, and a single node only with its first snapshot.
-  const standing = stored === "damaged" && hasPeers ? "copying" : "member";
-  return { ...EMPTY_HISTORY, voterIds: log.voterIds, owner, standing };
+  const voterStatus = stored === "damaged" && hasPeers ? "copying" : "member";
+  return { ...EMPTY_HISTORY, voterIds: log.voterIds, owner, voterStatus };
 }
 
 function checkVoterEdit(
@@ -140,7 +140,7 @@ function checkVoterEdit(
   );
 }
 
-/** The standing is stored before the log is truncated, or the next start would find nothing wrong. */
+/** The voter status is stored before the log is truncated, or the next start would find nothing wrong. */
 function giveUpVote(opening: ReplicaOpening, history: StoredHistory, loss: string): StoredHistory {
   const { disk, folder, logger, replica, state } = opening;
   if (replica === null) return history;
@@ -149,11 +149,11 @@ function giveUpVote(opening: ReplicaOpening, history: StoredHistory, loss: strin
     disk.remove(`${folder}/${COMMIT_MARK_FILE}`);
     return { ...history, committed: spansBelow(history.committed, offset) };
   }
-  if (history.standing !== "copying" && history.voterIds.every((id) => id === replica.id)) {
+  if (history.voterStatus !== "copying" && history.voterIds.every((id) => id === replica.id)) {
     const advice = `restore a backup, or keep what is intact with \`${state.rescueCommand}\``;
     throw new DataDirectoryError("DAMAGED", `${folder}: ${loss}, and no other voter has a copy: ${advice}`);
   }
-  const copying: StoredHistory = { ...history, standing: "copying" };
+  const copying: StoredHistory = { ...history, voterStatus: "copying" };
   disk.replaceFile(historyPath(folder), formatHistoryFile(copying));
   logger.warn("the Raft log has lost records: this node copies them before it votes", { folder, loss });
   return copying;

@@ -26,7 +26,7 @@ import type { QuorumResponse, QuorumRequests } from "./quorum_requests.ts";
 import type { Peers } from "./peers.ts";
 import type { Progress } from "./replica_progress.ts";
 import type { SnapshotId } from "./snapshot_file.ts";
-import { mayVoteFor } from "./standing.ts";
+import { mayVoteFor } from "./voter_status.ts";
 import type { VoterChanges } from "./voter_changes.ts";
 
 /** The local voter, as the request handlers see it. */

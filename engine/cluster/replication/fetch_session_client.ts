@@ -88,7 +88,7 @@ export class FetchSessionClient {
   }
 
   /** Advances the session after a response. `sessionId` is 0 if the leader keeps no session. */
-  answered(sessionId: number): void {
+  responded(sessionId: number): void {
     if (sessionId === 0) return this.reset();
     this.#sessionId = sessionId;
     this.#epoch = this.#epoch === EPOCH_MAX ? 1 : this.#epoch + 1;

@@ -34,7 +34,7 @@ export interface FollowedPartition extends FollowerLog {
    */
   unsettled(): Promise<void> | null;
   /** Truncates at `offset`. A log that starts after `offset` is emptied and restarts at `leaderStart`. */
-  cut(offset: Offset, leaderStart: Offset): Promise<void>;
+  truncate(offset: Offset, leaderStart: Offset): Promise<void>;
   beginAnew(offset: Offset): Promise<void>;
   /** Drops the log and continues after a segment in remote storage. */
   beginFromRemote(leader: TieredLeader): Promise<void>;

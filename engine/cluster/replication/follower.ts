@@ -29,7 +29,7 @@ export interface LogTruncator {
 export interface FollowerOptions {
   readonly partition: Partition;
   readonly leaderId: number;
-  readonly cutter: LogTruncator;
+  readonly truncator: LogTruncator;
   /** Whether this replica is in the ISR according to the metadata. */
   readonly isInSync: () => boolean;
   /** Throttles a replica that is outside the ISR. */
@@ -168,22 +168,22 @@ export class Follower implements FollowedPartition {
     }
   }
 
-  async cut(offset: Offset, leaderStart: Offset): Promise<void> {
+  async truncate(offset: Offset, leaderStart: Offset): Promise<void> {
     const { log } = this.#partition;
     if (offset >= log.logEndOffset) return;
     // A topic that allows unclean elections has accepted such losses.
     const from = Math.max(offset, log.localStartOffset) as Offset;
     const losesCommitted = from < this.highWatermark && !log.config.uncleanLeaderElectionEnable;
     if (offset < from) {
-      return this.#replace(async (cutter) =>
-        cutter.restartLog(losesCommitted ? await cutter.truncateLog(log, from, true) : log, leaderStart),
+      return this.#replace(async (truncator) =>
+        truncator.restartLog(losesCommitted ? await truncator.truncateLog(log, from, true) : log, leaderStart),
       );
     }
     // What the leader has deleted needs no repair, and would get none.
     const { highWatermark } = this;
     this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
     await this.#requireIntact(log, offset);
-    return this.#replace((cutter) => cutter.truncateLog(log, offset, losesCommitted));
+    return this.#replace((truncator) => truncator.truncateLog(log, offset, losesCommitted));
   }
 
   /**
@@ -191,8 +191,8 @@ export class Follower implements FollowedPartition {
    * committed records, of which it may have the last good copy. The fetcher tries again after a rejection.
    */
   async #requireIntact(log: Log, offset: Offset): Promise<void> {
-    const { cutter, nowMs } = this.#options;
-    const needsRepair = await cutter.truncationNeedsRepair(log, offset, this.highWatermark);
+    const { truncator, nowMs } = this.#options;
+    const needsRepair = await truncator.truncationNeedsRepair(log, offset, this.highWatermark);
     const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
     if (!isCurrent || offset < log.localStartOffset) {
       throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition changed before its truncation");
@@ -203,7 +203,7 @@ export class Follower implements FollowedPartition {
   }
 
   beginAnew(offset: Offset): Promise<void> {
-    return this.#replace((cutter) => cutter.restartLog(this.#partition.log, offset));
+    return this.#replace((truncator) => truncator.restartLog(this.#partition.log, offset));
   }
 
   async beginFromRemote(leader: TieredLeader): Promise<void> {
@@ -214,16 +214,16 @@ export class Follower implements FollowedPartition {
     const start = await remote.startBehind(leader);
     const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
     if (!isCurrent || !log.config.remoteStorageEnable) return;
-    return this.#replace((cutter) => cutter.restartLog(log, start.localStartOffset, start));
+    return this.#replace((truncator) => truncator.restartLog(log, start.localStartOffset, start));
   }
 
-  async #replace(cut: (cutter: LogTruncator) => Promise<Log>): Promise<void> {
+  async #replace(truncate: (truncator: LogTruncator) => Promise<Log>): Promise<void> {
     const partition = this.#partition;
     assert(partition.isFollowing, "a leader's log is cut", partition.topic, partition.index);
-    const { cutter } = this.#options;
+    const { truncator } = this.#options;
     let log: Log;
     try {
-      log = await cut(cutter);
+      log = await truncate(truncator);
     } catch (error) {
       if (error instanceof DiskFault) await this.#reopen();
       throw error;
@@ -237,7 +237,7 @@ export class Follower implements FollowedPartition {
     const partition = this.#partition;
     while (!partition.isRetired) {
       try {
-        return partition.replaceLog(this.#options.cutter.reopenLog(partition.log));
+        return partition.replaceLog(this.#options.truncator.reopenLog(partition.log));
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
         await this.#options.pause();

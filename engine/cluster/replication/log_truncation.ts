@@ -33,11 +33,11 @@ export const TRUNCATION_TABLE: readonly Row<Truncation, TruncationFacts>[] = [
 /** The follower's truncation offset. After "end of the one before" the leader may return a still earlier epoch. */
 export function truncationOffset(log: FollowerLog, leader: EpochEnd): Offset {
   const own = log.epochs.endOffsetFor(leader.epoch, log.logEndOffset);
-  const cut = decide(TRUNCATION_TABLE, {
+  const truncation = decide(TRUNCATION_TABLE, {
     leaderKnows: leader.endOffset >= 0 && leader.epoch >= 0,
     hasThatEpoch: own === null || own.epoch === leader.epoch,
   });
-  switch (cut) {
+  switch (truncation) {
     case "high watermark":
       return log.highWatermark;
     case "end of the epoch": {

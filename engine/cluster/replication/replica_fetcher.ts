@@ -28,7 +28,7 @@ import type { LostLeaders } from "./lost_leaders.ts";
 export interface FetcherSettings {
   readonly waitMsMax: number;
   readonly minBytes: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   readonly partitionBytesMax: number;
   readonly backoffMs: number;
 }
@@ -269,30 +269,30 @@ export class ReplicaFetcher {
     const { settings } = this.#options;
     const { replicaId, replicaState } = this.#identity(client);
     this.#wake = this.#nudge;
-    const answer = await client.call(FETCH, {
+    const response = await client.call(FETCH, {
       replicaId,
       replicaState,
       maxWaitMs: Math.min(settings.waitMsMax, Math.ceil(dueMs)),
       minBytes: settings.minBytes,
-      maxBytes: settings.answerBytesMax,
+      maxBytes: settings.responseBytesMax,
       sessionId,
       sessionEpoch,
       topics: byTopic(asked, (position) => position),
       forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
     });
     this.#wake = null;
-    if (answer.errorCode !== ErrorCode.NONE) {
+    if (response.errorCode !== ErrorCode.NONE) {
       // The leader has dropped the session: the next request begins a new one.
       if (sessionId !== 0) return this.#session.reset();
-      const errorCode = answer.errorCode as ErrorCode;
+      const errorCode = response.errorCode as ErrorCode;
       throw new KafkaError(errorCode, `the leader responds to fetches with ${errorName(errorCode)}`);
     }
     this.#backoffMs = 0;
-    this.#session.answered(answer.sessionId);
+    this.#session.responded(response.sessionId);
     const syncs: Promise<void>[] = [];
     const takers: FollowedPartition[] = [];
     let records: Uint8Array | null = null;
-    for (const { partitions, topicId } of answer.responses) {
+    for (const { partitions, topicId } of response.responses) {
       for (const part of partitions) {
         if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
@@ -363,9 +363,9 @@ export class ReplicaFetcher {
   }
 
   /** Returns the work that must finish before the partition's next fetch, or null. */
-  #take(followed: Followed, answer: PartitionResponse): Promise<void> | null {
+  #take(followed: Followed, response: PartitionResponse): Promise<void> | null {
     const { partition } = followed;
-    const { divergingEpoch, errorCode } = answer;
+    const { divergingEpoch, errorCode } = response;
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
     if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) return this.#beginFromRemote(followed);
     if (errorCode === ErrorCode.CORRUPT_MESSAGE) {
@@ -383,13 +383,13 @@ export class ReplicaFetcher {
         const offset = truncationOffset(partition, end);
         // The same fetch would get the same response, at once.
         if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
-        return this.#truncate(partition, offset, answer.logStartOffset as Offset);
+        return this.#truncate(partition, offset, response.logStartOffset as Offset);
       }
       const offsets = {
-        highWatermark: answer.highWatermark as Offset,
-        logStartOffset: answer.logStartOffset as Offset,
+        highWatermark: response.highWatermark as Offset,
+        logStartOffset: response.logStartOffset as Offset,
       };
-      const { records } = answer;
+      const { records } = response;
       const work = partition.take(records === null ? [] : [records as Uint8Array], offsets);
       followed.backoffMs = 0;
       followed.warnAtMs = null;
@@ -444,7 +444,7 @@ export class ReplicaFetcher {
 
   async #truncate(partition: FollowedPartition, offset: Offset, leaderStart: Offset): Promise<void> {
     const { index, logEndOffset, topic } = partition;
-    await partition.cut(offset, leaderStart);
+    await partition.truncate(offset, leaderStart);
     if (offset >= logEndOffset) return;
     const { leaderId, logger } = this.#options;
     logger.info(TRUNCATION_MESSAGE, { topic, partition: index, leaderId, from: offset, to: logEndOffset });
@@ -458,11 +458,11 @@ export class ReplicaFetcher {
     const client = this.#client;
     if (client === null) throw new ConnectionLost("the leader is gone");
     const partitions = [{ partitionIndex: index, currentLeaderEpoch: leaderEpoch, timestamp }];
-    const answer = await client.call(
+    const response = await client.call(
       { request: listOffsetsRequest, response: listOffsetsResponse },
       { replicaId: this.#options.nodeId, isolationLevel: 0, topics: [{ name: topic, partitions }] },
     );
-    const { errorCode, offset } = answer.topics[0]!.partitions[0]!;
+    const { errorCode, offset } = response.topics[0]!.partitions[0]!;
     if (errorCode !== ErrorCode.NONE) {
       throw new KafkaError(errorCode as ErrorCode, `the leader returns no offsets for ${topic}-${index}`);
     }

@@ -19,7 +19,7 @@ export interface ReplicationOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly settings: FetcherSettings & { readonly lagMsMax: number };
-  readonly cutter: LogTruncator;
+  readonly truncator: LogTruncator;
   /** The epoch of this broker's registration. */
   readonly brokerEpoch: () => number;
   /** A new connection to another broker. Rejects with ConnectionLost. */
@@ -75,14 +75,14 @@ export class Replication {
     this.#isrs.forget(partition);
     const {
       clock,
-      cutter,
+      truncator,
       settings: { backoffMs },
     } = this.#options;
     const after = (ms: number) => sleep(clock, ms);
     const pause = () => after(backoffMs);
     const rate = this.#rate;
     const nowMs = (): number => clock.monotonicMs();
-    const follower = new Follower({ partition, leaderId, cutter, isInSync, rate, nowMs, after, pause });
+    const follower = new Follower({ partition, leaderId, truncator, isInSync, rate, nowMs, after, pause });
     this.#followed.set(partition, follower);
     this.#fetcherOf(leaderId).follow(follower);
   }

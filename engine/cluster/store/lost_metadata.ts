@@ -7,7 +7,7 @@ import {
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
-import { topicsBeforeDamage } from "../metadata/log/cut_short.ts";
+import { topicsBeforeDamage } from "../metadata/log/topics_before_damage.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 

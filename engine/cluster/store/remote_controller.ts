@@ -60,7 +60,7 @@ export interface RemoteControllerSettings {
   /** initial.broker.registration.timeout.ms */
   readonly registrationMsMax: number;
   /** controller.socket.timeout.ms */
-  readonly answerMsMax: number;
+  readonly responseMsMax: number;
   /** broker.heartbeat.interval.ms */
   readonly heartbeatMs: number;
   /** broker.session.timeout.ms */
@@ -106,11 +106,11 @@ export class RemoteController {
   constructor(options: RemoteControllerOptions) {
     this.#options = options;
     const { settings } = options;
-    const channel = (answerMsMax: number, triesLastLeader = false): ControllerChannel =>
-      new ControllerChannel({ ...options, answerMsMax, triesLastLeader });
+    const channel = (responseMsMax: number, triesLastLeader = false): ControllerChannel =>
+      new ControllerChannel({ ...options, responseMsMax, triesLastLeader });
     this.#life = channel(heartbeatTimeoutMs(settings), true);
-    this.#partitions = channel(settings.answerMsMax);
-    this.#requests = channel(settings.answerMsMax);
+    this.#partitions = channel(settings.responseMsMax);
+    this.#requests = channel(settings.responseMsMax);
   }
 
   get kraftVersion(): number {
@@ -283,7 +283,7 @@ export class RemoteController {
               topic.replicationFactor === -1 ? config.number("default.replication.factor") : topic.replicationFactor,
           },
     );
-    const { answerMsMax: timeoutMs } = this.#options.settings;
+    const { responseMsMax: timeoutMs } = this.#options.settings;
     const wanted = { topics, timeoutMs, validateOnly };
     const response =
       requester === undefined

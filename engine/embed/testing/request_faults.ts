@@ -120,7 +120,7 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
     if (reply === NO_ANSWER) return call.caller.abort("an error with acks=0");
     const writer = new Writer();
     reply.writeBody(writer, call);
-    const answer = decode(produceResponse, call.version, writer.take());
+    const response = decode(produceResponse, call.version, writer.take());
     const responses = request.topicData.map(({ name, topicId }) => {
       const isSame = (other: { name: string; topicId: string }) => other.name === name && other.topicId === topicId;
       const errors = (matched.find(isSame)?.partitionData ?? []).map(({ index }) => ({
@@ -128,11 +128,11 @@ function refuse(served: ServedApi, call: Call, request: Produce, fault: Fault): 
         errorCode: fault.errorCode!,
         baseOffset: -1,
       }));
-      const others = answer.responses.find(isSame)?.partitionResponses ?? [];
+      const others = response.responses.find(isSame)?.partitionResponses ?? [];
       return { name, topicId, partitionResponses: [...others, ...errors] };
     });
     call.write = relay.write;
-    call.answer(new MessageReply(produceResponse, { ...answer, responses }));
+    call.answer(new MessageReply(produceResponse, { ...response, responses }));
   });
   const topicData = topicsOf(call, request, fault, false);
   const bytes = encode(produceRequest, call.version, { ...request, topicData });

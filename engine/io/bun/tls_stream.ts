@@ -21,7 +21,7 @@ export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<
     tls: { ...context, ...(host !== address && { serverName: host }), rejectUnauthorized: false } as Bun.TLSOptions,
     socket: {
       handshake: (socket, _, error) => {
-        const refusal = target.judge((error as { code?: string } | null)?.code ?? null);
+        const refusal = target.validate((error as { code?: string } | null)?.code ?? null);
         if (refusal !== null) {
           secured.reject(refusal);
           return void socket.end();

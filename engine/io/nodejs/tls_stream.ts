@@ -24,7 +24,7 @@ export async function connectTls(target: TlsTarget, events: TcpEvents): Promise<
     socket.on("error", (error) => refuse(closedInHandshake(error)));
     socket.on("close", () => refuse(closedInHandshake(null)));
     socket.once("secureConnect", () => {
-      const refusal = target.judge(socket.authorized ? null : String(socket.authorizationError));
+      const refusal = target.validate(socket.authorized ? null : String(socket.authorizationError));
       if (refusal === null) resolve(new NodeTcpStream(socket, plain, events));
       else refuse(refusal);
     });

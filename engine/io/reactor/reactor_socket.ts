@@ -111,7 +111,7 @@ export class ReactorSocket implements Socket, Member {
     this.#handler = handler;
     if (this.#home.tls !== null) {
       this.#hasTls = this.#home.tls.begin(this.#slot, this.remoteAddress);
-      if (!this.#hasTls) return this.cut();
+      if (!this.#hasTls) return this.abort();
       this.#timer = setTimeout(() => this.fail(SLOW_HANDSHAKE), HANDSHAKE_MS_MAX).unref();
     }
     this.#syncReading();
@@ -298,7 +298,7 @@ export class ReactorSocket implements Socket, Member {
     if (this.identity === null) {
       this.#stopTimer();
       this.identity = this.#home.tls!.admit(this.#slot, this.remoteAddress);
-      if (this.identity === null) return this.cut();
+      if (this.identity === null) return this.abort();
     }
     this.#lane = this.#wantedLane(this.#lane);
     this.#startJob(true);
@@ -331,7 +331,7 @@ export class ReactorSocket implements Socket, Member {
     } else if (!this.#isRefused && !PEER_IS_GONE.has(code)) {
       return this.fail(path === "" ? code : `${code} while sending ${path}`);
     }
-    this.cut();
+    this.abort();
   }
 
   // Ending
@@ -346,7 +346,7 @@ export class ReactorSocket implements Socket, Member {
   close(): void {
     if (this.#phase !== "open") return;
     // Before the handshake there is no response to lose.
-    if (this.identity === null || !this.#home.leaving.begin()) return this.cut();
+    if (this.identity === null || !this.#home.leaving.begin()) return this.abort();
     // A peer that was already sent EOF has had time to close.
     const wasEndSent = this.#hasEnded && this.pendingBytes === 0;
     this.end();
@@ -362,11 +362,11 @@ export class ReactorSocket implements Socket, Member {
   /** Logs the reason, and resets the connection. */
   fail(reason: unknown): void {
     logReset(this.#home.logger, this.remoteAddress, reason);
-    this.cut();
+    this.abort();
   }
 
   /** Closes immediately, even if the peer sees a reset. */
-  cut(): void {
+  abort(): void {
     if (this.#phase === "closing") return;
     // A reset could overtake the alert that tells the peer why.
     if (!this.#isRefused) this.#reactor.calls.resetOnClose(this.#fd);

@@ -21,11 +21,11 @@ function dialerOf(identity: TlsIdentity, isHarmless: (code: string) => boolean):
     connect: (host, port, events) =>
       dial(host, port, events, (address, own) => {
         const { context, trustsNobody } = identity;
-        const judge = (found: string | null): Error | null => {
+        const validate = (found: string | null): Error | null => {
           const code = trustsNobody ? "NO_TRUST_STORE" : found;
           return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, host));
         };
-        return connectTls({ host, address, port, context, judge }, own);
+        return connectTls({ host, address, port, context, validate }, own);
       }),
   };
 }

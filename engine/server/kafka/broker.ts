@@ -201,7 +201,7 @@ export class Broker implements Services {
 
   /** Bytes of requests without a response. */
   get heldBytes(): number {
-    return this.memory.requestMemory.unansweredBytes;
+    return this.memory.requestMemory.pendingRequestBytes;
   }
 
   get memory(): ServerMemory {

@@ -140,11 +140,11 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
 
 /** Converts a KafkaError into a response with its code and the required fields in `rest`. */
 async function orCode<Response extends { readonly errorCode: ErrorCode }, Rest extends object>(
-  answer: () => Promise<Response>,
+  respond: () => Promise<Response>,
   rest?: Rest,
 ): Promise<Response | (Rest & { readonly errorCode: ErrorCode })> {
   try {
-    return await answer();
+    return await respond();
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return { ...rest!, errorCode: error.errorCode };

@@ -27,17 +27,17 @@ export function envelopeApi(role: ControllerRole, router: Router<NodeServices>):
     const bytes = request.requestData;
     const { clientHostAddress, requestPrincipal } = request;
     const frame = { bytes, start: 0, end: bytes.length, length: bytes.length, rest: [] };
-    const answered = Promise.withResolvers<NodeCall | null>();
+    const responded = Promise.withResolvers<NodeCall | null>();
     try {
       const client = { address: clientHostAddress, principal: principalOf(requestPrincipal) };
-      const caller = callerFor(call.caller, client, answered.resolve);
-      if (router.dispatch(caller, frame) === null) answered.resolve(null);
+      const caller = callerFor(call.caller, client, responded.resolve);
+      if (router.dispatch(caller, frame) === null) responded.resolve(null);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const isUnknown = error.code === "UNKNOWN_API" || error.code === "UNSUPPORTED_VERSION";
       return { errorCode: isUnknown ? ErrorCode.UNSUPPORTED_VERSION : ErrorCode.INVALID_REQUEST };
     }
-    const inner = await answered.promise;
+    const inner = await responded.promise;
     if (role.active !== active) return { errorCode: ErrorCode.NOT_CONTROLLER };
     if (inner === null) return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR };
     const writer = new Writer();
@@ -57,7 +57,7 @@ function principalOf(bytes: Uint8Array | null): Principal {
 function callerFor(
   { endpoint }: Caller,
   { address, principal }: { readonly address: Uint8Array; readonly principal: Principal },
-  answered: (call: NodeCall | null) => void,
+  responded: (call: NodeCall | null) => void,
 ): Caller {
   return {
     endpoint,
@@ -67,8 +67,8 @@ function callerFor(
     produceHold: null,
     rights: null,
     onceClosed: null,
-    answered,
-    abort: () => answered(null),
+    answered: responded,
+    abort: () => responded(null),
     mute: () => {}, // the forwarding broker throttles the client
   };
 }

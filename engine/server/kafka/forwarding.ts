@@ -16,7 +16,7 @@ import { configRequest } from "./broker_configs.ts";
 import { requesterOf } from "./requester.ts";
 
 /** Wraps an API to forward its requests to a remote controller. Most APIs are returned unchanged. */
-export function besideController<S extends NodeServices>(
+export function withControllerRole<S extends NodeServices>(
   served: ServedApi<S>,
   controller: RemoteController,
 ): ServedApi<S> {
@@ -50,13 +50,13 @@ async function forward(
   refused: readonly AlteredResource[] = [],
 ): Promise<void> {
   try {
-    const answer = await controller.forward({ ...requesterOf(call), bytes });
-    const reader = new Reader(answer, 0, answer.length, REQUEST_HEAP_BYTES_MAX);
+    const response = await controller.forward({ ...requesterOf(call), bytes });
+    const reader = new Reader(response, 0, response.length, REQUEST_HEAP_BYTES_MAX);
     decodeFrom(responseHeader, responseHeaderVersion(call.api, call.version), reader);
     // This broker applies the controller's throttle time, because it has the client's connection.
-    const decoded = decode(call.api.response, call.version, answer, reader.at, answer.length);
+    const decoded = decode(call.api.response, call.version, response, reader.at, response.length);
     call.throttle((decoded as { readonly throttleTimeMs?: number }).throttleTimeMs ?? 0);
-    if (refused.length === 0) return call.answer(new ForwardedReply(answer.subarray(reader.at)));
+    if (refused.length === 0) return call.answer(new ForwardedReply(response.subarray(reader.at)));
     const { responses } = decoded as { readonly responses: readonly AlteredResource[] };
     call.answer(refusal(call, [...responses, ...refused]));
   } catch (error) {

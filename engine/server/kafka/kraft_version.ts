@@ -2,7 +2,7 @@ import { sharedApi } from "./call.ts";
 import type { AnswerOf, NodeCall, NodeServices, ServedApi } from "./call.ts";
 import { answerVersions } from "./handlers/api_versions.ts";
 import { answerUpdateFeatures } from "./handlers/update_features.ts";
-import { strangerTo } from "../../cluster/metadata/known_features.ts";
+import { whyUnsupportedBy } from "../../cluster/metadata/known_features.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
@@ -46,7 +46,7 @@ async function updateFeatures(
     return refused(ErrorCode.INVALID_UPDATE_VERSION, text);
   }
   const { config, image } = call.services.store;
-  const unsupportedReason = strangerTo(image, config.nodeId, KRAFT_VERSION, level);
+  const unsupportedReason = whyUnsupportedBy(image, config.nodeId, KRAFT_VERSION, level);
   if (unsupportedReason !== null) return refused(ErrorCode.INVALID_UPDATE_VERSION, unsupportedReason);
   const response = await answerUpdateFeatures({ ...request, featureUpdates: others }, call);
   if (response.errorCode !== ErrorCode.NONE || request.validateOnly || level === 0) return response;

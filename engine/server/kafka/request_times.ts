@@ -15,7 +15,7 @@ const FETCH = 1;
 export class Requests {
   readonly name: string;
   readonly times = new Durations();
-  answered = 0;
+  responded = 0;
   /** Requests started since the sweep at `sweptAt`. */
   begun = 0;
   sweptAt = -Infinity;
@@ -68,7 +68,7 @@ export class RequestTimes implements RequestMeter {
   }
 
   #count(requests: Requests, call: NodeCall): void {
-    requests.answered++;
+    requests.responded++;
     if (call.weight === 0) return;
     const nowMs = this.#clock.monotonicMs();
     requests.times.add(nowMs - call.beganAt, nowMs, call.weight);

@@ -36,7 +36,7 @@ export class Router<S extends NodeServices = Services> {
     this.services = services;
     const { controller } = services.store;
     const asServed = (served: ServedApi<S>): ServedApi<S> =>
-      controller === null ? served : loadForwarding().besideController(served, controller);
+      controller === null ? served : loadForwarding().withControllerRole(served, controller);
     for (const served of apis) this.#served[served.api.key] = asServed(served);
   }
 

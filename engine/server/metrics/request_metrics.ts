@@ -11,9 +11,9 @@ export function addRequests(page: Exposition, meter: RequestTimes, nowMs: number
   const quantiles = page.family(`${start}_totaltimems`, "untyped", "Request latency, in ms");
   const count = page.family(`${start}_totaltimems_count`, "untyped", "Requests answered");
   const sum = page.family(`${start}_totaltimems_sum`, "untyped", "Sum of request latencies, in ms");
-  for (const { answered, name: request, times } of meter.kinds()) {
-    total.add(answered, { request });
-    count.add(answered, { request });
+  for (const { responded, name: request, times } of meter.kinds()) {
+    total.add(responded, { request });
+    count.add(responded, { request });
     sum.add(times.sumMs, { request });
     for (const quantile of QUANTILES) {
       const tookMs = times.quantileMs(Number(quantile), nowMs);

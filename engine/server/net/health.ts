@@ -1,7 +1,7 @@
 import type { Listener, Net } from "../../io/net.ts";
 import { isLoopback } from "../../core/config/listener.ts";
-import { isForOwnHost, serveHttp, textAnswer } from "./http.ts";
-import type { HttpAnswer, HttpBody, HttpRequest } from "./http.ts";
+import { isForOwnHost, serveHttp, textResponse } from "./http.ts";
+import type { HttpResponse, HttpBody, HttpRequest } from "./http.ts";
 
 /** A request line and headers are shorter; whoever sends more is no health check. */
 const REQUEST_BYTES_MAX = 8 * 1024;
@@ -38,12 +38,12 @@ export function serveHealth(
   pages: TextPages = {},
   names: readonly string[] = [],
 ): Listener {
-  const answer = (request: HttpRequest): HttpAnswer | Promise<HttpAnswer> => {
+  const answer = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     const { method, path } = request;
     // Scrapers on other machines, and load balancers, use names that this node cannot know.
     const isChecked = isFromBrowser(request) || (isLoopback(host) && Object.hasOwn(pages, path));
     if (isChecked && request.headers.has("host") && !isForOwnHost(request, [host, ...names])) {
-      return textAnswer("403 Forbidden", "unknown Host: use the address, or allow it with --page-name");
+      return textResponse("403 Forbidden", "unknown Host: use the address, or allow it with --page-name");
     }
     const isRead = method === "GET" || method === "HEAD";
     if (isRead && Object.hasOwn(pages, path)) {
@@ -58,7 +58,7 @@ export function serveHealth(
     return { status: ok ? "200 OK" : "503 Service Unavailable", headers, body };
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
-  return serveHttp(net, { host, port, answer, ...limits });
+  return serveHttp(net, { host, port, respond: answer, ...limits });
 }
 
 /** A script can change the values of these headers, and cannot remove Accept-Language. */

@@ -18,7 +18,7 @@ export interface HttpRequest {
 
 export type HttpBody = string | readonly Uint8Array[];
 
-export interface HttpAnswer {
+export interface HttpResponse {
   /** "200 OK" */
   readonly status: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -36,7 +36,7 @@ export interface HttpOptions {
   /** If 0, request bodies are ignored. */
   readonly bodyBytesMax: number;
   /** A rejection becomes a 500 response with the error text. */
-  readonly answer: (request: HttpRequest) => HttpAnswer | Promise<HttpAnswer>;
+  readonly respond: (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 }
 
 /**
@@ -78,7 +78,7 @@ export function isForOwnHost({ headers }: HttpRequest, names: readonly string[])
   return isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host);
 }
 
-export function textAnswer(status: string, line: string): HttpAnswer {
+export function textResponse(status: string, line: string): HttpResponse {
   return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
 }
 
@@ -127,7 +127,7 @@ class HttpConnection implements SocketHandler {
     this.#head = parseHead(this.#headText.slice(0, end));
     const length = bodyBytesMax === 0 ? "0" : (this.#head.headers.get("content-length") ?? "0");
     if (!/^\d+$/.test(length) || Number(length) > bodyBytesMax) {
-      this.#respond(textAnswer("413 Content Too Large", `a request may have ${bodyBytesMax} bytes at most`));
+      this.#respond(textResponse("413 Content Too Large", `a request may have ${bodyBytesMax} bytes at most`));
       return;
     }
     this.#state = "body";
@@ -142,15 +142,15 @@ class HttpConnection implements SocketHandler {
     if (this.#bodyFilled < this.#body.length) return;
     this.#state = "answering";
     const request = { ...this.#head!, body: this.#body, remoteAddress: this.#socket.remoteAddress };
-    const result = this.#options.answer(request);
+    const result = this.#options.respond(request);
     if (!(result instanceof Promise)) return this.#respond(result);
     result.then(
-      (answer) => this.#respond(answer),
-      (error: unknown) => this.#respond(textAnswer("500 Internal Server Error", String(error))),
+      (response) => this.#respond(response),
+      (error: unknown) => this.#respond(textResponse("500 Internal Server Error", String(error))),
     );
   }
 
-  #respond({ body, headers, status }: HttpAnswer): void {
+  #respond({ body, headers, status }: HttpResponse): void {
     const pieces = typeof body === "string" ? [Buffer.from(body)] : body;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
     const lines = Object.entries({ ...headers, "Content-Length": length, Connection: "close" }).map(

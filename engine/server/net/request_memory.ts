@@ -56,7 +56,7 @@ export class RequestMemory {
   /** Connections are metered. Otherwise they read freely, and none has a grant. */
   isPressed = false;
   /** Received and not yet answered, in memory or not. */
-  unansweredBytes = 0;
+  pendingRequestBytes = 0;
   connectionCount = 0;
   /** Windows, grants, slow senders and unwritten records each get a quarter of the limit. */
   readonly #quarterBytes: number;
@@ -89,12 +89,12 @@ export class RequestMemory {
 
   /** Whether a connection with so many unanswered bytes has to wait for a response before it sends more. */
   isOverShare(bytes: number): boolean {
-    return bytes >= this.#shareBytes && this.unansweredBytes > this.#quarterBytes;
+    return bytes >= this.#shareBytes && this.pendingRequestBytes > this.#quarterBytes;
   }
 
   add(bytes: number): void {
-    this.unansweredBytes += bytes;
-    if (this.isPressed || this.unansweredBytes <= this.#quarterBytes) return;
+    this.pendingRequestBytes += bytes;
+    if (this.isPressed || this.pendingRequestBytes <= this.#quarterBytes) return;
     this.isPressed = true;
     this.#onPressureChanged();
   }
@@ -120,7 +120,7 @@ export class RequestMemory {
   /** Returns the applicants that the server has to disconnect, because others cannot go on otherwise. */
   sweep(nowMs: MonotonicMs): Applicant[] {
     if (this.waitingCount > 0) return this.#makeWay(nowMs);
-    if (this.isPressed && this.unansweredBytes < this.#quarterBytes / 2) {
+    if (this.isPressed && this.pendingRequestBytes < this.#quarterBytes / 2) {
       this.isPressed = false;
       this.#onPressureChanged();
     }

@@ -12,7 +12,7 @@ const NAMED_MAX = 20;
 /** Sums up the recovery of these logs for one log line. */
 export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
   const sum = { logs: 0, left: 0, scannedBytes: 0, truncatedBytes: 0, deletedSegments: 0 };
-  const cut: string[] = [];
+  const truncated: string[] = [];
   let mendedEpochs = 0;
   for (const { log, needsRecovery } of entries) {
     if (needsRecovery) sum.left++;
@@ -23,8 +23,8 @@ export function recoverySummary(entries: Iterable<RecoveredEntry>): LogFields {
     sum.deletedSegments += log.recovery.deletedSegments;
     mendedEpochs += log.recovery.mendedEpochs;
     const isTruncated = log.recovery.truncatedBytes + log.recovery.deletedSegments > 0;
-    if (isTruncated) cut.push(`${log.topic}-${log.partition}`);
+    if (isTruncated) truncated.push(`${log.topic}-${log.partition}`);
   }
-  if (cut.length > NAMED_MAX) cut.splice(NAMED_MAX, Infinity, "...");
-  return { ...sum, ...(cut.length > 0 && { cut: cut.join() }), ...(mendedEpochs > 0 && { mendedEpochs }) };
+  if (truncated.length > NAMED_MAX) truncated.splice(NAMED_MAX, Infinity, "...");
+  return { ...sum, ...(truncated.length > 0 && { cut: truncated.join() }), ...(mendedEpochs > 0 && { mendedEpochs }) };
 }

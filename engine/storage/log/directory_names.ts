@@ -45,8 +45,8 @@ export const JOURNAL_DIRECTORY = "millrace.journal";
 /** Marks a directory that `millrace restore` has not finished. Kafka, too, refuses to start beside it. */
 export const RESTORING_DIRECTORY = "millrace.restoring";
 
-/** Of a node that has joined others, or was joined (node/seat.ts). */
-export const SEAT_FILE = "cluster.properties";
+/** Of a node that has joined others, or was joined (node/member_state.ts). */
+export const MEMBER_STATE_FILE = "cluster.properties";
 
 export const LOCK_FILE = ".lock";
 

@@ -38,7 +38,7 @@ export async function inspectRecords(inspection: Inspection, recordBytesMax: num
   const headers = recordBytesMax === Infinity ? null : new RecordHeads();
   try {
     const surelyFits = totalBytes(batch) * BLOCK_RATIO_MAX <= recordBytesMax;
-    const reason = surelyFits ? await unpackBeside(inspection, walk) : UNPACKS_TO_MORE;
+    const reason = surelyFits ? await decompressOnThread(inspection, walk) : UNPACKS_TO_MORE;
     if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
     if (reason === UNPACKS_TO_MORE) {
       walk = startWalk(scan);
@@ -55,7 +55,7 @@ export async function inspectRecords(inspection: Inspection, recordBytesMax: num
 }
 
 /** Decompresses in one job on a native thread. Returns UNPACKS_TO_MORE if no such thread supports the codec. */
-function unpackBeside({ batch, native, scan }: Inspection, walk: RecordWalk): Promise<number> {
+function decompressOnThread({ batch, native, scan }: Inspection, walk: RecordWalk): Promise<number> {
   const codec = scan.codec as Codec;
   if (!native.capabilities.unpacks || !isOfBlocks(codec)) return Promise.resolve(UNPACKS_TO_MORE);
   return new Promise((resolve, reject) => {

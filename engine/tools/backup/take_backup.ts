@@ -2,7 +2,7 @@ import { readBallotFile } from "../../cluster/raft/ballot_box.ts";
 import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
-import { METADATA_LOG_DIRECTORY, SEAT_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { METADATA_LOG_DIRECTORY, MEMBER_STATE_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import {
   CLEANED_SUFFIX,
@@ -53,7 +53,7 @@ const MEMBER_SETTLE_MS = 1000;
 const PASSES_MAX = 50;
 const COPIED_LAST: readonly string[] = [TRANSACTION_STATE_TOPIC.name, REMOTE_METADATA_TOPIC];
 /** The node's identity and cluster membership. A restore regenerates the other top-level files. */
-const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, SEAT_FILE];
+const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, MEMBER_STATE_FILE];
 
 /** Rejects with DataDirectoryError, DiskFault or UsageError, leaving earlier backups intact. */
 export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOptions): Promise<TakenBackup> {

@@ -1,6 +1,6 @@
 import { sha256 } from "../../io/crypto/sha256.ts";
 import { bundleScript } from "../../io/runtime/bundler.ts";
-import type { HttpAnswer, HttpRequest } from "../../server/net/http.ts";
+import type { HttpResponse, HttpRequest } from "../../server/net/http.ts";
 import { FILES, SCRIPTS } from "./browser_sources.mjs";
 import { Refusal } from "./refusal.ts";
 
@@ -12,7 +12,7 @@ export class PageFiles {
   #script: Promise<string> | null = null;
 
   /** Throws Refusal. */
-  async answer({ headers, method, path }: HttpRequest): Promise<HttpAnswer> {
+  async respond({ headers, method, path }: HttpRequest): Promise<HttpResponse> {
     // Start bundling on the first request, so that the script is ready when the browser requests it.
     this.#script ??= buildScript();
     this.#script.catch(() => {});

@@ -10,16 +10,16 @@ import { keyOf, offsetsOf } from "./leaders.ts";
 import { Figures, pageOf, sorted, sumOf } from "./listing.ts";
 import { brokersOf } from "./nodes.ts";
 import { Refusal } from "./refusal.ts";
-import { requirePermission, may, unheard } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { requirePermission, may, unheard } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 
 const GROUPS_AT_ONCE = 10;
 const TTL_MS_PER_GROUP = 20;
 
 const figures = new Figures<GroupFigures>();
 
-export async function findGroups(visit: Visit, query: ApiRequest<"groups">): Promise<ApiResponse<"groups">> {
-  const { broker, clock, cluster } = visit;
+export async function findGroups(context: RequestContext, query: ApiRequest<"groups">): Promise<ApiResponse<"groups">> {
+  const { broker, clock, cluster } = context;
   const ids = brokersOf(broker.store)
     .filter(({ isInService }) => isInService)
     .map(({ id }) => id);
@@ -30,14 +30,14 @@ export async function findGroups(visit: Visit, query: ApiRequest<"groups">): Pro
   const wanted = query.filter.toLowerCase();
   const all = lists
     .flatMap((list) => list ?? [])
-    .filter(({ groupId }) => groupId.toLowerCase().includes(wanted) && may(visit, DESCRIBE_GROUP, groupId))
+    .filter(({ groupId }) => groupId.toLowerCase().includes(wanted) && may(context, DESCRIBE_GROUP, groupId))
     .sort((one, other) => (one.groupId < other.groupId ? -1 : 1));
-  if (sort !== "name" || topic !== null) await measure(visit, all);
-  const of = ({ groupId }: ListedGroup) => figures.last(visit, groupId)!.value;
+  if (sort !== "name" || topic !== null) await measure(context, all);
+  const of = ({ groupId }: ListedGroup) => figures.last(context, groupId)!.value;
   const reading = all.filter((group) => topic === null || of(group).topics.includes(topic));
   const figureOf = (group: ListedGroup) => (sort === "lag" ? of(group).lag : of(group).members);
   const page = pageOf(sorted(reading, query, figureOf), query.skip);
-  await measure(visit, page.rows);
+  await measure(context, page.rows);
   const rows = page.rows.map((group) => ({
     name: group.groupId,
     type: group.type.toLowerCase(),
@@ -47,27 +47,27 @@ export async function findGroups(visit: Visit, query: ApiRequest<"groups">): Pro
   return { ...page, rows, unheard: ids.filter((_, at) => lists[at] === null) };
 }
 
-async function measure(visit: Visit, groups: readonly ListedGroup[]): Promise<void> {
-  const stale = groups.filter(({ groupId }) => figures.isStale(visit, groupId, groups.length * TTL_MS_PER_GROUP));
+async function measure(context: RequestContext, groups: readonly ListedGroup[]): Promise<void> {
+  const stale = groups.filter(({ groupId }) => figures.isStale(context, groupId, groups.length * TTL_MS_PER_GROUP));
   while (stale.length > 0) {
     await Promise.all(
       stale.splice(-GROUPS_AT_ONCE).map(async ({ groupId }) => {
-        const group = await describeGroup(visit.cluster, visit.clock, groupId).catch(unheard);
-        const view = group === null ? null : await viewOf(visit, group).catch(unheard);
+        const group = await describeGroup(context.cluster, context.clock, groupId).catch(unheard);
+        const view = group === null ? null : await viewOf(context, group).catch(unheard);
         const topics = [...new Set(view?.offsets.map(({ topic }) => topic))];
-        figures.keep(visit, groupId, { members: view?.members.length ?? null, lag: view?.lag ?? null, topics });
+        figures.keep(context, groupId, { members: view?.members.length ?? null, lag: view?.lag ?? null, topics });
       }),
     );
   }
 }
 
-export async function showGroup(visit: Visit, { group }: ApiRequest<"group">): Promise<GroupView> {
-  return viewOf(visit, await existing(visit, group));
+export async function showGroup(context: RequestContext, { group }: ApiRequest<"group">): Promise<GroupView> {
+  return viewOf(context, await existing(context, group));
 }
 
-async function existing(visit: Visit, groupId: string): Promise<DescribedGroup> {
-  requirePermission(visit, DESCRIBE_GROUP, groupId);
-  const group = await describeGroup(visit.cluster, visit.clock, groupId);
+async function existing(context: RequestContext, groupId: string): Promise<DescribedGroup> {
+  requirePermission(context, DESCRIBE_GROUP, groupId);
+  const group = await describeGroup(context.cluster, context.clock, groupId);
   if (group === null) throw new Refusal("missing", `there is no group ${groupId}`);
   return group;
 }
@@ -79,23 +79,23 @@ interface Position extends TopicPartition {
   readonly client?: string;
 }
 
-async function positionsOf({ clock, cluster }: Visit, { groupId, type }: DescribedGroup): Promise<Position[]> {
+async function positionsOf({ clock, cluster }: RequestContext, { groupId, type }: DescribedGroup): Promise<Position[]> {
   if (type !== "share") return committedOffsets(cluster, clock, groupId);
   const offsets = await shareOffsets(await coordinatorOf(cluster, clock, GROUP_KEY, groupId), clock, groupId);
   return offsets.map((one) => ({ ...one, offset: one.startOffset }));
 }
 
-async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
+async function viewOf(context: RequestContext, group: DescribedGroup): Promise<GroupView> {
   const assigned = group.members.flatMap(({ assignment, clientId }) =>
     assignment.map((place) => ({ ...place, client: clientId })),
   );
   const byPlace = new Map<string, Position>();
-  for (const one of [...(await positionsOf(visit, group)), ...assigned]) {
+  for (const one of [...(await positionsOf(context, group)), ...assigned]) {
     const key = keyOf(one.topic, one.partition);
-    if (may(visit, DESCRIBE_TOPIC, one.topic)) byPlace.set(key, { ...byPlace.get(key), ...one });
+    if (may(context, DESCRIBE_TOPIC, one.topic)) byPlace.set(key, { ...byPlace.get(key), ...one });
   }
   const positions = [...byPlace.values()].sort(byTopicPartition);
-  const ends = await offsetsOf(visit, positions, LATEST);
+  const ends = await offsetsOf(context, positions, LATEST);
   const offsets = positions.map(({ client = null, lag, offset = null, partition, topic }, at): GroupOffset => {
     const end = ends[at];
     const behind = end === null || offset === null ? null : Math.max(0, end - offset);
@@ -113,15 +113,15 @@ async function viewOf(visit: Visit, group: DescribedGroup): Promise<GroupView> {
 }
 
 /** Computes a reset without applying it. Every target offset is clamped to its log's range. */
-export async function planReset(visit: Visit, request: ApiRequest<"planReset">): Promise<Move[]> {
+export async function planReset(context: RequestContext, request: ApiRequest<"planReset">): Promise<Move[]> {
   const { group, value, way } = request;
-  await existing(visit, group);
-  const places = (await committedOffsets(visit.cluster, visit.clock, group)).filter(
-    ({ topic }) => (request.topic ?? topic) === topic && may(visit, DESCRIBE_TOPIC, topic),
+  await existing(context, group);
+  const places = (await committedOffsets(context.cluster, context.clock, group)).filter(
+    ({ topic }) => (request.topic ?? topic) === topic && may(context, DESCRIBE_TOPIC, topic),
   );
-  const starts = await offsetsOf(visit, places, EARLIEST);
-  const ends = await offsetsOf(visit, places, LATEST);
-  const timed = way === "time" ? await offsetsOf(visit, places, Math.max(0, value)) : ends;
+  const starts = await offsetsOf(context, places, EARLIEST);
+  const ends = await offsetsOf(context, places, LATEST);
+  const timed = way === "time" ? await offsetsOf(context, places, Math.max(0, value)) : ends;
   return places.map(({ offset: from, partition, topic }, at) => {
     const [start, end, found] = [starts[at], ends[at], timed[at]];
     if (start === null || end === null || found === null) {
@@ -134,18 +134,18 @@ export async function planReset(visit: Visit, request: ApiRequest<"planReset">):
 }
 
 /** Commits exactly the previewed offsets, and only if the committed offsets have not changed since the preview. */
-export async function reset(visit: Visit, { group, moves }: ApiRequest<"reset">): Promise<void> {
-  requirePermission(visit, READ_GROUP, group);
-  for (const { topic } of moves) requirePermission(visit, READ_TOPIC, topic);
-  const { members } = await existing(visit, group);
+export async function reset(context: RequestContext, { group, moves }: ApiRequest<"reset">): Promise<void> {
+  requirePermission(context, READ_GROUP, group);
+  for (const { topic } of moves) requirePermission(context, READ_TOPIC, topic);
+  const { members } = await existing(context, group);
   if (members.length > 0) throw new Refusal("conflict", "the group has members: stop its consumers first");
-  const committed = await committedOffsets(visit.cluster, visit.clock, group);
+  const committed = await committedOffsets(context.cluster, context.clock, group);
   const now = new Map(committed.map(({ offset, partition, topic }) => [keyOf(topic, partition), offset]));
   if (moves.some(({ from, partition, topic }) => now.get(keyOf(topic, partition)) !== from)) {
     throw new Refusal("conflict", "the group has moved since this preview: open the reset again");
   }
   await commit(
-    visit,
+    context,
     group,
     moves.map(({ partition, to, topic }) => ({ topic, partition, offset: to })),
   );

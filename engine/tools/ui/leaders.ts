@@ -5,8 +5,8 @@ import type { TopicPartition } from "../client/groups.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 import { describeLogDirsRequest, describeLogDirsResponse } from "../../core/wire/api/35_describe_log_dirs.ts";
-import { may, unheard } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { may, unheard } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 
 /** Limits each request, so that neither it nor its response blocks the event loop. */
 const PARTITIONS_MAX = 100;
@@ -20,12 +20,12 @@ export function keyOf(topic: string, partition: number): string {
 
 /** `timestamp` as for `listOffset`. */
 export function offsetsOf(
-  visit: Visit,
+  context: RequestContext,
   places: readonly TopicPartition[],
   timestamp: number,
   isCommitted = false,
 ): Promise<(number | null)[]> {
-  return queryLeaders(visit, places, async (client, wanted) => {
+  return queryLeaders(context, places, async (client, wanted) => {
     const { topics } = await client.call(
       { request: listOffsetsRequest, response: listOffsetsResponse },
       {
@@ -45,9 +45,9 @@ export function offsetsOf(
   });
 }
 
-export async function sizesOf(visit: Visit, places: readonly TopicPartition[]): Promise<(number | null)[]> {
-  if (!may(visit, DESCRIBE_CLUSTER)) return places.map(() => null);
-  return queryLeaders(visit, places, async (client, topics) => {
+export async function sizesOf(context: RequestContext, places: readonly TopicPartition[]): Promise<(number | null)[]> {
+  if (!may(context, DESCRIBE_CLUSTER)) return places.map(() => null);
+  return queryLeaders(context, places, async (client, topics) => {
     const call = { request: describeLogDirsRequest, response: describeLogDirsResponse };
     const { results } = await client.call(call, { topics });
     return results
@@ -61,7 +61,7 @@ export async function sizesOf(visit: Visit, places: readonly TopicPartition[]): 
 }
 
 async function queryLeaders(
-  { cluster, image }: Visit,
+  { cluster, image }: RequestContext,
   places: readonly TopicPartition[],
   query: (client: Client, wanted: ByTopic) => Promise<readonly PartitionValue[]>,
 ): Promise<(number | null)[]> {

@@ -1,6 +1,6 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import type { ListQuery, Listed } from "./browser/api.ts";
-import type { Visit } from "./visit.ts";
+import type { RequestContext } from "./request_context.ts";
 
 export const ROWS_MAX = 50;
 const FRESH_MS = 700;
@@ -39,17 +39,17 @@ interface Measured<Value> {
 export class Figures<Value> {
   readonly #known = new WeakMap<Cluster, Map<string, Measured<Value>>>();
 
-  last(visit: Visit, key: string): Measured<Value> | undefined {
-    return this.#known.get(visit.cluster)?.get(key);
+  last(context: RequestContext, key: string): Measured<Value> | undefined {
+    return this.#known.get(context.cluster)?.get(key);
   }
 
   /** Callers that need thousands of entries pass a longer `lifeMs` to bound the load. */
-  isStale(visit: Visit, key: string, lifeMs: number): boolean {
-    const atMs = this.last(visit, key)?.atMs ?? -Infinity;
-    return visit.clock.monotonicMs() - atMs > Math.max(FRESH_MS, lifeMs);
+  isStale(context: RequestContext, key: string, lifeMs: number): boolean {
+    const atMs = this.last(context, key)?.atMs ?? -Infinity;
+    return context.clock.monotonicMs() - atMs > Math.max(FRESH_MS, lifeMs);
   }
 
-  keep({ clock, cluster }: Visit, key: string, value: Value): void {
+  keep({ clock, cluster }: RequestContext, key: string, value: Value): void {
     const known = this.#known.get(cluster) ?? new Map<string, Measured<Value>>();
     this.#known.set(cluster, known.set(key, { value, atMs: clock.monotonicMs() }));
   }

@@ -8,8 +8,8 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
 import { stateOf } from "./topics.ts";
-import { requirePermission, may } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { requirePermission, may } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 
 const ROWS_MAX = 8;
 const topicProblems = new WeakMap<MetadataImage, readonly string[]>();
@@ -21,13 +21,13 @@ export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInSe
   );
 }
 
-export function overview(visit: Visit, { since }: ApiRequest<"overview">): Overview {
-  requirePermission(visit, DESCRIBE_CLUSTER);
+export function overview(context: RequestContext, { since }: ApiRequest<"overview">): Overview {
+  requirePermission(context, DESCRIBE_CLUSTER);
   const {
     broker: { store },
     image,
     pulse,
-  } = visit;
+  } = context;
   const brokers = brokersOf(store);
   const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
   return {
@@ -38,27 +38,27 @@ export function overview(visit: Visit, { since }: ApiRequest<"overview">): Overv
     upMs: pulse.use().upMs,
     freeBytes: Math.min(...free),
     problems: [
-      ...ownProblems(visit),
+      ...ownProblems(context),
       ...brokers.filter(({ isInService }) => !isInService).map(({ id }) => `node ${id} is not in service`),
       ...topicProblemsOf(image),
     ],
     samples: pulse.samples.filter(({ time }) => time > since),
     busiest: pulse.busy
       .values()
-      .filter(({ name }) => may(visit, DESCRIBE_TOPIC, name))
+      .filter(({ name }) => may(context, DESCRIBE_TOPIC, name))
       .take(ROWS_MAX)
       .toArray(),
   };
 }
 
 /** Lists this node's disk and log problems, which the cluster metadata does not show. */
-function ownProblems(visit: Visit): string[] {
-  const { disk, problems } = visit.broker.store;
+function ownProblems(context: RequestContext): string[] {
+  const { disk, problems } = context.broker.store;
   return [
     ...(disk.fault === null ? [] : [disk.fault.message]),
     ...problems
       .list(ROWS_MAX)
-      .problems.filter(({ topic }) => topic === null || may(visit, DESCRIBE_TOPIC, topic))
+      .problems.filter(({ topic }) => topic === null || may(context, DESCRIBE_TOPIC, topic))
       .map(({ reason, topic }) => (topic === null ? reason : `${topic}: ${reason}`)),
   ];
 }
@@ -74,19 +74,19 @@ function topicProblemsOf(image: MetadataImage): readonly string[] {
 }
 
 /** Returns the same report as `millrace cluster`. */
-export async function describeCluster(visit: Visit): Promise<ClusterView> {
-  requirePermission(visit, DESCRIBE_CLUSTER);
+export async function describeCluster(context: RequestContext): Promise<ClusterView> {
+  requirePermission(context, DESCRIBE_CLUSTER);
   const {
     broker: { store },
     clock,
     link,
-  } = visit;
+  } = context;
   const quorum = await quorumOf(await link.cluster("controllers"));
   const turn = new Turn(clock);
   const partitions: PartitionState[] = [];
   for (const topic of store.image.topics()) {
     if (turn.isOver) await turn.next();
-    if (!may(visit, DESCRIBE_TOPIC, topic.name)) continue;
+    if (!may(context, DESCRIBE_TOPIC, topic.name)) continue;
     const minInSync = store.logConfigOf(topic).minInsyncReplicas;
     topic.partitions.forEach(({ isr, leader, replicas }, partition) =>
       partitions.push({ topic: topic.name, partition, leader, replicas, isr, minInSync }),
@@ -97,5 +97,5 @@ export async function describeCluster(visit: Visit): Promise<ClusterView> {
     return { ...broker, address: address === undefined ? null : formatHostAndPort(address.host, address.port) };
   });
   const state = { clusterId: store.clusterId, brokers, partitions, quorum };
-  return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(visit) };
+  return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(context) };
 }

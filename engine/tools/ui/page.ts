@@ -1,6 +1,6 @@
 import { Authorizer } from "../../server/security/authorizer.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
-import type { HttpAnswer, HttpRequest } from "../../server/net/http.ts";
+import type { HttpResponse, HttpRequest } from "../../server/net/http.ts";
 import { DESCRIBE_CLUSTER } from "../../server/security/needs.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -21,9 +21,9 @@ import { LOGIN, ROUTES } from "./routes.ts";
 import type { Kind, Route } from "./routes.ts";
 import { SAFE_HEADERS, checkCall, checkHost } from "./same_site.ts";
 import { record } from "./shapes.ts";
-import { may } from "./visit.ts";
-import { UserSessions, isWrongPassword } from "./visitors.ts";
-import type { UserSession } from "./visitors.ts";
+import { may } from "./request_context.ts";
+import { UserSessions, isWrongPassword } from "./user_sessions.ts";
+import type { UserSession } from "./user_sessions.ts";
 
 export interface PageOptions {
   readonly broker: Broker;
@@ -81,17 +81,17 @@ export class Page {
     this.#sessions.sweep(Infinity);
   }
 
-  async answer(request: HttpRequest): Promise<HttpAnswer> {
-    const answer = await this.#handle(request).catch((error: unknown) => {
+  async respond(request: HttpRequest): Promise<HttpResponse> {
+    const response = await this.#handle(request).catch((error: unknown) => {
       const { message, status } = this.#refusalOf(error);
       return jsonResponse(status, { error: message });
     });
-    return { ...answer, headers: { ...SAFE_HEADERS, ...answer.headers } };
+    return { ...response, headers: { ...SAFE_HEADERS, ...response.headers } };
   }
 
-  async #handle(request: HttpRequest): Promise<HttpAnswer> {
+  async #handle(request: HttpRequest): Promise<HttpResponse> {
     checkHost(request, this.#options.names);
-    if (!request.path.startsWith(API)) return this.#files.answer(request);
+    if (!request.path.startsWith(API)) return this.#files.respond(request);
     checkCall(request);
     return jsonResponse("200 OK", (await this.#call(request.path.slice(API.length), request)) ?? {});
   }
@@ -135,8 +135,8 @@ export class Page {
     this.#lastRequestAt = clock.monotonicMs();
     const cluster = await link.cluster();
     const rights = this.#permissionsOf(session, request);
-    const visit = { broker, clock, cluster, image: store.image, link, pulse: this.#pulse, rights };
-    const result = await route.serve(visit, params);
+    const context = { broker, clock, cluster, image: store.image, link, pulse: this.#pulse, rights };
+    const result = await route.serve(context, params);
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
       // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
@@ -184,6 +184,6 @@ export class Page {
   }
 }
 
-function jsonResponse(status: string, value: unknown): HttpAnswer {
+function jsonResponse(status: string, value: unknown): HttpResponse {
   return { status, headers: { "Content-Type": "application/json" }, body: JSON.stringify(value) };
 }

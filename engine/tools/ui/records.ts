@@ -12,8 +12,8 @@ import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
 import type { ApiRequest, WholeMessage } from "./browser/api.ts";
 import { Refusal } from "./refusal.ts";
-import { topicFor } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { topicFor } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
 /** This reader runs inside a broker, so its memory limit is lower than that of a standalone tool. */
@@ -41,9 +41,9 @@ export interface FetchedBatch {
 const REMOTE_FETCHES_MAX = 20;
 
 /** Waits only for remote storage. The result is empty if the log has no records at or after the offset. */
-export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
+export async function fetchBatches(context: RequestContext, reading: Reading, attempt = 1): Promise<FetchedBatch[]> {
   const { bytesMax, committed, offset, partition, topic } = reading;
-  const client = await visit.cluster.broker(topic.partitions[partition].leader);
+  const client = await context.cluster.broker(topic.partitions[partition].leader);
   const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }];
   const response = await client.call(
     { request: fetchRequest, response: fetchResponse },
@@ -61,11 +61,11 @@ export async function fetchBatches(visit: Visit, reading: Reading, attempt = 1):
   if (result?.records == null || result.records.length === 0) {
     if (response.throttleTimeMs > 0) throw new Refusal("busy", "this user is over a quota: retry in a moment");
     const end = (committed ? result?.lastStableOffset : result?.highWatermark) ?? -1;
-    if (offset >= end || !isTiered(visit.broker.store.image, topic.name)) return [];
-    if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(visit, reading, attempt + 1);
+    if (offset >= end || !isTiered(context.broker.store.image, topic.name)) return [];
+    if (attempt < REMOTE_FETCHES_MAX) return fetchBatches(context, reading, attempt + 1);
     throw new Refusal("busy", "these records are in remote storage, which does not respond: retry later");
   }
-  const tools = { codecs: visit.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
+  const tools = { codecs: context.broker.codecs, crc32c: scans().crc32c, unpackedBytesMax: UNPACKED_BYTES_MAX };
   const bytes = startsLegacy(result.records) ? (await upgradedRun(result.records, tools)).bytes : result.records;
   const aborted = new AbortedProducers(result.abortedTransactions ?? []);
   return Array.from(batchesIn(bytes, 0, bytes.length), (span) => {
@@ -87,10 +87,10 @@ export function sizeOf({ headers, key, value }: StoredRecord): number {
   return headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), own);
 }
 
-export async function wholeMessage(visit: Visit, params: ApiRequest<"message">): Promise<WholeMessage> {
-  const topic = topicFor(visit, READ_TOPIC, params.topic, params.partition);
-  const batches = await fetchBatches(visit, { ...params, topic, bytesMax: 1, committed: false });
-  const turn = new Turn(visit.clock);
+export async function wholeMessage(context: RequestContext, params: ApiRequest<"message">): Promise<WholeMessage> {
+  const topic = topicFor(context, READ_TOPIC, params.topic, params.partition);
+  const batches = await fetchBatches(context, { ...params, topic, bytesMax: 1, committed: false });
+  const turn = new Turn(context.clock);
   for (const record of (await batches.find(({ to }) => to > params.offset)?.open()) ?? []) {
     if (turn.isOver) await turn.next();
     if (record.offset !== params.offset) continue;

@@ -9,7 +9,7 @@ import { changeSetting, listSettings } from "./settings.ts";
 import { listOf, oneOf, orNull, record, text, truth, whole } from "./shapes.ts";
 import type { Fields } from "./shapes.ts";
 import { describeTopic, listLeaders, listPartitions, listTopics } from "./topics.ts";
-import type { Visit } from "./visit.ts";
+import type { RequestContext } from "./request_context.ts";
 
 /** Calls of one kind share a concurrency limit. A "change" needs the token or a login, and is logged. */
 export type Kind = "look" | "records" | "change";
@@ -17,7 +17,7 @@ export type Kind = "look" | "records" | "change";
 export interface Route<Given = unknown, Result = unknown> {
   readonly kind: Kind;
   readonly fields: Fields<Given>;
-  serve(visit: Visit, request: Given): Result | Promise<Result>;
+  serve(context: RequestContext, request: Given): Result | Promise<Result>;
 }
 
 type Routes = {

@@ -11,8 +11,8 @@ import { ROWS_MAX } from "./listing.ts";
 import { Needle, PIECE_BYTES } from "./needle.ts";
 import { fetchBatches, sizeOf } from "./records.ts";
 import { placesOf } from "./topics.ts";
-import { topicFor } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { topicFor } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 
 /** A call starts no new step after this time. The browser must request more, so an abandoned search stops. */
 const CALL_MS = 250;
@@ -42,15 +42,15 @@ interface Scan {
   readonly hits: StoredRecord[];
 }
 
-export async function findMessages(visit: Visit, query: MessageQuery): Promise<Found> {
-  const topic = topicFor(visit, READ_TOPIC, query.topic, query.partition);
+export async function findMessages(context: RequestContext, query: MessageQuery): Promise<Found> {
+  const topic = topicFor(context, READ_TOPIC, query.topic, query.partition);
   const places = placesOf(topic).filter(({ partition }) => (query.partition ?? partition) === partition);
-  const starts = await offsetsOf(visit, places, EARLIEST);
-  const latest = await offsetsOf(visit, places, LATEST, query.committed);
+  const starts = await offsetsOf(context, places, EARLIEST);
+  const latest = await offsetsOf(context, places, LATEST, query.committed);
   const isByTime = query.start === "time" && query.rest === null;
-  const timed = isByTime ? await offsetsOf(visit, places, query.at) : starts;
+  const timed = isByTime ? await offsetsOf(context, places, query.at) : starts;
   const rest = query.rest === null ? null : new Map(query.rest.map((one) => [one.partition, one]));
-  const search = new Search(visit, topic, query);
+  const search = new Search(context, topic, query);
   const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
   const stretches = places.flatMap(({ partition }, at): SearchRange[] => {
     const [start, end, found] = [starts[at], latest[at], timed[at]];
@@ -76,7 +76,7 @@ export async function findMessages(visit: Visit, query: MessageQuery): Promise<F
  *  S2  every call takes a step, which shrinks a range or its `step`, so the scan terminates
  */
 class Search {
-  readonly #visit: Visit;
+  readonly #context: RequestContext;
   readonly #topic: TopicImage;
   readonly #query: MessageQuery;
   readonly #isBackwards: boolean;
@@ -84,13 +84,13 @@ class Search {
   readonly #turn: Turn;
   readonly #notes = new Set<string>();
 
-  constructor(visit: Visit, topic: TopicImage, query: MessageQuery) {
-    this.#visit = visit;
+  constructor(context: RequestContext, topic: TopicImage, query: MessageQuery) {
+    this.#context = context;
     this.#topic = topic;
     this.#query = query;
     this.#isBackwards = query.start === "newest";
     this.#needle = new Needle(query.text);
-    this.#turn = new Turn(visit.clock);
+    this.#turn = new Turn(context.clock);
   }
 
   note(line: string): void {
@@ -99,7 +99,7 @@ class Search {
 
   async run(stretches: readonly SearchRange[]): Promise<Omit<Found, "ends">> {
     const cursors = stretches.map((unread): PartitionCursor => ({ unread, hits: [] }));
-    const call = new Turn(this.#visit.clock, CALL_MS);
+    const call = new Turn(this.#context.clock, CALL_MS);
     const rows: MessageRow[] = [];
     for (let steps = 0; rows.length < this.#query.rowsMax;) {
       if (this.#turn.isOver) await this.#turn.next();
@@ -174,7 +174,7 @@ class Search {
     const reading = { topic: this.#topic, partition, bytesMax: FETCH_BYTES, committed: this.#query.committed };
     for (;;) {
       const offset = scan.to;
-      const batches = (await fetchBatches(this.#visit, { ...reading, offset })).filter(({ to }) => to > offset);
+      const batches = (await fetchBatches(this.#context, { ...reading, offset })).filter(({ to }) => to > offset);
       if (batches.length === 0) return { ...scan, to: stretch.to };
       for (const batch of batches) {
         if (this.#turn.isOver) await this.#turn.next();

@@ -8,17 +8,17 @@ import {
   incrementalAlterConfigsResponse,
 } from "../../core/wire/api/44_incremental_alter_configs.ts";
 import type { ApiRequest, Resource, Setting } from "./browser/api.ts";
-import { requirePermission } from "./visit.ts";
-import type { Visit } from "./visit.ts";
+import { requirePermission } from "./request_context.ts";
+import type { RequestContext } from "./request_context.ts";
 
 /** Indexed by Kafka's config source id. */
 const SOURCES = ["unknown", "topic", "broker", "cluster", "at start", "default"];
 const [SET, DELETE] = [0, 1];
 
-export async function listSettings(visit: Visit, params: Resource): Promise<Setting[]> {
-  if (params.kind === "topic") requirePermission(visit, DESCRIBE_TOPIC_CONFIGS, params.name);
-  else requirePermission(visit, DESCRIBE_CLUSTER_CONFIGS);
-  const { client, resource } = await ownerOf(visit, params);
+export async function listSettings(context: RequestContext, params: Resource): Promise<Setting[]> {
+  if (params.kind === "topic") requirePermission(context, DESCRIBE_TOPIC_CONFIGS, params.name);
+  else requirePermission(context, DESCRIBE_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(context, params);
   const {
     results: [result],
   } = await client.call(
@@ -38,10 +38,10 @@ export async function listSettings(visit: Visit, params: Resource): Promise<Sett
     .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-export async function changeSetting(visit: Visit, params: ApiRequest<"set">): Promise<void> {
-  if (params.kind === "topic") requirePermission(visit, ALTER_TOPIC_CONFIGS, params.name);
-  else requirePermission(visit, ALTER_CLUSTER_CONFIGS);
-  const { client, resource } = await ownerOf(visit, params);
+export async function changeSetting(context: RequestContext, params: ApiRequest<"set">): Promise<void> {
+  if (params.kind === "topic") requirePermission(context, ALTER_TOPIC_CONFIGS, params.name);
+  else requirePermission(context, ALTER_CLUSTER_CONFIGS);
+  const { client, resource } = await ownerOf(context, params);
   const config = { name: params.setting, configOperation: params.value === null ? DELETE : SET, value: params.value };
   const {
     responses: [result],
@@ -53,7 +53,7 @@ export async function changeSetting(visit: Visit, params: ApiRequest<"set">): Pr
 }
 
 /** A broker's settings must be requested from that broker. */
-async function ownerOf({ broker, cluster }: Visit, { kind, name }: Resource) {
+async function ownerOf({ broker, cluster }: RequestContext, { kind, name }: Resource) {
   const resourceType = kind === "topic" ? ConfigResourceType.TOPIC : ConfigResourceType.BROKER;
   const client = await cluster.broker(kind === "topic" ? broker.store.nodeId : Number(name));
   return { client, resource: { resourceType, resourceName: name } };

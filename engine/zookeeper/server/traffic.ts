@@ -7,7 +7,7 @@ export class Traffic {
   #minMs = Infinity;
   #maxMs = 0;
 
-  answered(latencyMs: number): void {
+  responded(latencyMs: number): void {
     this.sent++;
     this.#count++;
     this.#totalMs += latencyMs;

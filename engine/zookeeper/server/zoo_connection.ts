@@ -321,7 +321,7 @@ export class ZooConnection extends Connection<ZooCall> implements Watcher {
   }
 
   #finish(call: ZooCall, response: Uint8Array): void {
-    this.#zoo.traffic.answered(this.#host.clock.monotonicMs() - call.takenUpAt);
+    this.#zoo.traffic.responded(this.#host.clock.monotonicMs() - call.takenUpAt);
     this.answered(call.setReply(response));
     this.#checkBacklog();
   }

@@ -12,7 +12,7 @@ import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
-import { readMemberState, writeMemberState } from "../../../engine/node/seat_file.ts";
+import { readMemberState, writeMemberState } from "../../../engine/node/member_state_file.ts";
 import { freePorts } from "../../support/programs/process.ts";
 
 /** Reserved for documentation: no machine has it. */

@@ -5,7 +5,7 @@ import { featureLevelRecord } from "../image_records.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, refused } from "./plan.ts";
 import { hasElr, minIsrRecords } from "../eligible_leaders.ts";
-import { strangerTo } from "../known_features.ts";
+import { whyUnsupportedBy } from "../known_features.ts";
 import {
   ELR_FEATURE,
   ELR_METADATA_VERSION_MIN,
@@ -33,7 +33,7 @@ export function planUpdateFeatures(
   const version = last.get(METADATA_VERSION_FEATURE)?.maxVersionLevel ?? image.metadataVersion;
   for (const update of last.values()) {
     const reason = updateRefusal(image, update, version) ??
-      strangerTo(image, config.nodeId, update.feature, update.maxVersionLevel);
+      whyUnsupportedBy(image, config.nodeId, update.feature, update.maxVersionLevel);
     if (reason !== null) {
       const what = `level ${update.maxVersionLevel} of feature ${update.feature} is not possible. ${reason}`;
       const text = `Nothing was updated, because ${what}`;

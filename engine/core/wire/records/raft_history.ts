@@ -30,5 +30,5 @@ export const raftHistoryFile = message({
   type: "data",
   versions: "0",
   flexible: "0+",
-  fields: () => ({ ...history, owner: string(), standing: string() }),
+  fields: () => ({ ...history, owner: string(), voterStatus: string() }),
 });

@@ -44,7 +44,7 @@ import type {
 } from "./share/share_offsets.ts";
 import type { ShareStates } from "./share/share_states.ts";
 import type { StreamsDescription } from "./streams/streams_describe.ts";
-import type { StreamsHeartbeatAnswer } from "./streams/streams_groups.ts";
+import type { StreamsHeartbeatResult } from "./streams/streams_groups.ts";
 import type { StreamsHeartbeatRequest } from "./streams/streams_heartbeat.ts";
 import type { Group, GroupType } from "./group.ts";
 import { planOffsetCommit } from "./offset_commit.ts";
@@ -263,7 +263,7 @@ export class GroupCoordinator {
   // Members of Kafka Streams applications
 
   /** StreamsGroupHeartbeat; a refusal comes with a sentence. */
-  streamsHeartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer | KafkaError> {
+  streamsHeartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult | KafkaError> {
     return this.#orRefusal(request.groupId, ({ state }) => state.streams.heartbeat(request));
   }
 

@@ -5,10 +5,10 @@ import type { AnswerOf, NodeCall } from "../call.ts";
 import { mapInTurns } from "../turns.ts";
 
 /** A guard's context. `go` calls the handler with the authorized part of the request. */
-export interface Guarded<Request, Answer> {
+export interface Guarded<Request, Response> {
   readonly call: NodeCall;
   readonly rights: Rights;
-  readonly go: (request: Request) => Promise<Answer>;
+  readonly go: (request: Request) => Promise<Response>;
 }
 
 /** Runs before an API's handler and builds the error response for whatever is not authorized. */
@@ -67,15 +67,15 @@ export async function splitByPermission<Item>(
 }
 
 /** Passes the allowed items to the handler in one call, then appends error results for the rest. */
-export async function eachAllowed<Item, Answer>(
+export async function eachAllowed<Item, Response>(
   services: NodeCall["services"],
   items: readonly Item[],
   isAllowed: (item: Item) => boolean,
   {
     go,
     refuse,
-  }: { readonly go: (allowed: Item[]) => Promise<readonly Answer[]>; readonly refuse: (item: Item) => Answer },
-): Promise<Answer[]> {
+  }: { readonly go: (allowed: Item[]) => Promise<readonly Response[]>; readonly refuse: (item: Item) => Response },
+): Promise<Response[]> {
   const { allowed, refused } = await splitByPermission(services, items, isAllowed);
   // Many APIs treat an empty list as "all", so the handler is skipped if every item was refused.
   const responses = allowed.length === 0 && refused.length > 0 ? [] : await go(allowed);

@@ -82,7 +82,7 @@ describe("followed metadata", () => {
     log.append(batch(2, 2, set("lost")));
     log.append(batch(3, 3, set("lost, too")));
     log.commitTo(at(2));
-    await log.cutAt(end(1, 2));
+    await log.truncateAt(end(1, 2));
     expect([log.endOffset, log.lastEpoch]).toEqual([at(2), 1 as LeaderEpoch]);
     log.append(batch(2, 4, set("2")));
     log.commitTo(at(3));
@@ -91,7 +91,7 @@ describe("followed metadata", () => {
     const again = open(disk, true);
     again.log.commitTo(at(3));
     expect(again.told).toEqual(["2 4:"]);
-    await expect(again.log.cutAt(end(1, 2))).rejects.toThrow("the leader lacks the committed offsets 2 to 2");
+    await expect(again.log.truncateAt(end(1, 2))).rejects.toThrow("the leader lacks the committed offsets 2 to 2");
   });
 
   test("is there after a kill, and what a power cut took is fetched again", async () => {
@@ -151,7 +151,7 @@ describe("followed metadata", () => {
     log.append(Buffer.concat([FIRST, batch(2, 2, set("lost"))]));
     await log.flush();
     disk.plan = () => "ENOSPC";
-    await log.cutAt(end(1, 2));
+    await log.truncateAt(end(1, 2));
     expect(await log.close()).toBe(false);
   });
 
@@ -210,7 +210,7 @@ describe("a snapshot", () => {
     log.commitTo(at(3));
     await Bun.sleep(0);
     disk.holdSyncs = false;
-    const cut = log.cutAt(end(1, 3));
+    const cut = log.truncateAt(end(1, 3));
     await Bun.sleep(0);
     disk.releaseSyncs();
     await cut;

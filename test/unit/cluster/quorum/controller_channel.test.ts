@@ -35,7 +35,7 @@ test.each([
   const channel = new ControllerChannel({
     clock,
     leader,
-    answerMsMax: 30_000,
+    responseMsMax: 30_000,
     connect: (address) => (address === NEXT ? connection(true) : frozen()),
   });
   leader.confirm(FROZEN);

@@ -67,7 +67,7 @@ class Host implements ConnectionHost {
     return this.clock.monotonicMs();
   }
   get heldBytes(): number {
-    return this.requestMemory.unansweredBytes;
+    return this.requestMemory.pendingRequestBytes;
   }
   isPipelined = (key: number) => key === PIPELINED;
   closed(): void {

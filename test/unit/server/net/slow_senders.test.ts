@@ -67,7 +67,7 @@ test.each([
   const [small, large] = [begin(1_000, 1_000), begin(900_000, 900_000)];
   expect([small.available, large.available]).toEqual([1, 0]);
   for (let sweeps = 0; sweeps < 240 && large.available === 0; sweeps++) {
-    expect(server.requestMemory.unansweredBytes).toBeLessThan(1_048_576);
+    expect(server.requestMemory.pendingRequestBytes).toBeLessThan(1_048_576);
     if (trickles) for (const peer of others) peer.send(new Uint8Array(10));
     clock.advance(500);
     await new Promise(setImmediate);

@@ -37,7 +37,7 @@ import { planStreamsTarget } from "./streams_target.ts";
 import type { OwnedTasks } from "./tasks.ts";
 import { topicsOf } from "./topology.ts";
 
-export interface StreamsHeartbeatAnswer {
+export interface StreamsHeartbeatResult {
   readonly memberId: string;
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
@@ -127,7 +127,7 @@ export class StreamsGroups {
   // Members
 
   /** Handles StreamsGroupHeartbeat, with which a member joins, renews its session, reports changes or leaves. */
-  async heartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer> {
+  async heartbeat(request: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult> {
     checkStreamsHeartbeat(request);
     const { groupId, memberEpoch, memberId } = request;
     if (memberEpoch === LEAVE_EPOCH) return this.#leave(request);
@@ -151,9 +151,9 @@ export class StreamsGroups {
     upkeep.startSession(memberId, rules.sessionTimeoutMs);
     for (const timer of plan.timers) upkeep.apply(timer);
     if (begins) this.#delay(groupId, rules.initialDelayMs);
-    const answer = this.#buildResponse(groupId, request, plan.answer, rules);
+    const response = this.#buildResponse(groupId, request, plan.answer, rules);
     await written;
-    return answer;
+    return response;
   }
 
   /** Builds the response from the plan, updates transient state and starts creating missing internal topics. */
@@ -162,7 +162,7 @@ export class StreamsGroups {
     request: StreamsHeartbeatRequest,
     { configured, member, statuses, tasks }: PlannedHeartbeat,
     { heartbeatIntervalMs }: StreamsRules,
-  ): StreamsHeartbeatAnswer {
+  ): StreamsHeartbeatResult {
     const transient = this.#host.transientOf(groupId);
     transient.configured = configured;
     if (request.shutsDown) this.#shutDown(groupId, member.memberId);
@@ -202,7 +202,7 @@ export class StreamsGroups {
     }));
   }
 
-  async #leave({ groupId, memberId, shutsDown }: StreamsHeartbeatRequest): Promise<StreamsHeartbeatAnswer> {
+  async #leave({ groupId, memberId, shutsDown }: StreamsHeartbeatRequest): Promise<StreamsHeartbeatResult> {
     const group = this.get(groupId);
     const member = group.member(memberId) ?? unknownStreamsMember(group, memberId);
     if (shutsDown) this.#shutDown(groupId, memberId);

@@ -130,8 +130,8 @@ export function planStreamsHeartbeat(
   const isBehind = request.reported !== null && !isReported(settled.assigned, request.reported);
   const sendsTasks =
     request.memberEpoch === JOIN_EPOCH || isBehind || !sameOwnedTasks(member.assigned, settled.assigned);
-  const answer = { member: settled, tasks: sendsTasks ? settled.assigned : null, statuses, configured };
-  return { records, timers, answer };
+  const response = { member: settled, tasks: sendsTasks ? settled.assigned : null, statuses, configured };
+  return { records, timers, answer: response };
 }
 
 /** Removes the members, which releases their tasks, and bumps the group epoch once. */

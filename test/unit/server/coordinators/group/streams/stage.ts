@@ -4,7 +4,7 @@ import type { Group, GroupContext } from "../../../../../../engine/server/coordi
 import { isStreamsRecord, parseGroupRecord } from "../../../../../../engine/server/coordinators/group/group_records.ts";
 import type { StreamsGroup } from "../../../../../../engine/server/coordinators/group/streams/streams_group.ts";
 import { StreamsGroups } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
-import type { StreamsHeartbeatAnswer } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
+import type { StreamsHeartbeatResult } from "../../../../../../engine/server/coordinators/group/streams/streams_groups.ts";
 import type { StreamsHeartbeatRequest } from "../../../../../../engine/server/coordinators/group/streams/streams_heartbeat.ts";
 import { SILENT_LOGGER } from "../../../../../../engine/io/logger.ts";
 import type { CreatedTopic, TopicRequest } from "../../../../../../engine/cluster/metadata/plans/plan_topics.ts";
@@ -71,7 +71,7 @@ export class StreamsStage {
     await settle();
   }
 
-  heartbeat(request: Partial<StreamsHeartbeatRequest>): Promise<StreamsHeartbeatAnswer> {
+  heartbeat(request: Partial<StreamsHeartbeatRequest>): Promise<StreamsHeartbeatResult> {
     return this.streams.heartbeat({
       groupId: GROUP,
       memberId: "",

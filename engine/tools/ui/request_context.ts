@@ -10,7 +10,7 @@ import type { Pulse } from "./pulse.ts";
 import { Refusal } from "./refusal.ts";
 
 /** The context of one API request. */
-export interface Visit {
+export interface RequestContext {
   readonly broker: Broker;
   readonly clock: Clock;
   readonly image: MetadataImage;
@@ -24,21 +24,21 @@ export interface Visit {
   readonly rights: Rights | null;
 }
 
-export function may({ rights }: Pick<Visit, "rights">, need: Need, name?: string): boolean {
+export function may({ rights }: Pick<RequestContext, "rights">, need: Need, name?: string): boolean {
   return rights?.has(need, name) ?? true;
 }
 
 /** Throws Refusal. */
-export function requirePermission({ rights }: Visit, need: Need, name?: string): void {
+export function requirePermission({ rights }: RequestContext, need: Need, name?: string): void {
   if (rights === null || rights.allow(need, name)) return;
   const what = `${rights.principal.name} is not authorized to do this with ${name ?? "the cluster"}`;
   throw new Refusal("forbidden", `${what}: see \`millrace acls\``);
 }
 
 /** Throws Refusal. Checks permissions first, so an unauthorized user cannot tell whether the topic exists. */
-export function topicFor(visit: Visit, need: Need, name: string, partition?: number | null): TopicImage {
-  requirePermission(visit, need, name);
-  const topic = visit.image.topic(name);
+export function topicFor(context: RequestContext, need: Need, name: string, partition?: number | null): TopicImage {
+  requirePermission(context, need, name);
+  const topic = context.image.topic(name);
   if (topic === undefined) throw new Refusal("missing", `there is no topic ${name}`);
   const { length } = topic.partitions;
   if ((partition ?? 0) < length) return topic;

@@ -1,11 +1,11 @@
 /** The file that persists a node's cluster membership in its data directory. */
-import { SEAT_FILE } from "../storage/log/directory_names.ts";
+import { MEMBER_STATE_FILE } from "../storage/log/directory_names.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import { formatHostAndPort } from "../core/config/listener.ts";
 import { parseAddress } from "../core/config/member_config.ts";
 import { formatProperties, parseProperties } from "../core/config/properties.ts";
 import type { Disk } from "../io/disk.ts";
-import type { MemberState } from "./seat.ts";
+import type { MemberState } from "./member_state.ts";
 
 export function writeMemberState(disk: Disk, dir: string, { address, controllerPort, servers }: MemberState): void {
   const text = formatProperties([
@@ -13,12 +13,12 @@ export function writeMemberState(disk: Disk, dir: string, { address, controllerP
     ["controller.port", String(controllerPort ?? "none")],
     ["joined", servers.map(({ host, port }) => formatHostAndPort(host, port)).join(",")],
   ]);
-  disk.replaceFile(`${dir}/${SEAT_FILE}`, new TextEncoder().encode(text));
+  disk.replaceFile(`${dir}/${MEMBER_STATE_FILE}`, new TextEncoder().encode(text));
 }
 
 /** Null: there is none. Throws DataDirectoryError. */
 export function readMemberState(disk: Disk, dir: string): MemberState | null {
-  const path = `${dir}/${SEAT_FILE}`;
+  const path = `${dir}/${MEMBER_STATE_FILE}`;
   const bytes = disk.readAll(path);
   if (bytes === null) return null;
   const texts = parseProperties(new TextDecoder().decode(bytes));

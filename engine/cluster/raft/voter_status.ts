@@ -9,7 +9,7 @@ import type { History } from "./history.ts";
  * - "new": it is empty, imported or restored. It may help to found a quorum, but not vote in an existing one.
  * - "copying": it is known to lack records. It becomes a member when it has caught up with a leader.
  */
-export type Standing = "member" | "new" | "copying";
+export type VoterStatus = "member" | "new" | "copying";
 
 /** What the other voters are known to have, in rising order. */
 export const PeerData = {
@@ -22,7 +22,7 @@ export const PeerData = {
 export type PeerData = (typeof PeerData)[keyof typeof PeerData];
 
 export interface VotingFacts {
-  readonly standing: Standing;
+  readonly voterStatus: VoterStatus;
   readonly isEmpty: boolean;
   /** False: the node has evidence, or was told, that its quorum exists already. */
   readonly mayFound: boolean;
@@ -38,13 +38,13 @@ export function dataOf({ committed, voterIds }: History): PeerData {
 }
 
 export function mayStand(facts: VotingFacts): boolean {
-  if (facts.standing !== "new") return facts.standing === "member";
+  if (facts.voterStatus !== "new") return facts.voterStatus === "member";
   return mayHelpToFound(facts, facts.isEmpty ? PeerData.NONE : PeerData.UNREPLICATED);
 }
 
 /** `candidate` null: it sends no history, and has records that may be a quorum's. */
 export function mayVoteFor(facts: VotingFacts, candidate: History | null): boolean {
-  if (facts.standing === "member") return true;
+  if (facts.voterStatus === "member") return true;
   if (candidate === null) return false;
   const data = dataOf(candidate);
   // Two voters commit only together, so the other one has every record.

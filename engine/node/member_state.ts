@@ -48,8 +48,8 @@ export function listeningHost(config: BrokerConfig, address: HostAndPort): strin
   return isLoopback(host) && !config.listeners.advertised.has(name) ? address.host : host;
 }
 
-export function memberStateProperties(config: BrokerConfig, nodeId: number, seat: MemberState): Properties {
-  const { address, controllerPort, servers } = seat;
+export function memberStateProperties(config: BrokerConfig, nodeId: number, memberState: MemberState): Properties {
+  const { address, controllerPort, servers } = memberState;
   const before = nodeListener(config);
   const own = { ...before, port: address.port, host: listeningHost(config, address) };
   const listeners = config.listeners.listeners.map((each) => (each === before ? own : each));

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Flags } from "../../../engine/cli/shell/command.ts";
 import { ownAddress } from "../../../engine/cli/serve/node_start.ts";
 import type { NodeStart } from "../../../engine/cli/serve/node_start.ts";
-import { memberStateProperties } from "../../../engine/node/seat.ts";
+import { memberStateProperties } from "../../../engine/node/member_state.ts";
 import { BrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { controllerEndpoints } from "../../../engine/cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../../engine/cluster/store/store_settings.ts";
