@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createSecureContext } from "node:tls";
 import { openLog } from "../../../engine/embed/index.ts";
 import { errnoName } from "../../../native/errno.ts";
 import { loadNative } from "../../../native/native.ts";
@@ -10,6 +11,10 @@ import { BUILDS } from "../../support/native/builds.ts";
 import { openDescriptors } from "../../support/native/descriptors.ts";
 import { until } from "../../support/programs/until.ts";
 import { append, values } from "../embed/folders.ts";
+
+// Node.js 24 reads its CA certificates on a background thread, whose descriptor would come and go during a test.
+// The first secure context waits for that read.
+createSecureContext();
 
 const root = mkdtempSync(join(tmpdir(), "millrace-descriptors-"));
 const path = join(root, "file");
