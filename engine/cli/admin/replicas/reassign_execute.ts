@@ -10,7 +10,7 @@ import type { Assignment } from "./reassignment_file.ts";
 import { CURRENT_HEADING, ROLLBACK_NOTE, nameOf, readReassignment, reassignmentText } from "./reassignment_file.ts";
 import type { Reassignment } from "./reassignments.ts";
 import { currentReassignments, reassign, replicasOf } from "./reassignments.ts";
-import { moveToDirectories, wantedDirectories } from "./replica_directories.ts";
+import { brokersMovingDirectories, moveToDirectories, wantedDirectories } from "./replica_directories.ts";
 import type { Move } from "./replication_throttles.ts";
 import { throttleDirectories, throttleMoves } from "./replication_throttles.ts";
 
@@ -38,7 +38,8 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
   if (flags.switch("json")) terminal.out(`${rollback}\n`);
 
   const directories = wantedDirectories(wanted);
-  if (rate !== undefined || directoryRate !== undefined) {
+  const isThrottled = rate !== undefined || directoryRate !== undefined;
+  if (isThrottled) {
     say("Warning: run --verify until it reports completion: only that removes the throttle.\n");
   }
   if (rate !== undefined) {
@@ -56,7 +57,13 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
     await reassign(cluster, wanted, !flags.switch("disallow-replication-factor-change"));
   } catch (error) {
     // With no reassignment running, the user would not think to run --verify to clear the throttles.
-    if ((await currentReassignments(cluster)).length === 0) await clearThrottles(cluster, wanted, () => {});
+    if (isThrottled && (await currentReassignments(cluster)).length === 0) {
+      const moving = await brokersMovingDirectories(
+        cluster,
+        brokers.map(({ id }) => id),
+      );
+      await clearThrottles(cluster, wanted, () => {}, moving);
+    }
     throw error;
   }
   const plural = wanted.length === 1 ? "" : "s";

@@ -107,11 +107,12 @@ export async function clearThrottles(
   cluster: Cluster,
   wanted: readonly Assignment[],
   say: (text: string) => void,
+  movingDirectories: readonly number[] = [],
 ): Promise<void> {
   const plural = (list: readonly unknown[]) => (list.length === 1 ? "" : "s");
   const brokers = (await allBrokers(cluster)).map(({ id }) => id);
   say(`Clearing broker-level throttles on broker${plural(brokers)} ${brokers.join(",")}\n`);
-  await clearBrokerThrottles(cluster, brokers);
+  await clearBrokerThrottles(cluster, brokers, movingDirectories);
   const away = new Set(wanted.flatMap(({ replicas }) => replicas).filter((id) => !brokers.includes(id)));
   if (away.size > 0) {
     say(`Broker ${[...away].join(", ")} is not in service: run --verify again when it is back\n`);

@@ -14,6 +14,7 @@ import type { Assignment, PartitionName } from "./reassignment_file.ts";
 import { nameOf } from "./reassignment_file.ts";
 
 const RETRY_MS = 100;
+const DESCRIBE_LOG_DIRS = { request: describeLogDirsRequest, response: describeLogDirsResponse };
 
 /** A replica and its target log directory. */
 export interface WantedDirectory extends PartitionName {
@@ -55,10 +56,7 @@ export async function findDirectories(
       topic,
       partitions: some.map(({ partition }) => partition),
     }));
-    const response = await client.call(
-      { request: describeLogDirsRequest, response: describeLogDirsResponse },
-      { topics },
-    );
+    const response = await client.call(DESCRIBE_LOG_DIRS, { topics });
     refuseError(response.errorCode, `broker ${broker}`);
     for (const { errorCode, logDir, topics: described } of response.results) {
       if (errorCode !== ErrorCode.NONE) continue;
@@ -72,6 +70,17 @@ export async function findDirectories(
     }
   }
   return found;
+}
+
+export async function brokersMovingDirectories(cluster: Cluster, brokers: readonly number[]): Promise<number[]> {
+  const moving: number[] = [];
+  for (const broker of brokers) {
+    const client = await cluster.broker(broker);
+    const { results } = await client.call(DESCRIBE_LOG_DIRS, { topics: null });
+    const replicas = results.flatMap(({ topics }) => topics).flatMap(({ partitions }) => partitions);
+    if (replicas.some(({ isFutureKey }) => isFutureKey)) moving.push(broker);
+  }
+  return moving;
 }
 
 /** Retries until the timeout, because a broker cannot move a newly assigned replica before it has created it. */

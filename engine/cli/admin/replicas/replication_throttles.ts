@@ -56,9 +56,16 @@ export async function throttleDirectories(cluster: Cluster, brokers: ReadonlySet
   for (const broker of brokers) await alter(cluster, "brokers", broker, { [MOVE_RATE]: String(rate) });
 }
 
-export async function clearBrokerThrottles(cluster: Cluster, brokers: readonly number[]): Promise<void> {
-  const changes = { [LEADER_RATE]: null, [FOLLOWER_RATE]: null, [MOVE_RATE]: null };
-  for (const broker of brokers) await alter(cluster, "brokers", broker, changes);
+/** The brokers in `movingDirectories` keep their throttle for moves between log directories. */
+export async function clearBrokerThrottles(
+  cluster: Cluster,
+  brokers: readonly number[],
+  movingDirectories: readonly number[],
+): Promise<void> {
+  for (const broker of brokers) {
+    const move = movingDirectories.includes(broker) ? {} : { [MOVE_RATE]: null };
+    await alter(cluster, "brokers", broker, { [LEADER_RATE]: null, [FOLLOWER_RATE]: null, ...move });
+  }
 }
 
 export async function clearTopicThrottles(cluster: Cluster, topics: readonly string[]): Promise<void> {

@@ -45,17 +45,17 @@ test.each(REFUSED)("refuses %s", (_what, proposal, code, leader = 1) => {
 });
 
 test("grants a set of brokers in service, also when an epoch is not known", () => {
-  const { response: answer, record } = planIsr(view, 1, { ...GOOD, newIsr: [member(1), member(2), member(3, -1)] });
-  expect(answer).toMatchObject({
+  const { response, record } = planIsr(view, 1, { ...GOOD, newIsr: [member(1), member(2), member(3, -1)] });
+  expect(response).toMatchObject({
     errorCode: ErrorCode.NONE,
     partition: { isr: [1, 2, 3], partitionEpoch: 6, leaderEpoch: 3 },
   });
-  expect<unknown>(partitionsAfter(view, [record!])[0]).toEqual(answer.partition!);
+  expect<unknown>(partitionsAfter(view, [record!])[0]).toEqual(response.partition!);
 });
 
 test("a leader that recovers is alone until it says that it has", () => {
   const recovering = { ...GOOD, partitionIndex: 1, leaderRecoveryState: 1, newIsr: [member(1)] };
-  expect(planIsr(view, 1, recovering)).toMatchObject({ record: null, answer: { errorCode: ErrorCode.NONE } });
+  expect(planIsr(view, 1, recovering)).toMatchObject({ record: null, response: { errorCode: ErrorCode.NONE } });
   expect(planIsr(view, 1, { ...recovering, leaderRecoveryState: 0 }).response.partition).toMatchObject({
     leaderRecoveryState: 0,
   });
@@ -64,13 +64,13 @@ test("a leader that recovers is alone until it says that it has", () => {
 test("a reassignment that becomes complete may take the leader away", () => {
   const moving = partition([3, 1], { isr: [1], leader: 1, addingReplicas: [3], removingReplicas: [1] });
   const busy = clusterView({ brokers: [broker(1), broker(3)], partitions: [moving] });
-  const { response: answer, record } = planIsr(busy, 1, { ...GOOD, newIsr: [member(1), member(3)] });
-  expect(answer.errorCode).toBe(ErrorCode.NEW_LEADER_ELECTED);
+  const { response, record } = planIsr(busy, 1, { ...GOOD, newIsr: [member(1), member(3)] });
+  expect(response.errorCode).toBe(ErrorCode.NEW_LEADER_ELECTED);
   expect(partitionsAfter(busy, [record!])[0]).toMatchObject({ replicas: [3], isr: [3], leader: 3, leaderEpoch: 4 });
 });
 
 test("restates a partition whose leader has counted a higher partition epoch, and changes nothing else", () => {
-  const { response: answer, record } = planIsr(view, 1, { ...GOOD, partitionEpoch: 6 });
-  expect([answer.errorCode, record?.kind]).toEqual([ErrorCode.INVALID_UPDATE_VERSION, "partition"]);
+  const { response, record } = planIsr(view, 1, { ...GOOD, partitionEpoch: 6 });
+  expect([response.errorCode, record?.kind]).toEqual([ErrorCode.INVALID_UPDATE_VERSION, "partition"]);
   expect(partitionsAfter(view, [record!])[0]).toEqual({ ...view.image.topic("t")!.partitions[0]!, partitionEpoch: 7 });
 });
