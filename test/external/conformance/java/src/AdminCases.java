@@ -206,8 +206,17 @@ final class AdminCases {
     for (int at = 0; at < 30; at++) topics.add(new NewTopic(context.id + "-" + at, 3, (short) 1));
     Context.get(context.admin().createTopics(topics).all());
     var names = topics.stream().map(NewTopic::name).toList();
-    var found = Context.get(context.admin().describeTopics(names,
-        new org.apache.kafka.clients.admin.DescribeTopicsOptions().partitionSizeLimitPerResponse(7)).allTopicNames());
+    var inPages = new org.apache.kafka.clients.admin.DescribeTopicsOptions().partitionSizeLimitPerResponse(7);
+    var found = new java.util.HashMap<String, org.apache.kafka.clients.admin.TopicDescription>();
+    // In a cluster, the broker that describes the topics may not have replayed their creation yet.
+    Context.until("the topics are described", 15, () -> {
+      try {
+        found.putAll(Context.get(context.admin().describeTopics(names, inPages).allTopicNames()));
+        return true;
+      } catch (org.apache.kafka.common.errors.UnknownTopicOrPartitionException notYet) {
+        return false;
+      }
+    });
     Context.equal(30, found.size(), "topics");
     Context.check(found.values().stream().allMatch(each -> each.partitions().size() == 3), "three partitions each");
     Context.get(context.admin().deleteTopics(names).all());
@@ -550,12 +559,14 @@ final class AdminCases {
 
   private static void quorum(Context context) throws Exception {
     QuorumInfo quorum = Context.get(context.admin().describeMetadataQuorum().quorumInfo());
-    Context.equal(1, quorum.voters().size(), "voters");
-    int voter = quorum.voters().get(0).replicaId();
-    Context.equal(voter, quorum.leaderId(), "leader");
-    Context.equal(context.brokers == 1, brokerIds(context).contains(voter), "a broker is the voter");
+    int voter = quorum.leaderId();
+    List<Integer> voters = quorum.voters().stream().map(QuorumInfo.ReplicaState::replicaId).sorted().toList();
+    // Either every broker is also a controller, or a cluster has one dedicated controller.
+    boolean isCombined = context.brokers == 1 || brokerIds(context).contains(voter);
+    Context.equal(isCombined ? brokerIds(context) : List.of(voter), voters, "voters");
+    var leader = quorum.voters().stream().filter(each -> each.replicaId() == voter).findFirst().orElseThrow();
     Context.check(quorum.highWatermark() > 0 && quorum.leaderEpoch() >= 1, "high watermark and epoch");
-    Context.check(quorum.voters().get(0).logEndOffset() >= quorum.highWatermark() - 1, "log end");
+    Context.check(leader.logEndOffset() >= quorum.highWatermark() - 1, "log end");
     Context.check(quorum.nodes().containsKey(voter), "nodes");
   }
 

@@ -248,7 +248,8 @@ final class ToolCases {
     Tool.run(tool, Tool.with(context, "describe", "--transactional-id", context.id)).succeeds().mustSay("Ongoing", topic + "-0");
     Tool.run(tool, Tool.with(context, "describe-producers", "--topic", topic, "--partition", "0")).succeeds()
         .mustSay("ProducerId", "CurrentTransactionStartOffset");
-    Tool.run(tool, Tool.with(context, "find-hanging", "--broker-id", String.valueOf(AdminCases.brokerId(context))))
+    // Without --topic the tool lists all topics and then describes them, which fails if another case deletes one.
+    Tool.run(tool, Tool.with(context, "find-hanging", "--topic", topic))
         .succeeds().mustNotSay(topic);
     Tool.run(tool, Tool.with(context, "abort", "--topic", topic, "--partition", "0", "--start-offset", "0")).succeeds();
     Context.equal(2L, context.endOffset(topic, 0), "end offset with the marker");
