@@ -178,7 +178,7 @@ export class DirectoryUpkeep {
     this.#isStopped = true;
     for (const cancel of this.#timers.splice(0)) cancel();
     this.#work.stop();
-    await Promise.all(this.#running.values());
+    await Promise.all([...this.#running.values(), this.#options.space.looking]);
   }
 
   checkpointRecoveryPoints(): Promise<void> {

@@ -26,7 +26,7 @@ export class SpaceGuard {
   readonly #floorBytes: number;
   readonly #logger: Logger;
   readonly #gate: AppendGate;
-  #isLooking = false;
+  #looking: Promise<void> | null = null;
 
   constructor(environment: LogEnvironment, dir: string, floorBytes: number, logger: Logger) {
     this.#disk = environment.disk;
@@ -46,14 +46,18 @@ export class SpaceGuard {
     return this.#gate.reason;
   }
 
+  /** The check that is waiting for the disk, if any. */
+  get looking(): Promise<void> | null {
+    return this.#looking;
+  }
+
   /** Looks again, unless the last look has not returned. */
   look(): void {
-    if (this.#isLooking) return;
+    if (this.#looking !== null) return;
     try {
       const free = this.#disk.freeBytesSoon(this.#dir);
       if (!(free instanceof Promise)) return this.#judge(free);
-      this.#isLooking = true;
-      void free.then((bytes) => this.#judge(bytes), ignoreFault).finally(() => (this.#isLooking = false));
+      this.#looking = free.then((bytes) => this.#judge(bytes), ignoreFault).finally(() => (this.#looking = null));
     } catch (error) {
       ignoreFault(error);
     }

@@ -235,6 +235,8 @@ export class StoryTier {
   #until(what: string, isSo: () => boolean): void {
     const { time } = this.#cluster.world;
     for (const endMs = time.nowMs + WAIT_MS_MAX; !isSo();) {
+      // While all nodes are stopped, no other event would advance the time.
+      time.after(20, () => {});
       for (const lookMs = time.nowMs + 20; time.nowMs < lookMs;) this.#options.step();
       if (time.nowMs < endMs) continue;
       const problems = this.#cluster.nodes.flatMap(
