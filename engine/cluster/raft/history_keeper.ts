@@ -36,6 +36,7 @@ export class HistoryKeeper {
   readonly #outline = new LogOutline();
   #stored: StoredHistory;
   #committedOffset: number;
+  #logFault: Error | null = null;
   /** The committed epoch and control records at the last write of the file. */
   #written: { readonly epoch: number; readonly controls: readonly ControlRecord[] } | null = null;
 
@@ -114,9 +115,15 @@ export class HistoryKeeper {
     if (voterStatus !== this.voterStatus) this.#store({ voterStatus });
   }
 
+  /** The log's files no longer follow its memory, so a newer history would contradict them at the next start. */
+  stopWriting(fault: Error): void {
+    this.#logFault = fault;
+  }
+
   /** Resolves when the file is durable. */
   settled(): Promise<void> {
-    return this.#file.settled();
+    if (this.#logFault === null) return this.#file.settled();
+    return this.#file.settled().then(() => Promise.reject(this.#logFault));
   }
 
   async close(): Promise<void> {
@@ -127,6 +134,7 @@ export class HistoryKeeper {
   #store(changes: Partial<StoredHistory>): void {
     this.#stored = { ...this.#stored, ...this.current, uncommitted: [], ...changes };
     this.#outline.spans = this.#outline.spans.filter(({ endOffset }) => endOffset >= this.#committedOffset);
+    if (this.#logFault !== null) return;
     this.#file.replace(formatHistoryFile(this.#stored));
     this.settled().catch(this.#onFault);
   }

@@ -76,7 +76,7 @@ interface Uncommitted {
  *  O3  an observer's files may lag behind, or fail: what is missing at the next start is fetched again
  *  O4  no record that was known to be committed is truncated or replaced, even after a restart
  *
- * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `cutAt`, `beginWith` and `close` are
+ * Owner: one QuorumObserver or RaftVoter. Concurrency: one call at a time; `truncateAt`, `beginWith` and `close` are
  * awaited.
  * Errors: DataDirectoryError for unreadable metadata; a disk fault is reported, and the log continues in memory.
  */
@@ -442,6 +442,7 @@ export class RaftLog {
     }
     if (this.#fault !== null) return;
     this.#fault = error;
+    this.history.stopWriting(error);
     if (this.#options.onFault !== undefined) return this.#options.onFault(error);
     this.#options.logger.error("metadata is kept in memory only", { reason: error.message });
   }

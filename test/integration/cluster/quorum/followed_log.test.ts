@@ -9,6 +9,7 @@ import type { MetadataRecord } from "../../../../engine/cluster/metadata/records
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
+import { EMPTY_HISTORY } from "../../../../engine/cluster/raft/history.ts";
 import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";
 import { contentOf, imageSnapshot } from "../../../support/images.ts";
 import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";
@@ -189,6 +190,28 @@ describe("a snapshot", () => {
     expect(log.snapshots).toHaveLength(1);
     return log;
   }
+
+  test("that is installed in memory only leaves the files of a log that can be opened", async () => {
+    const disk = simulatedDisk();
+    const { log } = open(disk);
+    log.append(Buffer.concat([FIRST, batch(2, 1, set("never committed"))]));
+    log.commitTo(at(2));
+    await log.flush();
+    disk.plan = ({ path }) => (path.endsWith(".log") ? "ENOSPC" : "go");
+    log.append(batch(3, 1, set("never written")));
+    await Bun.sleep(0);
+    disk.plan = () => "go";
+    await expect(log.flush()).rejects.toThrow("ENOSPC");
+    await log.truncateAt(end(1, 2));
+    const spans = [
+      { epoch: 1, startOffset: 0, endOffset: 2, stamp: 0, voterIds: [] },
+      { epoch: 2, startOffset: 2, endOffset: 4, stamp: 0, voterIds: [] },
+    ];
+    await log.beginWith(ID, leadersSnapshot(), { ...EMPTY_HISTORY, committed: spans });
+    expect(await log.close()).toBe(false);
+    const again = open(disk).log;
+    expect(again.history.committedOffset).toBeLessThanOrEqual(2);
+  });
 
   test("of records that the log has not written deletes nothing", async () => {
     const disk = simulatedDisk();
