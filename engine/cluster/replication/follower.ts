@@ -1,3 +1,4 @@
+import type { Lifetime } from "../../io/async/lifetime.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ignore } from "../../io/async/wait.ts";
@@ -35,9 +36,10 @@ export interface FollowerOptions {
   /** Throttles a replica that is outside the ISR. */
   readonly rate: CopyRate;
   readonly nowMs: () => number;
-  readonly after: (ms: number) => Promise<void>;
+  /** Stops with the broker's replication. */
+  readonly lifetime: Lifetime;
   /** The backoff before a retry on a full disk. */
-  readonly pause: () => Promise<void>;
+  readonly backoffMs: number;
 }
 
 /** Limits a throttle delay, so that a rate change takes effect soon. */
@@ -160,11 +162,11 @@ export class Follower implements FollowedPartition {
   }
 
   async #throttle(): Promise<void> {
-    const { after, isInSync, rate } = this.#options;
-    while (this.isFollowing(this.leaderEpoch) && !isInSync()) {
+    const { isInSync, lifetime, rate } = this.#options;
+    while (this.isFollowing(this.leaderEpoch) && !isInSync() && !lifetime.isStopped) {
       const ms = rate.msAhead(this);
       if (ms === 0) return;
-      await after(Math.min(ms, THROTTLE_MS_MAX));
+      await lifetime.sleep(Math.min(ms, THROTTLE_MS_MAX));
     }
   }
 
@@ -235,12 +237,13 @@ export class Follower implements FollowedPartition {
   /** Reopens the log that a failed truncation closed. The log is consistent, and the truncation is retried later. */
   async #reopen(): Promise<void> {
     const partition = this.#partition;
-    while (!partition.isRetired) {
+    const { backoffMs, lifetime } = this.#options;
+    while (!partition.isRetired && !lifetime.isStopped) {
       try {
         return partition.replaceLog(this.#options.truncator.reopenLog(partition.log));
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
-        await this.#options.pause();
+        await lifetime.sleep(backoffMs);
       }
     }
   }

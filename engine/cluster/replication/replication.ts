@@ -1,6 +1,6 @@
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { Client } from "../client/client.ts";
-import { sleep } from "../../io/async/wait.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { CopyRate } from "../metadata/configs/copy_rate.ts";
@@ -40,9 +40,11 @@ export class Replication {
   /** By leader id. */
   readonly #fetchers = new Map<number, FetchLanes>();
   readonly #followed = new Map<Partition, Follower>();
+  readonly #lifetime: Lifetime;
 
   constructor(options: ReplicationOptions) {
     this.#options = options;
+    this.#lifetime = new Lifetime(options.clock);
     const {
       alterPartitions: alter,
       clock,
@@ -78,11 +80,10 @@ export class Replication {
       truncator,
       settings: { backoffMs },
     } = this.#options;
-    const after = (ms: number) => sleep(clock, ms);
-    const pause = () => after(backoffMs);
+    const lifetime = this.#lifetime;
     const rate = this.#rate;
     const nowMs = (): number => clock.monotonicMs();
-    const follower = new Follower({ partition, leaderId, truncator, isInSync, rate, nowMs, after, pause });
+    const follower = new Follower({ partition, leaderId, truncator, isInSync, rate, nowMs, lifetime, backoffMs });
     this.#followed.set(partition, follower);
     this.#fetcherOf(leaderId).follow(follower);
   }
@@ -94,6 +95,7 @@ export class Replication {
   }
 
   stop(): void {
+    this.#lifetime.stop();
     this.#isrs.stop();
     for (const fetcher of this.#fetchers.values()) fetcher.stop();
     this.#fetchers.clear();
