@@ -37,11 +37,14 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   const { logger, zookeeper: zoo } = options;
   const [dir, peerPort] = [zooKeeperDirectory(zoo), peerPortOf(zoo)];
   const [disk, net] = [platform.diskOf(dir), platform.netOf("controller")];
-  // Check before importing data: a port in use often means that ZooKeeper is still running.
-  for (const port of peerPort === null ? zoo.ports : [...zoo.ports, peerPort]) checkPort(net, port);
   const lifetime = new Lifetime(platform.clock);
   const connect = peerConnector(platform, zoo, lifetime);
   const found = findData(disk, zoo);
+  // A port in use often means that ZooKeeper still writes the data that would be imported. The check listens for a
+  // moment, which a script that waits for the port takes for the server, so other starts go without it.
+  if (found.version2Zxid !== 0) {
+    for (const port of peerPort === null ? zoo.ports : [...zoo.ports, peerPort]) checkPort(net, port);
+  }
   const plan = planData(found, zoo);
   const directory = holdDirectory(platform, disk, options);
   const { held } = directory;
