@@ -1,5 +1,6 @@
 import { ignore } from "../io/async/wait.ts";
 import { andThen } from "../io/file_steps.ts";
+import { isBytes } from "../core/base/is_bytes.ts";
 import { writeInt64 } from "../core/base/int64.ts";
 import type { AppendRefused, AppendResult } from "../storage/log/append_result.ts";
 import type { Log } from "../storage/log/log.ts";
@@ -30,9 +31,11 @@ import { requireKnown, requireSignal } from "./options.ts";
 import type { OptionTable } from "./options.ts";
 import { Positions } from "./positions.ts";
 import type { Position } from "./positions.ts";
-import { toRecordInput } from "./record.ts";
+import { findUnknownFields, toRecordInput } from "./record.ts";
 import type { EmbeddedRecord } from "./record.ts";
 import type { ReadableLog } from "./readable_log.ts";
+import { requireReadable, requireReadableBatch } from "./readable_size.ts";
+import { warnProgram } from "./warnings.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface AppendOptions {
@@ -42,6 +45,8 @@ export interface AppendOptions {
 }
 
 const APPEND_OPTIONS: OptionTable<AppendOptions> = { compression: null, signal: null };
+
+const FIELD_WARNINGS_MAX = 10;
 
 export interface EmbeddedLogParts extends Machine {
   readonly source: ReadableLog;
@@ -92,6 +97,7 @@ export class EmbeddedLog implements AsyncDisposable {
   #lastSettled: Promise<unknown> = Promise.resolve();
   #positions: Positions | null = null;
   #closing: Promise<void> | null = null;
+  readonly #unknownFields = new Set<string>();
 
   /** @internal `openLog` makes them. */
   constructor(parts: EmbeddedLogParts) {
@@ -133,15 +139,16 @@ export class EmbeddedLog implements AsyncDisposable {
       if (options !== undefined) requireKnown(options, APPEND_OPTIONS);
       this.#requireWritable(options?.signal);
       const inputs = Array.isArray(records)
-        ? (records as readonly EmbeddedRecord[]).map(toRecordInput)
-        : [toRecordInput(records as EmbeddedRecord)];
+        ? (records as readonly EmbeddedRecord[]).map(this.#inputOf)
+        : [this.#inputOf(records as EmbeddedRecord)];
       if (inputs.length === 0) throw new UsageError("append at least one record");
       const nowMs = this.#parts.clock.wallMs();
       const codec = codecOf(options?.compression);
       const { signal } = options ?? NO_OPTIONS;
-      return codec === Codec.none
-        ? this.#append([plainBatch(inputs, nowMs, this.#parts.crc32c, 0, newBytes)], true, signal)
-        : this.#appendLater(this.#compressed(inputs, nowMs, codec), true, signal);
+      if (codec !== Codec.none) return this.#appendLater(this.#compressed(inputs, nowMs, codec), true, signal);
+      const batch = plainBatch(inputs, nowMs, this.#parts.crc32c, 0, newBytes);
+      if (this.#parts.partition!.log.config.compressionType !== "producer") requireReadable(batch.length);
+      return this.#append([batch], true, signal);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -155,8 +162,8 @@ export class EmbeddedLog implements AsyncDisposable {
   appendBatch(bytes: Uint8Array | readonly Uint8Array[], signal?: AbortSignal): Promise<Offset> {
     try {
       this.#requireWritable(signal);
-      const pieces = bytes instanceof Uint8Array ? [bytes] : bytes;
-      if (!Array.isArray(pieces) || !pieces.every((piece) => piece instanceof Uint8Array)) {
+      const pieces = isBytes(bytes) ? [bytes] : bytes;
+      if (!Array.isArray(pieces) || !pieces.every(isBytes)) {
         throw new UsageError("a batch: give a Uint8Array, or an array of its pieces");
       }
       if (pieces.length === 0 || pieces[0]!.length < BATCH_HEADER_BYTES) {
@@ -165,20 +172,25 @@ export class EmbeddedLog implements AsyncDisposable {
       }
       // It may come from another log, or from an append before.
       writeInt64(pieces[0]!, BASE_OFFSET_AT, 0);
-      return this.#append(pieces, false, signal);
+      const checking = requireReadableBatch(pieces, this.#parts.partition!.log.config, this.#parts.codecs);
+      if (checking === null) return this.#append(pieces, false, signal);
+      return this.#appendLater(checking.then(() => pieces), false, signal);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** The records from `from` to where the high watermark was when the iteration began. */
+  /**
+   * Reads from `from` up to the high watermark as of the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
+   * the log is closed before the last record.
+   */
   read(options: ReadOptions = {}): AsyncGenerator<StoredRecord, void, undefined> {
     return this.#reader.records(options, false);
   }
 
   /**
-   * The records from `from` on, for ever: ends when the signal fires or the log is closed. Waiting does not
-   * keep the process alive, unless the log is `readOnly`: then what comes, comes from another one.
+   * The records from `from` on, for ever: ends when the signal fires or the log is closed. Waiting keeps
+   * the process alive only with a `signal`, or if the log is `readOnly`.
    */
   follow(options: ReadOptions = {}): AsyncGenerator<StoredRecord, void, undefined> {
     return this.#reader.records(options, true);
@@ -270,6 +282,19 @@ export class EmbeddedLog implements AsyncDisposable {
     await this.#parts.release();
   }
 
+  readonly #inputOf = (record: EmbeddedRecord): RecordInput => {
+    const input = toRecordInput(record);
+    findUnknownFields(record, this.#warnOfField);
+    return input;
+  };
+
+  readonly #warnOfField = (name: string): void => {
+    if (this.#unknownFields.has(name) || this.#unknownFields.size === FIELD_WARNINGS_MAX) return;
+    this.#unknownFields.add(name);
+    const known = "a record has only key, value, headers and timestamp";
+    warnProgram(this.#parts.logger, `the field ${name} of a record for ${this.topic} is not stored: ${known}`);
+  };
+
   #requireWritable(signal: AbortSignal | undefined): void {
     if (this.#parts.partition === null) {
       const place = `${this.topic}-${this.partition}`;
@@ -295,6 +320,7 @@ export class EmbeddedLog implements AsyncDisposable {
   ): Promise<readonly Uint8Array[]> {
     const { codecs, crc32c } = this.#parts;
     const region = encodeRecords(inputs, nowMs);
+    requireReadable(region.bytes.length);
     const packed = await codecs.compress(codec, region.bytes);
     const fields = {
       packed,

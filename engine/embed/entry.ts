@@ -22,5 +22,5 @@ const shared = globalThis as { [ENGINE_KEY]?: Engine };
 
 const { api, brokers } = (shared[ENGINE_KEY] ??= { api: loaded, brokers: new BrokersOfLoads() });
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UsageError } = api;
-export const { EmbeddedLog, openLog } = api;
+export const { ConflictError, EmbeddedLog, openDatabase, openLog } = api;
 export const startBroker = brokers.nextLoad();

@@ -5,6 +5,12 @@
  *   const offset = await log.append({ key: "a", value: "hello" });
  *   for await (const record of log.read({ from: offset })) console.log(record.offset, record.value);
  */
+export { openDatabase } from "./open_database.ts";
+export type {
+  AtomicWrite, Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, FollowOptions, NewRecord,
+  RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
+} from "./database/api.ts";
+export { ConflictError } from "./database/conflict_error.ts";
 export { openLog } from "./open_log.ts";
 export type { OpenLogOptions } from "./open_log.ts";
 export { startBroker } from "./start_broker.ts";

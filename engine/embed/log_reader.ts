@@ -1,7 +1,7 @@
 import { assert } from "../core/base/assert.ts";
 import type { Clock } from "../io/clock.ts";
 import { FILE_CLOSED } from "../io/disk.ts";
-import { keepingAlive } from "../io/keep_alive.ts";
+import { keepProcessAlive, keepingAlive } from "../io/keep_alive.ts";
 import { Turn, endOfTick } from "../io/async/turn.ts";
 import { COLD_LOOKS_MAX } from "../storage/segment/pending_read.ts";
 import { AbortedProducers } from "../core/model/aborted_producers.ts";
@@ -16,6 +16,7 @@ import type { Offset } from "../core/model/offsets.ts";
 import * as batch from "../core/model/record_batch.ts";
 import { RecordsError } from "../core/model/records.ts";
 import type { Crc32c, StoredRecord, TakeField } from "../core/model/records.ts";
+import type { FileRange } from "../storage/segment/read_plan.ts";
 import type { Isolation } from "../storage/partition/partition.ts";
 import { ReadMemory } from "./read_memory.ts";
 import { requireKnown, requireOneOf, requireSignal } from "./options.ts";
@@ -70,6 +71,13 @@ export interface LogReaderParts {
   readonly requireOpen: () => void;
 }
 
+export interface PlacedRun extends Run {
+  /** The offset after the run. */
+  readonly next: Offset;
+  /** Where `bytes` came from, in order. Empty if they were converted from an older format. */
+  readonly ranges: readonly FileRange[];
+}
+
 interface ReadRequest {
   readonly from: Offset;
   /** Where to end; null: never. */
@@ -94,7 +102,7 @@ const WARM_STEP_BYTES = 1024 * 1024;
  *
  * Every batch is checked by its CRC. Each iteration has its own place and memory; any number may be
  * under way. Errors: KafkaError (OFFSET_OUT_OF_RANGE, CORRUPT_MESSAGE, NOT_LEADER_OR_FOLLOWER when the
- * topic was deleted, or the log closed before the first `next()`), DiskFault.
+ * topic was deleted, or the log closed before a read was complete), DiskFault.
  */
 export class LogReader {
   readonly #parts: LogReaderParts;
@@ -150,11 +158,20 @@ export class LogReader {
       const records = new RunRecords(run, reading);
       yield records;
       while (!records.isAtEnd) {
-        if (reading.isOver()) return;
+        if (reading.isOver() && records.hasMore && this.#isCutShort(request)) throw this.#closedEarly();
+        if (reading.isOver()) {
+          if (records.hasMore) return;
+          break;
+        }
         await records.unpackOffLoop();
         yield records;
       }
     }
+  }
+
+  /** For the key index, which needs to know where in its files a batch lies. Runs may have no spans. */
+  runs(options: ReadOptions): AsyncGenerator<PlacedRun, void, undefined> {
+    return this.#runs(this.#begin(options, false), null);
   }
 
   async *batches(
@@ -164,6 +181,7 @@ export class LogReader {
     const request = this.#begin(options, forever);
     for await (const { bytes, spans } of this.#runs(request, null)) {
       for (const { start, end } of spans) {
+        if (this.#isCutShort(request)) throw this.#closedEarly();
         if (this.#isOver(request)) return;
         yield {
           bytes: bytes.subarray(start, end),
@@ -206,7 +224,7 @@ export class LogReader {
   }
 
   /** Without `memory` each run has its own. */
-  async *#runs(request: ReadRequest, memory: ReadMemory | null): AsyncGenerator<Run, void, undefined> {
+  async *#runs(request: ReadRequest, memory: ReadMemory | null): AsyncGenerator<PlacedRun, void, undefined> {
     const { source } = this.#parts;
     const { end, isolation, maxBytes, resetsToEarliest } = request;
     let next = request.from;
@@ -235,11 +253,21 @@ export class LogReader {
       const bytes = startsLegacy(stored) ? await this.#upgraded(stored, next) : stored;
       const run = this.#checked(bytes, plan.abortedTransactions, next, end);
       next = run.next;
-      if (run.spans.length === 0) continue;
-      yield run;
+      yield { ...run, ranges: bytes === stored ? plan.ranges : [] };
       // What is in the page cache needs no waiting: timers and sockets are to have their turn all the same.
       if (turn.isOver) await turn.next();
     }
+    if (end !== null && next < end && this.#isCutShort(request)) throw this.#closedEarly();
+  }
+
+  /** A read that ends without an error must have been complete, unless its own signal ended it. */
+  #isCutShort({ end, signal }: ReadRequest): boolean {
+    return this.#isClosed && end !== null && signal?.aborted !== true;
+  }
+
+  #closedEarly(): KafkaError {
+    const text = `the log ${nameOf(this.#parts.source)} was closed before the read was complete`;
+    return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);
   }
 
   /** Null: the records were deleted in the meantime, and a new plan will say so. */
@@ -313,6 +341,10 @@ export class LogReader {
 
   #damaged(offset: Offset, reason: string, cause?: unknown): KafkaError {
     const where = nameOf(this.#parts.source);
+    if (cause instanceof CompressionError && cause.code === "TOO_LARGE") {
+      const text = `the batch at offset ${offset} of ${where} decompresses to more than ${UNPACKED_BYTES_MAX} bytes`;
+      return new KafkaError(ErrorCode.CORRUPT_MESSAGE, `${text}: read it with readBatches or a Kafka client`, cause);
+    }
     return new KafkaError(
       ErrorCode.CORRUPT_MESSAGE,
       `the batch at offset ${offset} of ${where} is damaged: ${reason}`,
@@ -333,7 +365,10 @@ export class LogReader {
   #progress(next: Offset, request: ReadRequest): Promise<void> {
     const { source } = this.#parts;
     return new Promise((resolve) => {
+      // Nothing but its signal ends such a follower, so the process must live to see that.
+      const mayEnd = request.signal === undefined ? null : keepProcessAlive();
       const stop = (): void => {
+        mayEnd?.();
         cancel();
         request.signal?.removeEventListener("abort", stop);
         this.#waits.delete(stop);

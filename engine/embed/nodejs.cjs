@@ -2,10 +2,12 @@
 const engine = require("./load_bundle.cjs");
 
 exports.AppendAborted = engine.AppendAborted;
+exports.ConflictError = engine.ConflictError;
 exports.DataDirectoryError = engine.DataDirectoryError;
 exports.DiskFault = engine.DiskFault;
 exports.EmbeddedLog = engine.EmbeddedLog;
 exports.KafkaError = engine.KafkaError;
 exports.UsageError = engine.UsageError;
+exports.openDatabase = engine.openDatabase;
 exports.openLog = engine.openLog;
 exports.startBroker = engine.startBroker;

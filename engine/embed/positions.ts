@@ -22,9 +22,9 @@ export interface Position {
 }
 
 /** Effectively forever. By default, an offset expires once its group has been idle for a week. */
-const RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
+export const RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
 /** This version identifies topics by id, so a recreated topic never inherits an old offset. */
-const API_VERSION = 10;
+export const API_VERSION = 10;
 
 /**
  * The positions of one open log, stored by the group coordinator that this process's brokers share.

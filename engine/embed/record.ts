@@ -1,3 +1,4 @@
+import { isBytes } from "../core/base/is_bytes.ts";
 import { UsageError } from "../core/model/errors.ts";
 import type { RecordHeader, RecordInput } from "../core/model/records.ts";
 
@@ -52,7 +53,17 @@ function toHeader(header: EmbeddedHeader): RecordHeader {
 }
 
 function toBytes(what: string, field: Uint8Array | string | null): Uint8Array | null {
-  if (field === null || field instanceof Uint8Array) return field;
+  if (field === null || isBytes(field)) return field;
   if (typeof field === "string") return utf8.encode(field);
   throw new UsageError(`${what} of a record: give a Uint8Array, a string or null, not ${typeof field}`);
+}
+
+/** `offset` is known so that a record that was read can be appended again. */
+const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp", "offset"]);
+
+/** Calls `report` for each field that is not stored, such as a misspelled `Key`. */
+export function findUnknownFields(record: EmbeddedRecord, report: (name: string) => void): void {
+  for (const name in record) {
+    if (name !== "value" && name !== "key" && !FIELDS.has(name)) report(name);
+  }
 }

@@ -2,14 +2,14 @@ import { ignore } from "../io/async/wait.ts";
 import type { StoredRecord } from "../core/model/records.ts";
 
 /** Records that are there already. */
-export interface RecordSource {
+export interface RecordSource<Item = StoredRecord> {
   /** Null: there is none left. Throws when a batch is damaged. */
-  next(): StoredRecord | null;
+  next(): Item | null;
 }
 
-type Result = IteratorResult<StoredRecord, void>;
+type Result<Item> = IteratorResult<Item, void>;
 
-const END: Result = { done: true, value: undefined };
+const END: Result<never> = { done: true, value: undefined };
 
 /**
  * RecordIterator: the records of batches that come one after the other, one at a time.
@@ -18,18 +18,18 @@ const END: Result = { done: true, value: undefined };
  * and `return` lets go of the batches. But a record that is there already is handed out at once, where a
  * generator passes through the microtask queue three times (bench/micro/embed.bench.ts).
  */
-export class RecordIterator implements AsyncGenerator<StoredRecord, void, undefined> {
-  readonly #batches: AsyncGenerator<RecordSource, void, undefined>;
-  #current: RecordSource | null = null;
+export class RecordIterator<Item = StoredRecord> implements AsyncGenerator<Item, void, undefined> {
+  readonly #batches: AsyncGenerator<RecordSource<Item>, void, undefined>;
+  #current: RecordSource<Item> | null = null;
   /** Calls that have to wait for a batch, or for one that does. */
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(batches: AsyncGenerator<RecordSource, void, undefined>) {
+  constructor(batches: AsyncGenerator<RecordSource<Item>, void, undefined>) {
     this.#batches = batches;
   }
 
-  next(): Promise<Result> {
+  next(): Promise<Result<Item>> {
     if (this.#waiting === 0 && this.#current !== null) {
       try {
         const value = this.#current.next();
@@ -41,14 +41,14 @@ export class RecordIterator implements AsyncGenerator<StoredRecord, void, undefi
     return this.#inTurn(() => this.#advance());
   }
 
-  return(): Promise<Result> {
+  return(): Promise<Result<Item>> {
     return this.#inTurn(async () => {
       await this.#end();
       return END;
     });
   }
 
-  throw(error: unknown): Promise<Result> {
+  throw(error: unknown): Promise<Result<Item>> {
     return this.#inTurn(async () => {
       await this.#end();
       throw error;
@@ -63,7 +63,7 @@ export class RecordIterator implements AsyncGenerator<StoredRecord, void, undefi
     await this.return();
   }
 
-  async #advance(): Promise<Result> {
+  async #advance(): Promise<Result<Item>> {
     try {
       for (;;) {
         const value = this.#current?.next() ?? null;
@@ -84,7 +84,7 @@ export class RecordIterator implements AsyncGenerator<StoredRecord, void, undefi
   }
 
   /** Behind the calls before it. The count is back before the caller goes on: the short way is open then. */
-  #inTurn(step: () => Promise<Result>): Promise<Result> {
+  #inTurn(step: () => Promise<Result<Item>>): Promise<Result<Item>> {
     this.#waiting++;
     const before = this.#last;
     const turn = (async () => {

@@ -53,6 +53,11 @@ export class RunRecords implements RecordSource {
     return this.#records === null && this.#at === this.#run.spans.length;
   }
 
+  /** Unlike `isAtEnd`, it is false as soon as the last record has been returned. */
+  get hasMore(): boolean {
+    return this.#records?.hasMore === true || this.#at < this.#run.spans.length;
+  }
+
   /** Returns null at the end of the run, or at a batch that must be decompressed off the event loop. */
   next(): StoredRecord | null {
     const { from, isOver } = this.#reading;

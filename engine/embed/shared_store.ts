@@ -4,18 +4,26 @@ import type { Store } from "../cluster/store/store.ts";
 import { openAlone } from "../cluster/store/store_opening.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import { systemDisk } from "../io/system/disk_system.ts";
+import { RemovalWatch } from "./removal_watch.ts";
 
 /** Keyed by the real path of the data directory. */
-const STORES = new SharedInstances<Store>();
+const STORES = new SharedInstances<{ readonly store: Store; readonly watch: RemovalWatch }>();
 
 /** Opens a local directory like `openAlone`. All callers in this process share one Store per directory. */
-export function openSharedStore(options: Omit<StoreOptions, "disk">): Promise<Store> {
+export async function openSharedStore(options: Omit<StoreOptions, "disk">): Promise<Store> {
   const disk = systemDisk({ readOnly: false, isEmbedded: true });
   makeDirectories(disk, options.dir);
   const dir = disk.realPath(options.dir);
-  return STORES.share(dir, {
-    open: () => openAlone({ ...options, disk, dir }),
-    join: (store) => store.retain(),
-    closed: (store) => store.closing,
+  const { store } = await STORES.share(dir, {
+    async open() {
+      const opened = await openAlone({ ...options, disk, dir });
+      return { store: opened, watch: new RemovalWatch(opened, options.logger) };
+    },
+    join(shared) {
+      shared.watch.requireIntact();
+      shared.store.retain();
+    },
+    closed: (shared) => shared.store.closing,
   });
+  return store;
 }

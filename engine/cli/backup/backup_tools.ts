@@ -1,10 +1,11 @@
-import { existsSync, realpathSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { Repository } from "../../tools/backup/repository.ts";
 import type { Tools } from "../../tools/backup/tools.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
+import { isInside, realPathOf } from "../../io/system/local_paths.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -77,10 +78,10 @@ export function nodeDirectories(
 ): string[] {
   const named = namedDirectories(command, flags, positionals);
   for (const path of named) if (parseS3Url(path) !== null) checkLocalPath("data directory ", path, () => {});
-  const dirs = [...new Set(named.map(realPath))];
-  const all = parseS3Url(folder) === null ? [...dirs, realPath(folder)] : dirs;
+  const dirs = [...new Set(named.map(realPathOf))];
+  const all = parseS3Url(folder) === null ? [...dirs, realPathOf(folder)] : dirs;
   for (const [at, outer] of all.entries()) {
-    const inner = all.find((path, other) => other !== at && `${path}/`.startsWith(`${outer}/`));
+    const inner = all.find((path, other) => other !== at && isInside(path, outer));
     if (inner !== undefined) throw new UsageError(`${inner} is inside ${outer}: name separate directories`);
   }
   return dirs;
@@ -92,10 +93,4 @@ export function requireWritable(path: string): void {
   if (!existsSync(path)) return requireWritable(dirname(path));
   if (disk.isDirectory(path) && disk.isWritable(path)) return;
   throw new UsageError(`${path} is not a directory that this user can write to: name another place`);
-}
-
-/** Resolves symbolic links, even if the path does not exist yet. */
-function realPath(given: string): string {
-  const path = resolve(given);
-  return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
 }

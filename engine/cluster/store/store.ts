@@ -226,6 +226,11 @@ export class Store implements MetadataAccess {
     return this.#parts.directory.persistLogStarts();
   }
 
+  /** See LogCleaner.compact. */
+  compact(log: Log): Promise<boolean> {
+    return this.#parts.directory.compact(log);
+  }
+
   /** An id that no producer ever had. Throws KafkaError when none can be recorded. */
   allocateProducerId(): Promise<number> {
     return this.#producerIds.next();

@@ -250,6 +250,15 @@ export class RecordCursor {
     this.#count = batch.recordsCountOf(header, start);
   }
 
+  /** Where in the records region the next record begins. */
+  get position(): number {
+    return this.#at;
+  }
+
+  get hasMore(): boolean {
+    return this.#index < this.#count;
+  }
+
   /** Null behind the last one. */
   next(): StoredRecord | null {
     const bytes = this.#bytes;

@@ -3,11 +3,13 @@ import type * as TestBrokers from "./test_broker.ts";
 
 export {
   AppendAborted,
+  ConflictError,
   DataDirectoryError,
   DiskFault,
   EmbeddedLog,
   KafkaError,
   UsageError,
+  openDatabase,
   openLog,
   startBroker,
 } from "../entry.ts";

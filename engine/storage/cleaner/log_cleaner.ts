@@ -2,6 +2,8 @@ import type { Soon } from "../../io/disk.ts";
 import { attempt } from "../../io/file_steps.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
+import { ignore } from "../../io/async/wait.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
@@ -147,6 +149,39 @@ export class LogCleaner {
     await Promise.all(this.#workers);
   }
 
+  /**
+   * Compacts a log's sealed segments now, whatever their dirty ratio. Resolves to false, with nothing done, while
+   * the log is being compacted, repaired or moved. Rejects with KafkaError.
+   */
+  async compact(log: Log): Promise<boolean> {
+    if (this.#running.has(log) || this.#left.has(log)) return false;
+    const work = this.#compactFully(log);
+    const worker = work.then(ignore, ignore).finally(() => this.#workers.delete(worker));
+    this.#workers.add(worker);
+    await work;
+    return true;
+  }
+
+  /** A pass ends early when its offset map is full, so several may be needed. */
+  async #compactFully(log: Log): Promise<void> {
+    const { clock } = this.#options.environment;
+    const { activeBaseOffset: endOffset, partition, topic } = log;
+    for (let isFirst = true; ; isFirst = false) {
+      this.#postponed.delete(log);
+      const isFree = log.isOpen && !this.#isStopped && !this.#running.has(log) && !this.#left.has(log);
+      if (isFree && !this.#uncleanable.has(log)) {
+        const range = this.#rangeOf(log, clock.wallMs());
+        if (range.dirtyBytes === 0 || range.firstDirtyOffset >= Math.min(endOffset, range.endOffset)) return;
+        const pace = new CleaningPace(clock, this.#budget, Math.max(1, this.#settings.threads));
+        this.#running.set(log, pace);
+        await this.#clean({ log, config: log.config, range, pace });
+        if (!this.#uncleanable.has(log) && !this.#postponed.has(log)) continue;
+      } else if (!isFirst && this.#running.has(log)) return; // a background pass has taken over
+      const reason = this.#uncleanable.get(log) ?? "it was closed or changed meanwhile, or its disk is full";
+      throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${topic}-${partition} could not be compacted: ${reason}`);
+    }
+  }
+
   /** Does not touch this log until `takeBack`. Resolves when a cleaning that was under way has ended. */
   leave(log: Log): Promise<void> {
     this.#left.add(log);
@@ -285,7 +320,8 @@ export class LogCleaner {
   }
 
   #shareOfSettings(): CleaningSettings {
-    const { dedupeBufferBytes, ioBufferBytes, loadFactor, threads } = this.#settings;
+    const { dedupeBufferBytes, ioBufferBytes, loadFactor } = this.#settings;
+    const threads = Math.max(1, this.#settings.threads);
     return {
       dedupeBufferBytes: Math.floor(dedupeBufferBytes / threads),
       ioBufferBytes: Math.floor(ioBufferBytes / threads),

@@ -344,6 +344,11 @@ export class LogDirectories {
     return this.#find(topic, partition)?.directory.findLog(topic, partition) ?? null;
   }
 
+  /** See LogCleaner.compact. */
+  compact(log: Log): Promise<boolean> {
+    return this.#homeOf(log.topic, log.partition).cleaner.compact(log);
+  }
+
   reopenLog(log: Log): Log {
     return this.#homeOf(log.topic, log.partition).reopenLog(log);
   }

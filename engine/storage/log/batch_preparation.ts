@@ -13,9 +13,11 @@ import {
   CRC_AT,
   LOG_OVERHEAD_BYTES,
   attributesOf,
+  magicOf,
 } from "../../core/model/record_batch.ts";
+import { scans } from "../../io/scans.ts";
 import type { Scans } from "../../io/scans.ts";
-import { refuseByHeader, refuseClientHeader } from "./append_plan.ts";
+import { planAppend, refuseByHeader, refuseClientHeader } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
 import { totalBytes } from "../segment/pieces.ts";
 import { Semaphore } from "../../io/async/semaphore.ts";
@@ -108,6 +110,14 @@ export async function prepareBatch(
     if (small.ok || small.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) return small;
     return UNPACKING_LARGE.run(() => recompress(inspection, unpackedBytesMax));
   });
+}
+
+/** Why an append would reject this prepared batch, or null. */
+export function refusalOfBatch(batch: Uint8Array, rules: AppendRules): AppendRefusal | null {
+  const scan = new BatchScan();
+  const plan = refuseByHeader(batch, batch.length, rules) ??
+    planAppend(scans().scanBatch([batch], scan), scan, magicOf(batch, 0), batch.length, rules);
+  return plan.ok ? null : plan;
 }
 
 /** Null: the append will refuse the batch for what its head says. */

@@ -1,8 +1,15 @@
 import { isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
-import type { Soon } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "./log.ts";
+
+const LISTENERS = new WeakMap<Disk, (log: Log) => void>();
+
+/** Calls `listener` whenever a time limit has deleted segments of a log on this disk. */
+export function onRetentionByTime(disk: Disk, listener: (log: Log) => void): void {
+  LISTENERS.set(disk, listener);
+}
 
 /** Runs Log.retention.enforce and logs why segments were deleted. Returns true if more are due. */
 export function enforceAndTell(
@@ -18,10 +25,9 @@ export function enforceAndTell(
     const deleted = readableSegments.filter(({ baseOffset }) => baseOffset < firstBase);
     if (deleted.length === 0) return false;
     const { logStartOffset, partition, sizeBytes, topic } = log;
-    const limit =
-      retentionBytes >= 0 && sizeBytes >= retentionBytes
-        ? `${kind}.bytes is ${retentionBytes}`
-        : `${kind}.ms is ${retentionMs}`;
+    const isBySize = retentionBytes >= 0 && sizeBytes >= retentionBytes;
+    const limit = isBySize ? `${kind}.bytes is ${retentionBytes}` : `${kind}.ms is ${retentionMs}`;
+    if (!isBySize && log.localStartOffset !== startBefore) LISTENERS.get(log.disk)?.(log);
     const reason = log.localStartOffset === startBefore ? "their records were deleted" : limit;
     const bytes = deleted.reduce((sum, { readableBytes }) => sum + readableBytes, 0);
     logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });

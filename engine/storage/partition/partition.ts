@@ -109,6 +109,7 @@ export class Partition {
   readonly traffic: Traffic;
   readonly #waiters = new Set<PartitionWaiter>();
   readonly #endListeners = new Set<TransactionEndListener>();
+  #appendListener: ((records: readonly Uint8Array[]) => void) | null = null;
   /** Appends that are being prepared, in order: later ones queue behind. */
   #preparing: Promise<unknown> | null = null;
 
@@ -357,7 +358,15 @@ export class Partition {
     traffic.batchesIn++;
     traffic.messagesIn += result.lastOffset - result.baseOffset + 1;
     traffic.bytesIn += totalBytes(records);
+    this.#appendListener?.(records);
     return result;
+  }
+
+  /** The one listener gets each batch of records as soon as it has its offsets, and must not keep the arrays. */
+  onAppend(listener: (records: readonly Uint8Array[]) => void): Cancel {
+    assert(this.#appendListener === null, "a partition has one append listener", this.topic);
+    this.#appendListener = listener;
+    return () => (this.#appendListener = null);
   }
 
   /**

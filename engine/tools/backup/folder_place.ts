@@ -46,8 +46,8 @@ export class FolderPlace implements BackupPlace {
     return Promise.resolve(this.#disk.fileSize(this.#path(key)));
   }
 
-  read(key: string): Promise<Uint8Array | null> {
-    return Promise.try(() => this.#disk.readAll(this.#path(key)));
+  async read(key: string): Promise<Uint8Array | null> {
+    return this.#disk.readAll(this.#path(key));
   }
 
   /** Compares an existing file's content, because it may be corrupt or partly written by a killed run. */
@@ -76,12 +76,12 @@ export class FolderPlace implements BackupPlace {
     disk.replaceFile(this.#path(key), bytes);
   }
 
-  remove(keys: readonly string[]): Promise<void> {
-    return Promise.try(() => keys.forEach((key) => this.#disk.remove(this.#path(key))));
+  async remove(keys: readonly string[]): Promise<void> {
+    for (const key of keys) this.#disk.remove(this.#path(key));
   }
 
-  settleRemovals(): Promise<void> {
-    return Promise.try(() => this.#disk.syncDirectory(this.#path("manifests")));
+  async settleRemovals(): Promise<void> {
+    this.#disk.syncDirectory(this.#path("manifests"));
   }
 
   close(): void {}

@@ -190,7 +190,7 @@ export class TransactionCoordinator {
       );
       const leftMs = deadline - clock.monotonicMs();
       if (errorCode !== ErrorCode.CONCURRENT_TRANSACTIONS || leftMs <= 0) return errorCode;
-      if (!await this.#waitForCompletion(transactionalId, leftMs)) return errorCode;
+      if (!await this.waitForCompletion(transactionalId, leftMs)) return errorCode;
     }
   }
 
@@ -350,7 +350,7 @@ export class TransactionCoordinator {
   }
 
   /** False: it is not being completed here, so that there is nothing to wait for. */
-  async #waitForCompletion(transactionalId: string, waitMsMax: number): Promise<boolean> {
+  async waitForCompletion(transactionalId: string, waitMsMax: number): Promise<boolean> {
     try {
       const { state } = await this.#coordinator.shardFor(transactionalId);
       await state.whenCompleted(transactionalId, waitMsMax);

@@ -1,0 +1,181 @@
+import type { DirectoryOptions } from "../machine.ts";
+import type { ConfigValues } from "../options.ts";
+
+export type DatabaseOptions = Omit<DirectoryOptions, "dir">;
+
+/** An open data directory. Its topics keep their records until you configure a retention or delete them. */
+export interface Database extends AsyncDisposable {
+  /** Opens a topic, and creates it if it does not exist. Values are stored as JSON unless `values` says otherwise. */
+  topic(name: string, options: TopicOptions & { readonly values: "text" }): Promise<Topic<string>>;
+  topic(name: string, options: TopicOptions & { readonly values: "bytes" }): Promise<Topic<Uint8Array>>;
+  topic<Value = unknown>(
+    name: string,
+    options?: TopicOptions & { readonly values?: "json" | "text" | "bytes" | ValueCodec<Value> },
+  ): Promise<Topic<Value>>;
+  /** The names of all topics except Kafka's internal ones, sorted. */
+  listTopics(): string[];
+  /** Permanently deletes a topic and its records. Resolves to false if it does not exist. */
+  deleteTopic(name: string): Promise<boolean>;
+  /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
+  atomic(): AtomicWrite;
+  /** Adds an incremental backup to a folder, while writes continue. `millrace restore` reads it. */
+  backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
+  /** Waits for pending writes, ends all readers and releases the directory. */
+  close(): Promise<void>;
+}
+
+export interface TopicOptions {
+  /** The partition count of a new topic (default 1). An existing topic with another count is rejected. */
+  readonly partitions?: number;
+  /** Kafka topic configs, such as `retention.ms` and `cleanup.policy`. They are also applied to an existing topic. */
+  readonly config?: ConfigValues;
+}
+
+/** Converts values to and from bytes. It never sees `null`, which is stored as a tombstone. */
+export interface ValueCodec<Value> {
+  encode(value: NonNullable<Value>): Uint8Array;
+  decode(bytes: Uint8Array): Value;
+}
+
+/** A topic whose values have the type `Value`. Include `null` in that type if the topic has tombstones. */
+export interface Topic<Value> {
+  readonly name: string;
+  readonly partitionCount: number;
+  /**
+   * Resolves when the record is durable. Appends take effect in call order. A record goes to the partition that
+   * Kafka's Java client would choose for its key. Rejects with ConflictError if a condition in `options` fails.
+   */
+  append(record: NewRecord<Value>, options?: TopicAppendOptions): Promise<RecordAddress>;
+  /** Appends all of the records or none of them, even if they go to several partitions. */
+  append(records: readonly NewRecord<Value>[], options?: TopicAppendOptions): Promise<RecordAddress[]>;
+  /**
+   * The latest record of a key, or null if it has none or was deleted. The first use of a key builds the partition's
+   * key index.
+   */
+  get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+  /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
+  read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
+  /** Like `read`, but keeps waiting for new records until the signal is aborted or the database is closed. */
+  follow(options?: FollowOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
+  /** Like `read`, but yields arrays. */
+  readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
+  /** Like `follow`, but yields arrays of the records that are available. */
+  followMany(options?: FollowOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
+  /** The offset of the oldest record. `partition` is required if the topic has several. */
+  startOffset(partition?: number): number;
+  /** The offset after the last committed record or transaction marker. */
+  endOffset(partition?: number): number;
+  /** Loads the stored position of a named reader. */
+  position(name: string): Promise<TopicPosition>;
+  /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
+  deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
+  /** Runs retention and compaction now, as the topic's configs define them. */
+  cleanUp(): Promise<void>;
+  /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
+  dropIndex(): Promise<void>;
+}
+
+export interface NewRecord<Value> {
+  readonly key?: string | null;
+  /** Null is a tombstone: it marks the key as deleted. */
+  readonly value: Value;
+  readonly headers?: Readonly<Record<string, string | null>>;
+  /** Milliseconds since 1970 (default: now). */
+  readonly timestamp?: number;
+}
+
+/** Identifies a stored record. Offsets rise within a partition, but can have gaps. */
+export interface RecordAddress {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface TopicRecord<Value> extends RecordAddress {
+  readonly key: string | null;
+  readonly value: Value;
+  readonly headers: Readonly<Record<string, string | null>>;
+  /** Milliseconds since 1970. */
+  readonly timestamp: number;
+}
+
+export interface PartitionOption {
+  /** Selects a partition, instead of the key's or all of them. */
+  readonly partition?: number;
+}
+
+export interface TopicAppendOptions extends PartitionOption {
+  /**
+   * Appends only if the key's latest record has this offset. Null means that `get` finds no record. All records of the
+   * append must have the same key.
+   */
+  readonly ifLastOffset?: number | null;
+  /** Appends only if the partition has no record at or after this offset. */
+  readonly ifEndOffset?: number;
+}
+
+export interface FollowOptions extends PartitionOption {
+  /** Reads only the records of this key, through the key index. */
+  readonly key?: string;
+  /** The first offset, a stored position, or "end" to skip all existing records (default: the oldest record). */
+  readonly from?: number | TopicPosition | "end";
+  /** Starts at the first record whose timestamp is at or after this time. */
+  readonly since?: Date | number;
+  /** Starts this many records before the end. */
+  readonly last?: number;
+  /** Ends after this many records. */
+  readonly limit?: number;
+  /** What happens if `from` is not, or no longer, in the topic: an error (default), or a start at the oldest record. */
+  readonly onOutOfRange?: "error" | "earliest";
+  /** Ends `follow` without an error. An aborted `read` throws the signal's reason, because it is incomplete. */
+  readonly signal?: AbortSignal;
+}
+
+export interface TopicReadOptions extends FollowOptions {
+  /** Ends before this offset. */
+  readonly to?: number;
+  /** Ends before the first record whose timestamp is at or after this time. */
+  readonly until?: Date | number;
+  /** Yields the same range newest first. */
+  readonly reverse?: boolean;
+}
+
+export interface BatchSizeOption {
+  /** The most records in one array (default 500). */
+  readonly batchSize?: number;
+}
+
+/** How far a named reader has come. It is stored as the offsets of a Kafka consumer group, and never expires. */
+export interface TopicPosition {
+  readonly name: string;
+  /** The next offset to read, by partition. */
+  readonly offsets: readonly number[];
+  /** Stores that these records, and all before them in their partitions, have been processed. */
+  save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+}
+
+/** Collects writes that become visible together or not at all, as one Kafka transaction. */
+export interface AtomicWrite {
+  /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
+  append<Value>(
+    topic: Topic<Value>,
+    records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[],
+    options?: TopicAppendOptions,
+  ): this;
+  /** Like `TopicPosition.save`. */
+  save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
+  /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
+  commit(): Promise<RecordAddress[]>;
+}
+
+export interface DatabaseBackupOptions {
+  /** Deletes all but the newest `keep` backups afterwards (default: keeps all). */
+  readonly keep?: number;
+}
+
+export interface DatabaseBackup {
+  /** The number of this backup in its folder. */
+  readonly id: number;
+  /** The bytes that earlier backups did not already hold. */
+  readonly addedBytes: number;
+}

@@ -1,0 +1,22 @@
+/** Validates arguments for callers without a type checker. All functions throw UsageError. */
+import { UsageError } from "../../core/model/errors.ts";
+
+export function requireCount(name: string, value: number | undefined, min = 0): void {
+  if (value === undefined || (Number.isSafeInteger(value) && value >= min)) return;
+  throw new UsageError(`${name} ${String(value)}: give a whole number, from ${min}`);
+}
+
+export function millisecondsOf(name: string, time: Date | number): number {
+  const ms = typeof time === "number" ? time : time?.getTime?.();
+  if (Number.isFinite(ms)) return Math.max(0, Math.ceil(ms));
+  throw new UsageError(`${name} ${String(time)}: give a Date, or milliseconds since 1970`);
+}
+
+export function requireAtMostOne<Options extends object>(options: Options, names: readonly (keyof Options)[]): void {
+  const given = names.filter((name) => options[name] !== undefined);
+  if (given.length > 1) throw new UsageError(`${given.join(" and ")} cannot be combined: give one of them`);
+}
+
+export function listOf<Item>(items: Item | readonly Item[]): readonly Item[] {
+  return Array.isArray(items) ? items : [items as Item];
+}

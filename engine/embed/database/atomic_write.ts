@@ -1,0 +1,76 @@
+import { UsageError } from "../../core/model/errors.ts";
+import type { AtomicWrite, NewRecord, RecordAddress, TopicAppendOptions, TopicPosition } from "./api.ts";
+import { StoredPosition } from "./position.ts";
+import type { Session } from "./session.ts";
+import { TopicHandle } from "./topic.ts";
+import type { TopicPartitions } from "./topic_partitions.ts";
+import { planBatches } from "./writes/batches.ts";
+import type { Condition } from "./writes/conditions.ts";
+import type { PlacedInput, PositionSave } from "./writes/write.ts";
+
+export class AtomicBuilder implements AtomicWrite {
+  readonly #session: Session;
+  readonly #records: PlacedInput[] = [];
+  readonly #conditions: Condition[] = [];
+  readonly #saves: PositionSave[] = [];
+  /** Why this builder cannot be used any more. */
+  #spent: string | null = null;
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  append(
+    topic: unknown,
+    records: NewRecord<unknown> | readonly NewRecord<unknown>[],
+    options?: TopicAppendOptions,
+  ): this {
+    return this.#add(() => {
+      if (!(topic instanceof TopicHandle))
+        throw new UsageError("append: give a topic from `await db.topic(name)` first");
+      this.#requireOwn(TopicHandle.partitionsOf(topic));
+      const plan = TopicHandle.planAppend(topic, records, options);
+      // The caller may reuse a byte array before the commit encodes it.
+      for (const { input, target } of plan.records) {
+        this.#records.push({ target, input: { ...input, value: input.value && Buffer.from(input.value) } });
+      }
+      this.#conditions.push(...plan.conditions);
+    });
+  }
+
+  save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this {
+    return this.#add(() => {
+      if (!(position instanceof StoredPosition))
+        throw new UsageError("save: give a position from `await topic.position(name)` first");
+      this.#requireOwn(position.topic);
+      this.#saves.push(...position.plan(processed));
+    });
+  }
+
+  commit(): Promise<RecordAddress[]> {
+    return this.#session.write(() => {
+      this.#requireUsable();
+      this.#spent = "commit was already called";
+      const batches = planBatches(this.#records, this.#session.engine.machine.clock.wallMs());
+      return { batches, conditions: this.#conditions, saves: this.#saves };
+    });
+  }
+
+  /** After an error the write is incomplete, so it must never be committed. */
+  #add(step: () => void): this {
+    this.#requireUsable();
+    this.#spent = "an earlier call of it failed";
+    step();
+    this.#spent = null;
+    return this;
+  }
+
+  #requireUsable(): void {
+    if (this.#spent !== null)
+      throw new UsageError(`this atomic write is over, because ${this.#spent}: start a new one`);
+  }
+
+  #requireOwn({ name, session }: TopicPartitions): void {
+    if (session.engine !== this.#session.engine) throw new UsageError(`topic ${name} belongs to another database`);
+  }
+}

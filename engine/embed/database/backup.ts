@@ -1,0 +1,40 @@
+import { UsageError } from "../../core/model/errors.ts";
+import { scans } from "../../io/scans.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { isInside, makePrivateDirectory, realPathOf } from "../../io/system/local_paths.ts";
+import { FolderPlace } from "../../tools/backup/folder_place.ts";
+import { LiveNode } from "../../tools/backup/live_node.ts";
+import { Repository } from "../../tools/backup/repository.ts";
+import { takeBackup } from "../../tools/backup/take_backup.ts";
+import { requireKnown } from "../options.ts";
+import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
+import { requireCount } from "./arguments.ts";
+import type { SharedEngine } from "./shared_engine.ts";
+
+export async function backUp(
+  { machine, store }: SharedEngine,
+  folder: string,
+  options: DatabaseBackupOptions,
+): Promise<DatabaseBackup> {
+  requireKnown(options, { keep: null });
+  requireCount("keep", options.keep, 1);
+  if (typeof folder !== "string" || folder === "" || folder.includes("://")) {
+    throw new UsageError("backup: give the path of a folder; for S3, run `millrace backup`");
+  }
+  const path = realPathOf(folder);
+  if (isInside(path, store.dir) || isInside(store.dir, path)) {
+    throw new UsageError(`backup: ${path} and ${store.dir} contain each other: name a separate folder`);
+  }
+  // Records and metadata can hold secrets.
+  makePrivateDirectory(path);
+  const place = new FolderPlace(systemDisk({ readOnly: false }), path);
+  try {
+    const repository = new Repository(place);
+    const tools = { ...machine, repository, crc32c: scans().crc32c, onProgress() {} };
+    const node = new LiveNode(systemDisk({ readOnly: true }), [store.dir]);
+    const { id } = await takeBackup(tools, node, { isFull: false, keep: options.keep ?? Infinity });
+    return { id, addedBytes: repository.addedBytes };
+  } finally {
+    place.close();
+  }
+}

@@ -1,0 +1,115 @@
+import { deleteTopics } from "../../cluster/store/metadata_changes.ts";
+import { ZERO_UUID } from "../../core/base/uuid.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { keepingAlive } from "../../io/keep_alive.ts";
+import { prepareRuntime } from "../../io/runtime/prepare.ts";
+import { RETENTION_PROPERTIES } from "../default_retention.ts";
+import { configOf, openStore, systemMachine } from "../machine.ts";
+import { configTexts, requireKnown } from "../options.ts";
+import type { ConfigValues } from "../options.ts";
+import { applyConfigs, existingTopic, throwRefusal } from "../topics.ts";
+import type { Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, TopicOptions } from "./api.ts";
+import { requireCount } from "./arguments.ts";
+import { AtomicBuilder } from "./atomic_write.ts";
+import type * as Backup from "./backup.ts";
+import { codecOf } from "./record_format.ts";
+import type { AnyCodec } from "./record_format.ts";
+import { Session } from "./session.ts";
+import { SharedEngine } from "./shared_engine.ts";
+import { TopicHandle } from "./topic.ts";
+import { TopicPartitions } from "./topic_partitions.ts";
+
+export async function open(dir: string, options: DatabaseOptions): Promise<Database> {
+  if (typeof dir !== "string" || dir === "")
+    throw new UsageError('give the path of the data directory: openDatabase("./data")');
+  requireKnown(options, { flush: null, properties: null, logger: null });
+  const directory = { ...options, dir };
+  prepareRuntime({ writes: directory, listens: false });
+  const keepsRecords = !RETENTION_PROPERTIES.some((name) => options.properties?.[name] !== undefined);
+  const machine = systemMachine(options.logger);
+  // The property protects existing topics while the database is open, and the config protects new ones for good.
+  const config = configOf(directory, keepsRecords ? { "log.retention.ms": -1 } : {});
+  const store = await keepingAlive(openStore(directory, config, machine));
+  const session = new Session(await SharedEngine.retain(store, machine));
+  // TopicHandle has no type parameter: the overloads of `Database.topic` give each topic its value type.
+  return new DatabaseHandle(session, keepsRecords ? { "retention.ms": -1 } : {}) as unknown as Database;
+}
+
+/** Implements `Database` of api.ts, which documents the methods. */
+class DatabaseHandle {
+  readonly #session: Session;
+  readonly #newTopicConfig: ConfigValues;
+
+  constructor(session: Session, newTopicConfig: ConfigValues) {
+    this.#session = session;
+    this.#newTopicConfig = newTopicConfig;
+  }
+
+  topic(name: string, options: TopicOptions & { readonly values?: string | AnyCodec } = {}): Promise<TopicHandle> {
+    return this.#session.run(async () => {
+      requireOwnName(name);
+      requireKnown(options, { values: null, partitions: null, config: null });
+      requireCount("partitions", options.partitions, 1);
+      const { engine } = this.#session;
+      const [codec, configs] = [codecOf(options.values), configTexts(options.config ?? {})];
+      const ofNew = { ...configTexts(this.#newTopicConfig), ...configs };
+      const topic = await existingTopic(engine.store, name, options.partitions ?? 1, ofNew);
+      const count = topic.partitions.length;
+      if (count !== (options.partitions ?? count)) {
+        const why = "another count would route keys to other partitions";
+        throw new UsageError(
+          `topic ${name} exists with partitions: ${count}, and ${why}: give ${count}, or leave it out`,
+        );
+      }
+      await applyConfigs(engine.store, topic, configs);
+      return new TopicHandle(new TopicPartitions(this.#session, topic, await engine.openTopic(topic)), codec);
+    });
+  }
+
+  listTopics(): string[] {
+    this.#session.requireOpen();
+    return Array.from(this.#session.engine.store.image.topics(), ({ name }) => name)
+      .filter((name) => !isReserved(name))
+      .sort();
+  }
+
+  deleteTopic(name: string): Promise<boolean> {
+    return this.#session.run(async () => {
+      requireOwnName(name);
+      const [deleted] = await deleteTopics(this.#session.engine.store, [{ name, topicId: ZERO_UUID }]);
+      if (deleted!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return false;
+      throwRefusal(`topic ${name}`, deleted!);
+      return true;
+    });
+  }
+
+  atomic(): AtomicBuilder {
+    this.#session.requireOpen();
+    return new AtomicBuilder(this.#session);
+  }
+
+  backup(folder: string, options: DatabaseBackupOptions = {}): Promise<DatabaseBackup> {
+    return this.#session.run(() =>
+      (require("./backup.ts") as typeof Backup).backUp(this.#session.engine, folder, options),
+    );
+  }
+
+  close(): Promise<void> {
+    return this.#session.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+function isReserved(name: string): boolean {
+  return isInternalTopic(name) || name === REMOTE_METADATA_TOPIC;
+}
+
+function requireOwnName(name: string): void {
+  if (typeof name !== "string") throw new UsageError("give the name of the topic");
+  if (isReserved(name)) throw new UsageError(`${name} is an internal topic: choose another name`);
+}

@@ -1,0 +1,98 @@
+/** Turns the options of a read into one range of offsets per partition. */
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError, UsageError } from "../../../core/model/errors.ts";
+import type { TimestampMs } from "../../../core/model/offsets.ts";
+import { keepingAlive } from "../../../io/keep_alive.ts";
+import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
+import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
+import { millisecondsOf, requireAtMostOne, requireCount } from "../arguments.ts";
+import type { OpenPartition } from "../open_partition.ts";
+import { StoredPosition } from "../position.ts";
+import { encodeText } from "../record_format.ts";
+import type { TopicPartitions } from "../topic_partitions.ts";
+import type { Range } from "./range.ts";
+import { readRanges } from "./read_ranges.ts";
+
+export type AnyReadOptions = TopicReadOptions & BatchSizeOption;
+
+const OF_FOLLOW = ["partition", "key", "from", "since", "last", "limit", "onOutOfRange", "signal"];
+const OF_READ = [...OF_FOLLOW, "to", "until", "reverse"];
+
+export function requireReadOptions(options: AnyReadOptions, isFollowing: boolean, isMany: boolean): void {
+  const names = [...(isFollowing ? OF_FOLLOW : OF_READ), ...(isMany ? ["batchSize"] : [])];
+  requireKnown<object>(options, Object.fromEntries(names.map((name) => [name, null])));
+  requireAtMostOne(options, ["from", "since", "last"]);
+  requireAtMostOne(options, ["to", "until"]);
+  for (const name of ["to", "last", "limit"] as const) requireCount(name, options[name]);
+  requireCount("batchSize", options.batchSize, 1);
+  requireOneOf("onOutOfRange", options.onOutOfRange ?? "error", ["error", "earliest"]);
+  requireSignal(options.signal);
+  if (![undefined, true, false].includes(options.reverse)) throw new UsageError("reverse: give true or false");
+}
+
+export async function planRanges(topic: TopicPartitions, options: AnyReadOptions): Promise<Range[]> {
+  const { from, last, partition, to } = options;
+  const key = options.key === undefined ? null : encodeText("key", options.key);
+  const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
+  const targets = key !== null ? [topic.ofKey(key, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
+  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd)));
+  // All ends are taken in one step, before any lookup by time.
+  const ends = targets.map((target) => target.partition.lastStableOffset);
+  const ranges = await Array.fromAsync(targets, async (target, at): Promise<Range> => {
+    const end = ends[at]!;
+    const start = await startOf(topic, target, options, end);
+    const until =
+      options.until === undefined ? end : await offsetAt(target, millisecondsOf("until", options.until), end);
+    const skipsDeleted = options.onOutOfRange === "earliest" || (start === undefined && options.reverse === true);
+    const reader = topic.session.readerOf(target);
+    const bounds = { from: start ?? target.partition.log.logStartOffset, to: Math.min(to ?? until, end) };
+    return { target, reader, key, skipsDeleted, ...bounds };
+  });
+  return last === undefined ? ranges : lastOf(ranges, last);
+}
+
+/** Undefined stands for the oldest record. */
+async function startOf(
+  topic: TopicPartitions,
+  target: OpenPartition,
+  { from, onOutOfRange, since }: AnyReadOptions,
+  end: number,
+): Promise<number | undefined> {
+  if (since !== undefined) return offsetAt(target, millisecondsOf("since", since), end);
+  if (from === "end") return end;
+  const isPosition = from instanceof StoredPosition && from.topic.id === topic.id;
+  if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
+    throw new UsageError(`from: give an offset, "end", or a position of topic ${topic.name}`);
+  }
+  const offset = isPosition ? from.savedOffset(target.partition.index) : (from as number | undefined);
+  const { highWatermark, log } = target.partition;
+  if (offset === undefined || (offset >= log.logStartOffset && offset <= highWatermark)) return offset;
+  if (onOutOfRange === "earliest") return undefined;
+  const text = `offset ${offset} is not in ${target.name}, which holds ${log.logStartOffset} to ${highWatermark}`;
+  throw new KafkaError(
+    ErrorCode.OFFSET_OUT_OF_RANGE,
+    `${text}: to start at its oldest record, pass onOutOfRange: "earliest"`,
+  );
+}
+
+async function offsetAt({ partition }: OpenPartition, ms: number, end: number): Promise<number> {
+  const hit = await keepingAlive(partition.offsetForTimestamp(ms as TimestampMs, "committed"));
+  return Math.min(hit?.offset ?? end, end);
+}
+
+/** Offsets have gaps, so only a read tells where the last `count` records begin. */
+async function lastOf(ranges: readonly Range[], count: number): Promise<Range[]> {
+  const starts = new Map<number, number>();
+  let left = count;
+  for await (const { partition, records } of count === 0
+    ? []
+    : readRanges(
+        ranges.map((range) => ({ ...range, skipsDeleted: true })),
+        true,
+      )) {
+    const taken = Math.min(left, records.length);
+    starts.set(partition, records[taken - 1]!.offset);
+    if ((left -= taken) === 0) break;
+  }
+  return ranges.map((range) => ({ ...range, from: starts.get(range.target.partition.index) ?? range.to }));
+}

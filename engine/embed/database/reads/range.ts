@@ -1,0 +1,23 @@
+import type { StoredRecord } from "../../../core/model/records.ts";
+import type { LogReader } from "../../log_reader.ts";
+import type { OpenPartition } from "../open_partition.ts";
+
+/** The committed records of one partition in [from, to). */
+export interface Range {
+  readonly target: OpenPartition;
+  readonly reader: LogReader;
+  /** Only the records of this key. */
+  readonly key: Uint8Array | null;
+  readonly from: number;
+  readonly to: number;
+  /** Whether a read skips records that are deleted before it reaches them, instead of failing. */
+  readonly skipsDeleted: boolean;
+}
+
+/** Consecutive records of one partition, in the order of the read. Only `followRanges` yields empty ones. */
+export interface Chunk {
+  readonly partition: number;
+  readonly records: readonly StoredRecord[];
+}
+
+export type Chunks = AsyncGenerator<Chunk, void, undefined>;

@@ -1,0 +1,91 @@
+import { RecordIterator } from "../../record_iterator.ts";
+import type { RecordSource } from "../../record_iterator.ts";
+import type { TopicRecord } from "../api.ts";
+import { decodeRecord } from "../record_format.ts";
+import type { AnyCodec } from "../record_format.ts";
+import type { TopicPartitions } from "../topic_partitions.ts";
+import { followRanges } from "./follow_ranges.ts";
+import { planRanges, requireReadOptions } from "./plan_ranges.ts";
+import type { AnyReadOptions } from "./plan_ranges.ts";
+import { readRanges } from "./read_ranges.ts";
+
+type AnyRecord = TopicRecord<unknown>;
+
+/** Decodes the records of one chunk as they are asked for. */
+interface DecodingSource extends RecordSource<AnyRecord> {
+  /** A follower has read all that is available. */
+  readonly isCaughtUp: boolean;
+}
+
+const BATCH_SIZE = 500;
+
+/** One call of `read`, `follow`, `readMany` or `followMany`. */
+export class TopicReader {
+  readonly #topic: TopicPartitions;
+  readonly #codec: AnyCodec;
+  readonly #options: AnyReadOptions;
+  readonly #isFollowing: boolean;
+  #left = Infinity;
+
+  constructor(topic: TopicPartitions, codec: AnyCodec, options: AnyReadOptions, isFollowing: boolean) {
+    this.#topic = topic;
+    this.#codec = codec;
+    this.#options = options;
+    this.#isFollowing = isFollowing;
+  }
+
+  records(): AsyncGenerator<AnyRecord, void, undefined> {
+    return new RecordIterator(this.#sources(false));
+  }
+
+  async *arrays(): AsyncGenerator<AnyRecord[], void, undefined> {
+    const records: AnyRecord[] = [];
+    try {
+      for await (const source of this.#sources(true)) {
+        for (let record = source.next(); record !== null; record = source.next()) {
+          if (records.push(record) === (this.#options.batchSize ?? BATCH_SIZE)) yield records.splice(0);
+        }
+        if (source.isCaughtUp && records.length > 0) yield records.splice(0);
+      }
+    } catch (error) {
+      // The records before a bad one are delivered first, as they are one by one.
+      if (records.length > 0 && !this.#isStopped) yield records.splice(0);
+      throw error;
+    }
+    if (records.length > 0 && !(this.#isFollowing && this.#isStopped)) yield records;
+  }
+
+  get #isStopped(): boolean {
+    return this.#topic.session.isClosed || this.#options.signal?.aborted === true;
+  }
+
+  /** Returns true if a follower must end. A read throws instead, because it would look complete. */
+  #mustEnd(): boolean {
+    if (!this.#isStopped) return false;
+    if (this.#isFollowing) return true;
+    this.#topic.session.requireOpen();
+    throw this.#options.signal!.reason;
+  }
+
+  async *#sources(isMany: boolean): AsyncGenerator<DecodingSource, void, undefined> {
+    const [topic, options] = [this.#topic, this.#options];
+    topic.session.requireOpen();
+    requireReadOptions(options, this.#isFollowing, isMany);
+    const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
+    const ranges = await planRanges(topic, options);
+    this.#left = limit;
+    if (this.#mustEnd() || limit === 0) return;
+    const isOfAll = key === undefined && partition === undefined && typeof from !== "number";
+    const chunks = this.#isFollowing ? followRanges(topic, ranges, isOfAll, signal) : readRanges(ranges, reverse);
+    for await (const { partition: index, records } of chunks) {
+      let at = 0;
+      const next = (): AnyRecord | null => {
+        if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
+        this.#left--;
+        return decodeRecord(topic.name, index, records[at++]!, this.#codec, key);
+      };
+      yield { next, isCaughtUp: records.length === 0 };
+      if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
+    }
+  }
+}

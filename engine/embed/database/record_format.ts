@@ -1,0 +1,116 @@
+/** Converts between an application's records and stored ones. No I/O. */
+import { isBytes } from "../../core/base/is_bytes.ts";
+import { isError } from "../../core/base/is_error.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
+import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
+
+export type AnyCodec = ValueCodec<unknown>;
+
+const NO_HEADERS: TopicRecord<unknown>["headers"] = Object.freeze({});
+const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp"]);
+/** A record that was read has these too, and may be appended again. */
+const ADDRESS_FIELDS: ReadonlySet<string> = new Set(["topic", "partition", "offset"]);
+/** A BOM is part of the text, and invalid UTF-8 must not be replaced silently. */
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+const CODECS: Readonly<Record<string, AnyCodec>> = {
+  json: {
+    encode(value) {
+      const text: string | undefined = JSON.stringify(value);
+      if (text === undefined) throw new TypeError(`JSON cannot hold a ${typeof value}`);
+      if (isBytes(value)) throw new TypeError('for a Uint8Array, open the topic with values: "bytes"');
+      return Buffer.from(text);
+    },
+    decode: (bytes) => JSON.parse(strictUtf8.decode(bytes)),
+  },
+  text: { encode: (value) => encodeText("the value", value), decode: (bytes) => strictUtf8.decode(bytes) },
+  bytes: { encode: (value) => value as Uint8Array, decode: (bytes) => bytes },
+};
+
+export function codecOf(values: string | AnyCodec = "json"): AnyCodec {
+  if (typeof values === "string" && Object.hasOwn(CODECS, values)) return CODECS[values]!;
+  const codec = values as Partial<AnyCodec> | null;
+  if (typeof codec?.encode === "function" && typeof codec.decode === "function") return codec as AnyCodec;
+  throw new UsageError('values: give "json", "text", "bytes", or an object with encode and decode');
+}
+
+export function encodeText(what: string, text: unknown): Uint8Array {
+  if (typeof text !== "string") throw new UsageError(`${what} must be a string, not ${kindOf(text)}`);
+  if (!text.isWellFormed()) throw new UsageError(`${what} has a lone surrogate, which UTF-8 cannot store`);
+  return Buffer.from(text);
+}
+
+export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): RecordInput {
+  if (typeof record !== "object" || record === null) {
+    throw new UsageError(`a record is an object with a value, such as { key, value }, not ${kindOf(record)}`);
+  }
+  for (const name in record) {
+    if (FIELDS.has(name) || (ADDRESS_FIELDS.has(name) && "offset" in record)) continue;
+    const advice = name === "partition" ? "pass it as an option" : "a record has key, value, headers and timestamp";
+    throw new UsageError(`${name}: no such field: ${advice}`);
+  }
+  const { headers, key, timestamp, value } = record;
+  const input = { key: key == null ? null : encodeText("the key", key), value: encodeValue(value, codec) };
+  if (headers === undefined && timestamp === undefined) return input;
+  if (timestamp !== undefined && (!Number.isSafeInteger(timestamp) || timestamp < 0)) {
+    throw new UsageError(`timestamp ${String(timestamp)}: give whole milliseconds since 1970`);
+  }
+  return { ...input, headers: encodeHeaders(headers ?? NO_HEADERS), ...(timestamp !== undefined && { timestamp }) };
+}
+
+function encodeValue(value: unknown, codec: AnyCodec): Uint8Array | null {
+  if (value === null) return null;
+  if (value === undefined) throw new UsageError("a record needs a value: give null to mark its key as deleted");
+  let bytes: unknown;
+  try {
+    bytes = codec.encode(value);
+  } catch (error) {
+    throw new UsageError(`the value cannot be encoded: ${messageOf(error)}`, { cause: error });
+  }
+  if (isBytes(bytes)) return bytes;
+  throw new UsageError(`the value must be encoded as a Uint8Array, not ${kindOf(bytes)}`);
+}
+
+function encodeHeaders(headers: TopicRecord<unknown>["headers"]): RecordHeader[] {
+  if (typeof headers !== "object" || Symbol.iterator in headers) {
+    throw new UsageError('headers: give a plain object, such as { source: "web" }');
+  }
+  return Object.entries(headers).map(([key, value]) => ({
+    key,
+    value: value === null ? null : encodeText(`the header ${key}`, value),
+  }));
+}
+
+export function decodeRecord(
+  topic: string,
+  partition: number,
+  { headers, key, offset, timestamp, value }: StoredRecord,
+  codec: AnyCodec,
+  knownKey?: string,
+): TopicRecord<unknown> {
+  let advice = "its key is not UTF-8 text: read it with openLog";
+  try {
+    const keyText = knownKey ?? (key === null ? null : strictUtf8.decode(key));
+    advice = "open the topic with the `values` that it was written with";
+    const decoded = value === null ? null : codec.decode(value);
+    return { topic, partition, offset, timestamp, key: keyText, value: decoded, headers: decodeHeaders(headers) };
+  } catch (error) {
+    const what = `the record at offset ${offset} of ${topic}-${partition} cannot be decoded`;
+    throw new UsageError(`${what} (${messageOf(error)}): ${advice}`, { cause: error });
+  }
+}
+
+function decodeHeaders(headers: readonly RecordHeader[]): TopicRecord<unknown>["headers"] {
+  if (headers.length === 0) return NO_HEADERS;
+  return Object.fromEntries(headers.map(({ key, value }) => [key, value === null ? null : lenientUtf8.decode(value)]));
+}
+
+function kindOf(value: unknown): string {
+  return value === null ? "null" : typeof value;
+}
+
+function messageOf(error: unknown): string {
+  return isError(error) ? error.message : String(error);
+}

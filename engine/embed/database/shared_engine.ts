@@ -1,0 +1,90 @@
+import type { TopicImage } from "../../cluster/metadata/image.ts";
+import type { Store } from "../../cluster/store/store.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { Coordinators } from "../../server/kafka/coordinators.ts";
+import type { Partition } from "../../storage/partition/partition.ts";
+import type { Machine } from "../machine.ts";
+import { servedPartition } from "../topics.ts";
+import { OpenPartition } from "./open_partition.ts";
+import type { PartitionContext } from "./open_partition.ts";
+import { Writer } from "./writes/writer.ts";
+
+const ENGINES = new WeakMap<Store, SharedEngine>();
+
+/** What all Database handles of one directory share: the order of writes, the producer and the key indexes. */
+export class SharedEngine {
+  readonly store: Store;
+  readonly machine: Machine;
+  readonly coordinators: Coordinators;
+  readonly writer: Writer;
+  readonly #context: PartitionContext;
+  readonly #partitions = new Map<Partition, OpenPartition>();
+  #users = 0;
+  #closing: Promise<void> | null = null;
+
+  static async retain(store: Store, machine: Machine): Promise<SharedEngine> {
+    for (;;) {
+      const engine = ENGINES.get(store) ?? new SharedEngine(store, machine);
+      if (engine.#closing === null) {
+        ENGINES.set(store, engine);
+        engine.#users++;
+        return engine;
+      }
+      await Promise.allSettled([engine.#closing]);
+    }
+  }
+
+  private constructor(store: Store, machine: Machine) {
+    const { config } = store;
+    this.store = store;
+    this.machine = machine;
+    this.coordinators = Coordinators.of({ ...machine, store });
+    this.coordinators.start();
+    this.writer = new Writer(store, this.coordinators);
+    const checkMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
+    const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
+    this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
+    this.#context.lifetime.onStop(store.onImage(() => this.#forgetDeleted()));
+  }
+
+  async openTopic(topic: TopicImage): Promise<OpenPartition[]> {
+    const partitions = await Array.fromAsync(topic.partitions.keys(), (index) =>
+      servedPartition(this.store, topic, index),
+    );
+    if (partitions.some(({ log }) => log.firstUnstableOffset !== null)) await this.writer.recover();
+    return partitions.map((partition) => this.open(partition));
+  }
+
+  open(partition: Partition): OpenPartition {
+    const opened = this.#partitions.get(partition) ?? new OpenPartition(partition, this.#context);
+    this.#partitions.set(partition, opened);
+    return opened;
+  }
+
+  /** `pending` are the operations of the handle that closes. */
+  async release(pending: Promise<void>): Promise<void> {
+    if (this.#users > 1) await pending;
+    if (--this.#users === 0) await (this.#closing = this.#close(pending));
+  }
+
+  async #close(pending: Promise<void>): Promise<void> {
+    this.#context.lifetime.stop();
+    try {
+      await pending;
+      await this.writer.idle();
+      await this.#context.lifetime.idle();
+      await Promise.all(Array.from(this.#partitions.values(), (partition) => partition.close()));
+    } finally {
+      this.coordinators.stop();
+      ENGINES.delete(this.store);
+    }
+  }
+
+  #forgetDeleted(): void {
+    for (const [partition, opened] of this.#partitions) {
+      if (!partition.isRetired) continue;
+      this.#partitions.delete(partition);
+      this.#context.lifetime.track(opened.close());
+    }
+  }
+}

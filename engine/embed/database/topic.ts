@@ -1,0 +1,161 @@
+import { UsageError } from "../../core/model/errors.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
+import { deleteRecords } from "../delete_records.ts";
+import { requireKnown } from "../options.ts";
+import type { OptionTable } from "../options.ts";
+import type { NewRecord, PartitionOption, RecordAddress, TopicAppendOptions, TopicRecord } from "./api.ts";
+import { listOf, requireCount } from "./arguments.ts";
+import { cleanUp } from "./clean_up.ts";
+import type { OpenPartition } from "./open_partition.ts";
+import { StoredPosition } from "./position.ts";
+import type { AnyReadOptions } from "./reads/plan_ranges.ts";
+import { TopicReader } from "./reads/topic_reader.ts";
+import { decodeRecord, encodeRecord, encodeText } from "./record_format.ts";
+import type { AnyCodec } from "./record_format.ts";
+import type { TopicPartitions } from "./topic_partitions.ts";
+import { planBatches } from "./writes/batches.ts";
+import { EndOffsetCondition, LastOffsetCondition } from "./writes/conditions.ts";
+import type { Condition } from "./writes/conditions.ts";
+import type { AppendPlan, PlacedInput } from "./writes/write.ts";
+
+type AnyRecords = NewRecord<unknown> | readonly NewRecord<unknown>[];
+
+const PARTITION_OPTION: OptionTable<PartitionOption> = { partition: null };
+const APPEND_OPTIONS: OptionTable<TopicAppendOptions> = { partition: null, ifLastOffset: null, ifEndOffset: null };
+const NO_OPTIONS = {};
+
+/** Implements `Topic` of api.ts, which documents the methods. */
+export class TopicHandle {
+  readonly name: string;
+  readonly #partitions: TopicPartitions;
+  readonly #codec: AnyCodec;
+
+  constructor(partitions: TopicPartitions, codec: AnyCodec) {
+    this.name = partitions.name;
+    this.#partitions = partitions;
+    this.#codec = codec;
+  }
+
+  static partitionsOf(topic: TopicHandle): TopicPartitions {
+    return topic.#partitions;
+  }
+
+  /** Encodes, routes and validates the records of an append. */
+  static planAppend(topic: TopicHandle, records: AnyRecords, options: TopicAppendOptions = NO_OPTIONS): AppendPlan {
+    if (options !== NO_OPTIONS) requireKnown(options, APPEND_OPTIONS);
+    const partitions = topic.#partitions;
+    let withoutKey: OpenPartition | undefined;
+    const placed = Array.from(listOf(records), (record): PlacedInput => {
+      const input = encodeRecord(record, topic.#codec);
+      if (input.key != null) return { input, target: partitions.ofKey(input.key, options.partition) };
+      return { input, target: (withoutKey ??= partitions.nextWithoutKey(options.partition)) };
+    });
+    return { records: placed, conditions: options === NO_OPTIONS ? [] : conditionsOf(partitions, placed, options) };
+  }
+
+  get partitionCount(): number {
+    return this.#partitions.all.length;
+  }
+
+  append(records: AnyRecords, options?: TopicAppendOptions): Promise<RecordAddress | RecordAddress[]> {
+    const { session } = this.#partitions;
+    const written = session.write(() => {
+      const plan = TopicHandle.planAppend(this, records, options);
+      const batches = planBatches(plan.records, session.engine.machine.clock.wallMs());
+      return { batches, conditions: plan.conditions, saves: [] };
+    });
+    return Array.isArray(records) ? written : written.then(first);
+  }
+
+  async get(key: string, options: PartitionOption = NO_OPTIONS): Promise<TopicRecord<unknown> | null> {
+    this.#partitions.session.requireOpen();
+    if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTION);
+    const bytes = encodeText("the key", key);
+    const target = this.#partitions.ofKey(bytes, options.partition);
+    const found = (target.index ?? (await target.whenIndex())).latest(bytes);
+    const record: StoredRecord | null = found instanceof Promise ? await found : found;
+    return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
+  }
+
+  read(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+    return new TopicReader(this.#partitions, this.#codec, options, false).records();
+  }
+
+  follow(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+    return new TopicReader(this.#partitions, this.#codec, options, true).records();
+  }
+
+  readMany(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>[], void, undefined> {
+    return new TopicReader(this.#partitions, this.#codec, options, false).arrays();
+  }
+
+  followMany(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>[], void, undefined> {
+    return new TopicReader(this.#partitions, this.#codec, options, true).arrays();
+  }
+
+  startOffset(partition?: number): number {
+    return this.#partitions.at(partition).partition.log.logStartOffset;
+  }
+
+  endOffset(partition?: number): number {
+    return this.#partitions.at(partition).partition.lastStableOffset;
+  }
+
+  position(name: string): Promise<StoredPosition> {
+    return this.#partitions.session.run(() => StoredPosition.load(this.#partitions, name));
+  }
+
+  deleteBefore(offset: number, options: PartitionOption = {}): Promise<void> {
+    const { session } = this.#partitions;
+    return session.run(async () => {
+      requireKnown(options, PARTITION_OPTION);
+      await deleteRecords(session.engine.store, this.#partitions.at(options.partition).partition, offset);
+    });
+  }
+
+  cleanUp(): Promise<void> {
+    const { session } = this.#partitions;
+    return session.run(async () => {
+      for (const target of this.#partitions.all) await cleanUp(session.engine, target);
+    });
+  }
+
+  dropIndex(): Promise<void> {
+    return this.#partitions.session.run(async () => {
+      for (const target of this.#partitions.all) await target.dropIndex();
+    });
+  }
+}
+
+function first(addresses: readonly RecordAddress[]): RecordAddress {
+  return addresses[0]!;
+}
+
+function conditionsOf(
+  topic: TopicPartitions,
+  placed: readonly PlacedInput[],
+  options: TopicAppendOptions,
+): Condition[] {
+  const conditions: Condition[] = [];
+  // A condition that is undefined by mistake, as from `record?.offset`, must not become an unconditional append.
+  for (const name of ["ifLastOffset", "ifEndOffset"] as const) {
+    if (!(name in options)) continue;
+    const expected = options[name];
+    if (expected === undefined) {
+      throw new UsageError(`${name} is undefined: leave it out, or for a key without records give ifLastOffset: null`);
+    }
+    if (expected !== null || name === "ifEndOffset") requireCount(name, expected as number);
+    if (placed.length === 0) throw new UsageError(`${name}: a conditional append needs at least one record`);
+    const {
+      input: { key },
+      target,
+    } = placed[0]!;
+    if (name === "ifEndOffset") {
+      const isOneKnown = placed.every((each) => each.target === target && each.input.key != null);
+      conditions.push(new EndOffsetCondition(isOneKnown ? target : topic.at(options.partition), expected!));
+    } else if (key != null && placed.every(({ input }) => input.key != null && Buffer.compare(input.key, key) === 0)) {
+      conditions.push(new LastOffsetCondition(target, key, expected));
+    } else throw new UsageError("ifLastOffset: all records of this append must have the same key");
+  }
+  return conditions;
+}

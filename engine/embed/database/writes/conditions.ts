@@ -1,0 +1,81 @@
+import { ConflictError } from "../conflict_error.ts";
+import type { OpenPartition } from "../open_partition.ts";
+
+/** A writer calls `verify` and appends in the same synchronous step, so that nothing can come between them. */
+export interface Condition {
+  /** False while the answer depends on appends whose outcome is unknown. */
+  readonly isDecidable: boolean;
+  /** Waits for those appends. Later ones can make the condition undecidable again. */
+  prepare(): Promise<void>;
+  /** Throws ConflictError. */
+  verify(): void;
+}
+
+export class LastOffsetCondition implements Condition {
+  readonly #target: OpenPartition;
+  readonly #key: Uint8Array;
+  readonly #expected: number | null;
+
+  constructor(target: OpenPartition, key: Uint8Array, expected: number | null) {
+    this.#target = target;
+    this.#key = key;
+    this.#expected = expected;
+  }
+
+  get isDecidable(): boolean {
+    return this.#target.index?.isSettled(this.#key) === true;
+  }
+
+  async prepare(): Promise<void> {
+    await (await this.#target.whenIndex()).untilSettled(this.#key);
+  }
+
+  verify(): void {
+    const { exists, lastOffset } = this.#target.index!.statusOf(this.#key);
+    if (this.#expected === lastOffset || (this.#expected === null && !exists)) return;
+    const actual = exists ? lastOffset : null;
+    const key = `key ${JSON.stringify(Buffer.from(this.#key).toString())} of ${this.#target.name}`;
+    throw new ConflictError(`the last offset of ${key} is ${actual}, not ${this.#expected}`, actual);
+  }
+}
+
+/** Transaction markers and aborted records have offsets that no reader sees, so they may follow the expected end. */
+export class EndOffsetCondition implements Condition {
+  readonly #target: OpenPartition;
+  readonly #expected: number;
+  /** No committed record is in [expected, emptyUpTo). */
+  #emptyUpTo: number;
+  #hasFailed = false;
+
+  constructor(target: OpenPartition, expected: number) {
+    this.#target = target;
+    this.#emptyUpTo = this.#expected = expected;
+  }
+
+  get isDecidable(): boolean {
+    return this.#hasFailed || this.#target.partition.log.logEndOffset <= this.#emptyUpTo;
+  }
+
+  async prepare(): Promise<void> {
+    const { partition } = this.#target;
+    await this.#target.untilStable(partition.log.logEndOffset);
+    const end = partition.lastStableOffset;
+    if (end <= this.#emptyUpTo) return;
+    this.#hasFailed = this.#emptyUpTo < partition.log.logStartOffset;
+    if (this.#hasFailed) return;
+    const reader = this.#target.newReader(new AbortController().signal);
+    const records = reader.records({ from: this.#emptyUpTo, isolation: "committed", maxBytes: 1 }, false);
+    this.#hasFailed = (await records.next()).done !== true;
+    await records.return();
+    this.#emptyUpTo = end;
+  }
+
+  verify(): void {
+    const { lastStableOffset, log } = this.#target.partition;
+    if (!this.#hasFailed && this.#expected <= log.logEndOffset) return;
+    throw new ConflictError(
+      `${this.#target.name} ends at ${lastStableOffset}, not ${this.#expected}`,
+      lastStableOffset,
+    );
+  }
+}

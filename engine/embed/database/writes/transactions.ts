@@ -1,0 +1,194 @@
+import type { Store } from "../../../cluster/store/store.ts";
+import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import { ignore, sleep } from "../../../io/async/wait.ts";
+import type { TransactionCoordinator } from "../../../server/coordinators/transaction/transaction_coordinator.ts";
+import type { TopicPartition } from "../../../server/coordinators/transaction/transaction.ts";
+import type { Coordinators } from "../../../server/kafka/coordinators.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import type { Producer } from "./write.ts";
+
+/** One process owns a data directory, so one id is enough, and the next owner fences this one's open transaction. */
+const TRANSACTIONAL_ID = "millrace-embedded";
+const TIMEOUT_MS = 60_000;
+const RETRY_MS = 5;
+/** The protocol without an epoch bump per transaction works with every `transaction.version`. */
+const CLIENT_VERSION = 0;
+const SEQUENCE_MODULUS = 2 ** 31;
+
+const RETRIABLE: readonly ErrorCode[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.CONCURRENT_TRANSACTIONS];
+/** The id has expired, or an administrator has fenced it. */
+const REPLACED: readonly ErrorCode[] = [ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.PRODUCER_FENCED];
+
+/** Repeats a coordinator request while the coordinator is loading or completing a transaction. */
+export async function untilDecided<Result>(
+  { clock }: Store,
+  request: () => Promise<Result>,
+  codeOf: (result: Result) => ErrorCode,
+): Promise<Result> {
+  for (const endMs = clock.monotonicMs() + TIMEOUT_MS; ; await sleep(clock, RETRY_MS)) {
+    const result = await request();
+    if (!RETRIABLE.includes(codeOf(result)) || clock.monotonicMs() >= endMs) return result;
+  }
+}
+
+/** The transactional producer of a data directory. Its calls must not overlap. */
+export class TransactionalProducer {
+  readonly #store: Store;
+  readonly #coordinators: Coordinators;
+  #current: Producer | null = null;
+  #sequences = new WeakMap<Partition, number>();
+
+  constructor(store: Store, coordinators: Coordinators) {
+    this.#store = store;
+    this.#coordinators = coordinators;
+  }
+
+  /** Valid after `add`. */
+  get current(): Producer {
+    return this.#current!;
+  }
+
+  /** Also aborts the transaction that a crash has left open, or completes it if it was committed. */
+  async initialize(): Promise<void> {
+    if (this.#current !== null) return;
+    await this.#coordinator.ensureTopic();
+    const timeoutMs = Math.min(TIMEOUT_MS, this.#store.config.number("transaction.max.timeout.ms"));
+    const request = { transactionalId: TRANSACTIONAL_ID, timeoutMs, expected: null };
+    const init = () => this.#coordinator.initProducerId(request);
+    const { errorCode, ...producer } = await untilDecided(this.#store, init, (result) => result.errorCode);
+    if (errorCode !== ErrorCode.NONE) throw this.#failure(errorCode, "no transaction could be started");
+    this.#current = { transactionalId: TRANSACTIONAL_ID, ...producer };
+    this.#sequences = new WeakMap();
+  }
+
+  async add(partitions: readonly TopicPartition[], isFirst: boolean): Promise<void> {
+    await this.initialize();
+    const add = () => this.#coordinator.addPartitions({ ...this.current, partitions, clientVersion: CLIENT_VERSION });
+    let errorCode = await untilDecided(this.#store, add, (code) => code);
+    if (isFirst && REPLACED.includes(errorCode)) {
+      await this.reset();
+      errorCode = await untilDecided(this.#store, add, (code) => code);
+    }
+    if (errorCode !== ErrorCode.NONE) throw this.#failure(errorCode, "the transaction failed, and nothing was written");
+  }
+
+  nextSequence(partition: Partition, recordCount: number): number {
+    const sequence = this.#sequences.get(partition) ?? 0;
+    this.#sequences.set(partition, (sequence + recordCount) % SEQUENCE_MODULUS);
+    return sequence;
+  }
+
+  /** Resolves when the markers are durable too, so that every reader sees the outcome. */
+  async end(committed: boolean): Promise<void> {
+    const request = { ...this.current, committed, clientVersion: CLIENT_VERSION };
+    const { errorCode } = await this.#coordinator.endTransaction(TRANSACTIONAL_ID, request);
+    if (errorCode !== ErrorCode.NONE) {
+      const outcome = REPLACED.includes(errorCode)
+        ? "timed out, and nothing was written"
+        : "may or may not be committed";
+      throw this.#failure(errorCode, `the transaction ${outcome}`);
+    }
+    await this.#coordinator.waitForCompletion(TRANSACTIONAL_ID, TIMEOUT_MS);
+  }
+
+  /** A new epoch aborts whatever is open, and restarts the sequence numbers. */
+  reset(): Promise<void> {
+    this.#current = null;
+    return this.initialize();
+  }
+
+  get #coordinator(): TransactionCoordinator {
+    return this.#coordinators.transactions;
+  }
+
+  #failure(errorCode: ErrorCode, text: string): KafkaError {
+    return new KafkaError(errorCode, `${text}: ${this.#store.disk.fault?.message ?? errorName(errorCode)}`);
+  }
+}
+
+/**
+ * One Kafka transaction, shared by the writes that are ready at the same time so that they share its fsyncs.
+ *
+ *   join -> add -> append, `include` -> leave | the last member has left -> durable -> commit -> `done`
+ */
+export class SharedTransaction {
+  readonly producer: TransactionalProducer;
+  /** Settles when the transaction has ended. */
+  readonly done: Promise<void>;
+  /** New writes join the next transaction. */
+  isSealed = false;
+  readonly #store: Store;
+  readonly #everyoneLeft = Promise.withResolvers<void>();
+  readonly #added = new Set<string>();
+  readonly #wanted = new Map<string, TopicPartition>();
+  readonly #writes: Promise<unknown>[] = [];
+  #adding: Promise<void>;
+  #members = 0;
+  #isSealPlanned = false;
+
+  /** It starts when `previous` has resolved. */
+  constructor(store: Store, producer: TransactionalProducer, previous: Promise<void>) {
+    this.#store = store;
+    this.producer = producer;
+    this.#adding = previous;
+    this.done = this.#finish();
+  }
+
+  join(): void {
+    this.#members++;
+  }
+
+  /** Resolves when the coordinator has durably recorded that these partitions are part of the transaction. */
+  add(partitions: readonly TopicPartition[]): Promise<void> {
+    for (const partition of partitions) {
+      const name = `${partition.topic}-${partition.index}`;
+      if (!this.#added.has(name)) this.#wanted.set(name, partition);
+    }
+    return (this.#adding = this.#adding.then(async () => {
+      const wanted = [...this.#wanted].filter(([name]) => !this.#added.has(name));
+      this.#wanted.clear();
+      if (wanted.length === 0) return;
+      await this.producer.add(
+        wanted.map(([, partition]) => partition),
+        this.#added.size === 0,
+      );
+      for (const [name] of wanted) this.#added.add(name);
+    }));
+  }
+
+  /** The transaction commits only after `durable` has resolved, and aborts if it rejects. */
+  include(durable: Promise<unknown>): void {
+    durable.catch(ignore);
+    this.#writes.push(durable);
+  }
+
+  leave(): void {
+    this.#members--;
+    if (this.isSealed) return this.#endIfEmpty();
+    if (this.#isSealPlanned) return;
+    this.#isSealPlanned = true;
+    // Writes that were queued behind this member join during the rest of the tick.
+    this.#store.clock.atEndOfTick(() => {
+      this.isSealed = true;
+      this.#endIfEmpty();
+    });
+  }
+
+  #endIfEmpty(): void {
+    if (this.#members === 0) this.#everyoneLeft.resolve();
+  }
+
+  async #finish(): Promise<void> {
+    await this.#everyoneLeft.promise;
+    try {
+      const outcomes = await Promise.allSettled([this.#adding, ...this.#writes]);
+      for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+      await this.producer.end(this.#writes.length > 0);
+    } catch (error) {
+      // If this fails too, the next transaction tries again.
+      await this.producer.reset().catch(ignore);
+      throw error;
+    }
+  }
+}

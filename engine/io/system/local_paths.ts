@@ -1,0 +1,21 @@
+import { existsSync, mkdirSync, realpathSync } from "node:fs";
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path";
+
+/** Resolves symbolic links, even if the path does not exist yet. */
+export function realPathOf(given: string): string {
+  const path = resolve(given);
+  return existsSync(path) || dirname(path) === path
+    ? realpathSync(path)
+    : join(realPathOf(dirname(path)), basename(path));
+}
+
+/** Both paths must be absolute. A directory is inside itself. */
+export function isInside(inner: string, outer: string): boolean {
+  const way = relative(outer, inner);
+  return way.split(sep)[0] !== ".." && !isAbsolute(way);
+}
+
+/** Creates a directory that only its owner can enter. An existing one keeps its mode. */
+export function makePrivateDirectory(path: string): void {
+  mkdirSync(path, { recursive: true, mode: 0o700 });
+}
