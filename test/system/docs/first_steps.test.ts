@@ -38,7 +38,7 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
       const cwd = join(newClone(), "program");
       writeFileSync(join(cwd, "app.ts"), blocksOf(readPage("README.md"), "ts")[0]!.text);
       const result = await run([process.execPath, "--no-install", "app.ts"], { cwd });
-      expect(result, result.stderr).toMatchObject({ code: 0, stdout: "0 signed up\n" });
+      expect(result, result.stderr).toMatchObject({ code: 0, stdout: '0 {\n  type: "signed up",\n}\n' });
     },
     PAGE_TIMEOUT_MS,
   );
