@@ -1,8 +1,8 @@
 import type { Offset } from "../core/model/offsets.ts";
 
 /**
- * An append whose signal fired. What a log holds cannot be taken back: `baseOffset` is null when
- * nothing was written, otherwise the records are in the log, or will be, from that offset on.
+ * The signal of an append was aborted. `baseOffset` is null if nothing was written. Otherwise the records are, or will
+ * be, in the log from that offset on.
  */
 export class AppendAborted extends Error {
   override readonly name = "AbortError";

@@ -39,7 +39,7 @@ import { warnProgram } from "./warnings.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface AppendOptions {
-  /** Default "none". The batch is compressed off the loop. */
+  /** Default "none". Compression runs off the event loop. */
   readonly compression?: CodecName;
   readonly signal?: AbortSignal;
 }
@@ -67,23 +67,15 @@ interface Decided {
 }
 
 /**
- * EmbeddedLog: one partition, used in the program that holds it.
+ * One partition, opened by `openLog`. Any number of appends and readers can run concurrently. In flush mode "commit",
+ * readers see only fsynced records.
  *
- *   append(records) -- offsets are decided in the order of the calls --> resolves once acknowledged
- *   read()          log start ........ high watermark                   ends there
- *   follow()        log start ........ high watermark ........ and on   ends with its signal
+ * The keys, values and batches that a reader yields stay valid. Batches, fields above 1,000 bytes and fields of
+ * compressed batches share the buffer of their read (`maxBytes`), so keeping one keeps the whole buffer. `append`
+ * copies its input. `appendBatch` modifies its input, and owns it until the promise settles.
  *
- * In flush mode "commit" what is acknowledged is on the device, and nothing is read that could vanish; in
- * mode "os" the operating system has it.
- *
- * Lifetime of views: keys, values and batches that a reader yields stay as they are for as long as they are
- * held. Batches, and fields above 1,000 bytes or out of compressed batches, lie in memory of their own read
- * (`maxBytes` at a time): holding one holds all of it. What is given to `append` is copied before it returns;
- * arrays given to `appendBatch` belong to the log until its promise settles, and are stamped in place.
- *
- * Concurrency: any number of appends and readers at once. Errors: KafkaError with the protocol's code
- * (`error.code === "OFFSET_OUT_OF_RANGE"`), its subclass DiskFault, AppendAborted ("ABORTED"), UsageError
- * ("USAGE") for arguments that cannot be.
+ * Errors: KafkaError with a protocol code (`error.code === "OFFSET_OUT_OF_RANGE"`), its subclass DiskFault,
+ * AppendAborted ("ABORTED"), and UsageError ("USAGE") for invalid arguments.
  */
 export class EmbeddedLog implements AsyncDisposable {
   readonly topic: string;
@@ -120,16 +112,15 @@ export class EmbeddedLog implements AsyncDisposable {
     return this.#parts.source.highWatermark;
   }
 
-  /** The next offset to be handed out: ahead of the high watermark while appends are under way. */
+  /** The next offset to be assigned. It is ahead of the high watermark while appends are pending. */
   get logEndOffset(): Offset {
     return this.#parts.source.log.logEndOffset;
   }
 
   /**
-   * Appends records as one batch: all of them are in the log, or none. Resolves to the offset of the first
-   * once it is acknowledged; the others follow it. Offsets have the order of the calls, whatever was
-   * compressed in between. Rejects with AppendAborted when the signal fires first; what was being written
-   * then is in the log all the same. More than a batch of the topic may hold is MESSAGE_TOO_LARGE.
+   * Appends records atomically, as one batch. Resolves to the offset of the first record when the batch is
+   * acknowledged. Offsets follow call order. Rejects with MESSAGE_TOO_LARGE above the topic's `max.message.bytes`, and
+   * with AppendAborted if the signal is aborted first; a write that had started is not undone.
    */
   append(
     records: EmbeddedRecord | readonly EmbeddedRecord[],
@@ -155,9 +146,8 @@ export class EmbeddedLog implements AsyncDisposable {
   }
 
   /**
-   * Appends one encoded batch (v2), whole or in pieces of which the first holds at least the header. The
-   * offset that it carries does not count: its new one is stamped in place with the leader epoch, and
-   * what this resolves to.
+   * Appends one encoded batch (format v2), whole or in pieces; the first piece must contain the header. Overwrites its
+   * base offset and leader epoch in place, and resolves to that offset.
    */
   appendBatch(bytes: Uint8Array | readonly Uint8Array[], signal?: AbortSignal): Promise<Offset> {
     try {
@@ -189,37 +179,34 @@ export class EmbeddedLog implements AsyncDisposable {
   }
 
   /**
-   * The records from `from` on, for ever: ends when the signal fires or the log is closed. Waiting keeps
-   * the process alive only with a `signal`, or if the log is `readOnly`.
+   * Like `read`, but keeps waiting for new records until the signal is aborted or the log is closed. Waiting keeps the
+   * process alive only with a `signal`, or if the log is `readOnly`.
    */
   follow(options: ReadOptions = {}): AsyncGenerator<StoredRecord, void, undefined> {
     return this.#reader.records(options, true);
   }
 
-  /**
-   * Like `read`, up to 500 records at a time: for programs that go through many, at about two thirds of the
-   * cost of one by one.
-   */
+  /** Like `read`, but yields arrays of up to 500 records, at about two thirds of the cost per record. */
   readMany(options: ReadOptions = {}): AsyncGenerator<StoredRecord[], void, undefined> {
     return this.#reader.recordsTogether(options, false);
   }
 
-  /** Like `follow`, with all records that are there, up to 500 at a time. */
+  /** Like `follow`, but yields arrays of up to 500 available records. */
   followMany(options: ReadOptions = {}): AsyncGenerator<StoredRecord[], void, undefined> {
     return this.#reader.recordsTogether(options, true);
   }
 
-  /** Like `read`, a batch at a time and nothing unpacked. The first may begin before `from`. */
+  /** Like `read`, but yields stored batches without decompressing them. The first can start before `from`. */
   readBatches(options: ReadOptions = {}): AsyncGenerator<StoredBatch, void, undefined> {
     return this.#reader.batches(options, false);
   }
 
-  /** Like `follow`, a batch at a time and nothing unpacked. */
+  /** Like `follow`, but yields stored batches without decompressing them. */
   followBatches(options: ReadOptions = {}): AsyncGenerator<StoredBatch, void, undefined> {
     return this.#reader.batches(options, true);
   }
 
-  /** The offset of the first record whose timestamp is `timestamp` (ms) or later; null: there is none. */
+  /** The offset of the first record whose timestamp is at or after `timestamp` (ms), or null. */
   async offsetForTimestamp(timestamp: number): Promise<Offset | null> {
     this.#requireOpen();
     // Of a date that does not exist, which would be none of the records' times.
@@ -233,10 +220,7 @@ export class EmbeddedLog implements AsyncDisposable {
     return hit === null ? null : hit.offset;
   }
 
-  /**
-   * Where the reader of this name has come to. Names are those of Kafka's consumer groups, and positions
-   * their committed offsets.
-   */
+  /** Loads the stored position of a named reader: the committed offset of the consumer group of that name. */
   async position(name: string): Promise<Position> {
     this.#requireWritable(undefined);
     const { partition, store } = this.#parts;
@@ -245,15 +229,15 @@ export class EmbeddedLog implements AsyncDisposable {
   }
 
   /**
-   * Deletes the records before `offset`, for good, and resolves to the oldest offset that is left. Their room
-   * on the disk is free once nothing is left of the segment that holds them.
+   * Permanently deletes the records before `offset`, and resolves to the new log start offset. Disk space is freed in
+   * whole segments.
    */
   async deleteBefore(offset: number): Promise<Offset> {
     this.#requireWritable(undefined);
     return keepingAlive(deleteRecords(this.#parts.store!, this.#parts.partition!, offset));
   }
 
-  /** Everything appended so far is on the device when this resolves, whatever the flush mode. */
+  /** Resolves when everything appended so far is fsynced, in either flush mode. */
   async flush(): Promise<void> {
     this.#requireWritable(undefined);
     await this.#queue;
@@ -261,9 +245,8 @@ export class EmbeddedLog implements AsyncDisposable {
   }
 
   /**
-   * Waits for the appends under way, ends the readers and lets the data directory go: closed cleanly when
-   * nobody else in this process has it open. To append or to begin to read is an error from here on
-   * (NOT_LEADER_OR_FOLLOWER).
+   * Waits for pending appends, ends all readers and releases the data directory. Later appends and reads fail with
+   * NOT_LEADER_OR_FOLLOWER.
    */
   close(): Promise<void> {
     this.#closing ??= keepingAlive(this.#close());

@@ -28,9 +28,9 @@ import { RunRecords } from "./run_records.ts";
 import type { Run, RunReading } from "./run_records.ts";
 
 export interface ReadOptions {
-  /** First offset wanted (default: the oldest). */
+  /** The first offset (default: the oldest record). */
   readonly from?: number;
-  /** Bytes of one read from disk (default 1 MiB); a larger batch is read whole all the same. */
+  /** The size of one disk read (default 1 MiB). A larger batch is still read whole. */
   readonly maxBytes?: number;
   /** What to do when `from` is not, or no longer, in the log: an error, or start at the oldest. */
   readonly onOutOfRange?: "error" | "earliest";
@@ -48,10 +48,7 @@ const OPTIONS: OptionTable<ReadOptions> = {
   signal: null,
 };
 
-/**
- * One batch as it is stored: `bytes` hold it whole, header and all. What was stored in a format before
- * Kafka 0.11 comes as a batch of today's.
- */
+/** One stored batch; `bytes` includes the header. Formats older than Kafka 0.11 are converted to v2. */
 export interface StoredBatch {
   readonly bytes: Uint8Array;
   readonly baseOffset: Offset;

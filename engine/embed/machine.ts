@@ -20,18 +20,18 @@ import { configTexts } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
 import { openSharedStore } from "./shared_store.ts";
 
-/** What `openLog` and `startBroker` have in common. */
+/** Options for opening a data directory. */
 export interface DirectoryOptions {
-  /** The data directory, made and formatted when there is none. */
+  /** The data directory. It is created if it does not exist. */
   readonly dir: string;
   /**
-   * "commit" (default): acknowledged is on the device. "os": acknowledged is in the operating system's
-   * hands, and lost when the machine dies, not when the process does.
+   * "commit" (default) acknowledges after the fsync. "os" acknowledges from the page cache: records survive a crash of
+   * the process, but not of the machine.
    */
   readonly flush?: FlushMode;
-  /** Configs of the data directory, by the names of Kafka's server.properties. */
+  /** Broker properties, with the names of Kafka's server.properties. */
   readonly properties?: ConfigValues;
-  /** Gets the warnings: `console` will do (default: nobody). What fails is told to the caller in any case. */
+  /** Receives log messages; `console` works. Failures are reported to the caller with or without a logger. */
   readonly logger?: Logger;
 }
 

@@ -14,17 +14,17 @@ import { applyConfigs, existingTopic, requirePartition, servedPartition } from "
 import { keepingAlive } from "../io/keep_alive.ts";
 
 export interface OpenLogOptions extends DirectoryOptions {
-  /** Created when there is none. */
+  /** The topic is created if it does not exist. */
   readonly topic: string;
   /** Default 0. */
   readonly partition?: number;
-  /** How many a new topic gets (default: as many as it takes for `partition`). */
+  /** The partition count of a new topic (default: `partition` + 1). */
   readonly partitions?: number;
-  /** Topic configs, by Kafka's names: in force when the log is open, also for a topic that exists. */
+  /** Kafka topic configs, such as `retention.ms`. They are also applied to an existing topic. */
   readonly config?: ConfigValues;
   /**
-   * Takes no lock and changes nothing, so that another process may have the directory in use: reads up to
-   * the last whole batch in the files, acknowledged or not. There must be a topic to read.
+   * Takes no lock and writes nothing, so another process can own the directory. Reads up to the last complete batch in
+   * the files, even if it is not acknowledged yet. The topic must exist.
    */
   readonly readOnly?: boolean;
 }
@@ -39,15 +39,14 @@ const OPTIONS: OptionTable<OpenLogOptions> = {
 };
 
 /**
- * Opens one partition of a data directory that a broker can use as well. Opens of one directory in one
- * process share it, `startBroker` included; each is closed by itself.
+ * Opens one partition of a data directory. All opens of a directory in one process share it, including `startBroker`,
+ * and each must be closed.
  *
- * As in Kafka, records are deleted after seven days unless `config` sets `retention.ms` (-1 keeps them).
- * `openDatabase` keeps records by default.
+ * As in Kafka, records are deleted after seven days unless `config` sets `retention.ms` (-1 keeps them). `openDatabase`
+ * keeps records by default.
  *
- * Rejects with DataDirectoryError (LOCKED: another process has it; FOREIGN, NEWER_FORMAT, READ_ONLY,
- * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG),
- * DiskFault.
+ * Rejects with DataDirectoryError (LOCKED if another process has the directory; FOREIGN, NEWER_FORMAT, READ_ONLY,
+ * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG) or DiskFault.
  */
 export async function openLog(options: OpenLogOptions): Promise<EmbeddedLog> {
   requireOptions(options, OPTIONS);

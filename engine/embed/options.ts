@@ -55,7 +55,7 @@ export function requireOneOf(name: string, value: string, choices: readonly stri
   throw new UsageError(`${name}: ${String(value)} is none of ${choices.join(", ")}`);
 }
 
-/** Configs by name, whose numbers and switches may be given as what they are. */
+/** Configs by name. Values can be strings, numbers or booleans. */
 export type ConfigValues = Readonly<Record<string, string | number | boolean>>;
 
 /** The same as text. Throws UsageError that names what has none. */

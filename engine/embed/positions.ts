@@ -7,16 +7,16 @@ import type { Machine } from "./machine.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
 /**
- * How far a reader of one name has come. Kafka's tools and clients see it as the committed offset of a
- * consumer group of that name, and may move it.
+ * How far a named reader has come. Kafka's tools and clients see it as the committed offset of a consumer group with
+ * that name, and can change it.
  */
 export interface Position {
   readonly name: string;
-  /** The next record to read: where the last `save` put it, or the oldest of the log. */
+  /** The next offset to read: the last one saved, or the oldest record's. */
   readonly offset: number;
   /**
-   * Remembers that the records before `next` are done with: `save(record.offset + 1)`. Resolves when that is
-   * as safe as an acknowledged record. Saved positions do not expire.
+   * Stores that the records before `next` have been processed: `save(record.offset + 1)`. Resolves when that is as
+   * durable as an acknowledged record. Saved positions do not expire.
    */
   save(next: number): Promise<void>;
 }

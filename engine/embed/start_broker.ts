@@ -14,18 +14,18 @@ import { keepingAlive } from "../io/keep_alive.ts";
 export interface StartBrokerOptions extends DirectoryOptions {
   /** Address to listen on (default 127.0.0.1: this machine only). */
   readonly host?: string;
-  /** Port to listen on (default 9092); 0 takes any that is free. */
+  /** Port to listen on (default 9092); 0 picks a free one. */
   readonly port?: number;
 }
 
-/** A broker in this process. Close it, and await that. */
+/** A broker in this process. Await `close` before the process exits. */
 export interface EmbeddedBroker extends AsyncDisposable {
   readonly host: string;
   readonly port: number;
-  /** All of them, where `properties.listeners` names several. */
+  /** The addresses of all listeners, if `properties.listeners` names several. */
   readonly addresses: readonly BrokerAddress[];
   readonly clusterId: string;
-  /** Answers what is parked or in flight, closes the connections, lets the data directory go. */
+  /** Completes pending requests, closes the connections and releases the data directory. */
   close(): Promise<void>;
 }
 
@@ -35,11 +35,10 @@ const DEFAULT_HOST = "127.0.0.1";
 const DEFAULT_PORT = 9092;
 
 /**
- * Serves a data directory to Kafka clients from this process, sharing it with what `openLog` has open: a
- * record appended there is fetched here, and the other way round.
+ * Serves a data directory to Kafka clients from this process. Clients, `openDatabase` and `openLog` see each other's
+ * records.
  *
- * Rejects with DataDirectoryError, as `openLog`, and UsageError for options that cannot be and an address
- * that cannot be had.
+ * Rejects with DataDirectoryError, as `openLog` does, or with UsageError for invalid options or an unavailable address.
  */
 export async function startBroker(options: StartBrokerOptions): Promise<EmbeddedBroker> {
   requireOptions(options, OPTIONS);

@@ -6,8 +6,7 @@ export type LogLevel = "debug" | "info" | "warn" | "error";
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /**
- * What happened, for people: one line each. Fields carry the figures, so that the message stays the
- * same text and can be searched for. Never called per request.
+ * Receives one line per event, never per request. Variable data is in the fields, so that messages can be searched for.
  */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;

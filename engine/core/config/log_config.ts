@@ -51,8 +51,8 @@ export type CompressionType = "producer" | "uncompressed" | "gzip" | "snappy" | 
 export type TimestampType = "CreateTime" | "LogAppendTime";
 
 /**
- * When an append may be acknowledged: "commit" after an fdatasync that covers it, "os" once the
- * operating system has it (lost when the machine, not merely the process, dies).
+ * When an append is acknowledged: "commit" after the fsync, "os" from the page cache (it then survives a crash of the
+ * process, but not of the machine).
  */
 export type FlushMode = "commit" | "os";
 

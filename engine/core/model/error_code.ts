@@ -1,7 +1,4 @@
-/**
- * The error codes of the Kafka protocol, as they go over the wire in every answer.
- * A code is a plain number; `errorName` gives its name for people.
- */
+/** The numeric error codes of the Kafka protocol. */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,

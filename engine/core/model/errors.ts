@@ -2,9 +2,8 @@ import { isError } from "../base/is_error.ts";
 import { ErrorCode, errorName } from "./error_code.ts";
 
 /**
- * A failure with a code of the Kafka protocol and a sentence for people. What a layer throws or
- * rejects with when the world, not the program, is at fault. `code` is the code's name, so that a
- * caller can write `error.code === "OFFSET_OUT_OF_RANGE"`; `errorCode` is the number on the wire.
+ * An error with a code of the Kafka protocol. `code` is its name, as in `error.code === "OFFSET_OUT_OF_RANGE"`, and
+ * `errorCode` its number.
  */
 export class KafkaError extends Error {
   override readonly name = "KafkaError";
@@ -18,11 +17,11 @@ export class KafkaError extends Error {
   }
 }
 
-/** What went wrong at the disk, where, and at which step. Latched: see io/disk. */
+/** A failed disk operation. After an I/O error or a failed fsync, the data directory accepts no further writes. */
 export class DiskFault extends KafkaError {
   readonly stage: string;
   readonly path: string;
-  /** The system's name for it: "EIO", "ENOSPC", "EDQUOT", "EROFS" ... */
+  /** The operating system's error code: "EIO", "ENOSPC", "EDQUOT", "EROFS" ... */
   readonly systemCode: string;
 
   constructor(stage: string, path: string, systemCode: string, cause?: unknown) {
@@ -33,7 +32,7 @@ export class DiskFault extends KafkaError {
   }
 }
 
-/** The user asked for something that cannot be: one line that says what to do. Exit code 1 in the CLI. */
+/** An invalid argument or setting. The message says what to do. The CLI exits with code 1. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
   readonly code = "USAGE";

@@ -11,13 +11,14 @@ import {
   writeVarlong,
 } from "../base/varint.ts";
 
-/**
+/*
  * Records inside a batch: what the embedded API, the command line and the metadata log write and
  * read. The broker never comes here: it passes batches on as they are.
  *
  *   length varint | attributes 1 | timestampDelta varlong | offsetDelta varint | keyLength varint
  *   | key | valueLength varint | value | headersCount varint | { keyLength, key, valueLength, value }
  */
+
 export interface RecordHeader {
   readonly key: string;
   readonly value: Uint8Array | null;
@@ -31,7 +32,7 @@ export interface RecordInput {
   readonly timestamp?: number;
 }
 
-/** Views reach into the bytes that were read: copy what must outlive them. */
+/** A record as read. Its byte arrays can be views into a larger buffer: copy them to keep only the record. */
 export interface StoredRecord {
   readonly offset: Offset;
   readonly timestamp: TimestampMs;

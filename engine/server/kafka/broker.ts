@@ -61,7 +61,7 @@ export interface BrokerOptions {
 export interface BrokerAddress {
   readonly listener: string;
   readonly host: string;
-  /** The port taken, where port 0 was asked for. */
+  /** The bound port, also if port 0 was requested. */
   readonly port: number;
 }
 
