@@ -201,6 +201,8 @@ export interface NativeCapabilities {
   readonly mmap: boolean;
   /** fallocate reserves blocks; otherwise it can only set the size. */
   readonly fallocate: boolean;
+  /** lockFile works; otherwise a file can be locked only as it is opened. */
+  readonly locks: boolean;
   /** How CRC-32C is computed: "folding", "mixed", "instruction", "table" or "javascript". */
   readonly crc: string;
 }

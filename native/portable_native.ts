@@ -13,7 +13,8 @@ import { scanBatch, scanRun } from "./batch_scan.ts";
 import { type RecordWalk, walkRecords } from "./record_walk.ts";
 import { crc32c, crc32cPieces } from "./crc32c.ts";
 import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
-import { setFileLock } from "./runtime.ts";
+import { portableLocks } from "./runtime.ts";
+import type { LockedFile } from "./system_locks.ts";
 import type { FindBlocks, UnpackJob } from "./unpack.ts";
 import { type BatchScan, type RunScan, SCAN_PRODUCE } from "./scan.ts";
 
@@ -33,6 +34,7 @@ export class PortableNative {
     cachestat: false,
     mmap: false,
     fallocate: false,
+    locks: portableLocks.lockDescriptor !== null,
     crc: "javascript",
   } as const;
 
@@ -156,7 +158,8 @@ export class PortableNative {
   }
 
   lockFile(fd: number): boolean {
-    return setFileLock(fd);
+    if (portableLocks.lockDescriptor === null) throw new NativeError("lock", -ENOSYS);
+    return portableLocks.lockDescriptor(fd);
   }
 
   send(_socketFd: number, _bytes: Uint8Array, _at: number, _length: number): number {
@@ -254,6 +257,12 @@ export class PortableNative {
     assert(start >= 0 && start <= end && end <= bytes.length, "bad range", start, end);
     return scanRun(bytes, start, end, out, flags);
   }
+}
+
+/** The lock of a build without `capabilities.locks`. Creates the file if necessary. Null: it is already held. */
+export function openLockedPortably(path: string): LockedFile | null {
+  if (portableLocks.openLocked === null) throw new NativeError("lock", -ENOSYS);
+  return portableLocks.openLocked(path);
 }
 
 /** A copy of the file's bytes that behaves like a map. */

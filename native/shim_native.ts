@@ -61,6 +61,7 @@ export class ShimNative {
     readonly cachestat: boolean;
     readonly mmap: boolean;
     readonly fallocate: boolean;
+    readonly locks: boolean;
     readonly crc: string;
   };
   readonly #c: ShimSymbols;
@@ -88,6 +89,7 @@ export class ShimNative {
       cachestat: cachestat !== -ENOSYS && cachestat !== -EPERM,
       mmap: true,
       fallocate: true,
+      locks: true,
       crc: CRC_KINDS[kind]!,
     };
   }

@@ -264,7 +264,10 @@ export interface DiskLock {
    * be promised. It changes with a start of the machine, with a fault that latched, and for a copy.
    */
   readonly pageCache: string | null;
-  /** Unlinks the lock file while the lock is held, then lets go: a clean stop. */
+  /**
+   * Unlinks the lock file while the lock is held, then lets go: a clean stop. The file stays on Windows, and
+   * so does another file that has taken its name.
+   */
   unlinkAndRelease(): void;
   /** Lets go and leaves the file. */
   release(): void;

@@ -1,50 +1,51 @@
-/**
- * File locks for the portable build. Neither Node.js nor Deno can take one that conflicts with the shim's and
- * with Apache Kafka's, so the Bun that this package depends on takes it on an inherited descriptor. The lock
- * belongs to the open file: it outlives that process, and ends with ours.
- */
-import type * as ChildProcess from "node:child_process";
-import { fstatSync } from "node:fs";
-import { createRequire } from "node:module";
-import { dirname, join } from "node:path";
-import { ENOSYS, NativeError, errnoOf } from "../errno.ts";
+/** File locks for the portable build. Deno has an FFI. Node.js has none, and needs another way on each system. */
+import { closeSync, constants, openSync } from "node:fs";
+import { ENOSYS, NativeError } from "../errno.ts";
+import type { ForeignCalls, ForeignFunctions, Signatures } from "../foreign_calls.ts";
+import { systemLocks } from "../system_locks.ts";
+import type { LockedFile, PortableLocks } from "../system_locks.ts";
+import { IS_DENO } from "./addon.ts";
+import { lockThroughSqlite } from "./sqlite_lock.ts";
 
-const PROGRAM_MS_MAX = 30_000;
-
-/** Returns false if the lock is already held. Throws NativeError, also if locking is unsupported. */
-export function setFileLock(fd: number): boolean {
-  const { spawnSync } = require("node:child_process") as typeof ChildProcess;
-  fstatSync(fd); // or a bad descriptor would look like a missing Bun
-  const folder = join(import.meta.dir, "../bun");
-  const args = ["--no-install", "--no-env-file", "lock_program.ts"];
-  for (const bun of bunPrograms()) {
-    const { status, stdout } = spawnSync(bun, args, {
-      cwd: folder,
-      stdio: ["ignore", "pipe", "ignore", fd],
-      encoding: "utf8",
-      timeout: PROGRAM_MS_MAX,
-    });
-    if (status !== 0) continue;
-    if (stdout === "true" || stdout === "false") return stdout === "true";
-    throw new NativeError("lock", errnoOf({ code: stdout }));
-  }
-  throw new NativeError("lock through the package bun", -ENOSYS);
+interface DenoFfi {
+  dlopen(library: string, functions: object): { readonly symbols: unknown };
+  readonly UnsafePointerView: new (address: unknown) => { getInt32(): number };
 }
 
-/** The platform's packages, which are there even where install scripts are off; then the PATH. */
-function bunPrograms(): string[] {
-  const platform = `@oven/bun-${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
-  const manifest = manifestOf("bun", join(import.meta.dir, "file_lock.ts"));
-  if (manifest === null) return ["bun"];
-  const own = ["", "-musl", "-baseline"].flatMap((kind) => manifestOf(platform + kind, manifest) ?? []);
-  const binaries = own.map((path) => join(dirname(path), "bin/bun"));
-  return [join(dirname(manifest), "bin/bun.exe"), ...binaries, "bun"];
+const DENO_TYPES = { i32: "i32", u32: "u32", i64: "i64", buffer: "buffer", address: "pointer" } as const;
+
+/** node:fs does not name these flags, but passes them on. libuv's opens a file on Windows without sharing it. */
+const UV_FS_O_EXLOCK = 0x1000_0000;
+const DARWIN_O_EXLOCK = 0x20;
+
+export const portableLocks: PortableLocks = IS_DENO
+  ? systemLocks(denoCalls((globalThis as unknown as { Deno: DenoFfi }).Deno))
+  : { lockDescriptor: null, openLocked };
+
+function denoCalls(deno: DenoFfi): ForeignCalls {
+  return {
+    open<Name extends string>(library: string, signatures: Signatures<Name>): ForeignFunctions<Name> {
+      const functions: Record<string, object> = {};
+      for (const [name, { args, returns }] of Object.entries<Signatures<Name>[Name]>(signatures)) {
+        functions[name] = { parameters: args.map((type) => DENO_TYPES[type]), result: DENO_TYPES[returns] };
+      }
+      return deno.dlopen(library, functions).symbols as ForeignFunctions<Name>;
+    },
+    readInt32: (address) => new deno.UnsafePointerView(address).getInt32(),
+  };
 }
 
-function manifestOf(name: string, from: string): string | null {
+function openLocked(path: string): LockedFile | null {
+  const { platform } = process;
+  if (platform === "linux") return lockThroughSqlite(path);
+  if (platform !== "win32" && platform !== "darwin") throw new NativeError(`lock on ${platform}`, -ENOSYS);
+  const isWindows = platform === "win32";
+  const locking = isWindows ? UV_FS_O_EXLOCK : DARWIN_O_EXLOCK | constants.O_NONBLOCK;
   try {
-    return createRequire(from).resolve(`${name}/package.json`);
-  } catch {
-    return null;
+    const fd = openSync(path, constants.O_RDWR | constants.O_CREAT | locking, 0o644);
+    return { fd: isWindows ? null : fd, close: () => closeSync(fd) };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === (isWindows ? "EBUSY" : "EAGAIN")) return null;
+    throw error;
   }
 }

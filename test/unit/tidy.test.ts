@@ -51,7 +51,6 @@ const ENTRIES = [
   "engine/cli/package/prepare.mjs",
   "engine/cluster/tier/transfer_main.ts",
   "engine/embed/testing/bundle_entry.ts",
-  "native/bun/lock_program.ts",
   "native/prebuild.mjs",
   "engine/embed/entry.ts",
   "engine/embed/testing/index.ts",

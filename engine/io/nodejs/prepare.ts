@@ -21,8 +21,6 @@ export function prepareRuntime({ listens, writes }: Needs): void {
   if (listens && !isGranted("net")) missing.push("net");
   if (missing.length > 0) throw refusal(missing);
   if (loadNative().build !== "off") return;
-  // For the lock: see nodejs/file_lock.ts.
-  if (writes !== null && !isGranted("run")) throw refusal(["run"]);
   const [reason] = nativeFailures();
   if (hasWarned || reason === undefined) return;
   hasWarned = true;

@@ -4,6 +4,7 @@ import { release as kernelRelease } from "node:os";
 import { dirname, join } from "node:path";
 import { ENOSYS, errnoName } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
+import type { LockedFile } from "../../../native/system_locks.ts";
 import type { DiskFault } from "../../core/model/errors.ts";
 import type { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
@@ -20,6 +21,7 @@ import { PendingSyncs } from "../pending_syncs.ts";
 import { WritePlacement, ioModeOf, processCpuMs } from "../placement.ts";
 import { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
+import { openLockedFile, unlinkLockedFile } from "./locked_file.ts";
 import { OpenQueue } from "./open_queue.ts";
 import { SyncPace } from "./sync_pace.ts";
 
@@ -290,7 +292,7 @@ export class NodeDisk implements Disk {
 
   /** Is told of every page lost since it was opened. Null: there is none, or it was told of some. */
   #tellingDescriptor(): number | null {
-    if (this.#lock === null || !this.#lock.isHeld || this.#hasLostPages || this.#mayBeSpread) return null;
+    if (this.#lock === null || this.#hasLostPages || this.#mayBeSpread) return null;
     return tellsOfLostPages() ? this.#lock.fd : null;
   }
 
@@ -397,25 +399,9 @@ export class NodeDisk implements Disk {
 
   lock(path: string): DiskLock | null {
     this.#latch.guard("lock", path);
-    for (;;) {
-      const fd = this.#latch.run("lock", path, () =>
-        this.#descriptors.withRoom(() =>
-          fs.openSync(path, fs.constants.O_RDWR | fs.constants.O_CREAT, 0o644),
-        ),
-      );
-      try {
-        if (!this.#latch.run("lock", path, () => this.#native.lockFile(fd))) {
-          fs.closeSync(fd);
-          return null;
-        }
-        if (isSameFile(fd, path)) return (this.#lock = new NodeDiskLock(this.#native, fd, path));
-      } catch (error) {
-        fs.closeSync(fd);
-        throw error;
-      }
-      // Its owner unlinked the file between our open and our lock: that lock holds nothing.
-      fs.closeSync(fd);
-    }
+    const open = () => openLockedFile(this.#native, path);
+    const file = this.#latch.run("lock", path, () => this.#descriptors.withRoom(open));
+    return file === null ? null : (this.#lock = new NodeDiskLock(this.#native, file, path));
   }
 
   closeIdle(): void {
@@ -498,22 +484,19 @@ function majorOf(device: bigint): bigint {
 
 class NodeDiskLock implements DiskLock {
   readonly #native: Native;
-  #fd: number;
+  #file: LockedFile | null;
   readonly path: string;
 
-  constructor(native: Native, fd: number, path: string) {
+  constructor(native: Native, file: LockedFile, path: string) {
     this.#native = native;
-    this.#fd = fd;
+    this.#file = file;
     this.path = path;
     native.retain();
   }
 
-  get isHeld(): boolean {
-    return this.#fd >= 0;
-  }
-
-  get fd(): number {
-    return this.#fd;
+  /** Null after the release, and on Windows. */
+  get fd(): number | null {
+    return this.#file?.fd ?? null;
   }
 
   /**
@@ -521,17 +504,18 @@ class NodeDiskLock implements DiskLock {
    * change stays, unless it is copied over.
    */
   get pageCache(): string | null {
-    const mount = this.#native.mountId(this.#fd);
-    const { ctimeNs, dev, ino, mtimeNs } = fs.fstatSync(this.#fd, { bigint: true });
+    if (this.fd === null) return null;
+    const mount = this.#native.mountId(this.fd);
+    const { ctimeNs, dev, ino, mtimeNs } = fs.fstatSync(this.fd, { bigint: true });
     const boot = mount < 0 || majorOf(dev) === 0n ? null : bootId();
     return boot === null ? null : `${boot} ${mount} ${ino} ${ctimeNs} ${mtimeNs}`;
   }
 
   /** After a fault the page cache may hold what the device will never get. */
   doubtPageCache(): void {
-    if (this.#fd < 0) return;
+    if (this.fd === null) return;
     try {
-      fs.futimesSync(this.#fd, 0, 0);
+      fs.futimesSync(this.fd, 0, 0);
     } catch {
       // Nothing can be written any more: a start of the machine comes before the next one of ours.
     }
@@ -539,23 +523,16 @@ class NodeDiskLock implements DiskLock {
 
   unlinkAndRelease(): void {
     // While the lock is held, or the file of the next owner might be the one that goes.
-    removeQuietly(this.path);
+    if (this.#file !== null) unlinkLockedFile(this.#file, this.path);
     this.release();
   }
 
   release(): void {
-    if (this.#fd < 0) return;
-    fs.closeSync(this.#fd); // the lock belongs to the open file: it goes with its only descriptor
-    this.#fd = -1;
+    if (this.#file === null) return;
+    this.#file.close();
+    this.#file = null;
     this.#native.release();
   }
-}
-
-/** Whether `fd` is (still) the file that `path` names. */
-function isSameFile(fd: number, path: string): boolean {
-  const held = fs.fstatSync(fd);
-  const named = fs.statSync(path, { throwIfNoEntry: false });
-  return named !== undefined && named.ino === held.ino && named.dev === held.dev;
 }
 
 /** For clearing up after an error that is already on its way: that one matters, not this one. */

@@ -929,7 +929,7 @@ function notWritable(dir: string, cause?: unknown): DataDirectoryError {
 }
 
 function notLockable(dir: string, code: string, cause: unknown): DataDirectoryError {
-  const advice = "use a file system that has locks, and keep a Bun with bun:ffi and the JIT installed";
+  const advice = "use a file system that has locks, and do not disable Bun's JIT or node:sqlite";
   return new DataDirectoryError("LOCKED", `${dir} cannot be locked (${code}): ${advice}`, cause);
 }
 

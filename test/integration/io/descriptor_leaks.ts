@@ -27,7 +27,7 @@ for (const { name, native } of BUILDS) {
     const use = (): void => {
       const fd = openSync(path, "r+");
       native.mapFile(fd, 4096).unmap();
-      native.lockFile(fd);
+      if (native.capabilities.locks) native.lockFile(fd);
       closeSync(fd);
       loadNative(name);
     };

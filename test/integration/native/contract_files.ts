@@ -299,7 +299,7 @@ export function filesContract(native: Native): void {
       closeSync(fd);
     });
 
-    test("an OFD lock excludes another opener, not itself", () => {
+    testWith(native.capabilities.locks, "it locks only by path")("an OFD lock excludes another opener, not itself", () => {
       withFile(new Uint8Array(0), (fd, path) => {
         const other = openSync(path, "r+");
         expect(native.lockFile(other)).toBe(true);

@@ -408,6 +408,21 @@ describe("NodeDisk", () => {
     lock!.unlinkAndRelease();
   });
 
+  test("a clean stop leaves the lock file of the next owner of a replaced directory", () => {
+    const { disk, dir } = diskWith(loadNative());
+    const path = join(dir, ".lock");
+    const former = disk.lock(path)!;
+    rmSync(dir, { recursive: true });
+    disk.makeDirectory(dir);
+    const next = disk.sibling().lock(path)!;
+    former.unlinkAndRelease();
+    expect(disk.list(dir)).toEqual([".lock"]);
+    expect(disk.lock(path)).toBeNull();
+    next.unlinkAndRelease();
+    former.unlinkAndRelease();
+    expect(disk.list(dir)).toEqual([]);
+  });
+
   test("a link to a directory is one", () => {
     const { disk, dir } = diskWith(loadNative());
     disk.makeDirectory(join(dir, "real"));

@@ -50,13 +50,9 @@ afterAll(() => rmSync(base, { recursive: true, force: true }), TIMEOUT_MS);
 
 type Environment = Record<string, string>;
 
-/** Without the shim, Deno starts Bun for the lock. */
-const commandOf = ({ command }: Runtime, env: Environment) =>
-  command === DENO.command && env === PORTABLE ? [...command, "--allow-run"] : command;
-
 /** Runs a program that must exit on its own. */
 function program(runtime: Runtime, args: readonly string[], env: Environment = {}, folder = cwd) {
-  return mustRun([...commandOf(runtime, env), ...args], {
+  return mustRun([...runtime.command, ...args], {
     cwd: folder,
     env: { ...RUNTIME_ENV, ...env },
     timeoutMs: WAIT_MS_MAX,
@@ -64,7 +60,7 @@ function program(runtime: Runtime, args: readonly string[], env: Environment = {
 }
 
 async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
-  const broker = Program.start([...commandOf(runtime, env), "serve.mjs", dir], {
+  const broker = Program.start([...runtime.command, "serve.mjs", dir], {
     cwd,
     env: { ...RUNTIME_ENV, ...env },
   });
@@ -175,11 +171,7 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
       const twice =
         'const { openLog } = require("millrace"); for (const dir of process.argv.slice(2)) openLog({ dir, topic: "t" }).then((log) => log.close());';
       writeFileSync(join(cwd, "twice.cjs"), twice);
-      const { stderr } = await program(
-        runtime,
-        [...(runtime === DENO ? ["--allow-run"] : []), "twice.cjs", newDir(), newDir()],
-        bare,
-      );
+      const { stderr } = await program(runtime, ["twice.cjs", newDir(), newDir()], bare);
       expect(stderr.match(/millrace has no native library.*no C compiler/g)).toHaveLength(1);
     } finally {
       for (const path of libraries) renameSync(`${path}.away`, path);
@@ -211,7 +203,6 @@ describe("Deno", () => {
     for (const flag of DENO_PERMISSIONS)
       expect(await told(DENO_PERMISSIONS.filter((other) => other !== flag))).toBe(`${flag}\n`);
     expect((await told([]))!.trim().split(" ").sort()).toEqual(DENO_PERMISSIONS.toSorted());
-    expect(await told(DENO_PERMISSIONS, PORTABLE)).toBe("--allow-run\n");
   });
 
   test("needs to write only to the data directory", async () => {
