@@ -20,7 +20,8 @@ export function prepareRuntime({ listens, writes }: Needs): void {
   if (writes !== null && !isGranted("write", knowsPath ? path() : undefined)) missing.push("write");
   if (listens && !isGranted("net")) missing.push("net");
   if (missing.length > 0) throw refusal(missing);
-  if (loadNative().build !== "off") return;
+  // Other systems have only the portable build, so a warning would give nothing to act on.
+  if (loadNative().build !== "off" || process.platform !== "linux") return;
   const [reason] = nativeFailures();
   if (hasWarned || reason === undefined) return;
   hasWarned = true;

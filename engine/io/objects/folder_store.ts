@@ -3,6 +3,7 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
 import type { Random } from "../random.ts";
+import { IS_WINDOWS, withSlashes } from "../system/windows_paths.ts";
 
 const WRITE_BYTES = 4 * 1024 * 1024;
 const CREATE_ATTEMPTS_MAX = 20;
@@ -34,7 +35,7 @@ export class FolderStore implements ObjectStore {
         await file.close();
       }
       // Another call may have made the folders, and not have synced them yet.
-      for (let dir = dirname(path); dir.startsWith(this.name) && dir !== "/"; dir = dirname(dir))
+      for (let dir = dirname(path); dir.startsWith(this.name) && dir !== dirname(dir); dir = dirname(dir))
         await syncFolder(dir).catch(noneIfMissing); // the object may be removed already
       await syncFolder(dirname(this.name));
     });
@@ -80,7 +81,7 @@ export class FolderStore implements ObjectStore {
     // One folder at a time: a recursive `readdir` fails as a whole when a folder below it vanishes.
     const read = (path: string) => fs.readdir(path, { withFileTypes: true }).catch(noneIfMissing);
     for (const entry of await this.#at(folder, read)) {
-      const key = relative(this.name, join(this.name, folder, entry.name));
+      const key = withSlashes(relative(this.name, join(this.name, folder, entry.name)));
       if (entry.isDirectory()) yield* this.list(`${key}/`);
       if (!entry.isFile() || entry.name.includes(UNFINISHED)) continue;
       yield* await this.#at(key, (path) => fs.stat(path).then(({ size }) => [{ key, sizeBytes: size }], noneIfMissing));
@@ -94,7 +95,7 @@ export class FolderStore implements ObjectStore {
   async #at<Result>(key: string, work: (path: string) => Promise<Result>, isGet = false): Promise<Result> {
     const path = join(this.name, key);
     if (this.#isClosed) throw new ObjectStoreError(`${this.name} is closed`);
-    if (key.split("/").includes("..")) throw new ObjectStoreError(`${key} is outside of ${this.name}`);
+    if (withSlashes(key).split("/").includes("..")) throw new ObjectStoreError(`${key} is outside of ${this.name}`);
     try {
       return await work(path);
     } catch (error) {
@@ -120,6 +121,7 @@ async function create(path: string): Promise<fs.FileHandle> {
 }
 
 async function syncFolder(path: string): Promise<void> {
+  if (IS_WINDOWS) return; // it has no fsync for a directory
   const folder = await fs.open(path);
   await folder.sync().finally(() => folder.close());
 }

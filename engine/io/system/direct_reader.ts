@@ -7,6 +7,7 @@ import { DIRECT_BLOCK_BYTES } from "../disk.ts";
 import type { DirectReader } from "../disk.ts";
 import { codeOf } from "../disk_fault.ts";
 import { openDataFile } from "./open_data_file.ts";
+import { IS_WINDOWS } from "./windows_paths.ts";
 
 /** Absent on macOS. */
 const O_DIRECT = (fs.constants as { readonly O_DIRECT?: number }).O_DIRECT ?? 0;
@@ -61,6 +62,8 @@ export class NodeDirectReader implements DirectReader {
       fs.read(fd, this.#buffer, 0, size, start, (error, read) => (error ? reject(error) : resolve(read)));
     });
     if (mustDrop) this.#native.fadvise(fd, start, size, FADVISE_DONTNEED);
+    // Between two reads, the open file would keep its folder from being renamed.
+    if (IS_WINDOWS) this.close();
     return count;
   }
 }

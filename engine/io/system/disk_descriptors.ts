@@ -122,6 +122,11 @@ export class DescriptorPool {
     this.#evict(this.#count);
   }
 
+  /** Closes the descriptors that are not pinned, of the files whose path matches. */
+  closeIdleAt(matches: (path: string) => boolean): void {
+    this.#evictWhere(Infinity, (slot) => matches(slot.path));
+  }
+
   /**
    * Runs `open`; when the process has no descriptor left, gives up half of the idle ones and tries
    * once more, with a lower limit from then on.

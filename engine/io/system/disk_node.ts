@@ -24,6 +24,8 @@ import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openLockedFile, unlinkLockedFile } from "./locked_file.ts";
 import { OpenQueue } from "./open_queue.ts";
 import { SyncPace } from "./sync_pace.ts";
+import { IS_WINDOWS, withSlashes } from "./windows_paths.ts";
+import { renameOnWindows, renameSoonOnWindows } from "./windows_rename.ts";
 
 export interface NodeDiskOptions {
   readonly native: Native;
@@ -172,8 +174,10 @@ export class NodeDisk implements Disk {
   }
 
   realPath(path: string): string {
-    if (!this.exists(path)) return path;
-    return this.#latch.run("resolve", path, () => fs.realpathSync(path));
+    if (!this.exists(path)) return withSlashes(path);
+    // Only the system's own call gives one spelling for names that differ in case or are abbreviated.
+    const resolve = IS_WINDOWS ? fs.realpathSync.native : fs.realpathSync;
+    return withSlashes(this.#latch.run("resolve", path, () => resolve(path)));
   }
 
   makeDirectory(path: string): void {
@@ -217,10 +221,16 @@ export class NodeDisk implements Disk {
 
   rename(from: string, to: string): void {
     this.#latch.guard("rename", from);
-    this.#latch.run("rename", from, () => fs.renameSync(from, to));
+    if (IS_WINDOWS) this.#latch.run("rename", from, () => renameOnWindows(this.#descriptors, from, to));
+    else this.#latch.run("rename", from, () => fs.renameSync(from, to));
   }
 
   renameSoon(from: string, to: string): Soon<void> {
+    if (IS_WINDOWS) {
+      this.#latch.guard("rename", from);
+      const waiting = this.#latch.run("rename", from, () => renameSoonOnWindows(this.#descriptors, from, to));
+      return waiting instanceof Promise ? this.#latch.during("rename", from, waiting) : undefined;
+    }
     const threads = this.#threads;
     if (threads === null) return this.rename(from, to);
     this.#latch.guard("rename", from);
@@ -229,6 +239,8 @@ export class NodeDisk implements Disk {
 
   syncDirectory(dir: string): void {
     this.#latch.guard(SYNC_STAGE, dir);
+    // Windows has no fsync for a directory. A missing one is still an error.
+    if (IS_WINDOWS) return void this.#latch.run("open", dir, () => fs.statSync(dir));
     const fd = this.#openDirectory(dir);
     try {
       const result = this.#native.fsync(fd);
@@ -243,6 +255,7 @@ export class NodeDisk implements Disk {
   }
 
   async #openAndSyncDirectory(dir: string): Promise<void> {
+    if (IS_WINDOWS) return this.syncDirectory(dir);
     this.#latch.guard(SYNC_STAGE, dir);
     const fd = this.hasThreads ? await this.#openBeside("open", dir, READING) : this.#openDirectory(dir);
     try {

@@ -20,6 +20,8 @@ import type { OpenQueue } from "./open_queue.ts";
 import { TailedFile } from "../file_tail.ts";
 import type { SyncPace } from "./sync_pace.ts";
 import { DirtyRun } from "./sync_pace.ts";
+import { IS_WINDOWS } from "./windows_paths.ts";
+import { renameOnWindows } from "./windows_rename.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -354,9 +356,10 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
 
   renameTo(path: string): void {
     this.#assertUnmapped();
-    const { latch } = this.#context;
+    const { descriptors, latch } = this.#context;
     latch.guard("rename", this.path);
-    latch.run("rename", this.path, () => fs.renameSync(this.path, path));
+    if (IS_WINDOWS) latch.run("rename", this.path, () => renameOnWindows(descriptors, this.path, path));
+    else latch.run("rename", this.path, () => fs.renameSync(this.path, path));
     this.#slot.path = path;
   }
 
