@@ -6,6 +6,7 @@ import type { ExpectedIdentity } from "../../storage/directory/directory_state.t
 import { Journal } from "../../storage/journal/journal.ts";
 import { LogDirectories, abandonAll } from "../../storage/directory/log_directories.ts";
 import type { LeftOut, MemberDirectory } from "../../storage/directory/log_directories.ts";
+import { parentFolder } from "../../io/system/windows_paths.ts";
 import { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
@@ -127,7 +128,7 @@ function holdDirectory(
 /** Creates the directory and its parents. */
 export function makeDirectories(disk: Disk, dir: string): void {
   if (dir === "") return;
-  const parent = dir.slice(0, Math.max(0, dir.lastIndexOf("/")));
+  const parent = parentFolder(dir);
   makeDirectories(disk, parent);
   if (disk.isDirectory(dir)) return;
   if (disk.exists(dir)) {
