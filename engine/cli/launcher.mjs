@@ -38,6 +38,7 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
 const BUN_VERSION = MANIFEST.dependencies.bun;
 /** An installed package lies in somebody's node_modules, where npm already put what it needs. */
 const IS_INSTALLED_PACKAGE = ROOT.split(/[\\/]/).includes("node_modules");
+const IS_WINDOWS = process.platform === "win32";
 const NODE_MAJOR_MIN = 18;
 /** Ctrl-C reaches npm and this program, and npm sends it on: within this time it is one and the same. */
 const SAME_SIGNAL_MS = 500;
@@ -97,7 +98,7 @@ function isBinary(path) {
     const magic = Buffer.alloc(4);
     readSync(descriptor, magic, 0, 4, 0);
     const word = magic.toString("hex");
-    return word === "7f454c46" || word === "cffaedfe" || word === "cafebabe";
+    return word === "7f454c46" || word === "cffaedfe" || word === "cafebabe" || word.startsWith("4d5a");
   } catch {
     return false;
   } finally {
@@ -120,12 +121,13 @@ function findBun() {
   if (bun !== null && bun.manifest.version === BUN_VERSION) {
     const linked = join(bun.dir, "bin/bun.exe");
     if (isBinary(linked)) return linked;
-    const prefix = `@oven/bun-${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
+    const system = IS_WINDOWS ? "windows" : process.platform;
+    const prefix = `@oven/bun-${system}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
     const platforms = Object.keys(bun.manifest.optionalDependencies ?? {})
       .filter((name) => name === prefix || name.startsWith(`${prefix}-`));
     for (const name of platforms) {
       const found = findManifest(bun.dir, name);
-      const binary = found && join(found.dir, "bin/bun");
+      const binary = found && join(found.dir, IS_WINDOWS ? "bin/bun.exe" : "bin/bun");
       if (binary && isBinary(binary) && versionOf(binary) === BUN_VERSION) return binary;
     }
   }
@@ -150,11 +152,13 @@ function installCommand(withDevelopment) {
  */
 function runInstallation(program, args) {
   return new Promise((settle, reject) => {
-    const child = spawn(program, args, { cwd: ROOT, stdio: ["ignore", 2, 2] });
+    // On Windows npm is a batch file, which only a shell can start.
+    const shell = IS_WINDOWS && program === "npm";
+    const child = spawn(program, args, { cwd: ROOT, stdio: ["ignore", 2, 2], shell });
     let stoppedBy = null;
     const stop = (signal) => {
       stoppedBy = signal;
-      child.kill(signal);
+      if (!IS_WINDOWS) child.kill(signal); // see handOver
     };
     const signals = Object.keys(SIGNAL_NUMBERS);
     for (const signal of signals) process.on(signal, stop);
@@ -225,7 +229,19 @@ function keepTurn() {
   return end;
 }
 
+/** Bun itself is a program, which Yarn has unpacked already. */
+async function unpackForBun() {
+  const { unpackDependencies } = await import("./plug_n_play.mjs");
+  try {
+    unpackDependencies(ROOT, Object.keys(MANIFEST.dependencies).filter((name) => name !== "bun"));
+  } catch (error) {
+    const advice = "run `yarn unplug millrace`, then this command once as the user who installed it";
+    throw new LaunchError(`cannot copy packages for Bun into ${ROOT} (${error.code ?? error.message}): ${advice}`);
+  }
+}
+
 async function installMissing(withDevelopment) {
+  if (IS_INSTALLED_PACKAGE && process.versions.pnp !== undefined) return unpackForBun();
   const missing = missingPackages(withDevelopment);
   if (IS_INSTALLED_PACKAGE && missing.length > 0) {
     throw new LaunchError(`packages are missing (${missing.join(", ")}): install millrace again`);
@@ -259,7 +275,8 @@ async function install(withDevelopment) {
  */
 function entryPoint(bun) {
   const source = join(ROOT, "engine/cli/main.ts");
-  if (process.env.MILLRACE_NO_BUNDLE === "1") return source;
+  // bundle.ts needs POSIX paths.
+  if (process.env.MILLRACE_NO_BUNDLE === "1" || IS_WINDOWS) return source;
   const found = findManifest(ROOT, "bun");
   const packages = found === null ? join(ROOT, "node_modules") : dirname(found.dir);
   const bundle = join(packages, ".cache/millrace", hashOfSources(), "main.js");
@@ -293,7 +310,7 @@ function handOver(bun, args, cwd) {
   // `npx` starts us in a shell that dies of a signal and does not pass it on.
   const isUnderNpx = process.env.npm_command === "exec";
   // Newer Node can become Bun: one process less, and nothing to pass on.
-  if (cwd === undefined && typeof process.execve === "function" && bun !== "bun" && !isUnderNpx) {
+  if (cwd === undefined && typeof process.execve === "function" && bun !== "bun" && !isUnderNpx && !IS_WINDOWS) {
     process.execve(bun, [bun, ...args], process.env);
   }
   // Whom Bun is to follow, should we be killed: see process.ts.
@@ -303,6 +320,8 @@ function handOver(bun, args, cwd) {
   // Before there is a child: whoever hears from it may end us at once, and it would be left behind.
   for (const signal of Object.keys(SIGNAL_NUMBERS)) {
     process.on(signal, () => {
+      // On Windows every signal comes from the console, which tells Bun too, and `kill` would end Bun at once.
+      if (IS_WINDOWS) return;
       // A terminal sends Ctrl-C to the whole group: Bun has it already.
       if (onTerminal && (signal === "SIGINT" || signal === "SIGQUIT")) return;
       const now = performance.now();
