@@ -15,7 +15,7 @@ export interface Runtime {
   readonly command: readonly string[];
 }
 
-/** The permissions that docs/embedding.md requires. */
+/** The permissions that docs/platforms.md requires. */
 export const DENO_PERMISSIONS = ["read", "write", "env", "sys", "ffi", "net"].map((name) => `--allow-${name}`);
 /** Deno would otherwise check for updates over the network. */
 export const RUNTIME_ENV = { DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" };

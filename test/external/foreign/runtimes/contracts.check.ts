@@ -33,7 +33,7 @@ const ABOUT_BUN = [
   "follows a log that another process appends to",
   "a closed port refuses",
 ];
-/** The OpenSSL of these runtimes lacks RC2. See docs/embedding.md. */
+/** The OpenSSL of these runtimes lacks RC2. See docs/platforms.md. */
 const LIMITS = ["key store employee\\.p12"];
 const LIMITS_OF_DENO = [
   // The broker rejects such a listener under Deno, which installed.check.ts tests.

@@ -60,10 +60,7 @@ function program(runtime: Runtime, args: readonly string[], env: Environment = {
 }
 
 async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
-  const broker = Program.start([...runtime.command, "serve.mjs", dir], {
-    cwd,
-    env: { ...RUNTIME_ENV, ...env },
-  });
+  const broker = Program.start([...runtime.command, "serve.mjs", dir], { cwd, env: { ...RUNTIME_ENV, ...env } });
   return { broker, port: Number((await broker.waitFor(/ready on (\d+)/, WAIT_MS_MAX))[1]) };
 }
 
@@ -158,6 +155,21 @@ describe.each(OTHER_RUNTIMES.map((one) => [one.name, one] as const))("%s", (_, r
 
   test("runs in Workers, which may be terminated", async () => {
     expect((await program(runtime, ["workers.mjs"])).stdout).toBe("offset 1\noffset 1\n");
+  });
+
+  test("needs no Bun and no other process for the lock, which a refused open in a Worker leaves in place", async () => {
+    const [dir, packages] = [newDir(), ["bun", "@oven"].map((name) => join(cwd, "node_modules", name))];
+    for (const path of packages) renameSync(path, `${path}.away`);
+    try {
+      const env = { ...RUNTIME_ENV, ...PORTABLE, PATH: "/nowhere" };
+      const holder = Program.start([...runtime.command, "hold.mjs", dir], { cwd, env });
+      await holder.waitFor(/the Worker got LOCKED/, WAIT_MS_MAX);
+      expect((await program(BUN, ["serve.mjs", dir])).stdout).toMatch(/^refused: .*in use/);
+      await holder.kill();
+      expect((await program(runtime, ["codecs.cjs", dir, "a"], env)).stdout).toBe(lines(["a"]));
+    } finally {
+      for (const path of packages) renameSync(`${path}.away`, path);
+    }
   });
 
   test("says once that it has no native library, and works", async () => {
