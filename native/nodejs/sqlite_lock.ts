@@ -81,15 +81,13 @@ function failure(path: string): unknown {
 
 /** Node.js 22 warns that the module is experimental, which would puzzle a user who has not asked for SQLite. */
 function loadSqlite(): DatabaseClass {
-  // Under jest the global `process` is a copy.
-  const real = process.getBuiltinModule("node:process");
-  const original = Object.getOwnPropertyDescriptor(real, "emitWarning")!;
-  real.emitWarning = (): void => {};
+  const original = Object.getOwnPropertyDescriptor(process, "emitWarning")!;
+  process.emitWarning = (): void => {};
   try {
     const sqlite = process.getBuiltinModule("node:sqlite") as { DatabaseSync: DatabaseClass } | undefined;
     if (sqlite === undefined) throw new NativeError("lock through node:sqlite", -ENOSYS);
     return sqlite.DatabaseSync;
   } finally {
-    Object.defineProperty(real, "emitWarning", original);
+    Object.defineProperty(process, "emitWarning", original);
   }
 }
