@@ -15,6 +15,8 @@ const FILES = [
   ...["append", "listeners", "positions", "read", "secured_broker", "share", "testing/test_broker"].map(
     (name) => `integration/embed/${name}`,
   ),
+  "integration/embed/silent_loss",
+  ...["key_index", "reads", "topics", "writes"].map((name) => `integration/embed/database/${name}`),
 ].map((name) => `${name}.test.ts`);
 
 /** These tests spawn Bun or use its internals. installed.check.ts covers processes of each runtime. */
@@ -32,6 +34,10 @@ const ABOUT_BUN = [
   "a directory of another process",
   "follows a log that another process appends to",
   "a closed port refuses",
+  "a checkpoint is reused, is no damage",
+  "a backup of an open database restores",
+  "whenever a transaction is interrupted",
+  "transactions continue after the transactional id",
 ];
 /** The OpenSSL of these runtimes lacks RC2. See docs/platforms.md. */
 const LIMITS = ["key store employee\\.p12"];
