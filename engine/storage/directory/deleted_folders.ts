@@ -79,8 +79,9 @@ export class DeletedFolders {
     return left;
   }
 
+  /** Ignores case, as the file system may. */
   isRenaming(topic: string): boolean {
-    return this.#renaming.values().some((name) => name === topic);
+    return this.#renaming.values().some((name) => name.toLowerCase() === topic.toLowerCase());
   }
 
   /** Resolves when all renames requested so far have finished. */
