@@ -8,7 +8,9 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
+import { ignoresCase } from "../store/letter_case.ts";
 import type { MetadataAccess } from "../store/metadata_changes.ts";
+import type { DirectoryPlace } from "../store/several_directories.ts";
 import { CHANGE, refuseGranted } from "../store/store_metadata.ts";
 import type { Planner, Validation } from "../store/store_metadata.ts";
 import type { ControllerRole } from "./controller_role.ts";
@@ -26,16 +28,19 @@ export class ControllerMetadata implements MetadataAccess {
   readonly nodeId: number;
   readonly #role: ControllerRole;
   readonly #quorum: Pick<MetadataQuorum, "image">;
+  readonly #place: DirectoryPlace;
 
   constructor(
     identity: { readonly clusterId: string; readonly nodeId: number },
     role: ControllerRole,
     quorum: Pick<MetadataQuorum, "image">,
+    place: DirectoryPlace,
   ) {
     this.clusterId = identity.clusterId;
     this.nodeId = identity.nodeId;
     this.#role = role;
     this.#quorum = quorum;
+    this.#place = place;
   }
 
   get image(): MetadataImage {
@@ -68,6 +73,8 @@ export class ControllerMetadata implements MetadataAccess {
   }
 
   createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]> {
-    return this.change((context) => planCreateTopics(context, requests), how);
+    // The brokers' file systems are unknown here. One that differs from this one refuses to open the second topic.
+    const isCaseIgnored = ignoresCase(this.#place);
+    return this.change((context) => planCreateTopics(context, requests, isCaseIgnored), how);
   }
 }

@@ -18,7 +18,9 @@ import { Partition } from "../../storage/partition/partition.ts";
 import type { Tier } from "../tier/tier.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
+import { SharedFolders } from "./letter_case.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
+import type { DirectoryPlace } from "./several_directories.ts";
 import { cleanerSettings, scrubSettings } from "./store_settings.ts";
 
 /** This node as the latest metadata has it. */
@@ -33,6 +35,7 @@ export interface ServedTopicsOptions {
   /** See StoreParts. */
   readonly isMetadataNew?: boolean | undefined;
   readonly directory: LogDirectories;
+  readonly places: readonly DirectoryPlace[];
   /** server.properties and the command line, without what the metadata adds. */
   readonly config: BrokerConfig;
   readonly image: MetadataImage;
@@ -65,6 +68,7 @@ export class ServedTopics {
   readonly #options: ServedTopicsOptions;
   readonly #roles: ReplicaRoles | null;
   readonly #warnings: ConfigWarnings;
+  readonly #sharedFolders: SharedFolders;
   #image: MetadataImage;
   #config: BrokerConfig;
   /** Of topics with configs of their own; the others share one. */
@@ -81,6 +85,7 @@ export class ServedTopics {
   constructor(options: ServedTopicsOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
+    this.#sharedFolders = new SharedFolders(options.directory, options.places);
     this.#image = options.image;
     this.#config = withDynamicConfigs(options.config, options.image);
     this.#warnings = new ConfigWarnings(options.logger);
@@ -223,8 +228,17 @@ export class ServedTopics {
     const topic = this.#image.topic(topicName);
     const state = topic?.partitions[partition];
     if (topic === undefined || state === undefined || this.#roles?.isHere(state) === false) return null;
-    if (this.#lacksTier(topicName)) return null;
+    if (this.#lacksTier(topicName) || this.#mayShareFolder(topicName, partition)) return null;
     return { topicId: topic.id, config: this.logConfigOf(topic) };
+  }
+
+  #mayShareFolder(topic: string, partition: number): boolean {
+    try {
+      return this.#sharedFolders.conflict(this.#image, topic, partition) !== null;
+    } catch (error) {
+      if (error instanceof DiskFault) return true;
+      throw error;
+    }
   }
 
   logConfigOf(topic: TopicImage): LogConfig {
@@ -274,7 +288,7 @@ export class ServedTopics {
 
   #deleteLogs(topic: string, partitions: Iterable<number>): void {
     try {
-      this.#options.directory.deleteLogs(topic, partitions);
+      this.#options.directory.deleteLogs(topic, this.#sharedFolders.deletable(this.#image, topic, partitions));
     } catch (error) {
       if (!(error instanceof DiskFault)) throw error;
       // Gone from the metadata all the same; the next start sets the directories aside.
@@ -364,6 +378,8 @@ export class ServedTopics {
     const { config: { nodeId }, directory, logger, tier } = this.#options;
     if (tier?.emptyLeaders.isRewriting(topic.id, index) === true) return undefined;
     if (this.#lacksTier(topic.name)) throw new DataDirectoryError("FOREIGN", tieredReason(topic.name));
+    const conflict = this.#sharedFolders.conflict(this.#image, topic.name, index);
+    if (conflict !== null) throw conflict;
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
     const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);

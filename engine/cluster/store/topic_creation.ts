@@ -2,21 +2,27 @@ import type { Outcome, PlanContext } from "../metadata/plans/plan.ts";
 import { DONE, refused } from "../metadata/plans/plan.ts";
 import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
 import { planCreateTopics } from "../metadata/plans/plan_topics.ts";
+import { topicsIgnoringCase } from "../metadata/topics_ignoring_case.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { ignoresCase } from "./letter_case.ts";
 import { refuseGranted } from "./store_metadata.ts";
 import type { Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
 
 /** Creates topics on a single node. The log directories first forget deleted topics of the same names. */
 export async function createOwnTopics(
-  { directory, metadata }: Pick<StoreParts, "directory" | "metadata">,
+  { directory, metadata, places }: Pick<StoreParts, "directory" | "metadata" | "places">,
   requests: readonly TopicRequest[],
   how: Validation,
 ): Promise<readonly CreatedTopic[]> {
-  const plan = (context: PlanContext) => planCreateTopics(context, requests);
-  const isRemembered = ({ name }: TopicRequest) => metadata.isDeleting(name) || directory.isForgetting(name);
+  const isCaseIgnored = places.some(ignoresCase);
+  const plan = (context: PlanContext) => planCreateTopics(context, requests, isCaseIgnored);
+  const isTwinDeleting = (name: string): boolean =>
+    isCaseIgnored && topicsIgnoringCase(metadata.image, name).some((twin) => metadata.isDeleting(twin.name));
+  const isRemembered = ({ name }: TopicRequest) =>
+    metadata.isDeleting(name) || isTwinDeleting(name) || directory.isForgetting(name);
   try {
     while (!how.validateOnly && requests.some(isRemembered)) {
       await metadata.settled();

@@ -2,7 +2,9 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
-import { METADATA_TOPIC_NAME, collisionKey, topicNameInvalidReason } from "../../../core/model/topic_name.ts";
+import {
+  METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, collisionKey, isInternalTopic, topicNameInvalidReason,
+} from "../../../core/model/topic_name.ts";
 import type { DescribedConfig } from "../configs/describe_configs.ts";
 import { describeTopicValues } from "../configs/describe_configs.ts";
 import type { PartitionImage } from "../image.ts";
@@ -13,6 +15,7 @@ import { DONE, Refusal, TOO_MANY_PARTITIONS, attempt, refused, separateDuplicate
 import { internalTieringRefusal, topicConfigsRefusal } from "./plan_configs.ts";
 import type { MetadataRecord } from "../records.ts";
 import { topicConfigRecord } from "../configs/topic_configs.ts";
+import { topicsIgnoringCase } from "../topics_ignoring_case.ts";
 import type { RecoveryRequest } from "./plan_recovery.ts";
 import { isRecovered, recoveryOf } from "./plan_recovery.ts";
 
@@ -35,8 +38,12 @@ export interface CreatedTopic extends Outcome {
   readonly configs: readonly DescribedConfig[];
 }
 
-/** CreateTopics. One topic's refusal leaves the others alone. */
-export function planCreateTopics(context: PlanContext, topics: readonly TopicRequest[]): Plan<CreatedTopic> {
+/** CreateTopics. One topic's refusal leaves the others alone. `ignoresCase` describes this node's file system. */
+export function planCreateTopics(
+  context: PlanContext,
+  topics: readonly TopicRequest[],
+  ignoresCase = false,
+): Plan<CreatedTopic> {
   const records: MetadataRecord[] = [];
   const results: CreatedTopic[] = [];
   const { unique, repeated } = separateDuplicates(topics.map((topic) => topic.name));
@@ -45,12 +52,14 @@ export function planCreateTopics(context: PlanContext, topics: readonly TopicReq
     return { records, results: [...unique, ...repeated].map((name) => notCreated(name, outcome)) };
   }
   const namesSoFar = new Map<string, string>();
+  const byLowerCase = new Map<string, string>();
   for (const topic of topics) {
     if (!unique.has(topic.name)) continue;
     const planned = attempt(() => {
       if (topics.length > 1 && isRecovered(topic)) {
         throw new Refusal(ErrorCode.INVALID_REQUEST, "A recovered topic needs a request of its own.");
       }
+      if (ignoresCase) checkCase(context, topic.name, byLowerCase);
       return planTopic(context, topic, namesSoFar);
     });
     if ("refusal" in planned) {
@@ -58,6 +67,7 @@ export function planCreateTopics(context: PlanContext, topics: readonly TopicReq
       continue;
     }
     namesSoFar.set(collisionKey(topic.name), topic.name);
+    byLowerCase.set(topic.name.toLowerCase(), topic.name);
     records.push(...planned.value.records);
     results.push(planned.value.result);
   }
@@ -115,6 +125,17 @@ function checkName(context: PlanContext, name: string, namesSoFar: ReadonlyMap<s
       `Topic '${name}' collides with existing topic: ${colliding}`,
     );
   }
+}
+
+/** The names of internal topics are reserved, because these topics are created on first use. */
+function checkCase({ image }: PlanContext, name: string, byLowerCase: ReadonlyMap<string, string>): void {
+  if (image.topic(name) !== undefined) return;
+  const lower = name.toLowerCase();
+  const isReserved = isInternalTopic(lower) || lower === METADATA_TOPIC_NAME || lower === REMOTE_METADATA_TOPIC;
+  const other = isReserved ? lower : topicsIgnoringCase(image, name)[0]?.name ?? byLowerCase.get(lower);
+  if (other === undefined || other === name) return;
+  const text = `Topic '${name}' collides with topic '${other}', because the file system ignores case.`;
+  throw new Refusal(ErrorCode.INVALID_TOPIC_EXCEPTION, text);
 }
 
 function requestedConfigs(topic: TopicRequest): Map<string, string> {
