@@ -151,7 +151,7 @@ export class ControllerNode {
     this.#listener = new ControllerListener({
       ...options,
       role,
-      store: new ControllerMetadata({ clusterId, nodeId }, role, quorum),
+      store: new ControllerMetadata({ clusterId, nodeId }, role, quorum, { dir, disk: environment.disk }),
       apis: [
         ...quorumApis(quorum, options.hasOtherQuorums === true ? this.otherQuorums : null),
         ...controllerApis({

@@ -98,7 +98,7 @@ export class Store implements MetadataAccess {
     const ofTier = { host: this, config, logger, directory, released, objects: options.objects };
     const tier = this.tier = config.remote && new (tiers().Tier)(ofTier);
     const { image } = metadata;
-    const served = { directory, config, image, clock, logger, roles, tier };
+    const served = { directory, places: parts.places, config, image, clock, logger, roles, tier };
     this.#topics = new ServedTopics({ ...served, isMetadataNew: parts.isMetadataNew });
     this.partitions = this.#topics.partitions;
     this.moves = this.#prepareMoves(directory);
