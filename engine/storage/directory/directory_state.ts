@@ -138,7 +138,9 @@ function refuseForeignFiles(
   entries: readonly DirectoryEntry[],
   mayAdopt: boolean,
 ): void {
-  const foreign = entries.filter(({ name }) => {
+  const foreign = entries.filter(({ isDirectory, name }) => {
+    // File managers and version control leave files such as .DS_Store and .gitkeep in an empty directory.
+    if (!isDirectory && name.startsWith(".")) return false;
     if (FORMAT_FILES.has(name) || name.endsWith(TEMPORARY_SUFFIX)) return false;
     return name !== METADATA_LOG_DIRECTORY || holdsRecords(disk, `${dir}/${name}`);
   });

@@ -140,6 +140,14 @@ describe("a directory that cannot be used is refused in one line, and left as it
     );
   });
 
+  test("with a hidden directory in it, as a home directory has", () => {
+    const disk = formattedDisk();
+    disk.remove(`${DATA}/meta.properties`);
+    disk.install(`${DATA}/.profile`, text(""));
+    disk.install(`${DATA}/.config/settings`, text(""));
+    expect(refusal(disk)).toStartWith('FOREIGN /data is not a data directory and not empty (it holds ".config")');
+  });
+
   test("with records of an unformatted cluster in it", () => {
     const disk = formattedDisk();
     disk.remove(`${DATA}/meta.properties`);
