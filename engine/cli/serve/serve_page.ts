@@ -11,6 +11,7 @@ import { parseAddress } from "../../core/config/member_config.ts";
 import { entranceOf } from "../../tools/ui/entrance.ts";
 import type { Entrance } from "../../tools/ui/entrance.ts";
 import type * as Pages from "../../tools/ui/page.ts";
+import { PAGE_LIMITS, processUse } from "../../tools/ui/page_host.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { releaseVersion } from "../../io/system/version.ts";
@@ -18,8 +19,6 @@ import { releaseVersion } from "../../io/system/version.ts";
 /** Avoids the ports commonly used for additional brokers, controllers and exporters. */
 const PAGE_PORT = 9480;
 const TOKEN_VARIABLE = "MILLRACE_PAGE_TOKEN";
-/** Request headers can be large when other programs on this machine have set cookies. */
-const LIMITS = { connectionsMax: 64, headBytesMax: 32 * 1024, bodyBytesMax: 2 * 1024 * 1024 };
 
 /** A node reopens its store when another node joins, and the URL that it printed must stay valid. */
 let printed: { readonly port: number; readonly token: string } | null = null;
@@ -93,7 +92,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   let listener: Listener | null = null;
   for (const port of new Set([printed?.port ?? plan.ports[0], ...plan.ports])) {
     try {
-      listener ??= serveHttp(net, { host, port, respond, ...LIMITS, ...(tls !== null && { tls }) });
+      listener ??= serveHttp(net, { host, port, respond, ...PAGE_LIMITS, ...(tls !== null && { tls }) });
     } catch (error) {
       if (!(error instanceof NetError)) throw error;
       if (port === plan.ports.at(-1)) broker.logger.warn(`the web UI did not start: ${error.message} (${error.code})`);
@@ -135,9 +134,4 @@ function encrypted(listener: TlsListening): TlsListening {
     },
     clientAuth: "none",
   };
-}
-
-function processUse() {
-  const { system, user } = process.cpuUsage();
-  return { cpuMs: (system + user) / 1000, memoryBytes: process.memoryUsage.rss(), upMs: performance.now() };
 }

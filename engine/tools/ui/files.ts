@@ -1,11 +1,8 @@
 import { sha256 } from "../../io/crypto/sha256.ts";
-import { bundleScript } from "../../io/runtime/bundler.ts";
 import type { HttpResponse, HttpRequest } from "../../server/net/http.ts";
-import { FILES, SCRIPTS } from "./browser_sources.mjs";
+import { FILES } from "./browser_sources.mjs";
+import { buildScript } from "./page_script.ts";
 import { Refusal } from "./refusal.ts";
-
-/** The virtual directory of the sources during bundling. */
-const FOLDER = "/millrace-page";
 
 /** Serves the static files. The script is bundled once, in memory and off the event loop. */
 export class PageFiles {
@@ -26,9 +23,4 @@ export class PageFiles {
       ? { status: "304 Not Modified", headers: about, body: "" }
       : { status: "200 OK", headers: about, body: file.text };
   }
-}
-
-function buildScript(): Promise<string> {
-  const sources = Object.entries(SCRIPTS).map(([name, text]) => [`${FOLDER}/${name}.ts`, text] as const);
-  return bundleScript(`${FOLDER}/main.ts`, Object.fromEntries(sources));
 }
