@@ -42,6 +42,9 @@ export class ShimUnavailable extends Error {
   override readonly name = "ShimUnavailable";
 }
 
+/** By processor. The bundle for Node.js and Deno sets it, so that it needs no sources to find its library. */
+declare const packedLibraries: Readonly<Record<string, string>> | undefined;
+
 const COMPILERS = ["cc", "gcc", "clang"] as const;
 /** A compiler takes a few seconds; one that hangs must not hang the start. */
 const COMPILE_MS_MAX = 20_000;
@@ -49,6 +52,9 @@ const COMPILE_MS_MAX = 20_000;
 /** Loads the package's library, or that of the system's compiler, building it if it is not cached. */
 export function loadCompiledShim(): ShimSymbols {
   assertLinux();
+  const packed = typeof packedLibraries === "undefined" ? undefined : packedLibraries[process.arch];
+  const ofBundle = packed !== undefined && existsSync(packed) ? tryOpen(packed) : null;
+  if (ofBundle !== null) return ofBundle;
   const sources = findSources();
   const sourceHash = hashSources(sources);
   const brought = prebuiltPath(sources, sourceHash);
@@ -108,7 +114,7 @@ type Sources = string | Readonly<Record<SourceName, string>>;
 function findSources(): Sources {
   if (isSingleExecutable()) return embeddedSources();
   if (existsSync(join(import.meta.dir, "shim.c"))) return import.meta.dir;
-  const owner = statSync(import.meta.path).uid;
+  const owner = statSync(import.meta.path, { throwIfNoEntry: false })?.uid; // a traced deployment lacks this file
   let directory = import.meta.dir;
   while (directory !== dirname(directory)) {
     directory = dirname(directory);
@@ -172,11 +178,16 @@ function tryOpen(path: string): ShimSymbols | null {
   return handshake(symbols);
 }
 
-function hashSources(sources: Sources): string {
+/** The file name of the package's library for a processor. */
+export function prebuiltName(arch: string): string {
+  return `shim-${hashSources(findSources(), arch)}.so`;
+}
+
+function hashSources(sources: Sources, arch: string = process.arch): string {
   try {
     const texts = SOURCES.toSorted().map((name) =>
       typeof sources === "string" ? readFileSync(join(sources, name)) : Buffer.from(sources[name]));
-    return `${digest("sha256", Buffer.concat(texts)).toString("hex", 0, 12)}-${process.arch}`;
+    return `${digest("sha256", Buffer.concat(texts)).toString("hex", 0, 12)}-${arch}`;
   } catch (cause) {
     throw new ShimUnavailable(`sources: ${messageOf(cause)}`, { cause });
   }
