@@ -55,6 +55,18 @@ export interface RecordsOptions {
   readonly encoding?: "utf8" | "base64" | "hex";
 }
 
+export interface WaitOptions {
+  /** In real time (default 4,000, so that the wait fails with its own message before a test runner's 5 s limit). */
+  readonly timeoutMs?: number;
+}
+
+export interface WaitForRecordsOptions extends RecordsOptions, WaitOptions {}
+
+export interface WaitForCommitOptions extends WaitOptions {
+  /** Default: 0. */
+  readonly partition?: number;
+}
+
 /** Which requests a fault meets. */
 export interface FaultOptions {
   /** Default: every topic. */
@@ -95,6 +107,16 @@ export interface TestBroker extends AsyncDisposable {
   produce(topic: string, records: readonly TestRecord[]): Promise<void>;
   /** What a consumer would get now, by partition and offset. */
   records(topic: string, options?: RecordsOptions): Promise<ReadRecord[]>;
+  /**
+   * Resolves to all records of the topic once it has at least `count`. On timeout, rejects with an error that has the
+   * code "TIMEOUT" and says what the topic has.
+   */
+  waitForRecords(topic: string, count: number, options?: WaitForRecordsOptions): Promise<ReadRecord[]>;
+  /**
+   * Resolves to the group's committed offset once it is at least `offset`. A consumer commits the offset of the next
+   * record, so 3 means that records 0 to 2 are processed. Times out like `waitForRecords`.
+   */
+  waitForCommit(group: string, topic: string, offset: number, options?: WaitForCommitOptions): Promise<number>;
   /** The next produce request gets this error, and its records are not stored. */
   failNextProduce(error: ErrorName | number, options?: FaultOptions): void;
   /** The next produce request is carried out, and its connection is closed in place of the answer. */
@@ -105,6 +127,17 @@ export interface TestBroker extends AsyncDisposable {
   leaderOf(topic: string, partition?: number): number;
   /** Makes broker `to` (default: the next) the leader. Resolves with its id when all brokers know. */
   moveLeader(topic: string, partition?: number, to?: number): Promise<number>;
+  /** Shuts down a broker (default 1) and keeps its data. Other brokers take over the partitions that it leads. */
+  stopBroker(id?: number): Promise<void>;
+  /** Starts a stopped broker (default 1) on its old port. Resolves when its replicas are in sync. */
+  startBroker(id?: number): Promise<void>;
+  /**
+   * Returns to the state after `testBroker`, on the same ports: only the initial topics and records, no groups,
+   * transactions or faults, and the initial clock. Create new clients afterwards.
+   */
+  reset(): Promise<void>;
+  /** Starts the web UI on a free port of 127.0.0.1, and resolves to its URL. */
+  webUi(): Promise<string>;
   /** Forgets the faults that wait, and ends a slow disk. */
   heal(): void;
   close(): Promise<void>;

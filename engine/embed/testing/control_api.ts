@@ -1,7 +1,8 @@
 import { requireKnown } from "../options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, RecordsOptions } from "./api.ts";
-import type { TestBroker, TestRecord, TestTopics } from "./api.ts";
+import type { TestBroker, TestRecord, TestTopics, WaitForCommitOptions, WaitForRecordsOptions } from "./api.ts";
+import { WaitTimeout } from "./waits.ts";
 
 /** Receives the unchecked JSON body or GET query. The broker's methods validate the values. */
 type Route = (input: never) => unknown;
@@ -20,7 +21,7 @@ export function controlApi(broker: TestBroker, stop: () => void): (request: Requ
       const input = request.method === "GET" ? Object.fromEntries(searchParams) : await bodyOf(request);
       return Response.json((await route(input as never)) ?? stateOf(broker));
     } catch (error) {
-      return failure(error instanceof UsageError ? 400 : 500, (error as Error).message);
+      return failure(statusOf(error), (error as Error).message);
     }
   };
 }
@@ -47,6 +48,16 @@ function routesOf(broker: TestBroker, stop: () => void): Readonly<Record<string,
       requireKnown(input, { topic: null, partition: null, to: null });
       return { leader: await broker.moveLeader(input.topic, input.partition, input.to) };
     },
+    "POST /wait-for-records": ({ count, topic, ...rest }: WaitForRecordsOptions & { topic: string; count: number }) =>
+      broker.waitForRecords(topic, count, rest),
+    async "POST /wait-for-commit"(input: WaitForCommitOptions & { group: string; topic: string; offset: number }) {
+      const { group, offset, topic, ...rest } = input;
+      return { offset: await broker.waitForCommit(group, topic, offset, rest) };
+    },
+    "POST /stop-broker": (input: { id?: number }) => broker.stopBroker(idOf(input)),
+    "POST /start-broker": (input: { id?: number }) => broker.startBroker(idOf(input)),
+    "POST /reset": () => broker.reset(),
+    "POST /web-ui": async () => ({ url: await broker.webUi() }),
     "POST /heal": () => broker.heal(),
     "POST /stop": () => stop(),
   };
@@ -54,6 +65,17 @@ function routesOf(broker: TestBroker, stop: () => void): Readonly<Record<string,
 
 function stateOf({ bootstrapServers, clock, pendingFaults }: TestBroker) {
   return { bootstrapServers, now: clock.now(), pendingFaults };
+}
+
+/** Not 408 or 503 for a timeout, because HTTP clients repeat those requests. */
+function statusOf(error: unknown): number {
+  if (error instanceof WaitTimeout) return 409;
+  return error instanceof UsageError ? 400 : 500;
+}
+
+function idOf(input: { id?: number }): number | undefined {
+  requireKnown(input, { id: null });
+  return input.id;
 }
 
 function msOf(input: { ms: number }): number {

@@ -1,4 +1,4 @@
-/** The entry point of `import "millrace/testing"`. */
+/** The public API of `import "millrace/testing"`. */
 export type {
   ErrorName,
   FaultOptions,
@@ -11,5 +11,8 @@ export type {
   TestRecord,
   TestTopic,
   TestTopics,
+  WaitForCommitOptions,
+  WaitForRecordsOptions,
+  WaitOptions,
 } from "./api.ts";
 export { testBroker } from "./test_broker.ts";

@@ -1,4 +1,4 @@
-import { pause } from "../../io/clock.ts";
+import { SystemClock, pause } from "../../io/clock.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { LeapingClock } from "../../io/leaping_clock.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
@@ -10,12 +10,17 @@ const TURNS_MAX = 500;
 
 /** The test brokers' clock. It schedules their sliced work, so it can detect when they are idle. */
 export class MovedClock extends LeapingClock {
-  readonly #shiftMs: number;
+  #shiftMs = 0;
   #slices = 0;
 
   constructor(startMs: number | undefined) {
     super();
-    this.#shiftMs = startMs === undefined ? 0 : startMs - super.wallMs();
+    this.setTo(startMs);
+  }
+
+  /** Sets the wall clock, by default to the real time. Only while no broker runs, because it may go backwards. */
+  setTo(startMs: number | undefined): void {
+    this.#shiftMs = (startMs ?? new SystemClock().wallMs()) - super.wallMs();
   }
 
   override wallMs(): TimestampMs {

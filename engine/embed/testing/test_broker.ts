@@ -2,10 +2,13 @@ import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { requireBun } from "../bun_version.ts";
 import { systemMachine } from "../machine.ts";
 import { requireKnown, requireOneOf } from "../options.ts";
+import { ignore } from "../../io/async/wait.ts";
+import type { Broker } from "../../server/kafka/broker.ts";
 import { pause } from "../../io/clock.ts";
-import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
+import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { PORT_MAX } from "../../core/config/listener.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
@@ -13,18 +16,23 @@ import type { Store } from "../../cluster/store/store.ts";
 import { scans } from "../../io/scans.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, ReadRecord, RecordsOptions } from "./api.ts";
 import type { TestBroker, TestBrokerOptions, TestClock, TestRecord, TestTopics } from "./api.ts";
+import type { WaitForCommitOptions, WaitForRecordsOptions } from "./api.ts";
+import { committedOffset } from "./committed_offset.ts";
 import { elect } from "./elect.ts";
 import { placedRecords, wantedTopics } from "./literals.ts";
-import type { PlacedRecord } from "./literals.ts";
+import type { PlacedRecord, WantedTopic } from "./literals.ts";
 import { MovedClock } from "./moved_clock.ts";
 import { recordsIn } from "./read_records.ts";
 import { RequestFaults } from "./request_faults.ts";
 import { SlowSyncs } from "./slow_syncs.ts";
 import { HOST, TestNodes } from "./test_nodes.ts";
+import { pollUntil, timeoutOf } from "./waits.ts";
+import type * as WebUis from "./web_ui.ts";
 import { requireWhole } from "./whole_number.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 
 const OPTIONS = { topics: null, brokers: null, port: null, now: null, properties: null, logger: null };
+const RECORDS_OPTIONS = { isolation: null, encoding: null };
 const BROKERS_MAX = 9;
 /** The end of the year 9999. */
 const TIME_MS_MAX = 253_402_300_799_999;
@@ -44,8 +52,7 @@ export async function testBroker(options: TestBrokerOptions = {}): Promise<TestB
   prepareRuntime({ writes: "temporary", listens: true });
   const kit = new Kit(options);
   try {
-    await kit.start(brokers, port);
-    await kit.createTopics(topics);
+    await kit.start(brokers, port, topics);
     return kit;
   } catch (error) {
     await kit.close();
@@ -59,10 +66,17 @@ class Kit implements TestBroker {
   readonly #faults = new RequestFaults();
   readonly #syncs: SlowSyncs;
   readonly #nodes: TestNodes;
+  readonly #startMs: number | undefined;
+  #initialTopics: readonly WantedTopic[] = [];
+  #webUi: WebUis.WebUi | null = null;
+  /** Settles after the stops, starts and resets requested so far, which run one at a time. */
+  #lastChange: Promise<unknown> = Promise.resolve();
   #closing: Promise<void> | null = null;
 
   constructor({ logger, now, properties = {} }: TestBrokerOptions) {
-    const startMs = now instanceof Date ? now.getTime() : now;
+    // A Date from another realm fails `instanceof`.
+    const isDate = Object.prototype.toString.call(now) === "[object Date]";
+    const startMs = (this.#startMs = isDate ? Number(now) : (now as number | undefined));
     requireWhole("now", startMs ?? 0, 0, TIME_MS_MAX);
     this.#clock = new MovedClock(startMs);
     this.#syncs = new SlowSyncs(this.#clock);
@@ -70,16 +84,23 @@ class Kit implements TestBroker {
     this.#nodes = new TestNodes({ machine, properties, apis: this.#faults.apis, syncs: this.#syncs });
   }
 
-  async start(count: number, port: number): Promise<void> {
+  async start(count: number, port: number, topics: TestTopics): Promise<void> {
+    this.#initialTopics = wantedTopics(topics, count);
     await this.#nodes.start(count, port);
+    await this.#populate();
+  }
+
+  async #populate(): Promise<void> {
+    const count = this.#nodes.ports.length;
     await this.#until(
       "each other",
       ({ image }) => [...image.brokers.values()].filter(({ fenced }) => !fenced).length === count,
     );
+    await this.#create(this.#initialTopics);
   }
 
   get brokers(): string[] {
-    return this.#nodes.brokers.map(({ addresses }) => `${HOST}:${addresses[0]!.port}`);
+    return this.#nodes.ports.map((port) => `${HOST}:${port}`);
   }
 
   get bootstrapServers(): string {
@@ -91,11 +112,15 @@ class Kit implements TestBroker {
   }
 
   async createTopics(topics: TestTopics): Promise<void> {
-    const wanted = wantedTopics(topics, this.#stores.length);
+    this.#requireOpen();
+    await this.#create(wantedTopics(topics, this.#nodes.ports.length));
+  }
+
+  async #create(wanted: readonly WantedTopic[]): Promise<void> {
     if (wanted.length === 0) return;
     for (const validateOnly of [true, false]) {
       // all of them, or none
-      const results = await this.#stores[0]!.createTopics(wanted, { validateOnly });
+      const results = await this.#anyBroker.store.createTopics(wanted, { validateOnly });
       const refused = results.find(({ errorCode }) => errorCode !== ErrorCode.NONE);
       if (refused !== undefined) throw new UsageError(`topic ${refused.name}: ${refused.errorMessage}`);
     }
@@ -108,15 +133,75 @@ class Kit implements TestBroker {
   }
 
   async records(topic: string, options: RecordsOptions = {}): Promise<ReadRecord[]> {
-    requireKnown(options, { isolation: null, encoding: null });
-    const { encoding = "utf8", isolation = "committed" } = options;
-    requireOneOf("isolation", isolation, ["committed", "uncommitted"]);
-    requireOneOf("encoding", encoding, ["utf8", "base64", "hex"]);
+    requireKnown(options, RECORDS_OPTIONS);
+    const how = withDefaults(options);
     await this.#settled(); // a commit is acknowledged before its markers are written
-    const { codecs } = this.#nodes.brokers[0]!;
-    return this.#topic(topic).partitions.flatMap((_, index) => [
-      ...recordsIn(this.#led(topic, index), codecs, { encoding, isolation }),
-    ]);
+    return this.#read(topic, how);
+  }
+
+  #read(topic: string, how: Required<RecordsOptions>): ReadRecord[] {
+    const { codecs } = this.#anyBroker;
+    return this.#topic(topic).partitions.flatMap((_, index) => [...recordsIn(this.#led(topic, index), codecs, how)]);
+  }
+
+  async waitForRecords(topic: string, count: number, options: WaitForRecordsOptions = {}): Promise<ReadRecord[]> {
+    requireKnown(options, { ...RECORDS_OPTIONS, timeoutMs: null });
+    requireName("topic", topic);
+    requireWhole("count", count, 0);
+    const how = withDefaults(options);
+    return pollUntil(`${counted(count)} in topic ${topic}`, timeoutOf(options), (isLast) => {
+      const reason = this.#whyUnreadable(topic);
+      if (reason !== null) return reason;
+      const records = this.#read(topic, how);
+      if (records.length >= count) return { value: records };
+      // Only the error needs the second read.
+      const hidden = isLast ? this.#read(topic, { ...how, isolation: "uncommitted" }).length - records.length : 0;
+      const more = hidden > 0 ? `, and ${hidden} more in or behind open or aborted transactions` : "";
+      return `it has ${counted(records.length)}${more}`;
+    });
+  }
+
+  async waitForCommit(
+    group: string,
+    topic: string,
+    offset: number,
+    options: WaitForCommitOptions = {},
+  ): Promise<number> {
+    requireKnown(options, { partition: null, timeoutMs: null });
+    const { partition = 0 } = options;
+    requireName("group", group);
+    requireName("topic", topic);
+    requireWhole("offset", offset, 0);
+    requireWhole("partition", partition, 0);
+    return pollUntil(
+      `group ${group} to commit offset ${offset} of ${topic}-${partition}`,
+      timeoutOf(options),
+      async () => {
+        const reason = this.#whyMissing(topic);
+        if (reason !== null) return reason;
+        this.#partition(topic, partition);
+        const found = await committedOffset(this.#nodes.brokers, group, this.#topic(topic), partition);
+        if (typeof found === "string") return found;
+        return found >= offset ? { value: found } : `it has committed offset ${found}`;
+      },
+    );
+  }
+
+  /** A wait outlasts both, because a client may create the topic and a test may start a broker. */
+  #whyMissing(topic: string): string | null {
+    this.#requireOpen();
+    const image = this.#stores[0]?.image;
+    if (image === undefined) return "every broker is stopped";
+    if (image.topic(topic) !== undefined) return null;
+    const names = [...image.topics()].map(({ name }) => name).filter((name) => !isInternalTopic(name));
+    return `there is no such topic (topics: ${names.sort().join(", ") || "none"})`;
+  }
+
+  #whyUnreadable(topic: string): string | null {
+    const reason = this.#whyMissing(topic);
+    if (reason !== null) return reason;
+    const index = this.#topic(topic).partitions.findIndex((_, at) => this.#findLed(topic, at) === undefined);
+    return index < 0 ? null : `partition ${index} has no leader`;
   }
 
   failNextProduce(error: ErrorName | number, options: FaultOptions = {}): void {
@@ -138,16 +223,66 @@ class Kit implements TestBroker {
 
   async moveLeader(topic: string, partition = 0, to?: number): Promise<number> {
     const { leader, replicas } = this.#partition(topic, partition);
-    const count = this.#stores.length;
+    const count = this.#nodes.ports.length;
     if (count === 1) throw new UsageError("a leader needs another broker to move to: start 2 or more");
-    const next = to ?? (leader % count) + 1;
+    const running = this.#stores.map(({ nodeId }) => nodeId);
+    const next = to ?? running.find((id) => id > leader) ?? running[0]!;
     requireWhole("to", next, 1, count);
+    if (!running.includes(next)) throw new UsageError(`broker ${next} is stopped: start it first`);
+    if (to === undefined && next === leader) throw new UsageError("the other brokers are stopped: start one first");
     if (!replicas.includes(next)) throw new UsageError(`broker ${next} has no replica of it`);
     const { highWatermark } = this.#led(topic, partition);
-    await elect(this.#nodes.brokers[0]!.addresses[0]!, topic, partition, [...new Set([next, ...replicas])]);
+    await elect(this.#anyBroker.addresses[0]!, topic, partition, [...new Set([next, ...replicas])]);
     await this.#until("the move", ({ image }) => image.topic(topic)?.partitions[partition]?.leader === next);
     await this.#until("what is committed", () => this.#led(topic, partition).highWatermark >= highWatermark);
     return next;
+  }
+
+  stopBroker(id = 1): Promise<void> {
+    return this.#change(async () => {
+      requireWhole("id", id, 1, this.#nodes.ports.length);
+      if (!this.#nodes.isRunning(id)) return;
+      this.#webUi?.detach();
+      await this.#nodes.stopBroker(id);
+      await this.#until(`the stop of broker ${id}`, ({ image }) => image.brokers.get(id)?.fenced !== false);
+    });
+  }
+
+  startBroker(id = 1): Promise<void> {
+    return this.#change(async () => {
+      requireWhole("id", id, 1, this.#nodes.ports.length);
+      if (this.#nodes.isRunning(id)) return;
+      await this.#nodes.startBroker(id);
+      await this.#until(`broker ${id} in sync`, ({ image }) => isInSync(image, id));
+    });
+  }
+
+  reset(): Promise<void> {
+    return this.#change(async () => {
+      this.heal();
+      this.#webUi?.detach();
+      await this.#nodes.wipe();
+      this.#clock.setTo(this.#startMs);
+      await this.#nodes.startAll();
+      await this.#populate();
+    });
+  }
+
+  #change(work: () => Promise<void>): Promise<void> {
+    const changed = this.#lastChange.then(() => {
+      this.#requireOpen();
+      return this.#syncs.suspendedFor(work);
+    });
+    this.#lastChange = changed.catch(ignore); // the caller gets the error
+    return keepingAlive(changed);
+  }
+
+  async webUi(): Promise<string> {
+    await this.#lastChange;
+    this.#requireOpen();
+    const { WebUi } = require("./web_ui.ts") as typeof WebUis;
+    this.#webUi ??= new WebUi(() => this.#nodes.brokers[0], this.#anyBroker.random.uuid());
+    return this.#webUi.url;
   }
 
   heal(): void {
@@ -157,7 +292,8 @@ class Kit implements TestBroker {
 
   close(): Promise<void> {
     this.heal();
-    return (this.#closing ??= keepingAlive(this.#nodes.stop()));
+    if (this.#closing === null) this.#webUi?.stop();
+    return (this.#closing ??= keepingAlive(this.#lastChange.then(() => this.#nodes.stop())));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -178,13 +314,24 @@ class Kit implements TestBroker {
     );
   }
 
-  get #stores(): Store[] {
+  #requireOpen(): void {
     if (this.#closing !== null) throw new UsageError("the test broker is closed");
+  }
+
+  get #anyBroker(): Broker {
+    this.#requireOpen();
+    const [broker] = this.#nodes.brokers;
+    if (broker === undefined) throw new UsageError("every broker is stopped: start one first");
+    return broker;
+  }
+
+  get #stores(): Store[] {
+    this.#requireOpen();
     return this.#nodes.brokers.map(({ store }) => store);
   }
 
   #topic(name: string): TopicImage {
-    const topic = typeof name === "string" ? this.#stores[0]!.image.topic(name) : undefined;
+    const topic = typeof name === "string" ? this.#anyBroker.store.image.topic(name) : undefined;
     if (topic === undefined) throw new UsageError(`there is no topic ${name}: create it first`);
     return topic;
   }
@@ -195,8 +342,13 @@ class Kit implements TestBroker {
     return partitions[index]!;
   }
 
+  #findLed(topic: string, index: number): Partition | undefined {
+    const leader = this.leaderOf(topic, index);
+    return this.#stores.find(({ nodeId }) => nodeId === leader)?.partitions.find(topic, index);
+  }
+
   #led(topic: string, index: number): Partition {
-    const partition = this.#stores[this.leaderOf(topic, index) - 1]?.partitions.find(topic, index);
+    const partition = this.#findLed(topic, index);
     if (partition !== undefined) return partition;
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `${topic}-${index} has no leader now`);
   }
@@ -221,4 +373,27 @@ class Kit implements TestBroker {
       await pause(1);
     }
   }
+}
+
+function withDefaults({ encoding = "utf8", isolation = "committed" }: RecordsOptions): Required<RecordsOptions> {
+  requireOneOf("isolation", isolation, ["committed", "uncommitted"]);
+  requireOneOf("encoding", encoding, ["utf8", "base64", "hex"]);
+  return { encoding, isolation };
+}
+
+function requireName(what: string, name: string): void {
+  if (typeof name !== "string" || name === "") throw new UsageError(`${what}: give its name`);
+}
+
+function counted(count: number): string {
+  return count === 1 ? "1 record" : `${count} records`;
+}
+
+/** A partition without a leader waits for another stopped broker, so this one cannot catch up with it. */
+function isInSync(image: MetadataImage, id: number): boolean {
+  const isCaughtUp = ({ isr, leader, replicas }: PartitionImage): boolean =>
+    leader < 0 || !replicas.includes(id) || isr.includes(id);
+  return (
+    image.brokers.get(id)?.fenced === false && [...image.topics()].every((topic) => topic.partitions.every(isCaughtUp))
+  );
 }

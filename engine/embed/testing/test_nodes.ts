@@ -17,11 +17,13 @@ import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Node } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
+import { atExit } from "./at_exit.ts";
 import type { SlowSyncs } from "./slow_syncs.ts";
 import { Undo } from "./undo.ts";
 
 export const HOST = "127.0.0.1";
 const CONTROLLER_ID = 100;
+const HAND_OVER_MS_MAX = 30_000;
 
 /** These defaults minimize delays and keep clients connected when the clock jumps. */
 const DEFAULTS: ConfigValues = {
@@ -61,57 +63,138 @@ export interface NodesOptions {
   readonly properties: ConfigValues;
 }
 
-/** One broker alone, or several with a controller, in this process and in a temporary folder. */
+/** A node's place in the cluster, which outlasts a stop. */
+interface Seat {
+  readonly nodeId: number;
+  readonly port: number;
+  /** Reserves the port against other tests until the node listens. */
+  held: Listener | null;
+  scratch: ReturnType<typeof scratchDirectory> | null;
+  /** Null from the moment that its stop begins. */
+  node: Node | null;
+}
+
+/**
+ * One broker alone, or several with a controller, in this process and in a temporary folder.
+ * Concurrency: the owner lets one start or stop end before it begins the next.
+ */
 export class TestNodes {
-  /** In the order of their ids. */
-  readonly brokers: Broker[] = [];
   readonly #options: NodesOptions;
+  /** The controller, if there is one, and then the brokers in the order of their ids. */
+  readonly #seats: Seat[] = [];
   readonly #stops = new Undo();
+  #clusterId: string | null = null;
 
   constructor(options: NodesOptions) {
     this.#options = options;
+  }
+
+  /** The running ones, in the order of their ids. */
+  get brokers(): Broker[] {
+    return this.#seats.flatMap(({ node }) => node?.broker ?? []);
+  }
+
+  /** Of all brokers, including stopped ones. */
+  get ports(): number[] {
+    return this.#seats.filter(({ nodeId }) => nodeId !== CONTROLLER_ID).map(({ port }) => port);
   }
 
   /** Call `stop` also when this rejects. */
   async start(count: number, port: number): Promise<void> {
     const fixed = Object.keys(this.#options.properties).find((name) => FIXED.test(name));
     if (fixed !== undefined) throw new UsageError(`${fixed}: a test broker sets it by itself: leave it out`);
-    if (count === 1) {
-      const held = this.#hold(port);
-      await this.#start(1, held, { listeners: `PLAINTEXT://${HOST}:${held.port}` });
-      return;
-    }
-    const ports = Array.from({ length: count }, (_, at) => this.#hold(at === 0 ? port : 0));
-    const ofController = this.#hold(0);
-    const shared = {
-      ...clusterDefaults(count),
-      "controller.listener.names": "CONTROLLER",
-      "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${ofController.port}`,
-    };
-    const listeners = `CONTROLLER://${HOST}:${ofController.port}`;
-    const asController = { ...shared, "process.roles": "controller", listeners };
-    const { clusterId } = await this.#start(CONTROLLER_ID, ofController, asController, null);
-    const nodes: Node[] = [];
-    for (const [at, held] of ports.entries()) {
-      const own = { ...shared, "process.roles": "broker", listeners: `PLAINTEXT://${HOST}:${held.port}` };
-      nodes.push(await this.#start(at + 1, held, own, clusterId));
-    }
-    await Promise.all(nodes.map(({ ready }) => ready));
+    this.#stops.defer(atExit(() => this.#seats.forEach(removeData)));
+    for (let nodeId = 1; nodeId <= count; nodeId++) this.#seats.push(this.#seat(nodeId, nodeId === 1 ? port : 0));
+    if (count > 1) this.#seats.unshift(this.#seat(CONTROLLER_ID, 0));
+    this.#stops.defer(() => this.#stopAll(false));
+    await this.startAll();
   }
 
   stop(): Promise<void> {
     return this.#stops.run();
   }
 
-  /** `clusterId` is undefined for a single node. Null generates a new cluster id. */
-  async #start(nodeId: number, held: Listener, own: ConfigValues, clusterId?: string | null): Promise<Node> {
+  /** Stops every node and deletes its data, but keeps its port. */
+  async wipe(): Promise<void> {
+    await this.#stopAll(true);
+    this.#seats.forEach(removeData);
+  }
+
+  async startAll(): Promise<void> {
+    const nodes: Node[] = [];
+    for (const seat of this.#seats) nodes.push(await this.#start(seat));
+    await Promise.all(nodes.map(({ ready }) => ready));
+  }
+
+  isRunning(id: number): boolean {
+    return this.#seatOf(id).node !== null;
+  }
+
+  /** The port is not reserved meanwhile: KafkaJS tries another broker only if the connection is refused. */
+  async stopBroker(id: number): Promise<void> {
+    const seat = this.#seatOf(id);
+    const { node } = seat;
+    seat.node = null;
+    await node?.stop(HAND_OVER_MS_MAX);
+  }
+
+  async startBroker(id: number): Promise<void> {
+    await this.#start(this.#seatOf(id));
+  }
+
+  #seatOf(id: number): Seat {
+    return this.#seats.find(({ nodeId }) => nodeId === id)!;
+  }
+
+  /** A node must know its port before it listens. */
+  #seat(nodeId: number, port: number): Seat {
+    const held = hold(port);
+    const seat: Seat = { nodeId, port: held.port, held, scratch: null, node: null };
+    this.#stops.defer(() => {
+      seat.held?.stop();
+      removeData(seat);
+    });
+    return seat;
+  }
+
+  #stopAll(keepsPorts: boolean): Promise<void> {
+    const stops = new Undo();
+    for (const seat of this.#seats) {
+      stops.defer(async () => {
+        const stopped = seat.node?.stop();
+        seat.node = null;
+        this.#options.machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
+        await stopped;
+        if (keepsPorts) seat.held ??= hold(seat.port);
+      });
+    }
+    return stops.run();
+  }
+
+  #propertiesOf({ nodeId, port }: Seat): ConfigValues {
+    const count = this.ports.length;
+    const listeners = `${nodeId === CONTROLLER_ID ? "CONTROLLER" : "PLAINTEXT"}://${HOST}:${port}`;
+    if (count === 1) return { listeners };
+    return {
+      ...clusterDefaults(count),
+      "controller.listener.names": "CONTROLLER",
+      "controller.quorum.voters": `${CONTROLLER_ID}@${HOST}:${this.#seatOf(CONTROLLER_ID).port}`,
+      "process.roles": nodeId === CONTROLLER_ID ? "controller" : "broker",
+      listeners,
+    };
+  }
+
+  async #start(seat: Seat): Promise<Node> {
     const { apis, machine, properties, syncs } = this.#options;
-    const scratch = scratchDirectory();
-    const dir = scratch.path;
-    this.#stops.defer(() => scratch[Symbol.dispose]());
-    const config = configOf({ dir }, { ...DEFAULTS, ...own, ...properties, "node.id": nodeId });
+    const { nodeId } = seat;
+    const isNew = seat.scratch === null;
+    const dir = (seat.scratch ??= scratchDirectory()).path;
+    const config = configOf({ dir }, { ...DEFAULTS, ...this.#propertiesOf(seat), ...properties, "node.id": nodeId });
     const disk = scratchDisk((path) => syncs.sync(path));
-    if (clusterId !== undefined) formatDirectory({ ...machine, disk, dir, nodeId, clusterId });
+    // A single node formats its own directory. After a wipe it keeps its cluster id, which clients may check.
+    if (isNew && (this.#seats.length > 1 || this.#clusterId !== null)) {
+      formatDirectory({ ...machine, disk, dir, nodeId, clusterId: this.#clusterId });
+    }
     const platform: Platform = {
       ...machine,
       // After a clock jump, the controller would expire all broker sessions.
@@ -120,33 +203,32 @@ export class TestNodes {
       diskOf: () => disk,
       dialerOf: () => SYSTEM_DIALER,
       netOf() {
-        held.stop(); // in the same tick as the node listens
+        seat.held?.stop(); // in the same tick as the node listens
+        seat.held = null;
         return newNet();
       },
     };
     const node = await startNode(platform, { config, dirs: [dir], logger: machine.logger, apis });
-    this.#stops.defer(async () => {
-      const stopped = node.stop();
-      machine.clock.leap(STOP_ANSWERS_MS_MAX); // a client that was left open must not hold up the test
-      await stopped;
-    });
-    if (node.broker !== null) this.brokers.push(node.broker);
+    seat.node = node;
+    this.#clusterId = node.clusterId;
     return node;
-  }
-
-  /** Reserves a port against other tests, because a node must know its port before it listens. */
-  #hold(port: number): Listener {
-    try {
-      const held = newNet().listen({ host: HOST, port, buffers: SYSTEM_BUFFERS, accept: () => null });
-      this.#stops.defer(() => held.stop());
-      return held;
-    } catch (error) {
-      if (!(error instanceof NetError)) throw error;
-      throw new UsageError(`port ${port} is not available (${error.code}): leave it out`, { cause: error });
-    }
   }
 }
 
-function newNet(): Net {
+function removeData(seat: Seat): void {
+  seat.scratch?.[Symbol.dispose]();
+  seat.scratch = null;
+}
+
+function hold(port: number): Listener {
+  try {
+    return newNet().listen({ host: HOST, port, buffers: SYSTEM_BUFFERS, accept: () => null });
+  } catch (error) {
+    if (!(error instanceof NetError)) throw error;
+    throw new UsageError(`port ${port} is not available (${error.code}): leave it out`, { cause: error });
+  }
+}
+
+export function newNet(): Net {
   return systemPlatform().netOf("broker");
 }

@@ -44,7 +44,20 @@ test("every call works, mistakes get their status, and the stop leaves nothing",
   expect(await slow).toBe(200);
   await post("/clock/advance", { ms: 1e9 });
   await until(async () => (await get("/records?topic=t")).length === 0, "retention");
+  const call = async (path: string, body = {}) =>
+    (await fetch(control + path, { method: "POST", body: JSON.stringify(body) })).json() as Promise<{ url: string }>;
+  expect([await post("/stop-broker", { id: 2 }), await get("/leader?topic=t")]).toMatchObject([200, { leader: 1 }]);
+  expect([await post("/start-broker", { id: 2 }), await post("/reset")]).toEqual([200, 200]);
+  const waiting = call("/wait-for-records", { topic: "t", count: 1, timeoutMs: 120_000 });
+  await post("/topics", { t: ["new"] });
+  expect(await waiting).toMatchObject([{ offset: 0, value: "new" }]);
+  expect(await post("/wait-for-commit", { group: "g", topic: "t", offset: 1, timeoutMs: 0 })).toBe(409);
+  expect((await fetch((await call("/web-ui")).url)).status).toBe(200);
   for (const path of [
+    "/wait-for-records",
+    "/wait-for-commit",
+    "/stop-broker",
+    "/start-broker",
     "/topics",
     "/records",
     "/clock/advance",
