@@ -26,6 +26,16 @@ if (deno === undefined && isBefore(node, nodeMin)) {
   refuse(`millrace needs Node.js ${nodeMin.join(".")} or newer, this is ${node}: ${advice}`);
 }
 
+// A bundler renames this file, or replaces its name with a path that does not exist. Deno may lack read permission.
+const isBundled =
+  typeof __filename !== "string" ||
+  !__filename.endsWith("load_bundle.cjs") ||
+  (deno === undefined && !require("node:fs").existsSync(__filename));
+if (isBundled) {
+  const how = "esbuild: --external:millrace; webpack: externals; Next.js: serverExternalPackages";
+  refuse(`millrace cannot be bundled, because it loads files from its own directory: mark it as external (${how})`);
+}
+
 try {
   require.resolve("../../prebuilt/engine.cjs");
 } catch (_) {
