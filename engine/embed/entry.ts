@@ -8,11 +8,15 @@
 import { version } from "../../package.json";
 import { BrokersOfLoads } from "./brokers_of_loads.ts";
 import { requireBun } from "./bun_version.ts";
+import { loadLateModules, restoreModules } from "./hot_modules.ts";
+import type { KeptModules } from "./hot_modules.ts";
 import * as loaded from "./index.ts";
+import { acrossJestFiles } from "./jest_files.ts";
 
 interface Engine {
   readonly api: typeof loaded;
   readonly brokers: BrokersOfLoads;
+  readonly modules: KeptModules;
 }
 
 requireBun(process.versions.bun);
@@ -20,7 +24,14 @@ requireBun(process.versions.bun);
 const ENGINE_KEY = Symbol.for(`millrace ${version}`);
 const shared = globalThis as { [ENGINE_KEY]?: Engine };
 
-const { api, brokers } = (shared[ENGINE_KEY] ??= { api: loaded, brokers: new BrokersOfLoads() });
+restoreModules(shared[ENGINE_KEY]?.modules ?? new Map());
+const { api, brokers } = (shared[ENGINE_KEY] ??= {
+  api: loaded,
+  brokers: new BrokersOfLoads(),
+  modules: loadLateModules(),
+});
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UsageError } = api;
-export const { ConflictError, EmbeddedLog, openDatabase, openLog } = api;
-export const startBroker = brokers.nextLoad();
+export const { ConflictError, EmbeddedLog } = api;
+export const openDatabase = acrossJestFiles(api.openDatabase);
+export const openLog = acrossJestFiles(api.openLog);
+export const startBroker = acrossJestFiles(brokers.nextLoad());

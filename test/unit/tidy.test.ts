@@ -53,7 +53,7 @@ const ENTRIES = [
   "engine/embed/testing/bundle_entry.ts",
   "native/prebuild.mjs",
   "engine/embed/entry.ts",
-  "engine/embed/testing/index.ts",
+  "engine/embed/testing/entry.ts",
 ];
 
 /** Token, where it may stand, and what to write instead. */

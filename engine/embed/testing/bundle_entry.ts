@@ -1,4 +1,6 @@
 /** Both APIs in the one bundle for Node.js and Deno, so that they share an engine and its errors. */
+import { acrossJestFiles } from "../jest_files.ts";
+import type { TestBrokerOptions } from "./api.ts";
 import type * as TestBrokers from "./test_broker.ts";
 
 export {
@@ -14,5 +16,6 @@ export {
   startBroker,
 } from "../entry.ts";
 
-export const testBroker: typeof TestBrokers.testBroker = (options) =>
-  (require("./test_broker.ts") as typeof TestBrokers).testBroker(options);
+export const testBroker: typeof TestBrokers.testBroker = acrossJestFiles((options?: TestBrokerOptions) =>
+  (require("./test_broker.ts") as typeof TestBrokers).testBroker(options),
+);

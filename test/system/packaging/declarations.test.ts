@@ -3,10 +3,12 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MODULES, makeDeclarations } from "./declarations.ts";
+import { MODULES, commonJsPath, makeDeclarations } from "./declarations.ts";
 
 test("the .d.ts files are what the sources declare: else run `bun test/system/packaging/declarations.ts`", () => {
-  expect(MODULES.map(({ path }) => readFileSync(path, "utf8"))).toEqual(makeDeclarations());
+  const declarations = makeDeclarations();
+  expect(MODULES.map(({ path }) => readFileSync(path, "utf8"))).toEqual(declarations);
+  expect(MODULES.map(({ path }) => readFileSync(commonJsPath(path), "utf8"))).toEqual(declarations);
 });
 
 test("they need no other types than those of a browser", () => {

@@ -155,4 +155,14 @@ function asOutput(path: string): string {
   return path.replace(/\.ts$/, ".d.ts");
 }
 
-if (import.meta.main) makeDeclarations().forEach((text, at) => writeFileSync(MODULES[at]!.path, text));
+/** With `module` node16, a CommonJS file cannot import the types of an ES module, so each file has a copy. */
+export function commonJsPath(path: string): string {
+  return path.replace(/\.d\.ts$/, ".d.cts");
+}
+
+if (import.meta.main) {
+  for (const [at, text] of makeDeclarations().entries()) {
+    const { path } = MODULES[at]!;
+    for (const each of [path, commonJsPath(path)]) writeFileSync(each, text);
+  }
+}

@@ -1,6 +1,6 @@
 /** Tests `import "millrace"` under Bun, across --hot reloads, in a Worker, and on outdated runtimes. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { requireBun } from "../../../engine/embed/bun_version.ts";
@@ -46,6 +46,52 @@ describe("under bun --hot", () => {
     await running.waitFor(/third: 2|in use/, WAIT_MS_MAX);
     await running.kill();
   });
+
+  test("code that is first used after a reload belongs to the running engine", async () => {
+    const cwd = project({ "app.ts": program("first", 0) });
+    const running = Program.start([process.execPath, "--hot", "app.ts"], { cwd, env: { TMPDIR: cwd } });
+    await running.waitFor(/first: 0 true/, WAIT_MS_MAX);
+    const withClient = `
+      import { UsageError } from "millrace";
+      import { testBroker } from "millrace/testing";
+      import { producerAt } from ${JSON.stringify(join(ROOT, "test/support/testing/clients.ts"))};
+      const broker = await testBroker({ brokers: 2, topics: { t: 1 } });
+      const producer = await producerAt(broker.brokers, { transactionalId: "id" });
+      const transaction = await producer.transaction();
+      await transaction.send({ topic: "t", messages: [{ value: "sent" }] });
+      await transaction.commit();
+      const [{ value }] = await broker.waitForRecords("t", 1, { timeoutMs: ${WAIT_MS_MAX} });
+      console.log("second:", value, await broker.records("missing").catch((error) => error instanceof UsageError));`;
+    writeFileSync(join(cwd, "app.ts"), withClient);
+    expect((await running.waitFor(/second: (.*)\n/, WAIT_MS_MAX))[1]).toBe("sent true");
+    await running.kill();
+  });
+
+  test("a test broker gets its port back, and has the errors of the library", async () => {
+    const withKit = (round: string): string => `
+      import { UsageError } from "millrace";
+      import { testBroker } from "millrace/testing";
+      if (globalThis.port === undefined) {
+        await using probe = await testBroker();
+        globalThis.port = Number(probe.brokers[0].split(":")[1]);
+      }
+      const broker = await testBroker({ port: globalThis.port }).catch((error) => console.log("${round}:", error.message));
+      console.log("${round}:", await broker.records("missing").catch((error) => error instanceof UsageError));`;
+    const cwd = project({ "app.ts": withKit("first") });
+    const running = Program.start([process.execPath, "--hot", "app.ts"], { cwd, env: { TMPDIR: cwd } });
+    await running.waitFor(/first: true/, WAIT_MS_MAX);
+    writeFileSync(join(cwd, "app.ts"), withKit("second"));
+    expect((await running.waitFor(/second: (.*)\n/, WAIT_MS_MAX))[1]).toBe("true");
+    await running.kill();
+  });
+});
+
+test("a test broker that is never closed leaves nothing in the temporary folder", async () => {
+  const cwd = project({
+    "app.ts": 'import { testBroker } from "millrace/testing"; await testBroker({ brokers: 2 }); process.exit(3);',
+  });
+  expect((await run([process.execPath, "app.ts"], { cwd, env: { TMPDIR: cwd } })).code).toBe(3);
+  expect(readdirSync(cwd).filter((name) => name.startsWith("millrace-test-"))).toEqual([]);
 });
 
 test("a second thread is told that its own process holds the directory", async () => {

@@ -1,0 +1,35 @@
+/**
+ * The entry point of `import "millrace/testing"` under Bun. As in ../entry.ts, a `bun --hot` reload keeps the first copy
+ * of the engine. A test broker of an earlier load is closed when the program asks for its port again.
+ */
+import { version } from "../../../package.json";
+import "../entry.ts";
+import type * as Api from "./index.ts";
+import type { TestBroker, TestBrokerOptions } from "./index.ts";
+
+interface Loads {
+  count: number;
+  /** The latest test broker on each port that a program chose. */
+  readonly byPort: Map<number, { readonly load: number; readonly broker: Promise<TestBroker> }>;
+}
+
+// Unlike an import, this gets the module that ../entry.ts has restored.
+const api = require("./index.ts") as typeof Api;
+
+const LOADS_KEY = Symbol.for(`millrace/testing ${version}`);
+const loads = ((globalThis as { [LOADS_KEY]?: Loads })[LOADS_KEY] ??= { count: 0, byPort: new Map() });
+const load = ++loads.count;
+
+export function testBroker(options?: TestBrokerOptions): Promise<TestBroker> {
+  const port = options?.port ?? 0;
+  if (port === 0) return api.testBroker(options);
+  const before = loads.byPort.get(port);
+  const isReplaced = before !== undefined && before.load < load;
+  const closed = Promise.allSettled(isReplaced ? [before.broker.then((broker) => broker.close())] : []);
+  const broker = closed.then(() => api.testBroker(options));
+  // A call that fails because this load holds the port must not hide the holder from the next load.
+  const holder = before === undefined || isReplaced ? broker : broker.catch(() => before.broker);
+  holder.catch(() => {}); // the caller gets the error
+  loads.byPort.set(port, { load, broker: holder });
+  return broker;
+}
