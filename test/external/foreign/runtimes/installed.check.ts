@@ -271,6 +271,78 @@ describe("the examples of docs/testing.md", () => {
   });
 });
 
+describe("the toolchains of docs/toolchains.md", () => {
+  const jest = [
+    "node_modules/jest/bin/jest.js",
+    "--runInBand",
+    "--no-cache",
+    `--testTimeout=${WAIT_MS_MAX}`,
+    "--transform={}",
+  ];
+
+  test.each(["commonjs", "node16"])("TypeScript compiles a CommonJS project with module %s", async (module) => {
+    const text = `import { openLog } from "millrace"; import { testBroker } from "millrace/testing";
+      // @ts-expect-error
+      const untyped = () => [openLog(1), 0];
+      console.log(typeof openLog, typeof testBroker);`;
+    writeFileSync(join(cwd, "typed.ts"), text);
+    const flags = ["--strict", "--target", "es2022", "--module", module, "--types", "node", "--skipLibCheck"];
+    await program(NODE_24, [join(PACKAGES, "typescript/bin/tsc"), ...flags, "typed.ts"]);
+    expect((await program(NODE_22, ["typed.js"])).stdout).toBe("function function\n");
+  });
+
+  test("a traced copy has the native library and the codecs, without C sources or a compiler", async () => {
+    const trace = `require(process.argv[1]).nodeFileTrace(["codecs.cjs"])
+      .then(({ fileList }) => console.log(JSON.stringify([...fileList])));`;
+    const { stdout } = await program(NODE_24, ["-e", trace, join(PACKAGES, "@vercel/nft")]);
+    const [files, folder] = [JSON.parse(stdout) as string[], join(base, "traced")];
+    expect(files.filter((file) => /\.[ch]$|^node_modules\/(bun|@oven)\//.test(file))).toEqual([]);
+    expect(files).toContain("node_modules/millrace/prebuilt/thread.cjs");
+    for (const file of files) cpSync(join(cwd, file), join(folder, file));
+    const bare = { MILLRACE_NATIVE: "cc", PATH: "/nowhere", XDG_CACHE_HOME: folder, TMPDIR: folder };
+    for (const runtime of [NODE_22, DENO]) {
+      const outcome = await program(runtime, ["codecs.cjs", newDir(), "a"], bare, folder);
+      expect(outcome, runtime.name).toMatchObject({ stdout: lines(["a"]), stderr: "" });
+    }
+  });
+
+  test.each(["cjs", "esm"])("a copy that is bundled as %s says to mark it as external", async (format) => {
+    const file = `bundled/app.${format === "cjs" ? "cjs" : "mjs"}`;
+    const flags = [
+      "--platform=node",
+      `--format=${format}`,
+      `--file=${file}`,
+      "--no-codeSplitting",
+      "--external=lz4-napi,snappy,@node-rs/xxhash",
+    ];
+    await program(NODE_24, [join(PACKAGES, "rolldown/bin/cli.mjs"), "codecs.cjs", ...flags]);
+    const { stderr } = await run([NODE_24.binary, file, newDir(), "a"], { cwd, timeoutMs: WAIT_MS_MAX });
+    expect(stderr).toMatch(/Error: millrace cannot be bundled.*mark it as external/);
+  });
+
+  test("jest files in one process take over what earlier ones left open, and leave no temporary data", async () => {
+    const temporary = mkdtempSync(join(base, "tmp-"));
+    for (const name of ["a", "b"]) cpSync(join(cwd, "left_open.cjs"), join(cwd, `left_open_${name}.test.js`));
+    const { stderr } = await program(NODE_24, [...jest, "--forceExit", "left_open_"], { TMPDIR: temporary });
+    expect(stderr).toMatch(/Tests: +2 passed/);
+    expect(stderr).not.toMatch(/torn down|Warning/);
+    expect(readdirSync(temporary).filter((name) => name.startsWith("millrace"))).toEqual([]);
+  });
+
+  test("jest with jsdom", async () => {
+    const environment = `--env=${join(PACKAGES, "jest-environment-jsdom/build/index.js")}`;
+    expect((await program(NODE_24, [...jest, environment, "realm.test.js"])).stderr).toMatch(/Tests: +2 passed/);
+  });
+
+  test("a bare vm context", async () => {
+    expect((await program(NODE_22, ["vm_context.cjs"])).stdout).toBe("ok 1970\n");
+  });
+
+  test.each([NODE_22, DENO])("the test kit and its web UI on $name", async (runtime) => {
+    expect((await program(runtime, ["test_kit.mjs"])).stdout).toBe("200 true one\n");
+  });
+});
+
 test("installed from a git URL, it has its bundle and its library", async () => {
   const folder = join(base, "from-git");
   await installProject(folder, `git+file://${ROOT}`);

@@ -1,5 +1,6 @@
 // Under jest the engine runs in another realm than the runtime's own modules, and timers may be fake.
 const { mkdtempSync } = require("node:fs");
+const { TextEncoder } = require("node:util");
 const { expect, jest: { useFakeTimers }, test } = require("@jest/globals");
 const { KafkaError, openLog } = require("millrace");
 const { testBroker } = require("millrace/testing");
