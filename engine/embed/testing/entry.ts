@@ -1,6 +1,6 @@
 /**
- * The entry point of `import "millrace/testing"` under Bun. As in ../entry.ts, a `bun --hot` reload keeps the first copy
- * of the engine. A test broker of an earlier load is closed when the program asks for its port again.
+ * The entry point of `import "millrace/testing"` under Bun. As in ../entry.ts, a `bun --hot` reload keeps the first
+ * copy of the engine. A test broker of an earlier load is closed when the program asks for its port again.
  */
 import { version } from "../../../package.json";
 import "../entry.ts";

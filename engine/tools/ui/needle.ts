@@ -57,9 +57,8 @@ export class Needle {
     const whole = UTF8.decode(bytes.subarray(0, wantedBytes));
     if (/[\0-\x08\x0e-\x1a\ufffd]/.test(whole.slice(0, EXCERPT_LENGTH))) {
       return {
-        text: bytes
-          .subarray(0, HEX_BYTES)
-          .toHex()
+        text: Buffer.from(bytes.subarray(0, HEX_BYTES))
+          .toString("hex")
           .replace(/..(?!$)/g, "$& "),
         isHex: true,
       };

@@ -97,7 +97,7 @@ export async function wholeMessage(context: RequestContext, params: ApiRequest<"
     if (sizeOf(record) > SHOWN_BYTES_MAX) {
       throw new Refusal("bad", "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`");
     }
-    const coded = (bytes: Uint8Array | null) => bytes?.toBase64() ?? null;
+    const coded = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("base64"));
     return {
       time: record.timestamp,
       key: coded(record.key),

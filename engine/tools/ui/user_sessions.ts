@@ -66,7 +66,7 @@ export class UserSessions {
       const all = [...this.#logins];
       this.logOut((all.find(([, other]) => other.user === user) ?? all[0]!)[0]);
     }
-    const token = secretBytes(TOKEN_BYTES).toHex();
+    const token = Buffer.from(secretBytes(TOKEN_BYTES)).toString("hex");
     this.#logins.set(token, this.#newSession(user, true, link));
     return token;
   }

@@ -339,7 +339,7 @@ describe("the toolchains of docs/toolchains.md", () => {
   });
 
   test.each([NODE_22, DENO])("the test kit and its web UI on $name", async (runtime) => {
-    expect((await program(runtime, ["test_kit.mjs"])).stdout).toBe("200 true one\n");
+    expect((await program(runtime, ["test_kit.mjs"])).stdout).toBe("one\n200 true one\n");
   });
 });
 
