@@ -17,16 +17,16 @@ interface Opened {
 const OPENED_KEY = Symbol.for("millrace: opened by jest files");
 
 /** Returns `open` itself outside jest. */
-export function acrossJestFiles<Open extends (options: never) => Promise<Handle>>(open: Open): Open {
+export function acrossJestFiles<Open extends (...args: never[]) => Promise<Handle>>(open: Open): Open {
   const isTestFile = HOST_GLOBAL !== globalThis && process.env["JEST_WORKER_ID"] !== undefined;
   if (!isTestFile) return open;
   const opened = ((HOST_GLOBAL as { [OPENED_KEY]?: Set<Opened> })[OPENED_KEY] ??= new HOST_GLOBAL.Set());
-  return (async (options: never) => {
-    const handle = await open(options).catch(async (error: unknown) => {
+  return (async (...args: never[]) => {
+    const handle = await open(...args).catch(async (error: unknown) => {
       const earlier = [...opened].filter(({ realm }) => realm !== globalThis);
       if (earlier.length === 0 || !isTaken(error)) throw error;
       await Promise.allSettled(earlier.map(({ close }) => close()));
-      return open(options);
+      return open(...args);
     });
     return tracked(handle, opened);
   }) as Open;

@@ -3,58 +3,41 @@
 // The types of `import "millrace"`, made from the sources by test/system/packaging/declarations.ts.
 
 /**
- * Opens one partition of a data directory that a broker can use as well. Opens of one directory in one
- * process share it, `startBroker` included; each is closed by itself.
+ * Opens a data directory, and creates it if it does not exist. One process at a time can have it open. All opens in
+ * that process share it, including `openLog` and `startBroker`.
  *
- * Rejects with DataDirectoryError (LOCKED: another process has it; FOREIGN, NEWER_FORMAT, READ_ONLY,
- * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG),
- * DiskFault.
+ * Rejects with DataDirectoryError (LOCKED if another process has the directory), UsageError or DiskFault.
  */
-export declare function openLog(options: OpenLogOptions): Promise<EmbeddedLog>;
+export declare function openDatabase(dir: string, options?: DatabaseOptions): Promise<Database>;
 
-export interface OpenLogOptions extends DirectoryOptions {
-    /** Created when there is none. */
-    readonly topic: string;
-    /** Default 0. */
-    readonly partition?: number;
-    /** How many a new topic gets (default: as many as it takes for `partition`). */
-    readonly partitions?: number;
-    /** Topic configs, by Kafka's names: in force when the log is open, also for a topic that exists. */
-    readonly config?: ConfigValues;
-    /**
-     * Takes no lock and changes nothing, so that another process may have the directory in use: reads up to
-     * the last whole batch in the files, acknowledged or not. There must be a topic to read.
-     */
-    readonly readOnly?: boolean;
-}
+export type DatabaseOptions = Omit<DirectoryOptions, "dir">;
 
-/** What `openLog` and `startBroker` have in common. */
+/** Options for opening a data directory. */
 export interface DirectoryOptions {
-    /** The data directory, made and formatted when there is none. */
+    /** The data directory. It is created if it does not exist. */
     readonly dir: string;
     /**
-     * "commit" (default): acknowledged is on the device. "os": acknowledged is in the operating system's
-     * hands, and lost when the machine dies, not when the process does.
+     * "commit" (default) acknowledges after the fsync. "os" acknowledges from the page cache: records survive a crash of
+     * the process, but not of the machine.
      */
     readonly flush?: FlushMode;
-    /** Configs of the data directory, by the names of Kafka's server.properties. */
+    /** Broker properties, with the names of Kafka's server.properties. */
     readonly properties?: ConfigValues;
-    /** Gets the warnings: `console` will do (default: nobody). What fails is told to the caller in any case. */
+    /** Receives log messages; `console` works. Failures are reported to the caller with or without a logger. */
     readonly logger?: Logger;
 }
 
 /**
- * When an append may be acknowledged: "commit" after an fdatasync that covers it, "os" once the
- * operating system has it (lost when the machine, not merely the process, dies).
+ * When an append is acknowledged: "commit" after the fsync, "os" from the page cache (it then survives a crash of the
+ * process, but not of the machine).
  */
 export type FlushMode = "commit" | "os";
 
-/** Configs by name, whose numbers and switches may be given as what they are. */
+/** Configs by name. Values can be strings, numbers or booleans. */
 type ConfigValues = Readonly<Record<string, string | number | boolean>>;
 
 /**
- * What happened, for people: one line each. Fields carry the figures, so that the message stays the
- * same text and can be searched for. Never called per request.
+ * Receives one line per event, never per request. Variable data is in the fields, so that messages can be searched for.
  */
 export interface Logger {
     debug(message: string, fields?: LogFields): void;
@@ -65,24 +48,229 @@ export interface Logger {
 
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
+/** An open data directory. Its topics keep their records until you configure a retention or delete them. */
+export interface Database extends AsyncDisposable {
+    /** Opens a topic, and creates it if it does not exist. Values are stored as JSON unless `values` says otherwise. */
+    topic(name: string, options: TopicOptions & {
+        readonly values: "text";
+    }): Promise<Topic<string>>;
+    topic(name: string, options: TopicOptions & {
+        readonly values: "bytes";
+    }): Promise<Topic<Uint8Array>>;
+    topic<Value = unknown>(name: string, options?: TopicOptions & {
+        readonly values?: "json" | "text" | "bytes" | ValueCodec<Value>;
+    }): Promise<Topic<Value>>;
+    /** The names of all topics except Kafka's internal ones, sorted. */
+    listTopics(): string[];
+    /** Permanently deletes a topic and its records. Resolves to false if it does not exist. */
+    deleteTopic(name: string): Promise<boolean>;
+    /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
+    atomic(): AtomicWrite;
+    /** Adds an incremental backup to a folder, while writes continue. `millrace restore` reads it. */
+    backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
+    /** Waits for pending writes, ends all readers and releases the directory. */
+    close(): Promise<void>;
+}
+
+export interface TopicOptions {
+    /** The partition count of a new topic (default 1). An existing topic with another count is rejected. */
+    readonly partitions?: number;
+    /** Kafka topic configs, such as `retention.ms` and `cleanup.policy`. They are also applied to an existing topic. */
+    readonly config?: ConfigValues;
+}
+
+/** A topic whose values have the type `Value`. Include `null` in that type if the topic has tombstones. */
+export interface Topic<Value> {
+    readonly name: string;
+    readonly partitionCount: number;
+    /**
+     * Resolves when the record is durable. Appends take effect in call order. A record goes to the partition that
+     * Kafka's Java client would choose for its key. Rejects with ConflictError if a condition in `options` fails.
+     */
+    append(record: NewRecord<Value>, options?: TopicAppendOptions): Promise<RecordAddress>;
+    /** Appends all of the records or none of them, even if they go to several partitions. */
+    append(records: readonly NewRecord<Value>[], options?: TopicAppendOptions): Promise<RecordAddress[]>;
+    /**
+     * The latest record of a key, or null if it has none or was deleted. The first use of a key builds the partition's
+     * key index.
+     */
+    get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+    /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
+    read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
+    /** Like `read`, but keeps waiting for new records until the signal is aborted or the database is closed. */
+    follow(options?: FollowOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
+    /** Like `read`, but yields arrays. */
+    readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
+    /** Like `follow`, but yields arrays of the records that are available. */
+    followMany(options?: FollowOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
+    /** The offset of the oldest record. `partition` is required if the topic has several. */
+    startOffset(partition?: number): number;
+    /** The offset after the last committed record or transaction marker. */
+    endOffset(partition?: number): number;
+    /** Loads the stored position of a named reader. */
+    position(name: string): Promise<TopicPosition>;
+    /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
+    deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
+    /** Runs retention and compaction now, as the topic's configs define them. */
+    cleanUp(): Promise<void>;
+    /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
+    dropIndex(): Promise<void>;
+}
+
+export interface NewRecord<Value> {
+    readonly key?: string | null;
+    /** Null is a tombstone: it marks the key as deleted. */
+    readonly value: Value;
+    readonly headers?: Readonly<Record<string, string | null>>;
+    /** Milliseconds since 1970 (default: now). */
+    readonly timestamp?: number;
+}
+
+export interface TopicAppendOptions extends PartitionOption {
+    /**
+     * Appends only if the key's latest record has this offset. Null means that `get` finds no record. All records of the
+     * append must have the same key.
+     */
+    readonly ifLastOffset?: number | null;
+    /** Appends only if the partition has no record at or after this offset. */
+    readonly ifEndOffset?: number;
+}
+
+interface PartitionOption {
+    /** Selects a partition, instead of the key's or all of them. */
+    readonly partition?: number;
+}
+
+/** Identifies a stored record. Offsets rise within a partition, but can have gaps. */
+export interface RecordAddress {
+    readonly topic: string;
+    readonly partition: number;
+    readonly offset: number;
+}
+
+export interface TopicRecord<Value> extends RecordAddress {
+    readonly key: string | null;
+    readonly value: Value;
+    readonly headers: Readonly<Record<string, string | null>>;
+    /** Milliseconds since 1970. */
+    readonly timestamp: number;
+}
+
+export interface TopicReadOptions extends FollowOptions {
+    /** Ends before this offset. */
+    readonly to?: number;
+    /** Ends before the first record whose timestamp is at or after this time. */
+    readonly until?: Date | number;
+    /** Yields the same range newest first. */
+    readonly reverse?: boolean;
+}
+
+export interface FollowOptions extends PartitionOption {
+    /** Reads only the records of this key, through the key index. */
+    readonly key?: string;
+    /** The first offset, a stored position, or "end" to skip all existing records (default: the oldest record). */
+    readonly from?: number | TopicPosition | "end";
+    /** Starts at the first record whose timestamp is at or after this time. */
+    readonly since?: Date | number;
+    /** Starts this many records before the end. */
+    readonly last?: number;
+    /** Ends after this many records. */
+    readonly limit?: number;
+    /** What happens if `from` is not, or no longer, in the topic: an error (default), or a start at the oldest record. */
+    readonly onOutOfRange?: "error" | "earliest";
+    /** Ends `follow` without an error. An aborted `read` throws the signal's reason, because it is incomplete. */
+    readonly signal?: AbortSignal;
+}
+
+/** How far a named reader has come. It is stored as the offsets of a Kafka consumer group, and never expires. */
+export interface TopicPosition {
+    readonly name: string;
+    /** The next offset to read, by partition. */
+    readonly offsets: readonly number[];
+    /** Stores that these records, and all before them in their partitions, have been processed. */
+    save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+}
+
+interface BatchSizeOption {
+    /** The most records in one array (default 500). */
+    readonly batchSize?: number;
+}
+
+/** Converts values to and from bytes. It never sees `null`, which is stored as a tombstone. */
+export interface ValueCodec<Value> {
+    encode(value: NonNullable<Value>): Uint8Array;
+    decode(bytes: Uint8Array): Value;
+}
+
+/** Collects writes that become visible together or not at all, as one Kafka transaction. */
+export interface AtomicWrite {
+    /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
+    append<Value>(topic: Topic<Value>, records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[], options?: TopicAppendOptions): this;
+    /** Like `TopicPosition.save`. */
+    save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
+    /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
+    commit(): Promise<RecordAddress[]>;
+}
+
+export interface DatabaseBackupOptions {
+    /** Deletes all but the newest `keep` backups afterwards (default: keeps all). */
+    readonly keep?: number;
+}
+
+export interface DatabaseBackup {
+    /** The number of this backup in its folder. */
+    readonly id: number;
+    /** The bytes that earlier backups did not already hold. */
+    readonly addedBytes: number;
+}
+
+/** The condition of an append failed, and nothing was written. Read the current state, and decide again. */
+export declare class ConflictError extends Error {
+    readonly name = "ConflictError";
+    readonly code = "CONFLICT";
+    /** The key's last offset (null if it has no record), or the partition's end offset. */
+    readonly actual: number | null;
+    constructor(message: string, actual: number | null);
+}
+
 /**
- * EmbeddedLog: one partition, used in the program that holds it.
+ * Opens one partition of a data directory. All opens of a directory in one process share it, including `startBroker`,
+ * and each must be closed.
  *
- *   append(records) -- offsets are decided in the order of the calls --> resolves once acknowledged
- *   read()          log start ........ high watermark                   ends there
- *   follow()        log start ........ high watermark ........ and on   ends with its signal
+ * As in Kafka, records are deleted after seven days unless `config` sets `retention.ms` (-1 keeps them). `openDatabase`
+ * keeps records by default.
  *
- * In flush mode "commit" what is acknowledged is on the device, and nothing is read that could vanish; in
- * mode "os" the operating system has it.
+ * Rejects with DataDirectoryError (LOCKED if another process has the directory; FOREIGN, NEWER_FORMAT, READ_ONLY,
+ * DAMAGED), UsageError, KafkaError (INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG) or DiskFault.
+ */
+export declare function openLog(options: OpenLogOptions): Promise<EmbeddedLog>;
+
+export interface OpenLogOptions extends DirectoryOptions {
+    /** The topic is created if it does not exist. */
+    readonly topic: string;
+    /** Default 0. */
+    readonly partition?: number;
+    /** The partition count of a new topic (default: `partition` + 1). */
+    readonly partitions?: number;
+    /** Kafka topic configs, such as `retention.ms`. They are also applied to an existing topic. */
+    readonly config?: ConfigValues;
+    /**
+     * Takes no lock and writes nothing, so another process can own the directory. Reads up to the last complete batch in
+     * the files, even if it is not acknowledged yet. The topic must exist.
+     */
+    readonly readOnly?: boolean;
+}
+
+/**
+ * One partition, opened by `openLog`. Any number of appends and readers can run concurrently. In flush mode "commit",
+ * readers see only fsynced records.
  *
- * Lifetime of views: keys, values and batches that a reader yields stay as they are for as long as they are
- * held. Batches, and fields above 1,000 bytes or out of compressed batches, lie in memory of their own read
- * (`maxBytes` at a time): holding one holds all of it. What is given to `append` is copied before it returns;
- * arrays given to `appendBatch` belong to the log until its promise settles, and are stamped in place.
+ * The keys, values and batches that a reader yields stay valid. Batches, fields above 1,000 bytes and fields of
+ * compressed batches share the buffer of their read (`maxBytes`), so keeping one keeps the whole buffer. `append`
+ * copies its input. `appendBatch` modifies its input, and owns it until the promise settles.
  *
- * Concurrency: any number of appends and readers at once. Errors: KafkaError with the protocol's code
- * (`error.code === "OFFSET_OUT_OF_RANGE"`), its subclass DiskFault, AppendAborted ("ABORTED"), UsageError
- * ("USAGE") for arguments that cannot be.
+ * Errors: KafkaError with a protocol code (`error.code === "OFFSET_OUT_OF_RANGE"`), its subclass DiskFault,
+ * AppendAborted ("ABORTED"), and UsageError ("USAGE") for invalid arguments.
  */
 export declare class EmbeddedLog implements AsyncDisposable {
     #private;
@@ -92,57 +280,51 @@ export declare class EmbeddedLog implements AsyncDisposable {
     get logStartOffset(): Offset;
     /** One past the last offset that can be read. */
     get highWatermark(): Offset;
-    /** The next offset to be handed out: ahead of the high watermark while appends are under way. */
+    /** The next offset to be assigned. It is ahead of the high watermark while appends are pending. */
     get logEndOffset(): Offset;
     /**
-     * Appends records as one batch: all of them are in the log, or none. Resolves to the offset of the first
-     * once it is acknowledged; the others follow it. Offsets have the order of the calls, whatever was
-     * compressed in between. Rejects with AppendAborted when the signal fires first; what was being written
-     * then is in the log all the same. More than a batch of the topic may hold is MESSAGE_TOO_LARGE.
+     * Appends records atomically, as one batch. Resolves to the offset of the first record when the batch is
+     * acknowledged. Offsets follow call order. Rejects with MESSAGE_TOO_LARGE above the topic's `max.message.bytes`, and
+     * with AppendAborted if the signal is aborted first; a write that had started is not undone.
      */
     append(records: EmbeddedRecord | readonly EmbeddedRecord[], options?: AppendOptions): Promise<Offset>;
     /**
-     * Appends one encoded batch (v2), whole or in pieces of which the first holds at least the header. The
-     * offset that it carries does not count: its new one is stamped in place with the leader epoch, and
-     * what this resolves to.
+     * Appends one encoded batch (format v2), whole or in pieces; the first piece must contain the header. Overwrites its
+     * base offset and leader epoch in place, and resolves to that offset.
      */
     appendBatch(bytes: Uint8Array | readonly Uint8Array[], signal?: AbortSignal): Promise<Offset>;
-    /** The records from `from` to where the high watermark was when the iteration began. */
+    /**
+     * Reads from `from` up to the high watermark as of the start of the iteration. Throws NOT_LEADER_OR_FOLLOWER if
+     * the log is closed before the last record.
+     */
     read(options?: ReadOptions): AsyncGenerator<StoredRecord, void, undefined>;
     /**
-     * The records from `from` on, for ever: ends when the signal fires or the log is closed. Waiting does not
-     * keep the process alive, unless the log is `readOnly`: then what comes, comes from another one.
+     * Like `read`, but keeps waiting for new records until the signal is aborted or the log is closed. Waiting keeps the
+     * process alive only with a `signal`, or if the log is `readOnly`.
      */
     follow(options?: ReadOptions): AsyncGenerator<StoredRecord, void, undefined>;
-    /**
-     * Like `read`, up to 500 records at a time: for programs that go through many, at about two thirds of the
-     * cost of one by one.
-     */
+    /** Like `read`, but yields arrays of up to 500 records, at about two thirds of the cost per record. */
     readMany(options?: ReadOptions): AsyncGenerator<StoredRecord[], void, undefined>;
-    /** Like `follow`, with all records that are there, up to 500 at a time. */
+    /** Like `follow`, but yields arrays of up to 500 available records. */
     followMany(options?: ReadOptions): AsyncGenerator<StoredRecord[], void, undefined>;
-    /** Like `read`, a batch at a time and nothing unpacked. The first may begin before `from`. */
+    /** Like `read`, but yields stored batches without decompressing them. The first can start before `from`. */
     readBatches(options?: ReadOptions): AsyncGenerator<StoredBatch, void, undefined>;
-    /** Like `follow`, a batch at a time and nothing unpacked. */
+    /** Like `follow`, but yields stored batches without decompressing them. */
     followBatches(options?: ReadOptions): AsyncGenerator<StoredBatch, void, undefined>;
-    /** The offset of the first record whose timestamp is `timestamp` (ms) or later; null: there is none. */
+    /** The offset of the first record whose timestamp is at or after `timestamp` (ms), or null. */
     offsetForTimestamp(timestamp: number): Promise<Offset | null>;
-    /**
-     * Where the reader of this name has come to. Names are those of Kafka's consumer groups, and positions
-     * their committed offsets.
-     */
+    /** Loads the stored position of a named reader: the committed offset of the consumer group of that name. */
     position(name: string): Promise<Position>;
     /**
-     * Deletes the records before `offset`, for good, and resolves to the oldest offset that is left. Their room
-     * on the disk is free once nothing is left of the segment that holds them.
+     * Permanently deletes the records before `offset`, and resolves to the new log start offset. Disk space is freed in
+     * whole segments.
      */
     deleteBefore(offset: number): Promise<Offset>;
-    /** Everything appended so far is on the device when this resolves, whatever the flush mode. */
+    /** Resolves when everything appended so far is fsynced, in either flush mode. */
     flush(): Promise<void>;
     /**
-     * Waits for the appends under way, ends the readers and lets the data directory go: closed cleanly when
-     * nobody else in this process has it open. To append or to begin to read is an error from here on
-     * (NOT_LEADER_OR_FOLLOWER).
+     * Waits for pending appends, ends all readers and releases the data directory. Later appends and reads fail with
+     * NOT_LEADER_OR_FOLLOWER.
      */
     close(): Promise<void>;
     [Symbol.asyncDispose](): Promise<void>;
@@ -167,7 +349,7 @@ export interface EmbeddedHeader {
 }
 
 export interface AppendOptions {
-    /** Default "none". The batch is compressed off the loop. */
+    /** Default "none". Compression runs off the event loop. */
     readonly compression?: CodecName;
     readonly signal?: AbortSignal;
 }
@@ -189,9 +371,9 @@ declare const Codec: {
 type Codec = (typeof Codec)[keyof typeof Codec];
 
 export interface ReadOptions {
-    /** First offset wanted (default: the oldest). */
+    /** The first offset (default: the oldest record). */
     readonly from?: number;
-    /** Bytes of one read from disk (default 1 MiB); a larger batch is read whole all the same. */
+    /** The size of one disk read (default 1 MiB). A larger batch is still read whole. */
     readonly maxBytes?: number;
     /** What to do when `from` is not, or no longer, in the log: an error, or start at the oldest. */
     readonly onOutOfRange?: "error" | "earliest";
@@ -201,7 +383,7 @@ export interface ReadOptions {
     readonly signal?: AbortSignal;
 }
 
-/** Views reach into the bytes that were read: copy what must outlive them. */
+/** A record as read. Its byte arrays can be views into a larger buffer: copy them to keep only the record. */
 export interface StoredRecord {
     readonly offset: Offset;
     readonly timestamp: TimestampMs;
@@ -213,22 +395,12 @@ export interface StoredRecord {
 /** Milliseconds since 1970 by the wall clock; -1 stands for "none". Only for records and retention. */
 type TimestampMs = number;
 
-/**
- * Records inside a batch: what the embedded API, the command line and the metadata log write and
- * read. The broker never comes here: it passes batches on as they are.
- *
- *   length varint | attributes 1 | timestampDelta varlong | offsetDelta varint | keyLength varint
- *   | key | valueLength varint | value | headersCount varint | { keyLength, key, valueLength, value }
- */
 export interface RecordHeader {
     readonly key: string;
     readonly value: Uint8Array | null;
 }
 
-/**
- * One batch as it is stored: `bytes` hold it whole, header and all. What was stored in a format before
- * Kafka 0.11 comes as a batch of today's.
- */
+/** One stored batch; `bytes` includes the header. Formats older than Kafka 0.11 are converted to v2. */
 export interface StoredBatch {
     readonly bytes: Uint8Array;
     readonly baseOffset: Offset;
@@ -236,44 +408,43 @@ export interface StoredBatch {
 }
 
 /**
- * How far a reader of one name has come. Kafka's tools and clients see it as the committed offset of a
- * consumer group of that name, and may move it.
+ * How far a named reader has come. Kafka's tools and clients see it as the committed offset of a consumer group with
+ * that name, and can change it.
  */
 export interface Position {
     readonly name: string;
-    /** The next record to read: where the last `save` put it, or the oldest of the log. */
+    /** The next offset to read: the last one saved, or the oldest record's. */
     readonly offset: number;
     /**
-     * Remembers that the records before `next` are done with: `save(record.offset + 1)`. Resolves when that is
-     * as safe as an acknowledged record. Saved positions do not expire.
+     * Stores that the records before `next` have been processed: `save(record.offset + 1)`. Resolves when that is as
+     * durable as an acknowledged record. Saved positions do not expire.
      */
     save(next: number): Promise<void>;
 }
 
 /**
- * Serves a data directory to Kafka clients from this process, sharing it with what `openLog` has open: a
- * record appended there is fetched here, and the other way round.
+ * Serves a data directory to Kafka clients from this process. Clients, `openDatabase` and `openLog` see each other's
+ * records.
  *
- * Rejects with DataDirectoryError, as `openLog`, and UsageError for options that cannot be and an address
- * that cannot be had.
+ * Rejects with DataDirectoryError, as `openLog` does, or with UsageError for invalid options or an unavailable address.
  */
 export declare function startBroker(options: StartBrokerOptions): Promise<EmbeddedBroker>;
 
 export interface StartBrokerOptions extends DirectoryOptions {
     /** Address to listen on (default 127.0.0.1: this machine only). */
     readonly host?: string;
-    /** Port to listen on (default 9092); 0 takes any that is free. */
+    /** Port to listen on (default 9092); 0 picks a free one. */
     readonly port?: number;
 }
 
-/** A broker in this process. Close it, and await that. */
+/** A broker in this process. Await `close` before the process exits. */
 export interface EmbeddedBroker extends AsyncDisposable {
     readonly host: string;
     readonly port: number;
-    /** All of them, where `properties.listeners` names several. */
+    /** The addresses of all listeners, if `properties.listeners` names several. */
     readonly addresses: readonly BrokerAddress[];
     readonly clusterId: string;
-    /** Answers what is parked or in flight, closes the connections, lets the data directory go. */
+    /** Completes pending requests, closes the connections and releases the data directory. */
     close(): Promise<void>;
 }
 
@@ -281,13 +452,13 @@ export interface EmbeddedBroker extends AsyncDisposable {
 export interface BrokerAddress {
     readonly listener: string;
     readonly host: string;
-    /** The port taken, where port 0 was asked for. */
+    /** The bound port, also if port 0 was requested. */
     readonly port: number;
 }
 
 /**
- * An append whose signal fired. What a log holds cannot be taken back: `baseOffset` is null when
- * nothing was written, otherwise the records are in the log, or will be, from that offset on.
+ * The signal of an append was aborted. `baseOffset` is null if nothing was written. Otherwise the records are, or will
+ * be, in the log from that offset on.
  */
 export declare class AppendAborted extends Error {
     readonly name = "AbortError";
@@ -303,19 +474,18 @@ export declare class DataDirectoryError extends Error {
     constructor(code: DataDirectoryError["code"], message: string, cause?: unknown);
 }
 
-/** What went wrong at the disk, where, and at which step. Latched: see io/disk. */
+/** A failed disk operation. After an I/O error or a failed fsync, the data directory accepts no further writes. */
 export declare class DiskFault extends KafkaError {
     readonly stage: string;
     readonly path: string;
-    /** The system's name for it: "EIO", "ENOSPC", "EDQUOT", "EROFS" ... */
+    /** The operating system's error code: "EIO", "ENOSPC", "EDQUOT", "EROFS" ... */
     readonly systemCode: string;
     constructor(stage: string, path: string, systemCode: string, cause?: unknown);
 }
 
 /**
- * A failure with a code of the Kafka protocol and a sentence for people. What a layer throws or
- * rejects with when the world, not the program, is at fault. `code` is the code's name, so that a
- * caller can write `error.code === "OFFSET_OUT_OF_RANGE"`; `errorCode` is the number on the wire.
+ * An error with a code of the Kafka protocol. `code` is its name, as in `error.code === "OFFSET_OUT_OF_RANGE"`, and
+ * `errorCode` its number.
  */
 export declare class KafkaError extends Error {
     readonly name = "KafkaError";
@@ -324,10 +494,7 @@ export declare class KafkaError extends Error {
     constructor(errorCode: ErrorCode, message: string, cause?: unknown);
 }
 
-/**
- * The error codes of the Kafka protocol, as they go over the wire in every answer.
- * A code is a plain number; `errorName` gives its name for people.
- */
+/** The numeric error codes of the Kafka protocol. */
 declare const ErrorCode: {
     readonly UNKNOWN_SERVER_ERROR: -1;
     readonly NONE: 0;
@@ -468,7 +635,7 @@ declare const ErrorCode: {
 
 type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
-/** The user asked for something that cannot be: one line that says what to do. Exit code 1 in the CLI. */
+/** An invalid argument or setting. The message says what to do. The CLI exits with code 1. */
 export declare class UsageError extends Error {
     readonly name = "UsageError";
     readonly code = "USAGE";

@@ -5,10 +5,7 @@
 /** As in Kafka's protocol guide. */
 export type ErrorName = Exclude<keyof typeof ErrorCode, "NONE">;
 
-/**
- * The error codes of the Kafka protocol, as they go over the wire in every answer.
- * A code is a plain number; `errorName` gives its name for people.
- */
+/** The numeric error codes of the Kafka protocol. */
 declare const ErrorCode: {
     readonly UNKNOWN_SERVER_ERROR: -1;
     readonly NONE: 0;
@@ -259,7 +256,7 @@ export interface TestTopic {
     readonly records?: readonly TestRecord[];
 }
 
-/** Configs by name, whose numbers and switches may be given as what they are. */
+/** Configs by name. Values can be strings, numbers or booleans. */
 type ConfigValues = Readonly<Record<string, string | number | boolean>>;
 
 export interface WaitForRecordsOptions extends RecordsOptions, WaitOptions {
@@ -290,8 +287,7 @@ export interface TestBrokerOptions {
 }
 
 /**
- * What happened, for people: one line each. Fields carry the figures, so that the message stays the
- * same text and can be searched for. Never called per request.
+ * Receives one line per event, never per request. Variable data is in the fields, so that messages can be searched for.
  */
 interface Logger {
     debug(message: string, fields?: LogFields): void;

@@ -2,7 +2,7 @@
 const { mkdtempSync } = require("node:fs");
 const { TextEncoder } = require("node:util");
 const { expect, jest: { useFakeTimers }, test } = require("@jest/globals");
-const { KafkaError, openLog } = require("millrace");
+const { KafkaError, openDatabase, openLog } = require("millrace");
 const { testBroker } = require("millrace/testing");
 
 test("every codec, and errors", async () => {
@@ -14,6 +14,12 @@ test("every codec, and errors", async () => {
   expect(lengths).toStrictEqual([90_000, 90_000, 90_000, 90_000, 4]);
   await expect(log.read({ from: 99 }).next()).rejects.toBeInstanceOf(KafkaError);
   await log.close();
+  await expect(openDatabase(mkdtempSync("realm-"), { flush: "never" })).rejects.toMatchObject({ code: "USAGE" });
+  const db = await openDatabase(mkdtempSync("realm-"));
+  const topic = await db.topic("t", { values: "bytes" });
+  await topic.append({ key: "k", value: new Uint8Array([1, 2]), headers: { a: "b" } });
+  expect([...(await topic.get("k")).value]).toEqual([1, 2]);
+  await db.close();
 });
 
 test("fake timers do not stop a cluster", async () => {
