@@ -110,7 +110,7 @@ export interface TopicAppendOptions extends PartitionOption {
    * append must have the same key.
    */
   readonly ifLastOffset?: number | null;
-  /** Appends only if the partition has no record at or after this offset. */
+  /** Appends only if the partition has reached this offset, and has no record at or after it. */
   readonly ifEndOffset?: number;
 }
 

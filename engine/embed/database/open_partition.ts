@@ -1,6 +1,6 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { TakeField } from "../../core/model/records.ts";
+import type { StoredRecord, TakeField } from "../../core/model/records.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import { within } from "../../io/async/wait.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
@@ -31,7 +31,7 @@ export class OpenPartition implements IndexedPartition {
   readonly partition: Partition;
   readonly machine: Machine;
   readonly earlyWriter: EarlyWriter;
-  acknowledgedEnd = 0;
+  acknowledgedEnd: number;
   /** See Ordered. */
   lastWrite: Promise<void> | null = null;
   readonly #context: PartitionContext;
@@ -43,6 +43,8 @@ export class OpenPartition implements IndexedPartition {
     this.machine = context.machine;
     this.earlyWriter = new EarlyWriter(partition.log, context.machine.clock);
     this.#context = context;
+    // An earlier run may have had a write acknowledged behind a transaction that is still open.
+    this.acknowledgedEnd = partition.highWatermark;
   }
 
   get name(): string {
@@ -57,6 +59,27 @@ export class OpenPartition implements IndexedPartition {
   async whenIndex(): Promise<KeyIndex> {
     while (this.#dropping !== null) await this.#dropping;
     return this.index!;
+  }
+
+  /** Returns without a promise if the index is current and the record is in the page cache. */
+  latest(key: Uint8Array): StoredRecord | null | Promise<StoredRecord | null> {
+    const { index } = this;
+    if (index === null) return this.withIndex((next) => next.latest(key));
+    const found = index.latest(key);
+    if (!(found instanceof Promise)) return found;
+    return found.catch((error: unknown) => (index === this.#index ? Promise.reject(error) : this.latest(key)));
+  }
+
+  /** Repeats `lookUp` with the next index if `dropIndex` interrupts it. */
+  async withIndex<Result>(lookUp: (index: KeyIndex) => Result | Promise<Result>): Promise<Result> {
+    for (;;) {
+      const index = await this.whenIndex();
+      try {
+        return await lookUp(index);
+      } catch (error) {
+        if (index === this.#index) throw error;
+      }
+    }
   }
 
   dropIndex(): Promise<void> {
@@ -83,8 +106,9 @@ export class OpenPartition implements IndexedPartition {
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.partition.topic} was deleted`);
   }
 
-  async untilStable(offset: number): Promise<void> {
-    if (!this.#isStable(offset)) await keepingAlive(this.#waitUntilStable(offset));
+  /** Resolves early if `signal` is aborted. */
+  async untilStable(offset: number, signal?: AbortSignal): Promise<void> {
+    if (!this.#isStable(offset)) await keepingAlive(this.#waitUntilStable(offset, signal));
   }
 
   async close(): Promise<void> {
@@ -96,11 +120,11 @@ export class OpenPartition implements IndexedPartition {
     return this.partition.lastStableOffset >= Math.min(offset, this.partition.log.logEndOffset);
   }
 
-  async #waitUntilStable(offset: number): Promise<void> {
+  async #waitUntilStable(offset: number, signal: AbortSignal | undefined): Promise<void> {
     const { machine, partition } = this;
     const { lifetime, transactionMsMax } = this.#context;
     let [seenOffset, seenAtMs] = [partition.lastStableOffset, machine.clock.monotonicMs()];
-    while (!this.#isStable(offset)) {
+    while (!this.#isStable(offset) && signal?.aborted !== true) {
       this.requireServed();
       if (partition.log.disk.fault !== null) throw partition.log.disk.fault;
       const nowMs = machine.clock.monotonicMs();

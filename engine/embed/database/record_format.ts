@@ -20,6 +20,8 @@ const CODECS: Readonly<Record<string, AnyCodec>> = {
     encode(value) {
       const text: string | undefined = JSON.stringify(value);
       if (text === undefined) throw new TypeError(`JSON cannot hold a ${typeof value}`);
+      if (text === "null") throw new TypeError(`JSON would store ${String(value)} as null`);
+      if (text === "{}" && Symbol.iterator in Object(value)) throw new TypeError("JSON cannot hold a Map or a Set");
       if (isBytes(value)) throw new TypeError('for a Uint8Array, open the topic with values: "bytes"');
       return Buffer.from(text);
     },
@@ -32,8 +34,19 @@ const CODECS: Readonly<Record<string, AnyCodec>> = {
 export function codecOf(values: string | AnyCodec = "json"): AnyCodec {
   if (typeof values === "string" && Object.hasOwn(CODECS, values)) return CODECS[values]!;
   const codec = values as Partial<AnyCodec> | null;
-  if (typeof codec?.encode === "function" && typeof codec.decode === "function") return codec as AnyCodec;
+  if (typeof codec?.encode === "function" && typeof codec.decode === "function") return copying(codec as AnyCodec);
   throw new UsageError('values: give "json", "text", "bytes", or an object with encode and decode');
+}
+
+/** Many serializers return a view of one buffer, which their next call overwrites. */
+function copying(codec: AnyCodec): AnyCodec {
+  return {
+    encode(value) {
+      const bytes = codec.encode(value);
+      return isBytes(bytes) ? Buffer.from(bytes) : bytes;
+    },
+    decode: (bytes) => codec.decode(bytes),
+  };
 }
 
 export function encodeText(what: string, text: unknown): Uint8Array {

@@ -306,7 +306,10 @@ export class LogCleaner {
         range,
         settings: this.#shareOfSettings(),
         pace,
-        beforeFirstSwap: () => this.#nameBefore(log, range),
+        beforeFirstSwap: () => {
+          log.compaction.reachedOffset = Math.max(log.compaction.reachedOffset, range.endOffset);
+          return this.#nameBefore(log, range);
+        },
       });
       this.#cleanings++;
       this.#note(log, range, result, environment.clock.monotonicMs() - startedMs);

@@ -6,6 +6,8 @@ type PersistRecoveryPoint = (offset: Offset) => Promise<void>;
 
 /** Lets the cleaner, and a repair, replace sealed segments. Both methods reject with DiskFault. */
 export class LogCompaction {
+  /** Since the log was opened, only records below this offset have made the cleaner remove older ones. */
+  reachedOffset = 0;
   readonly #parts: LogParts;
   readonly #persistRecoveryPoint: PersistRecoveryPoint | undefined;
 

@@ -16,7 +16,7 @@ import type { RecordLocation } from "./record_location.ts";
 export interface IndexedPartition {
   readonly partition: Partition;
   readonly machine: Machine;
-  /** A read must see the records below it, because this process has had them acknowledged. */
+  /** A read must see the records below it, because they may have been acknowledged to this program. */
   readonly acknowledgedEnd: number;
   newReader(closed: AbortSignal): LogReader;
   /** Resolves when all records below `offset` are committed, aborted or rolled back. */
@@ -24,7 +24,7 @@ export interface IndexedPartition {
 }
 
 export interface KeyStatus {
-  /** Null if the key has never had a record, as far as the index knows. */
+  /** Null if the log has no record of the key, as far as the index knows. */
   readonly lastOffset: number | null;
   /** False if the last record is a tombstone or has been deleted. */
   readonly exists: boolean;
@@ -72,9 +72,9 @@ export class KeyIndex {
   statusOf(key: Uint8Array): KeyStatus {
     const { table } = this.#builder.state!;
     const entry = table.find(key);
-    if (entry < 0) return { lastOffset: null, exists: false };
-    const { offset } = table.locationOf(entry);
-    return { lastOffset: offset, exists: !table.isTombstone(entry) && offset >= this.#partition.log.logStartOffset };
+    const offset = entry < 0 ? -1 : table.locationOf(entry).offset;
+    if (offset < this.#partition.log.logStartOffset) return { lastOffset: null, exists: false };
+    return { lastOffset: offset, exists: !table.isTombstone(entry) };
   }
 
   /** Null if the key does not exist. It returns without a promise if the record is in the page cache. */

@@ -6,7 +6,6 @@ import { keepingAlive } from "../../../io/keep_alive.ts";
 import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
 import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount } from "../arguments.ts";
-import type { OpenPartition } from "../open_partition.ts";
 import { StoredPosition } from "../position.ts";
 import { encodeText } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
@@ -35,18 +34,20 @@ export async function planRanges(topic: TopicPartitions, options: AnyReadOptions
   const key = options.key === undefined ? null : encodeText("key", options.key);
   const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
   const targets = key !== null ? [topic.ofKey(key, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
-  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd)));
+  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, options.signal)));
+  const { writer } = topic.session.engine;
+  while (targets.length > 1 && writer.committing !== null) await writer.committing;
   // All ends are taken in one step, before any lookup by time.
   const ends = targets.map((target) => target.partition.lastStableOffset);
   const ranges = await Array.fromAsync(targets, async (target, at): Promise<Range> => {
     const end = ends[at]!;
-    const start = await startOf(topic, target, options, end);
-    const until =
-      options.until === undefined ? end : await offsetAt(target, millisecondsOf("until", options.until), end);
-    const skipsDeleted = options.onOutOfRange === "earliest" || (start === undefined && options.reverse === true);
     const reader = topic.session.readerOf(target);
+    const whole: Range = { target, reader, key: null, skipsDeleted: true, from: 0, to: end, end };
+    const start = await startOf(topic, whole, options);
+    const until = options.until === undefined ? end : await offsetAt(whole, millisecondsOf("until", options.until));
+    const skipsDeleted = options.onOutOfRange === "earliest" || (start === undefined && options.reverse === true);
     const bounds = { from: start ?? target.partition.log.logStartOffset, to: Math.min(to ?? until, end) };
-    return { target, reader, key, skipsDeleted, ...bounds };
+    return { ...whole, key, skipsDeleted, ...bounds };
   });
   return last === undefined ? ranges : lastOf(ranges, last);
 }
@@ -54,11 +55,11 @@ export async function planRanges(topic: TopicPartitions, options: AnyReadOptions
 /** Undefined stands for the oldest record. */
 async function startOf(
   topic: TopicPartitions,
-  target: OpenPartition,
+  whole: Range,
   { from, onOutOfRange, since }: AnyReadOptions,
-  end: number,
 ): Promise<number | undefined> {
-  if (since !== undefined) return offsetAt(target, millisecondsOf("since", since), end);
+  const { end, target } = whole;
+  if (since !== undefined) return offsetAt(whole, millisecondsOf("since", since));
   if (from === "end") return end;
   const isPosition = from instanceof StoredPosition && from.topic.id === topic.id;
   if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
@@ -75,9 +76,14 @@ async function startOf(
   );
 }
 
-async function offsetAt({ partition }: OpenPartition, ms: number, end: number): Promise<number> {
-  const hit = await keepingAlive(partition.offsetForTimestamp(ms as TimestampMs, "committed"));
-  return Math.min(hit?.offset ?? end, end);
+/** The log's lookup also finds transaction markers and aborted records, so it gives only a lower bound. */
+async function offsetAt(whole: Range, ms: number): Promise<number> {
+  const hit = await keepingAlive(whole.target.partition.offsetForTimestamp(ms as TimestampMs, "committed"));
+  for await (const { records } of readRanges([{ ...whole, from: hit?.offset ?? whole.end }], false)) {
+    const found = records.find(({ timestamp }) => timestamp >= ms);
+    if (found !== undefined) return found.offset;
+  }
+  return whole.end;
 }
 
 /** Offsets have gaps, so only a read tells where the last `count` records begin. */

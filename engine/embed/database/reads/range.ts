@@ -10,6 +10,8 @@ export interface Range {
   readonly key: Uint8Array | null;
   readonly from: number;
   readonly to: number;
+  /** The partition's last stable offset when the read started. */
+  readonly end: number;
   /** Whether a read skips records that are deleted before it reaches them, instead of failing. */
   readonly skipsDeleted: boolean;
 }

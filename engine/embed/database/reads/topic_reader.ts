@@ -1,3 +1,5 @@
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
 import { RecordIterator } from "../../record_iterator.ts";
 import type { RecordSource } from "../../record_iterator.ts";
 import type { TopicRecord } from "../api.ts";
@@ -7,6 +9,7 @@ import type { TopicPartitions } from "../topic_partitions.ts";
 import { followRanges } from "./follow_ranges.ts";
 import { planRanges, requireReadOptions } from "./plan_ranges.ts";
 import type { AnyReadOptions } from "./plan_ranges.ts";
+import type { Range } from "./range.ts";
 import { readRanges } from "./read_ranges.ts";
 
 type AnyRecord = TopicRecord<unknown>;
@@ -25,6 +28,7 @@ export class TopicReader {
   readonly #codec: AnyCodec;
   readonly #options: AnyReadOptions;
   readonly #isFollowing: boolean;
+  readonly #wasOpen: boolean;
   #left = Infinity;
 
   constructor(topic: TopicPartitions, codec: AnyCodec, options: AnyReadOptions, isFollowing: boolean) {
@@ -32,6 +36,7 @@ export class TopicReader {
     this.#codec = codec;
     this.#options = options;
     this.#isFollowing = isFollowing;
+    this.#wasOpen = !topic.session.isClosed;
   }
 
   records(): AsyncGenerator<AnyRecord, void, undefined> {
@@ -69,10 +74,14 @@ export class TopicReader {
 
   async *#sources(isMany: boolean): AsyncGenerator<DecodingSource, void, undefined> {
     const [topic, options] = [this.#topic, this.#options];
-    topic.session.requireOpen();
+    if (!this.#wasOpen) topic.session.requireOpen();
     requireReadOptions(options, this.#isFollowing, isMany);
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
-    const ranges = await planRanges(topic, options);
+    if (this.#mustEnd()) return;
+    const ranges = await planRanges(topic, options).catch((error: unknown) => {
+      if (this.#mustEnd()) return [];
+      throw error;
+    });
     this.#left = limit;
     if (this.#mustEnd() || limit === 0) return;
     const isOfAll = key === undefined && partition === undefined && typeof from !== "number";
@@ -87,5 +96,13 @@ export class TopicReader {
       yield { next, isCaughtUp: records.length === 0 };
       if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
     }
+    if (!this.#isFollowing) ranges.forEach(requireNotOvertaken);
   }
+}
+
+/** Otherwise a key could be missing from the read although it existed all the time. */
+function requireNotOvertaken({ end, from, target, to }: Range): void {
+  if (from >= to || target.partition.log.compaction.reachedOffset <= end) return;
+  const text = `compaction of ${target.name} may have replaced records of this read with newer ones`;
+  throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `${text}: read again, or use follow`);
 }

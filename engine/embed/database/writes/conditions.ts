@@ -27,7 +27,7 @@ export class LastOffsetCondition implements Condition {
   }
 
   async prepare(): Promise<void> {
-    await (await this.#target.whenIndex()).untilSettled(this.#key);
+    await this.#target.withIndex((index) => index.untilSettled(this.#key));
   }
 
   verify(): void {

@@ -123,6 +123,7 @@ export class SharedTransaction {
   readonly #added = new Set<string>();
   readonly #wanted = new Map<string, TopicPartition>();
   readonly #writes: Promise<unknown>[] = [];
+  readonly #beforeCommit: (() => void)[] = [];
   #adding: Promise<void>;
   #members = 0;
   #isSealPlanned = false;
@@ -163,6 +164,11 @@ export class SharedTransaction {
     this.#writes.push(durable);
   }
 
+  /** Runs `action` before the first marker can make any of the transaction visible. */
+  beforeCommit(action: () => void): void {
+    this.#beforeCommit.push(action);
+  }
+
   leave(): void {
     this.#members--;
     if (this.isSealed) return this.#endIfEmpty();
@@ -184,6 +190,7 @@ export class SharedTransaction {
     try {
       const outcomes = await Promise.allSettled([this.#adding, ...this.#writes]);
       for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+      for (const action of this.#beforeCommit) action();
       await this.producer.end(this.#writes.length > 0);
     } catch (error) {
       // If this fails too, the next transaction tries again.

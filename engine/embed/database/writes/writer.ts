@@ -22,8 +22,11 @@ interface Appended {
  *  W1  writes that share a partition or a position are appended in call order
  *  W2  a write's conditions are verified and all its batches appended in one synchronous step
  *  W3  a write never waits for a condition while it is a member of a transaction, which the condition may depend on
+ *  W4  once a transaction starts to commit, new reads wait for its markers, which reach the partitions one by one
  */
 export class Writer {
+  /** Resolves when the transaction that is committing has ended. Null if there is none. */
+  committing: Promise<void> | null = null;
   readonly #store: Store;
   readonly #coordinators: Coordinators;
   readonly #producer: TransactionalProducer;
@@ -160,8 +163,12 @@ export class Writer {
     } catch (error) {
       transaction.include(Promise.reject(error));
     }
-    const done = transaction.done.then(() => {
+    // W4
+    transaction.beforeCommit(() => {
       for (const batch of batches) acknowledge(batch, addresses);
+      this.committing ??= transaction.done.catch(ignore).then(() => void (this.committing = null));
+    });
+    const done = transaction.done.then(() => {
       for (const save of saves) save.committed();
       return addresses;
     });
