@@ -2,7 +2,7 @@
  * The files of a key index, in its partition's directory. Apache Kafka ignores them, and they can be deleted while
  * the database is closed.
  *
- *   millrace.keys        the checkpoint: CRC-32C of the rest | header length | JSON header | entries | keys
+ *   millrace.keys        the checkpoint: CRC-32C of the rest | header length | JSON header | entries | keys | slots
  *   millrace.keys-SEED   the history file of the build with that hash seed
  */
 import { readInt32, readUint32, writeInt32 } from "../../../core/base/int64.ts";
@@ -15,7 +15,7 @@ import { IndexState } from "./index_state.ts";
 import type { IndexProgress } from "./index_state.ts";
 import { newHashSeed } from "./key_hash.ts";
 import type { HashSeed } from "./key_hash.ts";
-import { ENTRY_BYTES, KeyTable } from "./key_table.ts";
+import { ENTRY_BYTES, KeyTable, SLOT_BYTES } from "./key_table.ts";
 
 const CHECKPOINT_FILE = "millrace.keys";
 const FORMAT = 1;
@@ -30,6 +30,7 @@ interface Header extends IndexProgress {
   readonly seed: HashSeed;
   readonly keyCount: number;
   readonly keyBytes: number;
+  readonly slotCount: number;
   readonly historyCount: number;
 }
 
@@ -58,17 +59,19 @@ function readCheckpoint(log: IndexedLog, file: DiskFile, size: number): IndexSta
   const headerEnd = PREFIX_BYTES + readInt32(start, 4);
   const header = parseHeader(start.subarray(PREFIX_BYTES, headerEnd));
   if (header?.format !== FORMAT || header.topicId !== log.topicId) return null;
-  const { historyCount, keyBytes, keyCount, lastBatch, logBytes, seed } = header;
-  if (![keyCount, keyBytes].every((count) => Number.isSafeInteger(count) && count >= 0)) return null;
-  if (headerEnd + keyCount * ENTRY_BYTES + keyBytes !== size) return null;
-  const table = new KeyTable(seed, keyCount, keyBytes);
-  const [entries, keys] = table.contents;
-  file.read(entries, 0, entries.length, headerEnd);
-  file.read(keys, 0, keys.length, headerEnd + entries.length);
-  if (scans().crc32cPieces([start.subarray(4, headerEnd), entries, keys]) !== readUint32(start, 0)) return null;
+  const { historyCount, keyBytes, keyCount, lastBatch, logBytes, seed, slotCount } = header;
+  if (![keyCount, keyBytes, slotCount].every((count) => Number.isSafeInteger(count) && count >= 0)) return null;
+  if (headerEnd + keyCount * ENTRY_BYTES + keyBytes + slotCount * SLOT_BYTES !== size) return null;
+  const table = new KeyTable(seed, keyCount, keyBytes, slotCount);
+  const { contents } = table;
+  let position = headerEnd;
+  for (const part of contents) {
+    file.read(part, 0, part.length, position);
+    position += part.length;
+  }
+  if (scans().crc32cPieces([start.subarray(4, headerEnd), ...contents]) !== readUint32(start, 0)) return null;
   const path = historyPath(log, seed);
   if (historyCount > 0 && log.disk.fileSize(path) < historyCount * HISTORY_ENTRY_BYTES) return null;
-  table.rehash();
   return new IndexState(table, new HistoryFile(log.disk.file(path), seed, historyCount), { lastBatch, logBytes });
 }
 
@@ -83,7 +86,7 @@ function parseHeader(bytes: Uint8Array): Header | null {
 /** The state may change meanwhile. `isWanted` is false once the directory may belong to another topic. */
 export async function saveCheckpoint(log: IndexedLog, state: IndexState, isWanted: () => boolean): Promise<void> {
   const { history, progress, table } = state;
-  const [entries, keys] = table.contents;
+  const [entries, keys, slots] = table.contents;
   history.writeBuffered();
   const header: Header = {
     format: FORMAT,
@@ -91,11 +94,12 @@ export async function saveCheckpoint(log: IndexedLog, state: IndexState, isWante
     seed: table.seed,
     keyCount: table.count,
     keyBytes: keys.length,
+    slotCount: slots.length / SLOT_BYTES,
     historyCount: history.count,
     ...progress,
   };
   const text = Buffer.from(JSON.stringify(header));
-  const bytes = Buffer.concat([new Uint8Array(PREFIX_BYTES), text, entries, keys]);
+  const bytes = Buffer.concat([new Uint8Array(PREFIX_BYTES), text, entries, keys, slots]);
   writeInt32(bytes, 4, text.length);
   writeInt32(bytes, 0, scans().crc32c(bytes, 4, bytes.length) | 0);
   if (history.count > 0) await history.file.sync();

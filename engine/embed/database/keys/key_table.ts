@@ -10,10 +10,12 @@ const HASH = LOCATION_WORDS + 2;
 const IS_TOMBSTONE = LOCATION_WORDS + 3;
 const ENTRY_WORDS = LOCATION_WORDS + 4;
 export const ENTRY_BYTES = 4 * ENTRY_WORDS;
+export const SLOT_BYTES = 4;
 
 const KEYS_MAX = 16_000_000;
 const KEY_BYTES_MAX = 1 << 30;
 const GROWTH = 1.5;
+const SLOTS_MIN = 16;
 
 /**
  * A hash table from key to the location of its latest record. It lives in three typed arrays, so that the garbage
@@ -26,28 +28,29 @@ export class KeyTable {
   #doubles: Float64Array;
   #keys: Uint8Array;
   /** Open addressing, at most half full. A slot holds an entry's number plus one. */
-  #slots = new Uint32Array(0);
+  #slots: Uint32Array;
   #count: number;
   #keyBytes: number;
 
-  /** With a count, the caller fills `contents` and then calls `rehash`. */
-  constructor(seed: HashSeed, count = 0, keyBytes = 0) {
+  /** With a count, the caller fills `contents`. */
+  constructor(seed: HashSeed, count = 0, keyBytes = 0, slotCount = SLOTS_MIN) {
     this.seed = seed;
     this.#count = count;
     this.#keyBytes = keyBytes;
     this.#words = new Uint32Array(roomFor(count) * ENTRY_WORDS);
     this.#doubles = new Float64Array(this.#words.buffer);
     this.#keys = new Uint8Array(roomFor(keyBytes));
-    if (count === 0) this.rehash();
+    this.#slots = new Uint32Array(slotCount);
   }
 
   get count(): number {
     return this.#count;
   }
 
-  /** Views of the entries and the keys. */
-  get contents(): readonly [entries: Uint8Array, keys: Uint8Array] {
-    return [new Uint8Array(this.#words.buffer, 0, this.#count * ENTRY_BYTES), this.#keys.subarray(0, this.#keyBytes)];
+  /** Views of the table's three arrays. */
+  get contents(): readonly [entries: Uint8Array, keys: Uint8Array, slots: Uint8Array] {
+    const entries = new Uint8Array(this.#words.buffer, 0, this.#count * ENTRY_BYTES);
+    return [entries, this.#keys.subarray(0, this.#keyBytes), new Uint8Array(this.#slots.buffer)];
   }
 
   /** Returns the key's entry, or -1. */
@@ -68,7 +71,7 @@ export class KeyTable {
     for (let from = start, to = this.#keyBytes; from < end;) keys[to++] = bytes[from++]!;
     this.#keyBytes += end - start;
     this.#slots[slot] = ++this.#count;
-    if (2 * this.#count > this.#slots.length) this.rehash();
+    if (2 * this.#count > this.#slots.length) this.#rehash();
     return this.#count - 1;
   }
 
@@ -85,8 +88,8 @@ export class KeyTable {
     this.#words[entry * ENTRY_WORDS + IS_TOMBSTONE] = Number(isTombstone);
   }
 
-  rehash(): void {
-    const slots = new Uint32Array(2 ** Math.ceil(Math.log2(2 * this.#count + 16)));
+  #rehash(): void {
+    const slots = new Uint32Array(2 ** Math.ceil(Math.log2(2 * this.#count + SLOTS_MIN)));
     const [words, mask] = [this.#words, slots.length - 1];
     for (let entry = 0; entry < this.#count; entry++) {
       let slot = words[entry * ENTRY_WORDS + HASH]! & mask;
