@@ -6,11 +6,13 @@ test("exports its API by name, and nothing else", async () => {
   const api = (await import(name)) as Record<string, unknown>;
   expect(Object.keys(api).sort()).toEqual([
     "AppendAborted",
+    "ConflictError",
     "DataDirectoryError",
     "DiskFault",
     "EmbeddedLog",
     "KafkaError",
     "UsageError",
+    "openDatabase",
     "openLog",
     "startBroker",
   ]);
