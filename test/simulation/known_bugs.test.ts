@@ -17,7 +17,10 @@ test.each(Object.keys(KNOWN_BUGS))(
       stdout: "ignore",
       stderr: "pipe",
     });
-    expect(await new Response(wrong.stderr).text()).toMatch(
+    const stderr = await new Response(wrong.stderr).text();
+    // A rename in the engine can leave the planted code broken instead of wrong.
+    expect(stderr).not.toMatch(/ReferenceError|is not defined|is not a function/);
+    expect(stderr).toMatch(
       /error: (expect\(received\)|not within|partition \d (has two owners|was not transformed exactly once))/,
     );
     expect(await wrong.exited).toBe(1);

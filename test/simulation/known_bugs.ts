@@ -109,7 +109,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     what: "a follower takes over the high watermark with an answer that tells it to cut its log",
     file: "engine/cluster/replication/replica_fetcher.ts",
     right: "const { endOffset, epoch } = divergingEpoch;",
-    wrong: "const { endOffset, epoch } = divergingEpoch; partition.take([], answer as never);",
+    wrong: "const { endOffset, epoch } = divergingEpoch; partition.take([], response as never);",
   },
   "undone-cut": {
     what: "the journal brings back after a power cut what was cut off",
