@@ -1,8 +1,9 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { StoredRecord, TakeField } from "../../core/model/records.ts";
+import type { TakeField } from "../../core/model/records.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
-import { within } from "../../io/async/wait.ts";
+import { ignore, within } from "../../io/async/wait.ts";
+import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { scans } from "../../io/scans.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
@@ -61,25 +62,13 @@ export class OpenPartition implements IndexedPartition {
     return this.index!;
   }
 
-  /** Returns without a promise if the index is current and the record is in the page cache. */
-  latest(key: Uint8Array): StoredRecord | null | Promise<StoredRecord | null> {
+  /** Repeats `lookUp` with the next index if `dropIndex` interrupts it. A synchronous result needs no promise. */
+  withIndex<Result>(lookUp: (index: KeyIndex) => Soon<Result>): Soon<Result> {
     const { index } = this;
-    if (index === null) return this.withIndex((next) => next.latest(key));
-    const found = index.latest(key);
-    if (!(found instanceof Promise)) return found;
-    return found.catch((error: unknown) => (index === this.#index ? Promise.reject(error) : this.latest(key)));
-  }
-
-  /** Repeats `lookUp` with the next index if `dropIndex` interrupts it. */
-  async withIndex<Result>(lookUp: (index: KeyIndex) => Result | Promise<Result>): Promise<Result> {
-    for (;;) {
-      const index = await this.whenIndex();
-      try {
-        return await lookUp(index);
-      } catch (error) {
-        if (index === this.#index) throw error;
-      }
-    }
+    if (index === null) return this.whenIndex().then(() => this.withIndex(lookUp));
+    const result = lookUp(index);
+    if (!(result instanceof Promise)) return result;
+    return result.catch((error: unknown) => (index === this.#index ? Promise.reject(error) : this.withIndex(lookUp)));
   }
 
   dropIndex(): Promise<void> {
@@ -112,7 +101,7 @@ export class OpenPartition implements IndexedPartition {
   }
 
   async close(): Promise<void> {
-    await this.#dropping?.catch(() => {}); // the caller of `dropIndex` gets the error
+    await this.#dropping?.catch(ignore); // the caller of `dropIndex` gets the error
     await this.#index?.close(true);
   }
 

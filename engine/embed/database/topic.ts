@@ -72,7 +72,7 @@ export class TopicHandle {
     if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTION);
     const bytes = encodeText("the key", key);
     const target = this.#partitions.ofKey(bytes, options.partition);
-    const found = target.latest(bytes);
+    const found = target.withIndex((index) => index.latest(bytes));
     const record: StoredRecord | null = found instanceof Promise ? await found : found;
     return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
   }
