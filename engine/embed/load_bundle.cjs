@@ -26,11 +26,14 @@ if (deno === undefined && isBefore(node, nodeMin)) {
   refuse(`millrace needs Node.js ${nodeMin.join(".")} or newer, this is ${node}: ${advice}`);
 }
 
+// A test may have mocked the `fs` that jest's `require` returns.
+const realFs = () => require("node:vm").runInThisContext("globalThis").process.getBuiltinModule("fs");
+
 // A bundler renames this file, or replaces its name with a path that does not exist. Deno may lack read permission.
 const isBundled =
   typeof __filename !== "string" ||
   !__filename.endsWith("load_bundle.cjs") ||
-  (deno === undefined && !require("node:fs").existsSync(__filename));
+  (deno === undefined && !realFs().existsSync(__filename));
 if (isBundled) {
   const how = "esbuild: --external:millrace; webpack: externals; Next.js: serverExternalPackages";
   refuse(`millrace cannot be bundled, because it loads files from its own directory: mark it as external (${how})`);

@@ -16,7 +16,7 @@ import type { Store } from "../../cluster/store/store.ts";
 import { scans } from "../../io/scans.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, ReadRecord, RecordsOptions } from "./api.ts";
 import type { TestBroker, TestBrokerOptions, TestClock, TestRecord, TestTopics } from "./api.ts";
-import type { WaitForCommitOptions, WaitForRecordsOptions } from "./api.ts";
+import type { WaitForCommitOptions, WaitForRecordsOptions, WaitOptions } from "./api.ts";
 import { committedOffset } from "./committed_offset.ts";
 import { elect } from "./elect.ts";
 import { placedRecords, wantedTopics } from "./literals.ts";
@@ -27,6 +27,7 @@ import { RequestFaults } from "./request_faults.ts";
 import { SlowSyncs } from "./slow_syncs.ts";
 import { HOST, TestNodes } from "./test_nodes.ts";
 import { pollUntil, timeoutOf } from "./waits.ts";
+import type { Check } from "./waits.ts";
 import type * as WebUis from "./web_ui.ts";
 import { requireWhole } from "./whole_number.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
@@ -68,6 +69,7 @@ class Kit implements TestBroker {
   readonly #nodes: TestNodes;
   readonly #startMs: number | undefined;
   #initialTopics: readonly WantedTopic[] = [];
+  #resets = 0;
   #webUi: WebUis.WebUi | null = null;
   /** Settles after the stops, starts and resets requested so far, which run one at a time. */
   #lastChange: Promise<unknown> = Promise.resolve();
@@ -149,7 +151,7 @@ class Kit implements TestBroker {
     requireName("topic", topic);
     requireWhole("count", count, 0);
     const how = withDefaults(options);
-    return pollUntil(`${counted(count)} in topic ${topic}`, timeoutOf(options), (isLast) => {
+    return this.#waitFor(`${counted(count)} in topic ${topic}`, options, (isLast) => {
       const reason = this.#whyUnreadable(topic);
       if (reason !== null) return reason;
       const records = this.#read(topic, how);
@@ -173,18 +175,28 @@ class Kit implements TestBroker {
     requireName("topic", topic);
     requireWhole("offset", offset, 0);
     requireWhole("partition", partition, 0);
-    return pollUntil(
-      `group ${group} to commit offset ${offset} of ${topic}-${partition}`,
-      timeoutOf(options),
-      async () => {
-        const reason = this.#whyMissing(topic);
-        if (reason !== null) return reason;
-        this.#partition(topic, partition);
-        const found = await committedOffset(this.#nodes.brokers, group, this.#topic(topic), partition);
-        if (typeof found === "string") return found;
-        return found >= offset ? { value: found } : `it has committed offset ${found}`;
-      },
-    );
+    return this.#waitFor(`group ${group} to commit offset ${offset} of ${topic}-${partition}`, options, async () => {
+      const reason = this.#whyMissing(topic);
+      if (reason !== null) return reason;
+      this.#partition(topic, partition);
+      const image = this.#topic(topic);
+      const found = await committedOffset(this.#nodes.brokers, group, image, partition);
+      if (typeof found === "number" && found >= offset) return { value: found };
+      const count = options.partition === undefined ? image.partitions.length : 1;
+      const hint = count > 1 ? ` (the topic has ${count} partitions: choose one with the option partition)` : "";
+      return (typeof found === "string" ? found : `it has committed offset ${found}`) + hint;
+    });
+  }
+
+  /** A wait that a test forgot to await must not be satisfied by the next test's records. */
+  #waitFor<Value>(what: string, options: WaitOptions, check: Check<Value>): Promise<Value> {
+    this.#requireOpen();
+    const resets = this.#resets;
+    return pollUntil(what, timeoutOf(options), (isLast) => {
+      const event = this.#closing !== null ? "closed" : this.#resets !== resets ? "reset" : null;
+      if (event !== null) throw new UsageError(`the test broker was ${event} during the wait for ${what}: await it`);
+      return check(isLast);
+    });
   }
 
   /** A wait outlasts both, because a client may create the topic and a test may start a broker. */
@@ -258,8 +270,9 @@ class Kit implements TestBroker {
   }
 
   reset(): Promise<void> {
+    this.heal();
+    this.#resets++;
     return this.#change(async () => {
-      this.heal();
       this.#webUi?.detach();
       await this.#nodes.wipe();
       this.#clock.setTo(this.#startMs);

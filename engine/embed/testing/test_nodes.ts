@@ -139,7 +139,9 @@ export class TestNodes {
   }
 
   async startBroker(id: number): Promise<void> {
-    await this.#start(this.#seatOf(id));
+    const seat = this.#seatOf(id);
+    seat.held ??= hold(seat.port);
+    await this.#start(seat);
   }
 
   #seatOf(id: number): Seat {
@@ -148,7 +150,7 @@ export class TestNodes {
 
   /** A node must know its port before it listens. */
   #seat(nodeId: number, port: number): Seat {
-    const held = hold(port);
+    const held = hold(port, "leave it out");
     const seat: Seat = { nodeId, port: held.port, held, scratch: null, node: null };
     this.#stops.defer(() => {
       seat.held?.stop();
@@ -220,12 +222,12 @@ function removeData(seat: Seat): void {
   seat.scratch = null;
 }
 
-function hold(port: number): Listener {
+function hold(port: number, advice = "stop what listens there"): Listener {
   try {
     return newNet().listen({ host: HOST, port, buffers: SYSTEM_BUFFERS, accept: () => null });
   } catch (error) {
     if (!(error instanceof NetError)) throw error;
-    throw new UsageError(`port ${port} is not available (${error.code}): leave it out`, { cause: error });
+    throw new UsageError(`port ${port} is not available (${error.code}): ${advice}`, { cause: error });
   }
 }
 

@@ -10,6 +10,8 @@ const PAUSE_PER_CHECK_TIME = 4;
 /** The awaited value, or a description of the present state. */
 type Checked<Value> = { readonly value: Value } | string;
 
+export type Check<Value> = (isLast: boolean) => Checked<Value> | Promise<Checked<Value>>;
+
 export class WaitTimeout extends Error {
   override readonly name = "WaitTimeout";
   readonly code = "TIMEOUT";
@@ -22,11 +24,7 @@ export function timeoutOf({ timeoutMs = TIMEOUT_MS }: WaitOptions): number {
 }
 
 /** Measures real time, so advancing the brokers' clock does not end the wait. Rejects with WaitTimeout. */
-export async function pollUntil<Value>(
-  what: string,
-  timeoutMs: number,
-  check: (isLast: boolean) => Checked<Value> | Promise<Checked<Value>>,
-): Promise<Value> {
+export async function pollUntil<Value>(what: string, timeoutMs: number, check: Check<Value>): Promise<Value> {
   const clock = new SystemClock();
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   for (;;) {

@@ -329,6 +329,13 @@ describe("the toolchains of docs/toolchains.md", () => {
     expect(readdirSync(temporary).filter((name) => name.startsWith("millrace"))).toEqual([]);
   });
 
+  test("jest with a mocked fs", async () => {
+    const text = `jest.mock("fs", () => ({}));
+      test("starts", async () => (await require("millrace/testing").testBroker()).close());`;
+    writeFileSync(join(cwd, "mocked_fs.test.js"), text);
+    expect((await program(NODE_24, [...jest, "mocked_fs"])).stderr).toMatch(/Tests: +1 passed/);
+  });
+
   test("jest with jsdom", async () => {
     const environment = `--env=${join(PACKAGES, "jest-environment-jsdom/build/index.js")}`;
     expect((await program(NODE_24, [...jest, environment, "realm.test.js"])).stderr).toMatch(/Tests: +2 passed/);

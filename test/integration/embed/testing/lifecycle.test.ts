@@ -42,7 +42,10 @@ describe.each([1, 3])("%d brokers", (brokers) => {
   });
 
   test("wait for a consumer's commit", async () => {
-    await using broker = await testBroker({ brokers, topics: { t: ["a", "b", "c"] } });
+    await using broker = await testBroker({ brokers, topics: { t: ["a", "b", "c"], wide: 2 } });
+    expect(await failure(broker.waitForCommit("g", "wide", 1, AT_ONCE))).toEndWith(
+      "of wide-0: it has committed nothing there (the topic has 2 partitions: choose one with the option partition)",
+    );
     expect(await failure(broker.waitForCommit("g", "t", 3, AT_ONCE))).toEndWith(
       "group g to commit offset 3 of t-0: it has committed nothing there",
     );
@@ -130,6 +133,7 @@ test("invalid arguments are refused, and close ends a wait", async () => {
     () => broker.waitForRecords("t", 1, { timeout: 1 } as never),
     () => broker.waitForCommit("", "t", 1),
     () => broker.waitForCommit("g", "t", 1, { partition: 1 }),
+    () => broker.waitForCommit("g", "t", 1n as never),
     () => broker.stopBroker(2),
     () => broker.startBroker(0),
   ]) {
@@ -137,5 +141,25 @@ test("invalid arguments are refused, and close ends a wait", async () => {
   }
   const waiting = failure(broker.waitForRecords("t", 1, PATIENT));
   await broker.close();
-  expect(await waiting).toBe("USAGE the test broker is closed");
+  expect(await waiting).toBe("USAGE the test broker was closed during the wait for 1 record in topic t: await it");
+});
+
+test("a reset ends the waits and faults from before its call, and no later ones", async () => {
+  await using broker = await testBroker({ topics: { t: 1 } });
+  const waiting = failure(broker.waitForRecords("t", 1, PATIENT));
+  const resetting = broker.reset();
+  broker.failNextProduce("INVALID_RECORD");
+  await resetting;
+  await broker.produce("t", ["of the next test"]);
+  expect(await waiting).toBe("USAGE the test broker was reset during the wait for 1 record in topic t: await it");
+  expect(broker.pendingFaults).toBe(1);
+});
+
+test("a restart names the port that another program has taken", async () => {
+  await using broker = await testBroker();
+  const port = Number(broker.brokers[0]!.split(":")[1]);
+  await broker.stopBroker();
+  using _other = Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } });
+  const refusal = `USAGE port ${port} is not available (EADDRINUSE): stop what listens there`;
+  expect([await failure(broker.startBroker()), await failure(broker.reset())]).toEqual([refusal, refusal]);
 });
