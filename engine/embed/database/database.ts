@@ -1,4 +1,5 @@
 import { deleteTopics } from "../../cluster/store/metadata_changes.ts";
+import type { Store } from "../../cluster/store/store.ts";
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { UsageError } from "../../core/model/errors.ts";
@@ -7,6 +8,7 @@ import { keepingAlive } from "../../io/keep_alive.ts";
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
 import { RETENTION_PROPERTIES } from "../default_retention.ts";
 import { configOf, openStore, systemMachine } from "../machine.ts";
+import type { Machine } from "../machine.ts";
 import { configTexts, requireKnown } from "../options.ts";
 import type { ConfigValues } from "../options.ts";
 import { applyConfigs, existingTopic, throwRefusal } from "../topics.ts";
@@ -32,9 +34,14 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
   // The property protects existing topics while the database is open, and the config protects new ones for good.
   const config = configOf(directory, keepsRecords ? { "log.retention.ms": -1 } : {});
   const store = await keepingAlive(openStore(directory, config, machine));
+  return databaseOn(store, machine, keepsRecords ? { "retention.ms": -1 } : {});
+}
+
+/** Closing the database closes `store`. */
+export async function databaseOn(store: Store, machine: Machine, newTopicConfig: ConfigValues): Promise<Database> {
   const session = new Session(await SharedEngine.retain(store, machine));
   // TopicHandle has no type parameter: the overloads of `Database.topic` give each topic its value type.
-  return new DatabaseHandle(session, keepsRecords ? { "retention.ms": -1 } : {}) as unknown as Database;
+  return new DatabaseHandle(session, newTopicConfig) as unknown as Database;
 }
 
 /** Implements `Database` of api.ts, which documents the methods. */

@@ -1,0 +1,160 @@
+/** Atomic writes of the database API, with a power cut or a full disk at each disk operation. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { KafkaError } from "../../../engine/core/model/errors.ts";
+import type { Database } from "../../../engine/embed/database/api.ts";
+import { databaseOn } from "../../../engine/embed/database/database.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { NOW, codecs, simulatedDisk } from "../../support/log_harness.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
+import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
+import { CountingRandom, TickingClock, openStore } from "../../support/store_harness.ts";
+
+setDefaultTimeout(180_000);
+
+const WRITES: readonly number[] = [0, 1, 2];
+/** Each batch spans sectors, so that a power cut can tear it. */
+const PADDING = "x".repeat(700);
+const PROPERTIES = { "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1" };
+const TICKS_MAX = 5_000;
+
+const yes = (): boolean => true;
+/** Which of the unsynced changes survive. */
+const CUTS: Readonly<Record<string, CrashChoice>> = {
+  nothing: {},
+  everything: { sector: yes, size: yes, name: yes },
+  "every other sector": { sector: ({ sector }) => sector % 2 === 0 || "garbage", size: yes, name: yes },
+  "only one topic": { sector: ({ path }) => path.includes("/left-0/"), size: yes, name: yes },
+  "only the transaction state": { sector: ({ path }) => path.includes("/__transaction_state"), size: yes, name: yes },
+};
+
+/** The writes that were started, and those of them that were acknowledged. */
+interface Progress {
+  readonly started: number[];
+  readonly acknowledged: number[];
+}
+
+let starts = 0;
+
+/** Opens the database, runs `work` and closes it, while simulated time passes. */
+async function withDatabase<Result>(disk: SimulatedDisk, work: (db: Database) => Promise<Result>): Promise<Result> {
+  const [clock, firstId] = [new TickingClock(NOW), 1 + 1000 * starts++];
+  const machine = { clock, codecs, logger: SILENT_LOGGER, random: new CountingRandom(firstId + 500) };
+  const running = (async (): Promise<Result> => {
+    await using db = await databaseOn(await openStore({ disk, clock, firstId, properties: PROPERTIES }), machine, {});
+    return await work(db);
+  })();
+  const settled = Promise.allSettled([running]).then(yes);
+  const turn = (): Promise<boolean> => new Promise((resolve) => setImmediate(resolve, false));
+  for (let ticks = 0; !(await Promise.race([settled, turn()])); ticks++) {
+    if (ticks === TICKS_MAX) throw new Error("the database hangs");
+    // The steps grow, so that waiting for a coordinator's timeout takes few of them.
+    clock.advance(ticks);
+  }
+  return running;
+}
+
+/** Write `id` appends two records to `left` and one to `right`, and moves the position past input `id`. */
+async function writerOf(db: Database): Promise<(id: number) => Promise<unknown>> {
+  const [left, right] = [await db.topic("left"), await db.topic("right")];
+  const position = await (await db.topic("input")).position("worker");
+  return (id) => {
+    const record = { key: String(id), value: PADDING };
+    const input = { topic: "input", partition: 0, offset: id };
+    return db.atomic().append(left, [record, record]).append(right, record).save(position, input).commit();
+  };
+}
+
+/** Runs the writes between `before` and `after`. A write that fails does not stop the later ones. */
+async function run(progress: Progress, disk: SimulatedDisk, before: () => void, after: () => void): Promise<void> {
+  await withDatabase(disk, async (db) => {
+    await (await db.topic("input")).append([...WRITES, WRITES.length].map((value) => ({ value })));
+    const write = await writerOf(db);
+    before();
+    for (const id of WRITES) {
+      progress.started.push(id);
+      try {
+        await write(id);
+        progress.acknowledged.push(id);
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error;
+      }
+    }
+    after();
+  });
+}
+
+/** Returns the writes that are in the database, each of which must be whole. */
+async function wholeWrites(db: Database, when: string): Promise<number[]> {
+  const idsIn = async (name: string): Promise<number[]> =>
+    Array.fromAsync((await db.topic(name)).read(), ({ key, value }) => (value === PADDING ? Number(key) : NaN));
+  const [left, right] = [await idsIn("left"), await idsIn("right")];
+  const { offsets } = await (await db.topic("input")).position("worker");
+  expect({ left, offsets }, when).toEqual({
+    left: right.flatMap((id) => [id, id]),
+    offsets: [(right.at(-1) ?? -1) + 1],
+  });
+  return right;
+}
+
+async function verify(disk: SimulatedDisk, { acknowledged, started }: Progress, when: string): Promise<void> {
+  await withDatabase(disk, async (db) => {
+    const found = await wholeWrites(db, when);
+    expect(found, when).toEqual(started.filter((id) => acknowledged.includes(id) || found.includes(id)));
+    // The next commit must not also commit what an interrupted write has left.
+    const write = await writerOf(db);
+    await write(WRITES.length);
+    expect(await wholeWrites(db, when)).toEqual([...found, WRITES.length]);
+  });
+}
+
+test.each(Object.keys(CUTS))(
+  "a power cut at any point leaves whole writes (of the unsynced data, %s survives)",
+  async (name) => {
+    const disk = simulatedDisk();
+    const progress: Progress = { started: [], acknowledged: [] };
+    const cuts: Parameters<typeof verify>[] = [];
+    const cut = (when: string): "go" => {
+      cuts.push([disk.crash(CUTS[name]!), structuredClone(progress), when]);
+      return "go";
+    };
+    const before = (): void => void (disk.plan = ({ index, kind, path }) => cut(`before ${index}: ${kind} ${path}`));
+    await run(progress, disk, before, () => cut("after the last write"));
+    expect(progress.acknowledged).toEqual([...WRITES]);
+    expect(cuts.length).toBeGreaterThan(WRITES.length * 10);
+    for (const each of cuts) await verify(...each);
+  },
+);
+
+test.each([
+  ["for one operation", 1],
+  ["for good", Infinity],
+])("a disk that is full %s, from any point on, leaves whole writes", async (_, count) => {
+  let failedWrites = 0;
+  for (let skipped = 0; ; skipped++) {
+    const disk = simulatedDisk();
+    const progress: Progress = { started: [], acknowledged: [] };
+    const refused: string[] = [];
+    const fill = (): void => {
+      const first = disk.points + skipped;
+      disk.plan = ({ index, kind, path }) => {
+        // Truncating and removing need no space. A sync can, where blocks are allocated late.
+        const isRemoval = kind === "truncate" || (kind === "name" && path.endsWith("/.lock"));
+        const needsSpace = index === first || (!isRemoval && !kind.startsWith("sync"));
+        if (index < first || index >= first + count || !needsSpace) return "go";
+        refused.push(`full at ${index}: ${kind} ${path}`);
+        return "ENOSPC";
+      };
+    };
+    const crashes: SimulatedDisk[] = [];
+    let wasReached = false;
+    await run(progress, disk, fill, () => {
+      wasReached = refused.length > 0;
+      crashes.push(disk.crash({}));
+    });
+    if (!wasReached) break;
+    failedWrites += WRITES.length - progress.acknowledged.length;
+    await verify(crashes[0]!, progress, `${refused[0]}, then a power cut`);
+    await verify(disk.kill(), progress, `${refused[0]}, then a close`);
+  }
+  expect(failedWrites).toBeGreaterThan(WRITES.length * 10);
+});
