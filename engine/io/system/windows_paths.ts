@@ -14,3 +14,8 @@ export function parentFolder(path: string): string {
   const parent = plain.slice(0, Math.max(0, plain.lastIndexOf("/")));
   return IS_WINDOWS && WINDOWS_ROOT.test(parent) ? "" : parent;
 }
+
+/** The last name of `path`. */
+export function fileNameOf(path: string): string {
+  return path.slice(withSlashes(path).lastIndexOf("/") + 1);
+}

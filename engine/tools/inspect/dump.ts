@@ -2,6 +2,7 @@ import { readInt32, readInt64 } from "../../core/base/int64.ts";
 import type { Disk } from "../../io/disk.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { scans } from "../../io/scans.ts";
+import { fileNameOf } from "../../io/system/windows_paths.ts";
 import { parseOffsetCheckpoint } from "../../storage/log/checkpoint_file.ts";
 import { dumpBatches } from "./dump_batches.ts";
 import type { BatchDumpOptions } from "./dump_batches.ts";
@@ -35,7 +36,7 @@ export function* dumpFile(
   options: DumpOptions,
 ): Generator<string, void, undefined> {
   if (!disk.exists(path)) throw new UsageError(`${path} does not exist`);
-  const name = path.slice(path.lastIndexOf("/") + 1);
+  const name = fileNameOf(path);
   const lines = dumpByName(disk, path, name, options);
   if (lines === null) {
     throw new UsageError(`${path} is none of the files that can be shown: ${KNOWN_KINDS}`);

@@ -17,6 +17,7 @@ import {
 } from "../../core/wire/records/control_records.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import type { Scans } from "../../io/scans.ts";
+import { fileNameOf } from "../../io/system/windows_paths.ts";
 import { FileWindow } from "./check_window.ts";
 import { legacyLine, legacyRecords } from "./dump_legacy.ts";
 
@@ -73,7 +74,7 @@ export function* dumpBatches(
     if (isDeep) yield* isLegacy ? legacyRecordLines(bytes, options) : recordLines(bytes, options);
     position += bytesInBatch;
   }
-  if (position < size) yield `Found ${size - position} invalid bytes at the end of ${nameOf(file.path)}`;
+  if (position < size) yield `Found ${size - position} invalid bytes at the end of ${fileNameOf(file.path)}`;
 }
 
 function batchLine(bytes: Uint8Array, position: number, native: Scans): string {
@@ -211,8 +212,4 @@ function leaderChangeText(bytes: Uint8Array): string {
 
 function timestampType(attributes: number): string {
   return (attributes & batch.TIMESTAMP_TYPE_BIT) !== 0 ? "LogAppendTime" : "CreateTime";
-}
-
-function nameOf(path: string): string {
-  return path.slice(path.lastIndexOf("/") + 1);
 }
