@@ -17,8 +17,9 @@ export class RemovalWatch {
   readonly #store: Store;
   readonly #logger: Logger;
   /** The store keeps the lock file open, so no other file can get its inode. */
-  readonly #lockIdentity: string | null;
+  readonly #lockInode: string | null;
   #isRemoved = false;
+  #round: Promise<void> | null = null;
   #unchecked: Partition[] = [];
   /** A partition counts as removed at its second miss, because a move between log directories renames it. */
   #missed: Partition[] = [];
@@ -26,15 +27,17 @@ export class RemovalWatch {
   constructor(store: Store, logger: Logger) {
     this.#store = store;
     this.#logger = logger;
-    this.#lockIdentity = this.#readLockIdentity();
+    this.#lockInode = inodeOf(store.disk.identityOf(`${store.dir}/${LOCK_FILE}`));
     const cancel = store.clock.every(CHECK_MS, () => {
-      if (store.closing !== null || this.#check()) cancel();
-      else this.#checkPartitions();
+      if (this.#hasEnded()) cancel();
+      else if (this.#round === null) this.#round = this.#check().finally(() => (this.#round = null));
     });
   }
 
+  /** For another open of the directory. It waits for the disk, as the first open does. */
   requireIntact(): void {
-    if (!this.#check()) return;
+    if (!this.#isRemoved && this.#isIntactNow()) return;
+    this.#reportRemoval();
     const advice = "close its logs, databases and brokers before you remove it or open it again";
     throw new DataDirectoryError(
       "DAMAGED",
@@ -42,18 +45,31 @@ export class RemovalWatch {
     );
   }
 
-  #check(): boolean {
-    if (this.#isRemoved || this.#isIntact()) return this.#isRemoved;
-    this.#isRemoved = true;
-    this.#report(this.#store);
-    return true;
+  /** Closing removes the lock file, so a stat that overlaps it proves nothing. */
+  #hasEnded(): boolean {
+    return this.#isRemoved || this.#store.closing !== null;
   }
 
-  #checkPartitions(): void {
-    const removed = this.#missed.find(isMissing);
-    if (removed !== undefined) this.#report(removed.log);
+  /** The stats run one after another, so that a mount that hangs holds only one thread of the runtime's pool. */
+  async #check(): Promise<void> {
+    if (await this.#isIntact()) await this.#checkPartitions();
+    else if (!this.#hasEnded()) this.#reportRemoval();
+  }
+
+  async #checkPartitions(): Promise<void> {
+    for (const partition of this.#missed.splice(0)) {
+      if (await this.#isMissing(partition)) this.#report(partition.log);
+    }
     if (this.#unchecked.length === 0) this.#unchecked = [...this.#store.partitions.opened()];
-    this.#missed = this.#unchecked.splice(-PARTITIONS_PER_CHECK).filter(isMissing);
+    for (const partition of this.#unchecked.splice(-PARTITIONS_PER_CHECK)) {
+      if (await this.#isMissing(partition)) this.#missed.push(partition);
+    }
+  }
+
+  #reportRemoval(): void {
+    if (this.#isRemoved) return;
+    this.#isRemoved = true;
+    this.#report(this.#store);
   }
 
   #report({ dir, disk }: Pick<Store, "dir" | "disk">): void {
@@ -61,10 +77,11 @@ export class RemovalWatch {
     warnProgram(this.#logger, `${dir} was removed while it is open: its records are lost, and appends fail`);
   }
 
-  #isIntact(): boolean {
+  async #isIntact(): Promise<boolean> {
     const { dir, disk } = this.#store;
     try {
-      return this.#readLockIdentity() === this.#lockIdentity && disk.exists(`${dir}/${META_PROPERTIES_FILE}`);
+      if (inodeOf(await disk.identityLater(`${dir}/${LOCK_FILE}`)) !== this.#lockInode) return false;
+      return (await disk.identityLater(`${dir}/${META_PROPERTIES_FILE}`)) !== null;
     } catch (error) {
       // A failed stat is no evidence of a removal.
       if (error instanceof DiskFault) return true;
@@ -72,17 +89,32 @@ export class RemovalWatch {
     }
   }
 
-  /** Only the inode counts: where a file system has no birth time, the rest of an identity follows the ctime. */
-  #readLockIdentity(): string | null {
-    return this.#store.disk.identityOf(`${this.#store.dir}/${LOCK_FILE}`)?.split("-")[0] ?? null;
+  #isIntactNow(): boolean {
+    const { dir, disk } = this.#store;
+    try {
+      const isSameLock = inodeOf(disk.identityOf(`${dir}/${LOCK_FILE}`)) === this.#lockInode;
+      return isSameLock && disk.exists(`${dir}/${META_PROPERTIES_FILE}`);
+    } catch (error) {
+      if (error instanceof DiskFault) return true;
+      throw error;
+    }
+  }
+
+  async #isMissing(partition: Partition): Promise<boolean> {
+    const { log } = partition;
+    // The partition can be deleted or moved during the stat.
+    const isWatched = (): boolean =>
+      !this.#hasEnded() && !partition.isGone && partition.log === log && log.isOnDisk && log.disk.fault === null;
+    try {
+      return isWatched() && (await log.disk.identityLater(log.dir)) === null && isWatched();
+    } catch (error) {
+      if (error instanceof DiskFault) return false;
+      throw error;
+    }
   }
 }
 
-function isMissing({ isGone, log }: Partition): boolean {
-  try {
-    return !isGone && log.isOnDisk && log.disk.fault === null && !log.disk.exists(log.dir);
-  } catch (error) {
-    if (error instanceof DiskFault) return false;
-    throw error;
-  }
+/** Only the inode counts: where a file system has no birth time, the rest of an identity follows the ctime. */
+function inodeOf(identity: string | null): string | null {
+  return identity?.split("-")[0] ?? null;
 }

@@ -66,6 +66,7 @@ export interface Disk {
   realPath(path: string): string;
   /** Survives renames and reboots, and differs for a copy of the file. Null: there is nothing. */
   identityOf(path: string): string | null;
+  identityLater(path: string): Promise<string | null>;
   /** Parents must exist; a directory that is there already is left as it is. */
   makeDirectory(path: string): void;
   makeDirectorySoon(path: string): Soon<void>;

@@ -169,8 +169,16 @@ export class NodeDisk implements Disk {
 
   identityOf(path: string): string | null {
     const stats = this.#stat(path);
-    // Whole seconds, which every runtime reports alike.
-    return stats && `${stats.ino}-${Math.floor(stats.birthtimeMs / 1000)}`;
+    return stats && identityFrom(stats);
+  }
+
+  async identityLater(path: string): Promise<string | null> {
+    try {
+      return identityFrom(await fs.promises.stat(path));
+    } catch (error) {
+      if (codeOf(error) === "ENOENT" || codeOf(error) === "ENOTDIR") return null;
+      throw this.#latch.capture("stat", path, error);
+    }
   }
 
   realPath(path: string): string {
@@ -555,4 +563,9 @@ function removeQuietly(path: string): void {
   } catch {
     // The file stays; every reader of the directory ignores it.
   }
+}
+
+function identityFrom(stats: fs.Stats): string {
+  // Whole seconds, which every runtime reports alike.
+  return `${stats.ino}-${Math.floor(stats.birthtimeMs / 1000)}`;
 }

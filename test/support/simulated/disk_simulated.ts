@@ -280,6 +280,11 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     return this.exists(path) ? `copy ${this.copies}` : null;
   }
 
+  async identityLater(path: string): Promise<string | null> {
+    await this.whileWorking?.("stat");
+    return this.identityOf(path);
+  }
+
   realPath(path: string): string {
     return `/${namesOf(path).join("/")}`;
   }
