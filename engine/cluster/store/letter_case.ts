@@ -1,21 +1,43 @@
 /** Keeps topics whose names differ only by case apart on a file system that ignores case, as on macOS and Windows. */
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { LogDirectories, MemberDirectory } from "../../storage/directory/log_directories.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsIgnoringCase } from "../metadata/topics_ignoring_case.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 
-/** Looks up a file of a formatted directory under another spelling, so it writes nothing. */
-export function ignoresCase({ dir, disk }: DirectoryPlace): boolean {
-  const respelled = META_PROPERTIES_FILE.toUpperCase();
+/** For a formatted directory. */
+export function ignoresCase(place: DirectoryPlace): boolean {
+  return ignoresCaseOf(place, META_PROPERTIES_FILE);
+}
+
+/** Looks up an existing file under another spelling, so it writes nothing. */
+export function ignoresCaseOf({ dir, disk }: DirectoryPlace, file: string): boolean {
+  const respelled = file.toUpperCase();
   try {
     return disk.exists(`${dir}/${respelled}`) && !disk.list(dir).includes(respelled);
   } catch (error) {
     if (error instanceof DiskFault) return false; // no partition is opened on a failed disk
     throw error;
   }
+}
+
+/** Throws DataDirectoryError if the partition, moved to this data directory, would take another's directory. */
+export function refuseSharedMove({ directory, disk }: MemberDirectory, topic: string, index: number): void {
+  const { dir } = directory;
+  if (!ignoresCase({ dir, disk })) return;
+  const folder = partitionDirectoryName(topic, index);
+  // An open log has no directory before its first append.
+  const known = Array.from(directory.partitions(), (each) => partitionDirectoryName(each.topic, each.partition));
+  const other = [...known, ...disk.list(dir)].find((name) => differsByCase(name, folder));
+  if (other === undefined) return;
+  const what = `${folder} would share its directory with ${other}, because the file system ignores case`;
+  throw new DataDirectoryError("FOREIGN", `${what}: choose another data directory`);
+}
+
+function differsByCase(one: string, other: string): boolean {
+  return one !== other && one.toLowerCase() === other.toLowerCase();
 }
 
 /**
@@ -67,8 +89,7 @@ export class SharedFolders {
 
   /** Finds directories that no topic owns, such as one that a failed deletion left. */
   #otherSpelling(folder: string): string | null {
-    const isRespelled = (name: string): boolean => name !== folder && name.toLowerCase() === folder.toLowerCase();
     const place = this.#places.find(({ dir, disk }) => disk.fault === null && disk.exists(`${dir}/${folder}`));
-    return place?.disk.list(place.dir).find(isRespelled) ?? null;
+    return place?.disk.list(place.dir).find((name) => differsByCase(name, folder)) ?? null;
   }
 }

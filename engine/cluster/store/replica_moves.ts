@@ -8,6 +8,7 @@ import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { PartitionTable } from "../../storage/partition/partition_table.ts";
+import { refuseSharedMove } from "./letter_case.ts";
 
 export interface ReplicaMovesOptions {
   readonly directories: LogDirectories;
@@ -123,6 +124,7 @@ export class ReplicaMoves {
       clock,
       random,
       highWatermark: () => partition.highWatermark,
+      requireName: () => refuseSharedMove(to, topic, index),
       replace: (next) => partition.replaceLog(next),
     });
     try {

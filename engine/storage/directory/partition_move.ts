@@ -21,6 +21,8 @@ export interface PartitionMoveOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly highWatermark: () => Offset;
+  /** Throws DataDirectoryError if the destination cannot give the partition its name. */
+  readonly requireName: () => void;
   /** Hands the reopened log to the users of the old one, which is closed. */
   readonly replace: (log: Log) => void;
 }
@@ -74,13 +76,14 @@ export class PartitionMove {
     this.#isCancelled = true;
   }
 
-  /** Rejects with MoveEnded or DiskFault, in which case the log stays in use in the source directory. */
+  /** After a rejection (MoveEnded, DiskFault, DataDirectoryError), the log stays in use in the source directory. */
   async run(): Promise<void> {
     const { from, log } = this.#options;
     const { cleaner } = from.directory;
     await cleaner.leave(log);
     try {
       this.#check();
+      this.#options.requireName();
       this.#copy.begin();
       await this.#copySealed();
       await this.#changePlaces();
@@ -138,6 +141,7 @@ export class PartitionMove {
       await to.directory.expectLog(log, arriving);
       if (!this.#isThere()) throw new MoveEnded("the partition was deleted");
       // From here on nothing is awaited.
+      this.#options.requireName();
       if (isOnDisk) {
         to.disk.rename(this.#folder, `${to.directory.dir}/${name}`);
         to.disk.syncDirectory(to.directory.dir);

@@ -32,6 +32,8 @@ export class LiveNode {
   readonly nodeId: number;
   /** The first directory holds the metadata log. */
   readonly directories: readonly Omit<SavedDirectory, "files">[];
+  /** The partitions of the last listing whose name differs from another's only by case. */
+  #twins: ReadonlySet<string> = new Set();
 
   /** Throws UsageError, DataDirectoryError. */
   constructor(disk: Disk, paths: readonly string[]) {
@@ -69,13 +71,16 @@ export class LiveNode {
   places(): Place[] {
     // List twice, because a partition may move into a directory that has already been listed.
     const folders = [...this.#folders(), ...this.#folders()];
-    return [...new Map(folders.map((place) => [nameOf(place), place])).values()];
+    const byName = new Map(folders.map((place) => [nameOf(place), place]));
+    const spellings = Map.groupBy(byName.keys(), (name) => name.toLowerCase());
+    this.#twins = new Set([...spellings.values()].filter(({ length }) => length > 1).flat());
+    return [...byName.values()];
   }
 
   /** Returns null if the partition was deleted. Throws Unsteady. */
   find(place: Place): { readonly directory: number; readonly path: string } | null {
     const paths = this.directories.map(({ path }) => `${path}/${nameOf(place)}`);
-    const directory = paths.findIndex((path) => this.disk.isDirectory(path));
+    const directory = this.directories.findIndex(({ path }) => this.#hasFolder(path, nameOf(place)));
     if (directory >= 0) return { directory, path: paths[directory]! };
     if (paths.length === 1 || !this.places().some((other) => nameOf(other) === nameOf(place))) return null;
     throw new Unsteady(`${nameOf(place)} is half-way between two directories`);
@@ -98,6 +103,11 @@ export class LiveNode {
       starts: read(`${path}/${checkpoint.LOG_START_FILE}`),
       cleaned: read(`${path}/${checkpoint.CLEANER_FILE}`),
     }));
+  }
+
+  /** Where the file system ignores case, only a listing tells a partition's directory from its twin's. */
+  #hasFolder(dir: string, name: string): boolean {
+    return this.disk.isDirectory(`${dir}/${name}`) && (!this.#twins.has(name) || this.disk.list(dir).includes(name));
   }
 
   #folders(): Place[] {

@@ -23,6 +23,7 @@ import { writeReplica } from "../../zookeeper/quorum/replica_file.ts";
 import { ZNODE_PARTITION } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID, writeFreshStart } from "../../zookeeper/stored_znodes.ts";
 import { Destination, requireVacant } from "./destination.ts";
+import { refuseSharedFolders } from "./letter_case.ts";
 import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
 import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./manifest.ts";
 import { writeFile } from "./folder_place.ts";
@@ -49,6 +50,7 @@ export async function restore(tools: Tools, plan: RestorePlan, places: readonly 
   const destinations: Destination[] = [];
   try {
     for (const place of places) destinations.push(new Destination(tools, place));
+    refuseSharedFolders(plan.logs, destinations);
     await new Restore(tools, plan, destinations).run();
   } catch (error) {
     for (const destination of destinations) destination.abandon();

@@ -20,6 +20,7 @@ import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { readReplica } from "../../zookeeper/quorum/replica_file.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup } from "./truncation_points.ts";
+import { refuseMergedFolders } from "./letter_case.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, RemoteFront, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
@@ -110,6 +111,7 @@ class Backup {
       await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
       const copied = await this.#pass(before);
       const { image, metadata } = await retryUntilConsistent(() => this.#copyMetadata());
+      refuseMergedFolders(this.#node, image, copied.values());
       const logs = [...copied.values()]
         .filter((log) => isKnown(image, log))
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))

@@ -1,7 +1,7 @@
-import type { SimulatedDisk } from "./disk_simulated.ts";
+import type { Disk } from "../../../engine/io/disk.ts";
 
 /** A view of the disk that ignores case and preserves it, as the default file systems of macOS and Windows do. */
-export function ignoringCase(disk: SimulatedDisk): SimulatedDisk {
+export function ignoringCase<Kind extends Disk>(disk: Kind): Kind {
   const stored = (parent: string, name: string): string => {
     const names = disk.isDirectory(parent || "/") ? disk.list(parent || "/") : [];
     return `${parent}/${names.find((each) => each.toLowerCase() === name.toLowerCase()) ?? name}`;

@@ -1,10 +1,12 @@
 /** Topics whose names differ only by case, and a new data directory as macOS leaves it. */
 import { describe, expect, test } from "bun:test";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
+import { directoryOf } from "../../../../engine/cluster/store/replica_moves.ts";
 import type { Store } from "../../../../engine/cluster/store/store.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 import { errorName } from "../../../../engine/core/model/error_code.ts";
 import { DATA_DIR, microtasks, simulatedDisk } from "../../../support/log_harness.ts";
+import { until } from "../../../support/programs/until.ts";
 import { ignoringCase } from "../../../support/simulated/disk_ignoring_case.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { append, createTopics, openStore, topic, valuesOf } from "../../../support/store_harness.ts";
@@ -86,6 +88,26 @@ describe("a file system that ignores case", () => {
   test("serves only the first of two topics that have no directory yet", async () => {
     const store = await openStore({ disk: ignoringCase(await diskWithBoth()), firstId: 100 });
     expect([read(store, "orders"), read(store, "Orders")]).toEqual([[], CONFLICT]);
+    await store.close();
+  });
+
+  test("refuses to move a partition to the data directory that has the other topic's", async () => {
+    const openOn = (disk: SimulatedDisk, firstId: number): Promise<Store> =>
+      openStore({ disk, others: [{ dir: "/other", disk }], firstId });
+    const disk = simulatedDisk();
+    const first = await openOn(disk, 1);
+    for (const name of ["Orders", "orders"]) {
+      await create(first, name);
+      await write(first, name);
+    }
+    await first.close();
+    const store = await openOn(ignoringCase(disk), 100);
+    const partition = store.partitions.find("Orders", 0)!;
+    store.moves.request(partition, "/other");
+    await until("the end of the move", () => [...store.moves.wanted()].length === 0);
+    expect<unknown>([...store.moves.problems()].map(({ reason }) => reason)).toEqual([CONFLICT]);
+    expect(directoryOf(partition)).toBe(DATA_DIR);
+    expect([read(store, "Orders"), read(store, "orders")]).toEqual([["of Orders"], ["of orders"]]);
     await store.close();
   });
 
