@@ -10,6 +10,7 @@ import { DIRECTORY_OPTIONS, configOf, openStore, systemMachine } from "./machine
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
+import { warnIfLost } from "./read_only_loss.ts";
 import { applyConfigs, existingTopic, requirePartition, servedPartition } from "./topics.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 
@@ -91,6 +92,7 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const disk = systemDisk({ readOnly: true });
   if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
   const source = ReadOnlyPartition.open({ ...machine, disk, dir, topic, index });
+  warnIfLost(disk, dir, source, machine.logger);
   const { crc32c } = scans();
   const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
   const release = async () => source.close();

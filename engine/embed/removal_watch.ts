@@ -58,7 +58,10 @@ export class RemovalWatch {
 
   async #checkPartitions(): Promise<void> {
     for (const partition of this.#missed.splice(0)) {
-      if (await this.#isMissing(partition)) this.#report(partition.log);
+      if (!(await this.#isMissing(partition))) continue;
+      // The report latches the disk, after which nothing can be written.
+      this.#store.lost?.noteRemoved();
+      this.#report(partition.log);
     }
     if (this.#unchecked.length === 0) this.#unchecked = [...this.#store.partitions.opened()];
     for (const partition of this.#unchecked.splice(-PARTITIONS_PER_CHECK)) {

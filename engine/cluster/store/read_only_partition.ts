@@ -1,3 +1,4 @@
+import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
@@ -34,6 +35,7 @@ const POLL_MS = 20;
  */
 export class ReadOnlyPartition {
   readonly topic: string;
+  readonly topicId: Uuid;
   readonly index: number;
   readonly log: ReadOnlyLog;
   readonly #clock: Clock;
@@ -61,7 +63,7 @@ export class ReadOnlyPartition {
           : `topic ${name} has ${count} partitions, numbered from 0: there is no partition ${index}`,
       );
     }
-    return new ReadOnlyPartition({ ...options, dir }, new ReadOnlyLog({
+    return new ReadOnlyPartition({ ...options, dir }, topic.id, new ReadOnlyLog({
       disk,
       codecs: options.codecs,
       dir,
@@ -72,7 +74,8 @@ export class ReadOnlyPartition {
     }));
   }
 
-  private constructor(options: ReadOnlyOptions, log: ReadOnlyLog) {
+  private constructor(options: ReadOnlyOptions, topicId: Uuid, log: ReadOnlyLog) {
+    this.topicId = topicId;
     this.topic = options.topic;
     this.index = options.index;
     this.log = log;

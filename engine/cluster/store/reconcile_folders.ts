@@ -3,12 +3,7 @@ import type { LogDirectories } from "../../storage/directory/log_directories.ts"
 import type { MetadataImage } from "../metadata/image.ts";
 
 /** At the start: compares the partition directories with the metadata. Deletes nothing. Throws DiskFault. */
-export function reconcileFolders(
-  directory: LogDirectories,
-  image: MetadataImage,
-  nodeId: number,
-  logger: Logger,
-): void {
+export function reconcileFolders(directory: LogDirectories, image: MetadataImage, nodeId: number): void {
   for (const { topic, partition } of [...directory.partitions()]) {
     if (image.topic(topic)?.partitions[partition] === undefined) directory.setAside(topic, partition);
   }
@@ -17,6 +12,10 @@ export function reconcileFolders(
     const at = topic?.partitions[index]?.replicas.indexOf(nodeId) ?? -1;
     return at < 0 ? null : { topicId: topic!.id, directoryId: topic!.partitions[index]!.directories[at] };
   });
+}
+
+/** In a cluster, where the other replicas have the records. */
+export function warnOfLostFolders(directory: LogDirectories, logger: Logger): void {
   for (const folder of directory.lostFolders) {
     logger.warn("a partition directory that the checkpoints name is gone: the replica starts empty", { folder });
   }

@@ -18,6 +18,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { Problems } from "../../core/model/problem.ts";
 import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
+import { LostPartitions } from "./lost_partitions.ts";
 import type { Peers } from "./peers.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
@@ -31,7 +32,7 @@ import type { Planner, Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
 import { OnDemandTopics, createOwnTopics } from "./topic_creation.ts";
 import type { CreateTopics } from "./topic_creation.ts";
-import { reconcileFolders } from "./reconcile_folders.ts";
+import { reconcileFolders, warnOfLostFolders } from "./reconcile_folders.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 
@@ -67,6 +68,8 @@ export class Store implements MetadataAccess {
   /** Who answers the requests of administrators; null: this store does. */
   readonly controller: RemoteController | null;
   readonly moves: ReplicaMoves;
+  /** Null in a cluster, where a lost replica is copied from the others. */
+  readonly lost: LostPartitions | null;
   /** Null: tiered storage is off, and nothing of it is loaded. */
   readonly tier: Tiers.Tier | null;
   /** What is wrong now. */
@@ -110,8 +113,12 @@ export class Store implements MetadataAccess {
       this.#topics.follow(image, delta);
       for (const listener of this.#listeners) listener(image, delta);
     });
-    reconcileFolders(directory, metadata.image, this.nodeId, logger);
+    reconcileFolders(directory, metadata.image, this.nodeId);
+    this.lost = this.peers === null ? new LostPartitions(this, directory, logger) : null;
+    if (this.lost === null) warnOfLostFolders(directory, logger);
+    else this.lost.load();
     directory.start({
+      onEmptied: (log) => this.lost?.noteEmptied(log),
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) => this.#highWatermarkOf(log),
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
@@ -268,6 +275,7 @@ export class Store implements MetadataAccess {
     const { directory, metadata, vouchForStop = (epoch) => epoch } = this.#parts;
     const tierStopped = this.tier?.stop();
     await this.moves.stop();
+    this.lost?.noteRemoved();
     this.#topics.retire();
     this.peers?.stop();
     if (tierStopped !== undefined) await tierStopped;

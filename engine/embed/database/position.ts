@@ -1,5 +1,6 @@
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { OFFSETS_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { API_VERSION, RETENTION_MS } from "../positions.ts";
 import type { RecordAddress, TopicPosition } from "./api.ts";
 import { listOf } from "./arguments.ts";
@@ -21,9 +22,10 @@ export class StoredPosition implements TopicPosition, Ordered {
   static async load(topic: TopicPartitions, name: string): Promise<StoredPosition> {
     if (typeof name !== "string" || name === "") throw new UsageError("a position needs a name");
     const position = new StoredPosition(topic, name);
-    const { coordinators, writer } = topic.session.engine;
+    const { coordinators, store, writer } = topic.session.engine;
     await coordinators.groups.ensureTopic();
     let errorCode = await position.#fetch();
+    store.lost?.refuse(OFFSETS_TOPIC.name, coordinators.groups.partitionOf(name));
     if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT) {
       await writer.recover();
       errorCode = await position.#fetch();

@@ -51,6 +51,7 @@ export class SharedEngine {
     const partitions = await Array.fromAsync(topic.partitions.keys(), (index) =>
       servedPartition(this.store, topic, index),
     );
+    for (const { index } of partitions) this.store.lost?.refuse(topic.name, index);
     if (partitions.some(({ log }) => log.firstUnstableOffset !== null)) await this.writer.recover();
     return partitions.map((partition) => this.open(partition));
   }

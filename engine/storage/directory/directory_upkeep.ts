@@ -81,6 +81,8 @@ export interface PartitionSource {
   /** Null: no such partition on this node; its directory is set aside by whoever finds that out. */
   describe(topic: string, partition: number): { topicId: Uuid; config: LogConfig } | null;
   highWatermarkOf(log: Log): Offset;
+  /** The log was opened empty: its directory had records at the start, and has been removed since. */
+  onEmptied?(log: Log): void;
   /** Absent: this node is alone. */
   readonly copiesOf?: ReplicaCopies;
 }

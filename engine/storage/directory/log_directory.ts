@@ -331,6 +331,9 @@ export class LogDirectory {
       this.setAside(topic, partition);
       entry = null;
     }
+    const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
+    const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
+    const isRemoved = hadRecords && !this.#disk.exists(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
     const log = Log.open({
       ...this.#placeOf(topic, partition),
       topicId,
@@ -349,6 +352,7 @@ export class LogDirectory {
       entry.isStranger = false;
       entry.needsRecovery = false;
     }
+    if (isRemoved) this.#source?.onEmptied?.(log);
     // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
     if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
     return log;

@@ -46,6 +46,7 @@ import {
   formatPartitionMetadata,
   parsePartitionMetadata,
 } from "../../storage/log/partition_metadata.ts";
+import { LOST_NOTE_FILE } from "../../storage/directory/lost_note.ts";
 import { RUN_NOTE_FILE } from "../../storage/directory/run_note.ts";
 import { SCRUB_NOTE_FILE } from "../../storage/segment/scrub_note.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
@@ -357,6 +358,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   LOCK_FILE,
   CLEAN_SHUTDOWN_FILE,
   RUN_NOTE_FILE,
+  LOST_NOTE_FILE,
   SCRUB_NOTE_FILE,
   CRASH_NOTE_FILE,
   REMOTE_OWNER_FILE,
