@@ -36,12 +36,15 @@ interface Progress {
 let starts = 0;
 
 /** Opens the database, runs `work` and closes it, while simulated time passes. */
-async function withDatabase<Result>(disk: SimulatedDisk, work: (db: Database) => Promise<Result>): Promise<Result> {
+async function withDatabase<Result>(
+  disk: SimulatedDisk,
+  work: (db: Database, clock: TickingClock) => Promise<Result>,
+): Promise<Result> {
   const [clock, firstId] = [new TickingClock(NOW), 1 + 1000 * starts++];
   const machine = { clock, codecs, logger: SILENT_LOGGER, random: new CountingRandom(firstId + 500) };
   const running = (async (): Promise<Result> => {
     await using db = await databaseOn(await openStore({ disk, clock, firstId, properties: PROPERTIES }), machine, {});
-    return await work(db);
+    return await work(db, clock);
   })();
   const settled = Promise.allSettled([running]).then(yes);
   const turn = (): Promise<boolean> => new Promise((resolve) => setImmediate(resolve, false));
@@ -157,4 +160,24 @@ test.each([
     await verify(disk.kill(), progress, `${refused[0]}, then a close`);
   }
   expect(failedWrites).toBeGreaterThan(WRITES.length * 10);
+});
+
+test("after a failed fsync, commits end without waiting for the coordinator's timeout", async () => {
+  for (let skipped = 0; ; skipped++) {
+    const disk = simulatedDisk();
+    const elapsedMs = await withDatabase(disk, async (db, clock) => {
+      await (await db.topic("input")).append(WRITES.map((value) => ({ value })));
+      const write = await writerOf(db);
+      await write(0);
+      let syncs = 0;
+      disk.plan = ({ kind }) => (kind.startsWith("sync") && syncs++ === skipped ? "EIO" : "go");
+      const startMs = clock.monotonicMs();
+      await Promise.allSettled([write(1)]);
+      if (disk.fault === null) return null;
+      expect(await write(2).catch(String)).toContain("EIO");
+      return clock.monotonicMs() - startMs;
+    });
+    if (elapsedMs === null) return expect(skipped).toBeGreaterThan(3);
+    expect(elapsedMs, `fsync ${skipped}`).toBeLessThan(5_000);
+  }
 });

@@ -20,15 +20,15 @@ const RETRIABLE: readonly ErrorCode[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 /** The id has expired, or an administrator has fenced it. */
 const REPLACED: readonly ErrorCode[] = [ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.PRODUCER_FENCED];
 
-/** Repeats a coordinator request while the coordinator is loading or completing a transaction. */
+/** Repeats a coordinator request while the coordinator is loading or completing a transaction, which it cannot on a failed disk. */
 export async function untilDecided<Result>(
-  { clock }: Store,
+  { clock, disk }: Store,
   request: () => Promise<Result>,
   codeOf: (result: Result) => ErrorCode,
 ): Promise<Result> {
   for (const endMs = clock.monotonicMs() + TIMEOUT_MS; ; await sleep(clock, RETRY_MS)) {
     const result = await request();
-    if (!RETRIABLE.includes(codeOf(result)) || clock.monotonicMs() >= endMs) return result;
+    if (!RETRIABLE.includes(codeOf(result)) || disk.fault !== null || clock.monotonicMs() >= endMs) return result;
   }
 }
 
@@ -79,7 +79,10 @@ export class TransactionalProducer {
     return sequence;
   }
 
-  /** Resolves when the markers are durable too, so that every reader sees the outcome. */
+  /**
+   * Also waits for the markers, so that every reader sees the outcome. If the disk refuses them, the outcome still
+   * stands: readers wait or fail, and the next open writes the markers.
+   */
   async end(committed: boolean): Promise<void> {
     const request = { ...this.current, committed, clientVersion: CLIENT_VERSION };
     const { errorCode } = await this.#coordinator.endTransaction(TRANSACTIONAL_ID, request);
@@ -89,7 +92,9 @@ export class TransactionalProducer {
         : "may or may not be committed";
       throw this.#failure(errorCode, `the transaction ${outcome}`);
     }
-    await this.#coordinator.waitForCompletion(TRANSACTIONAL_ID, TIMEOUT_MS);
+    const failed = Promise.withResolvers<unknown>();
+    const completed = this.#coordinator.waitForCompletion(TRANSACTIONAL_ID, TIMEOUT_MS);
+    await Promise.race([completed, failed.promise]).finally(this.#store.disk.onFault(failed.resolve));
   }
 
   /** A new epoch aborts whatever is open, and restarts the sequence numbers. */
