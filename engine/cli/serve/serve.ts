@@ -7,43 +7,32 @@ import { keepingAlive } from "../../io/keep_alive.ts";
 import { LineLogger } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Listener } from "../../io/net.ts";
-import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
-import { misreadingText } from "../../core/config/properties_file.ts";
-import type { PropertiesFile } from "../../core/config/properties_file.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Platform } from "../../io/platform.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { systemEnvironment } from "./host_environment.ts";
-import { jaasFileProperties } from "./jaas_file.ts";
-import { mountedConfig } from "./kafka_images.ts";
-import { checkZooKeeperMode } from "./zookeeper_mode.ts";
 import type * as ZooSources from "./zoo_sources.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_log.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
-import { DEFAULT_HOST, DEFAULT_PORT, applyListenerFlags } from "../shell/listener_flags.ts";
+import { DEFAULT_HOST, DEFAULT_PORT } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
-import { securedSettings } from "../shell/secure_folder.ts";
 import { HTTP_FLAGS, NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
-import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../shell/server_properties.ts";
 import { Signals } from "../shell/signals.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
-import type * as EnvironmentProperties from "./environment_properties.ts";
 import type { NodeEvents, NodeOptions } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import { DEFAULT_DIRECTORY, MEMBER_STATE_FILE } from "../../storage/log/directory_names.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
-import type * as RemoteFlag from "./remote_flag.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
+import { formatFromEnvironment, readConfig, settingsOfSecure } from "./serve_config.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
@@ -142,9 +131,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
   const given = readConfig(flags, settings);
   const start = { flags, config: given, logger, net: platform.netOf("broker") };
-  if (flags.switch("from-environment") && !flags.has("join")) {
-    loadEnvironment().formatFirst(given, process.env["CLUSTER_ID"]);
-  }
+  formatFromEnvironment(flags, given);
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
@@ -250,14 +237,6 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
   return { config, dirs, logger, cancelled, events, mayGrow: true, ...adopt };
 }
 
-function loadEnvironment(): typeof EnvironmentProperties {
-  return require("./environment_properties.ts") as typeof EnvironmentProperties;
-}
-
-function loadRemoteFlag(): typeof RemoteFlag {
-  return require("./remote_flag.ts") as typeof RemoteFlag;
-}
-
 function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
 }
@@ -274,76 +253,3 @@ function loadClusterFlags(): typeof ClusterFlags {
 function loadAdopted(): typeof AdoptedTopics {
   return require("../../server/kafka/adopted_topics.ts") as typeof AdoptedTopics;
 }
-
-/** `ofCluster`: what --join and --controller-port say. */
-function readConfig(
-  flags: Flags,
-  logger: Logger,
-  ofCluster: ReadonlyMap<string, string> = NOTHING,
-): BrokerConfig {
-  const host = systemEnvironment();
-  const warn = (text: string): void => logger.warn(text);
-  const isFromEnvironment = flags.switch("from-environment");
-  const path = flags.text("config") ?? (isFromEnvironment ? mountedConfig(host) : settingsOfSecure(flags));
-  const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
-  const properties = isFromEnvironment
-    ? loadEnvironment().environmentProperties(process.env, file.properties)
-    : file.properties;
-  const names = [...properties.keys()];
-  for (const one of file.misreadings) logger.warn(`${path}: ${misreadingText(one)}`);
-  const overrides = flags.pairs("set");
-  const dir = flags.text("dir");
-  if (dir !== undefined) overrides.set("log.dirs", dir);
-  if (!overrides.has("log.dirs")) keepDirectory(file, logger);
-  if (isFromEnvironment && !overrides.has("log.dirs")) loadEnvironment().chooseVolume(properties, host, warn);
-  const mode = flags.text("flush");
-  if (mode !== undefined) overrides.set("flush.mode", mode);
-  const remote = flags.text("remote");
-  const ofRemote = remote === undefined ? [] : loadRemoteFlag().remoteProperties(remote, logger);
-  for (const [name, value] of ofRemote) overrides.set(name, value);
-  if (flags.switch("take-over")) overrides.set("rsm.config.take.over", "true");
-  const address = { host: flags.text("host"), port: flags.port("port") };
-  applyListenerFlags(address, properties, overrides, logger);
-  for (const [name, value] of ofCluster) overrides.set(name, value);
-  const all = new Map([...properties, ...overrides]);
-  if (!flags.has("join")) checkZooKeeperMode(all, host, warn);
-  const parsed = parseServerProperties(new Map([...all, ...jaasFileProperties(all, host, warn)]));
-  if (path !== undefined && names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
-    const found = `nothing in it is a broker's property, such as ${unknownProperty(names[0]!).name}`;
-    throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
-  }
-  if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
-  checkDirectoryNames(parsed.config.dataDirectories, warn);
-  for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
-    logger.warn(`unknown property${hint}`, { name });
-  }
-  for (const name of parsed.withoutEffect) logger.debug("property has no effect in Millrace", { name });
-  return parsed.config;
-}
-
-/** What `millrace secure` has made here holds, unless other settings are named. */
-function settingsOfSecure(flags: Flags): string | undefined {
-  return flags.has("config") || flags.switch("from-environment") ? undefined : securedSettings("server");
-}
-
-const NOTHING: ReadonlyMap<string, string> = new Map();
-const NO_FILE: PropertiesFile = { properties: new Map(), misreadings: [] };
-
-/**
- * Where the data is already in the directory that the file names as UTF-8, a new one where Java would look
- * would seem a loss of all of it.
- */
-function keepDirectory({ misreadings, properties }: PropertiesFile, logger: Logger): void {
-  const found = DIRECTORY_NAMES.map((name) => properties.get(name)).find((path) => path !== undefined);
-  if (existsSync((found ?? DEFAULT_DIRECTORY).trim())) return;
-  for (const { asUtf8, read } of misreadings) {
-    if (asUtf8 === null || !DIRECTORY_NAMES.includes(asUtf8[0])) continue;
-    const [name, path] = [asUtf8[0], asUtf8[1].trim()];
-    const isReplaced = (properties.get(name) ?? read[1]) !== read[1]; // by a later line
-    if (isReplaced || !existsSync(join(path, META_PROPERTIES_FILE))) continue;
-    properties.set(name, path);
-    logger.warn(`the data is in ${path}, which is used: write ${name} so that Java finds it, too`);
-  }
-}
-
-const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
