@@ -6,6 +6,7 @@ import { holdAll } from "../cluster/store/held_directories.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { openIdentity } from "../cluster/store/store_start.ts";
 import { clusterRole } from "../core/config/member_config.ts";
+import { QUORUM_MISSING } from "../core/model/problem.ts";
 import { within } from "../io/async/wait.ts";
 import type { Platform } from "../io/platform.ts";
 import { ControllerNode } from "./controller_node.ts";
@@ -47,6 +48,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     cancelled,
     ...(clusterRole(options.config) === "both" && { ownSource }),
   });
+  store.problems.add(() => (member.isWithoutController ? [QUORUM_MISSING] : []));
   let isExcluded = false;
   const excluded = failed.catch((error: Error): NodeEnd => {
     isExcluded = true;

@@ -141,11 +141,7 @@ export class ControllerNode {
         features: KNOWN_FEATURES,
       },
       registered: () => rewound.clear(),
-      connectLeader: async () => {
-        const address = quorum.leaderAddress;
-        if (address === null) throw new ConnectionLost("there is no active controller");
-        return connect(address);
-      },
+      connectLeader: () => this.connectLeader(),
     });
     const { nodeId } = config;
     this.#listener = new ControllerListener({
@@ -186,6 +182,13 @@ export class ControllerNode {
   /** The security settings of the listeners that authenticate or encrypt. */
   get gates(): ControllerListener["gates"] {
     return this.#listener.gates;
+  }
+
+  /** Rejects with ConnectionLost. */
+  async connectLeader(): Promise<Client> {
+    const address = this.quorum.leaderAddress;
+    if (address === null) throw new ConnectionLost("there is no active controller");
+    return this.connect(address);
   }
 
   /** Listens before it returns, and takes part in the quorum from then on. */

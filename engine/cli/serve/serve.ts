@@ -2,11 +2,9 @@ import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type * as AdoptedTopics from "../../server/kafka/adopted_topics.ts";
 import { Broker } from "../../server/kafka/broker.ts";
-import type { Health } from "../../server/net/health.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { LineLogger } from "../../io/logger.ts";
 import type { Logger } from "../../io/logger.ts";
-import type { Listener } from "../../io/net.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
@@ -21,7 +19,8 @@ import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_l
 import { DEFAULT_HOST, DEFAULT_PORT } from "../shell/listener_flags.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
-import { HTTP_FLAGS, NodeStatus, httpPlacesOf, startHttp } from "./serve_health.ts";
+import { NodeStatus } from "./node_status.ts";
+import { HTTP_FLAGS, httpPlacesOf } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
 import { Signals } from "../shell/signals.ts";
 import { tellSystemd } from "./systemd.ts";
@@ -40,9 +39,6 @@ const LONG_STOP_MS = 5_000;
 /** Others take over what a broker leads within a second or two, if there is any other. */
 const HAND_OVER_MS_MAX = 30_000;
 const REMOVED = "removed from the cluster";
-
-/** Who asks before the broker is there. */
-const NOT_YET: Health = { ok: false, details: {} };
 
 /** `millrace serve`: a broker on one data directory. */
 export const serveCommand: Command = {
@@ -131,14 +127,21 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
   const given = readConfig(flags, settings);
   const start = { flags, config: given, logger, net: platform.netOf("broker") };
-  formatFromEnvironment(flags, given);
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
-  const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
-  const signals = new Signals(clock);
-  const run = { start, terminal, platform, logger, settings, signals, zoo, cancelSlowStop() {} };
-  return serveAs(place === null ? given : readConfig(flags, settings, place), run);
+  const status = new NodeStatus(clock);
+  // Probes are answered from here on, however long the node waits for its cluster.
+  const http = status.serve(httpPlacesOf(flags, given.listeners), start.net);
+  try {
+    formatFromEnvironment(flags, given);
+    const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
+    const signals = new Signals(clock);
+    const run = { start, terminal, platform, logger, settings, signals, status, zoo, cancelSlowStop() {} };
+    return await serveAs(place === null ? given : readConfig(flags, settings, place), run);
+  } finally {
+    http.stop();
+  }
 }
 
 function mayHavePlace({ config, flags }: NodeStart): boolean {
@@ -155,6 +158,7 @@ interface Run {
   readonly logger: Logger;
   readonly settings: KeptWarnings;
   readonly signals: Signals;
+  readonly status: NodeStatus;
   readonly zoo: ZooService | null;
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
@@ -162,25 +166,20 @@ interface Run {
 
 /** Resolves to the exit code. */
 async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
-  const { logger, platform, signals, start: { flags, net: probe }, terminal } = run;
-  const httpPlaces = httpPlacesOf(flags, config.listeners);
+  const { logger, platform, signals, start: { flags, net: probe }, status, terminal } = run;
   const [first = DEFAULT_DIRECTORY, ...others] = config.dataDirectories;
   const dirs = [resolve(first), ...others.map((other) => resolve(other))] as const;
   // Before anything is made: a port in use should not leave a new directory behind.
   Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dirs[0]));
-  startHttp(httpPlaces, probe, () => NOT_YET, {}).stop();
   const pagePlan = planPage(flags, probe);
-  const status = new NodeStatus(platform.clock, config);
-  const options = { ...nodeOptions(config, dirs, run), ...status.nodeOptions };
+  const options = { ...nodeOptions(config, dirs, run), ...status.starting(config) };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker } = node;
-  let health: Pick<Listener, "stop"> | null = null;
+  status.started(node, znodes?.status);
   try {
-    health = status.serve(node, httpPlaces, probe, znodes?.status);
     await Promise.race([node.ready, signals.first]);
   } catch (error) {
-    health?.stop();
     await node.stop();
     throw error;
   }
@@ -194,10 +193,10 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const grown = typeof end !== "string" && end.kind === "growing" ? end.config : null;
   if (grown !== null) logger.info("another node is joining: this one reopens its data as a cluster member");
   else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
+  status.stopping();
   page?.stop();
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();
-  health.stop(); // asked to the last, and then it must not keep the process
   stopTelling();
   if (grown !== null && isWhole) return serveAs(grown, run);
   logger.info("stopped");

@@ -12,7 +12,7 @@ import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
 import { readPropertiesFile } from "../shell/properties_file.ts";
 import { addressOf } from "./serve_health.ts";
-import type { StatusPart } from "./serve_health.ts";
+import type { StatusPart } from "./node_status.ts";
 import { ZOO_DEFAULTS, logSettings, textOrNull } from "./zoo_settings.ts";
 
 export interface ZnodeReport {
@@ -45,6 +45,7 @@ export function reportOn(znodes: ZnodeRole, zoo: ZooService): ZnodeReport {
   const status: StatusPart = {
     details: () => ({ zookeeper: { mode: znodes.service?.server.mode ?? null, fault: znodes.fault?.message ?? null } }),
     addMetrics: (page) => addZooMetrics(page, znodes.service?.server.status() ?? null),
+    risks: () => (znodes.service?.server.mode === null ? ["the ZooKeeper service has not joined its quorum"] : []),
   };
   return { status, line: `zookeeper: ${addresses.join(" and ")}\n` };
 }

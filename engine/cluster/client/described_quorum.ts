@@ -19,6 +19,11 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
     { includeClusterAuthorizedOperations: false },
   );
   refuseError(about.errorCode, "the cluster", about.errorMessage);
+  return { clusterId: about.clusterId, ...(await describeVoters(cluster)) };
+}
+
+/** The part of `describeQuorum` that the active controller's own listener serves too. */
+export async function describeVoters(cluster: Pick<Cluster, "any">) {
   const response = await cluster.any(
     { request: describeQuorumRequest, response: describeQuorumResponse },
     { topics: [{ topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }] },
@@ -41,7 +46,6 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
     lastCaughtUpTimestamp: replica.lastCaughtUpTimestamp,
   });
   return {
-    clusterId: about.clusterId,
     leaderId: partition.leaderId,
     leaderEpoch: partition.leaderEpoch,
     highWatermark: partition.highWatermark,
@@ -52,14 +56,20 @@ export async function describeQuorum(cluster: Pick<Cluster, "any">) {
 }
 
 export type DescribedQuorum = Awaited<ReturnType<typeof describeQuorum>>;
+export type DescribedVoters = Awaited<ReturnType<typeof describeVoters>>;
 
 /** A voter fetches several times a second. */
 const SILENCE_MS_MAX = 5_000;
 
 /** Whether the voter is the leader or has recently fetched from it. */
-export function isFollowing(quorum: DescribedQuorum, voter: DescribedQuorum["voters"][number]): boolean {
+export function isFollowing(quorum: DescribedVoters, voter: DescribedQuorum["voters"][number]): boolean {
   const leader = quorum.voters.find(({ id }) => id === quorum.leaderId);
   return leader !== undefined && leader.lastFetchTimestamp - voter.lastFetchTimestamp < SILENCE_MS_MAX;
+}
+
+/** Whether the voter is the leader or has recently had all of its log. */
+export function isCaughtUp(quorum: DescribedVoters, voter: DescribedVoters["voters"][number]): boolean {
+  return isFollowing(quorum, { ...voter, lastFetchTimestamp: voter.lastCaughtUpTimestamp });
 }
 
 /** Whether the voters are statically configured (kraft.version 0). */

@@ -124,6 +124,13 @@ export class ClusterMember {
     return this.#isFenced;
   }
 
+  /** True after a whole session without a heartbeat response, by when an active controller has fenced the broker. */
+  get isWithoutController(): boolean {
+    const { clock, settings } = this.#options;
+    if (this.#heardMs === null || this.#lifetime.isStopped) return false;
+    return clock.monotonicMs() - this.#heardMs > (settings.sessionMs ?? Infinity);
+  }
+
   /** For openMember. */
   async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
     assert(this.#registration === null, "a member joins twice", this.#epoch);

@@ -33,6 +33,8 @@ export interface LeadershipListener {
 export interface MetadataQuorum {
   /** The leader id is -1 if no leader is known. */
   readonly leaderId: number;
+  /** False once the leader has been silent for the fetch timeout. */
+  readonly hasLiveLeader: boolean;
   readonly epoch: number;
   /** The committed metadata. */
   readonly image: MetadataImage;

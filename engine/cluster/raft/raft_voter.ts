@@ -189,6 +189,15 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return this.#election.leaderId;
   }
 
+  /** Whether this node leads or has lately heard from the leader. `leaderId` keeps a dead one until the next epoch. */
+  get hasLiveLeader(): boolean {
+    const { clock, quorum } = this.#options;
+    const { leaderId, role } = this.#election;
+    if (role === "leader") return true;
+    const heard = this.#predecessor;
+    return heard?.id === leaderId && clock.monotonicMs() - heard.heardMs <= quorum.fetchMs;
+  }
+
   get epoch(): number {
     return this.#election.epoch;
   }

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
+import type { Call, Client } from "../client/client.ts";
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
 import type { HeartbeatResponse } from "../controller/controller.ts";
@@ -33,7 +33,7 @@ import { findApi, requestHeaderVersion, responseHeaderVersion } from "../../core
 import { decode, decodeFrom, encode } from "../../core/wire/codec.ts";
 import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
-import type { InputOf } from "../../core/wire/schema.ts";
+import type { Fields, InputOf, InputOfFields, ValueOfFields } from "../../core/wire/schema.ts";
 import type { VersionRange } from "../../core/wire/version_range.ts";
 import { REQUEST_HEAP_BYTES_MAX } from "../../core/wire/wire_limits.ts";
 import type { ServerAddress } from "../raft/peers.ts";
@@ -334,6 +334,11 @@ export class RemoteController {
   async #soon(isWanted: (image: MetadataImage) => boolean): Promise<void> {
     const { clock, until } = this.#options;
     await within(clock, FOLLOW_MS_MAX, until(isWanted));
+  }
+
+  /** Sends a request on this broker's own behalf. */
+  call<Q extends Fields, S extends Fields>(call: Call<Q, S>, value: InputOfFields<Q>): Promise<ValueOfFields<S>> {
+    return this.#requests.call(call, value);
   }
 
   /** Resolves to the response's header and body. */

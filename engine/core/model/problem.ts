@@ -3,6 +3,7 @@
  * that the node serves everything but is degraded.
  */
 export const PROBLEM_LEVELS = {
+  quorum_missing: "error",
   disk_failed: "error",
   disk_stalled: "error",
   disk_nearly_full: "error",
@@ -37,6 +38,11 @@ export interface Problem {
   /** A file or folder. */
   readonly path?: string;
 }
+
+export const QUORUM_MISSING: Problem = {
+  kind: "quorum_missing",
+  reason: "no active controller responds: start a majority of the controllers, or repair the network to them",
+};
 
 /** The machine-readable form of a problem, with every field present. */
 export interface ReportedProblem {

@@ -15,8 +15,15 @@ export const HEALTH_CONNECTIONS_MAX = 16;
 /** As Prometheus wants to hear it. */
 const PLAIN_TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
-/** A page in plain text, by its path. */
-export type TextPages = Readonly<Record<string, () => Promise<HttpBody>>>;
+/** A page in plain text, by its path. Null: it is not available yet. */
+export type TextPages = Readonly<Record<string, () => Promise<HttpBody> | null>>;
+
+/** The checks behind /readyz. Each gives the reasons why the node is not ready, or none. */
+export interface Readiness {
+  serving(): readonly string[];
+  /** Absent if the node cannot tell whether another may stop. */
+  strict?(): Promise<readonly string[]>;
+}
 
 export interface Health {
   readonly ok: boolean;
@@ -25,8 +32,9 @@ export interface Health {
 }
 
 /**
- * A tiny HTTP server for health checks: `GET /health` (or `/`) answers 200 or 503 with one JSON object, the
- * path of a page its text, any other 404. One request a connection; `stop` closes those that have not asked
+ * A tiny HTTP server for health checks: `GET /health` (or `/`) answers 200 or 503 with one JSON object, and so do
+ * /livez and /readyz; the path of a page its text, any other 404.
+ * One request a connection; `stop` closes those that have not asked
  * yet, too. Beyond HEALTH_CONNECTIONS_MAX the oldest connection makes room for a new one. `names` are
  * host names of this node, for the guard against DNS rebinding. Throws NetError.
  */
@@ -37,6 +45,7 @@ export function serveHealth(
   check: () => Health,
   pages: TextPages = {},
   names: readonly string[] = [],
+  readiness: Readiness = { serving: () => (check().ok ? [] : ["see /health"]) },
 ): Listener {
   const answer = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     const { method, path } = request;
@@ -47,18 +56,34 @@ export function serveHealth(
     }
     const isRead = method === "GET" || method === "HEAD";
     if (isRead && Object.hasOwn(pages, path)) {
-      return pages[path]!().then((body) =>
-        ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body }));
+      return pages[path]!()?.then((body) =>
+        ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body })) ??
+        textResponse("503 Service Unavailable", "the node is starting");
     }
+    if (isRead && path === "/livez") return healthResponse({ ok: true, details: {} });
+    if (isRead && path === "/readyz") return readinessResponse(readiness, request.query);
     const headers = { "Content-Type": "application/json" };
     const isCheck = isRead && (path === "/health" || path === "/");
     if (!isCheck) return { status: "404 Not Found", headers, body: "" };
-    const { details, ok } = check();
-    const body = `${JSON.stringify({ status: ok ? "ok" : "failing", ...details })}\n`;
-    return { status: ok ? "200 OK" : "503 Service Unavailable", headers, body };
+    return healthResponse(check());
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
   return serveHttp(net, { host, port, respond: answer, ...limits });
+}
+
+function healthResponse({ details, ok }: Health): HttpResponse {
+  const body = `${JSON.stringify({ status: ok ? "ok" : "failing", ...details })}\n`;
+  return { status: ok ? "200 OK" : "503 Service Unavailable", headers: { "Content-Type": "application/json" }, body };
+}
+
+/** A misspelt query is refused, because the weaker check would let a rolling update go on too early. */
+function readinessResponse(readiness: Readiness, query: string): HttpResponse | Promise<HttpResponse> {
+  const respond = (reasons: readonly string[]): HttpResponse =>
+    healthResponse({ ok: reasons.length === 0, details: { reasons } });
+  if (query === "") return respond(readiness.serving());
+  if (readiness.strict === undefined) return textResponse("400 Bad Request", "this server has only /readyz");
+  if (/^strict(=(true|1)?)?$/.test(query)) return readiness.strict().then(respond);
+  return textResponse("400 Bad Request", "use /readyz or /readyz?strict");
 }
 
 /** A script can change the values of these headers, and cannot remove Accept-Language. */

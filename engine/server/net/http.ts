@@ -10,6 +10,8 @@ export interface HttpRequest {
   readonly method: string;
   /** Without the query. */
   readonly path: string;
+  /** Without the question mark, and not decoded. */
+  readonly query: string;
   /** Keyed by lowercase name. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Uint8Array;
@@ -82,7 +84,7 @@ export function textResponse(status: string, line: string): HttpResponse {
   return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
 }
 
-type Head = Pick<HttpRequest, "method" | "path" | "headers">;
+type Head = Pick<HttpRequest, "method" | "path" | "query" | "headers">;
 
 class HttpConnection implements SocketHandler {
   readonly onClose: () => void;
@@ -189,5 +191,6 @@ function parseHead(text: string): Head {
       return [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
     }),
   );
-  return { method, path: target.split("?")[0]!, headers };
+  const [path = "", ...query] = target.split("?");
+  return { method, path, query: query.join("?"), headers };
 }

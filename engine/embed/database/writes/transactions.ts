@@ -20,7 +20,7 @@ const RETRIABLE: readonly ErrorCode[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 /** The id has expired, or an administrator has fenced it. */
 const REPLACED: readonly ErrorCode[] = [ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.PRODUCER_FENCED];
 
-/** Repeats a coordinator request while the coordinator is loading or completing a transaction, which it cannot on a failed disk. */
+/** Repeats a request while the coordinator is loading or completing a transaction, unless its disk has failed. */
 export async function untilDecided<Result>(
   { clock, disk }: Store,
   request: () => Promise<Result>,

@@ -1,0 +1,138 @@
+/** What /health, /readyz and /metrics say about a node, from before it starts until it has stopped. */
+import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { clusterRole } from "../../core/config/member_config.ts";
+import { Problems, QUORUM_MISSING } from "../../core/model/problem.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { Listener, Net } from "../../io/net.ts";
+import { releaseVersion } from "../../io/system/version.ts";
+import type { Node, NodeOptions } from "../../node/node.ts";
+import type * as StopChecks from "../../node/stop_check.ts";
+import { RequestTimes } from "../../server/kafka/request_times.ts";
+import type { Exposition } from "../../server/metrics/exposition.ts";
+import type * as Metrics from "../../server/metrics/node_metrics.ts";
+import type { Health } from "../../server/net/health.ts";
+import { startHttp } from "./serve_health.ts";
+import type { HttpEndpoint } from "./serve_health.ts";
+
+/** Another service of the process. */
+export interface StatusPart {
+  details(): Health["details"];
+  addMetrics(page: Exposition): void;
+  /** The reasons against stopping another node. */
+  risks(): readonly string[];
+}
+
+/** The modules for metrics and for the strict check are loaded on first use. */
+interface Started {
+  readonly node: Node;
+  readonly part: StatusPart | undefined;
+  metrics?: Metrics.NodeMetrics;
+  stopCheck?: StopChecks.StopCheck;
+}
+
+const STARTING = "the node is opening its data or waiting for the controller quorum";
+
+export class NodeStatus {
+  readonly #clock: Clock;
+  /** Set only for a controller-only node, which needs its request meter at startup. */
+  #requests: RequestTimes | null = null;
+  #started: Started | null = null;
+  #isServed = false;
+  #isStopping = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Throws UsageError. */
+  serve(places: readonly HttpEndpoint[], net: Net): Pick<Listener, "stop"> {
+    this.#isServed = places.length > 0;
+    const readiness = { serving: () => this.#whyNotServing(), strict: () => this.#risks() };
+    return startHttp(places, net, () => this.#health(), { "/metrics": () => this.#scrape() }, readiness);
+  }
+
+  /** Called before each start: a single node starts again when it grows into a cluster. */
+  starting(config: BrokerConfig): Pick<NodeOptions, "requestMeter"> {
+    this.#started = null;
+    this.#isStopping = false;
+    this.#requests = clusterRole(config) === "controller" ? new RequestTimes(this.#clock) : null;
+    return this.#requests === null ? {} : { requestMeter: this.#requests };
+  }
+
+  started(node: Node, part?: StatusPart): void {
+    if (this.#isServed) node.broker?.measureRequests();
+    this.#started = { node, part };
+  }
+
+  /** Readiness ends before the node hands over its leaderships, so that new clients go elsewhere. */
+  stopping(): void {
+    this.#isStopping = true;
+  }
+
+  #health(): Health {
+    const version = releaseVersion();
+    if (this.#started === null)
+      return { ok: false, details: { version, starting: true, problemCount: 0, problems: [] } };
+    const { node, part } = this.#started;
+    const { details, ok } = node.broker?.health() ?? controllerHealth(node);
+    return { ok: ok && hasQuorum(node), details: { version, ...details, ...part?.details() } };
+  }
+
+  #whyNotServing(): string[] {
+    if (this.#started === null) return [STARTING];
+    if (this.#isStopping) return ["the node is stopping"];
+    const { node } = this.#started;
+    if (!hasQuorum(node)) return [QUORUM_MISSING.reason];
+    if (!this.#health().ok) return ["a disk has failed or is stalled: see /health"];
+    // Clients are served from the local metadata, which learns of the unfencing after the heartbeat does.
+    const isFenced = node.member?.isFenced === true || node.broker?.store.image.brokers.get(node.nodeId)?.fenced;
+    return isFenced === true ? ["the broker is fenced"] : [];
+  }
+
+  async #risks(): Promise<string[]> {
+    const reasons = this.#whyNotServing();
+    if (reasons.length > 0) return reasons;
+    const started = this.#started!;
+    const { StopCheck } = require("../../node/stop_check.ts") as typeof StopChecks;
+    started.stopCheck ??= new StopCheck(started.node, this.#clock);
+    return [...(await started.stopCheck.risks()), ...(started.part?.risks() ?? [])];
+  }
+
+  #scrape(): Promise<readonly Uint8Array[]> | null {
+    const started = this.#started;
+    if (started === null) return null;
+    started.metrics ??= this.#metricsOf(started.node);
+    started.metrics.addMore = (page) => started.part?.addMetrics(page);
+    return started.metrics.page();
+  }
+
+  #metricsOf({ broker, controller, nodeId }: Node): Metrics.NodeMetrics {
+    const { NodeMetrics } = require("../../server/metrics/node_metrics.ts") as typeof Metrics;
+    if (broker !== null) return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.gates);
+    const { directory, gates, quorum } = controller!;
+    return new NodeMetrics({
+      clock: this.#clock,
+      nodeId,
+      directories: [directory],
+      requests: this.#requests!,
+      broker,
+      controller: quorum,
+      gates: [...gates.values()],
+    });
+  }
+}
+
+function hasQuorum({ broker, controller, member }: Node): boolean {
+  return broker === null ? controller!.quorum.hasLiveLeader : member?.isWithoutController !== true;
+}
+
+function controllerHealth(node: Node): Health {
+  const { clusterId, controller, nodeId } = node;
+  const { fault } = controller!.directory.disk;
+  const { epoch, leaderId } = controller!.quorum;
+  const found = new Problems();
+  found.add(() => (hasQuorum(node) ? [] : [QUORUM_MISSING]));
+  const { count: problemCount, problems } = found.list(1);
+  const diskFault = fault?.message ?? null;
+  return { ok: fault === null, details: { clusterId, nodeId, leaderId, epoch, diskFault, problemCount, problems } };
+}
