@@ -44,6 +44,10 @@ async function run(table: Commands, groups: HelpGroups, args: readonly string[])
     terminal.out(await overview(table, groups));
     return name === undefined ? 1 : 0;
   }
+  if (name === "kafka-script" && rest[0] !== undefined) {
+    const script = rest[0].replace(/^kafka-/, "");
+    return run(table, groups, [KAFKA_SCRIPTS.get(script) ?? script, ...rest.slice(1)]);
+  }
   if (name === "--version") {
     terminal.out(`millrace ${releaseVersion()}\n`);
     return 0;
