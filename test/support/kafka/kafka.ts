@@ -257,8 +257,12 @@ export async function kafkaTool(
 }
 
 /** One of Kafka's tools that runs until it is stopped, by class. */
-export async function startKafkaTool(className: string, args: readonly string[]): Promise<Program> {
-  return Program.start(["java", ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args]);
+export async function startKafkaTool(
+  className: string,
+  args: readonly string[],
+  prefix: readonly string[] = [],
+): Promise<Program> {
+  return Program.start([...prefix, "java", ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args]);
 }
 
 export const TOOLS = {

@@ -8,28 +8,29 @@ const LOOK_MS = 100;
 /** The number of acknowledged messages that `goesOn` waits for. */
 const SOME = 100;
 
+export interface LoadOptions {
+  /** Words before the clients' commands, such as those that enter a network namespace. */
+  readonly prefix?: readonly string[];
+  /** Lines of a client properties file. */
+  readonly properties?: string;
+}
+
 export class SteadyLoad {
   readonly #producer: Program;
   readonly #consumer: Program;
 
-  /** Produces with acks=all and consumes in a group. `dir` is for the producer's properties. */
-  static async start(dir: string, servers: string, topic: string): Promise<SteadyLoad> {
-    const retrying = join(dir, "producer.properties");
-    writeFileSync(retrying, "retries=2147483647\ndelivery.timeout.ms=300000\nenable.idempotence=true\n");
+  /** Produces with acks=all to every partition and consumes in a group. `dir` is for the clients' properties. */
+  static async start(dir: string, servers: string, topic: string, options: LoadOptions = {}): Promise<SteadyLoad> {
+    const { prefix = [], properties = "" } = options;
+    const [retrying, consuming] = [join(dir, "producer.properties"), join(dir, "consumer.properties")];
+    writeFileSync(retrying, `retries=2147483647\ndelivery.timeout.ms=300000\nenable.idempotence=true\n${properties}`);
+    writeFileSync(consuming, properties);
     const to = ["--bootstrap-server", servers, "--topic", topic];
+    const load = ["--acks", "-1", "--throughput", "200", "--max-messages", "1000000", "--repeating-keys", "50"];
+    const group = ["--group", "g", "--from-beginning"];
     return new SteadyLoad(
-      await startKafkaTool(TOOLS.verifiableProducer, [
-        ...to,
-        "--acks",
-        "-1",
-        "--throughput",
-        "200",
-        "--max-messages",
-        "1000000",
-        "--command-config",
-        retrying,
-      ]),
-      await startKafkaTool(TOOLS.consoleConsumer, [...to, "--group", "g", "--from-beginning"]),
+      await startKafkaTool(TOOLS.verifiableProducer, [...to, ...load, "--command-config", retrying], prefix),
+      await startKafkaTool(TOOLS.consoleConsumer, [...to, ...group, "--command-config", consuming], prefix),
     );
   }
 
@@ -43,6 +44,18 @@ export class SteadyLoad {
   get acknowledged(): string[] {
     const { output } = this.#producer;
     return Array.from(output.matchAll(/producer_send_success.*?"value":"(\d+)"/g), ([, value]) => value!);
+  }
+
+  /** The longest time between two acknowledgements of one partition, which bounds the longest wait of a write. */
+  longestGapMs(sinceMs: number): number {
+    const lastMs = new Map<number, number>();
+    let longest = 0;
+    for (const line of this.#producer.output.match(/^\{.*producer_send_success.*\}$/gm) ?? []) {
+      const { partition, timestamp } = JSON.parse(line) as { partition: number; timestamp: number };
+      if (timestamp >= sinceMs) longest = Math.max(longest, timestamp - (lastMs.get(partition) ?? timestamp));
+      lastMs.set(partition, timestamp);
+    }
+    return longest;
   }
 
   /** Resolves when some more messages are acknowledged. */

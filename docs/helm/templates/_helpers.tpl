@@ -1,0 +1,144 @@
+{{/* Short enough for the names that Kubernetes derives from a StatefulSet's and a Job's. */}}
+{{- define "millrace.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-millrace" .Release.Name) (contains "millrace" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | trunc 48 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "millrace.selector" -}}
+app.kubernetes.io/name: millrace
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/component: node
+{{- end }}
+
+{{- define "millrace.labels" -}}
+{{ include "millrace.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+{{- end }}
+
+{{- define "millrace.serviceHost" -}}
+{{ include "millrace.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "millrace.nodesDomain" -}}
+{{ include "millrace.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "millrace.protocol" -}}
+{{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end }}
+
+{{/* What the running StatefulSet has, as JSON. Empty at the first install, and under `helm template`. */}}
+{{- define "millrace.installed" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "millrace.name" .) -}}
+{{- if $set -}}
+{{- set (index $set.metadata.annotations "millrace/fixed" | fromJson) "replicas" $set.spec.replicas | toJson -}}
+{{- else }}{}{{ end -}}
+{{- end }}
+
+{{- define "millrace.controllers" -}}
+{{- $installed := include "millrace.installed" . | fromJson -}}
+{{ .Values.controllers | default $installed.controllers | default (ternary 3 1 (ge (int .Values.replicas) 3)) }}
+{{- end }}
+
+{{/* A cluster ID is 16 bytes in URL-safe base64. */}}
+{{- define "millrace.clusterId" -}}
+{{- $hash := printf "%s/%s" .Release.Namespace (include "millrace.name" .) | sha256sum -}}
+{{ .Values.clusterId | default (printf "%sA" (trunc 21 $hash)) }}
+{{- end }}
+
+{{/* Nodes that differ in any of these cannot talk to each other, so a rolling update cannot change them. */}}
+{{- define "millrace.fixed" -}}
+controllers: {{ include "millrace.controllers" . | quote }}
+clusterId: {{ include "millrace.clusterId" . | quote }}
+protocol: {{ include "millrace.protocol" . | quote }}
+{{- end }}
+
+{{- define "millrace.validate" -}}
+{{- $installed := include "millrace.installed" . | fromJson -}}
+{{- $advice := dict "controllers" "restore it" "clusterId" "restore it" "protocol" "uninstall the release, which keeps the volumes, and install it with the new tls and sasl values" -}}
+{{- range $name, $value := include "millrace.fixed" . | fromYaml -}}
+{{- if and $installed (ne $value (get $installed $name)) -}}
+{{- fail (printf "%s is %s in the running cluster and cannot change to %s: %s" $name (get $installed $name) $value (get $advice $name)) -}}
+{{- end -}}
+{{- end -}}
+{{- $controllers := include "millrace.controllers" . -}}
+{{- if lt (int .Values.replicas) (int $controllers) -}}
+{{- fail (printf "the cluster has %s controllers: set replicas to at least that" $controllers) -}}
+{{- end -}}
+{{- if and .Values.sasl.acls (not .Values.sasl.secretName) -}}
+{{- fail "sasl.acls needs users: set sasl.secretName" -}}
+{{- end -}}
+{{- if and .Values.tieredStorage.secretName (not .Values.tieredStorage.url) -}}
+{{- fail "tieredStorage.secretName has no effect without a store: set tieredStorage.url" -}}
+{{- end -}}
+{{- with .Values.external -}}
+{{- if and (ne .type "None") (not $.Values.sasl.secretName) (not .allowAnonymous) -}}
+{{- fail "anybody outside Kubernetes could read and write: set sasl.secretName, or external.allowAnonymous=true" -}}
+{{- end -}}
+{{- if ne (eq .type "LoadBalancer") (not (empty .domain)) -}}
+{{- fail "external.type=LoadBalancer and external.domain go together: set both, or neither" -}}
+{{- end -}}
+{{- if and .host (ne .type "NodePort") -}}
+{{- fail "external.host has no effect unless external.type is NodePort" -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "millrace.container" -}}
+image: {{ required "set image.repository to the repository to which you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{/* The kubelet turns $$ in a command into $, and expands $(NAME). */}}
+{{- define "millrace.command" -}}
+command:
+  - bash
+  - -c
+  - |
+    {{- range .scripts }}
+    {{- $.root.Files.Get (printf "scripts/%s" .) | replace "$(" "$$(" | trim | nindent 4 }}
+    {{- end }}
+  - millrace
+{{- end }}
+
+{{- define "millrace.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+priorityClassName: {{ .Values.priorityClassName | quote }}
+{{- end }}
+
+{{- define "millrace.credentialsEnv" -}}
+- { name: BOOTSTRAP, value: "{{ include "millrace.serviceHost" . }}:9092" }
+- { name: PROTOCOL, value: {{ include "millrace.protocol" . }} }
+{{- end }}
+
+{{- define "millrace.credentialsVolumes" -}}
+- { name: run, emptyDir: { medium: Memory } }
+- { name: tmp, emptyDir: {} }
+{{- range $name := list "tls" "sasl" }}
+{{- with (get $.Values $name).secretName }}
+- { name: {{ $name }}, secret: { secretName: {{ quote . }} } }
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.credentialsMounts" -}}
+- { name: run, mountPath: /run/millrace }
+- { name: tmp, mountPath: /tmp }
+{{- range $name := list "tls" "sasl" }}
+{{- if (get $.Values $name).secretName }}
+- { name: {{ $name }}, mountPath: /etc/millrace/{{ $name }}, readOnly: true }
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,39 @@
+{{- $name := include "millrace.name" . -}}
+{{- $installed := include "millrace.installed" . | fromJson -}}
+{{- $hasGrown := gt (int .Values.replicas) (int ($installed.replicas | default .Values.replicas)) -}}
+{{- $jobs := list
+  (dict "name" "check" "hook" "pre-upgrade" "weight" "0" "script" "check.sh")
+  (dict "name" "drain" "hook" "pre-upgrade,pre-rollback" "weight" "1" "script" "drain.sh")
+  (dict "name" "balance" "hook" "post-upgrade,post-rollback" "weight" "0" "script" "balance.sh") -}}
+{{- range $jobs }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-{{ .name }}
+  annotations:
+    helm.sh/hook: {{ .hook }}
+    helm.sh/hook-weight: {{ .weight | quote }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  template:
+    metadata:
+      labels: {{ toJson $.Values.podLabels }}
+    spec:
+      {{- include "millrace.pod" $ | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: {{ .name }}
+          {{- include "millrace.container" $ | nindent 10 }}
+          {{- include "millrace.command" (dict "root" $ "scripts" (list "common.sh" .script)) | nindent 10 }}
+          env:
+            {{- include "millrace.credentialsEnv" $ | nindent 12 }}
+            - { name: REPLICAS, value: {{ $.Values.replicas | quote }} }
+            - { name: IS_INSTALL, value: {{ $.Release.IsInstall | quote }} }
+            - { name: HAS_GROWN, value: {{ $hasGrown | quote }} }
+          resources: {{ toJson $.Values.resources }}
+          volumeMounts: {{- include "millrace.credentialsMounts" $ | nindent 12 }}
+      volumes: {{- include "millrace.credentialsVolumes" $ | nindent 8 }}
+{{- end }}

@@ -1,0 +1,81 @@
+/** Lints and renders the Helm chart, for the values that the check in a real Kubernetes does not run. */
+import { beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { helmProgram, whyNoHelm } from "../../../support/kubernetes/programs.ts";
+import { mustRun, run } from "../../../support/programs/process.ts";
+
+const ROOT = join(import.meta.dir, "../../../..");
+const CHART = join(ROOT, "docs/helm");
+const WHY_NOT = whyNoHelm();
+if (WHY_NOT !== null) console.error(`skipped: the Helm chart: ${WHY_NOT}`);
+
+let helm: string;
+const template = (...values: string[]) =>
+  run([helm, "template", "log", CHART, '--set-json=image.repository="r"', ...values.map((value) => `--set-json=${value}`)]);
+
+/** The rendered objects by "KIND NAME". */
+async function render(...values: string[]): Promise<Record<string, unknown>> {
+  const { stderr, stdout } = await template(...values);
+  expect(stderr).toBe("");
+  const objects = Bun.YAML.parse(stdout) as ({ kind: string; metadata: { name: string } } | null)[];
+  return Object.fromEntries(objects.flatMap((each) => (each ? [[`${each.kind} ${each.metadata.name}`, each]] : [])));
+}
+
+describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
+  beforeAll(async () => void (helm = await helmProgram()), 900_000);
+
+  test("passes the linter, and has the package's version", async () => {
+    await mustRun([helm, "lint", "--strict", CHART, "--set=image.repository=r"]);
+    const { version } = (await Bun.file(join(ROOT, "package.json")).json()) as { version: string };
+    expect(Bun.YAML.parse(await Bun.file(join(CHART, "Chart.yaml")).text())).toMatchObject({ appVersion: version });
+  });
+
+  test("scaling leaves the pod template as it is", async () => {
+    const [three, five] = [await render(), await render("replicas=5")].map((all) => all["StatefulSet log-millrace"]);
+    expect(five).toMatchObject({ spec: { ...(three as { spec: object }).spec, replicas: 5 } });
+  });
+
+  test("properties keep their text", async () => {
+    const properties = { "log.retention.ms": 604800000, "log.cleaner.min.cleanable.ratio": 0.25, rule: "a\\b\nc" };
+    const { data } = (await render(`properties=${JSON.stringify(properties)}`))["ConfigMap log-millrace"] as {
+      data: { "server.properties": string };
+    };
+    expect(data["server.properties"].split("\n")).toEqual(
+      expect.arrayContaining(["log.retention.ms=604800000", "log.cleaner.min.cleanable.ratio=0.25", "rule=a\\\\b\\nc"]),
+    );
+  });
+
+  test("load balancers, a PodMonitor and a store on S3", async () => {
+    const objects = await render(
+      'external={"type":"LoadBalancer","domain":"example.org","allowAnonymous":true}',
+      "metrics.podMonitor.enabled=true",
+      'tieredStorage={"url":"s3://bucket/log","secretName":"s3"}',
+    );
+    expect(objects["Service log-millrace-2-external"]).toMatchObject({
+      metadata: { annotations: { "external-dns.alpha.kubernetes.io/hostname": "log-millrace-2.example.org" } },
+      spec: { type: "LoadBalancer" },
+    });
+    expect(objects).toHaveProperty(["PodMonitor log-millrace"]);
+    const container = {
+      args: expect.arrayContaining(["--remote=s3://bucket/log"]),
+      env: expect.arrayContaining([{ name: "EXTERNAL_HOST", value: "$(POD_NAME).example.org" }]),
+      envFrom: [{ secretRef: { name: "s3" } }],
+    };
+    expect(objects["StatefulSet log-millrace"]).toMatchObject({
+      spec: { template: { spec: { containers: [container] } } },
+    });
+  });
+
+  test.each([
+    ["replicaCount=5", "replicaCount"],
+    ['image.repository=""', "set image.repository"],
+    ["controllers=5", "set replicas to at least"],
+    ['properties={"listeners":"A://:1"}', "the chart sets listeners"],
+    ["sasl.acls=true", "set sasl.secretName"],
+    ['external.type="NodePort"', "anybody outside Kubernetes"],
+    ['external.domain="example.org"', "go together"],
+    ['tieredStorage.secretName="s3"', "set tieredStorage.url"],
+  ])("refuses %s", async (value, advice) => {
+    expect(await template(value)).toMatchObject({ code: 1, stderr: expect.stringContaining(advice) });
+  });
+});

@@ -1,0 +1,200 @@
+/** Runs the Helm chart and the image in a real Kubernetes, with Kafka's Java clients outside it. The tests build on each other. */
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { IMAGE, imageArchive, whyNoImage } from "../../../support/containers/image.ts";
+import { whyNoKafka } from "../../../support/kafka/kafka.ts";
+import { DNS_TTL_SECONDS, NODE_HOST } from "../../../support/kubernetes/configuration.ts";
+import { Kubernetes } from "../../../support/kubernetes/kubernetes.ts";
+import { whyNoKubernetes } from "../../../support/kubernetes/programs.ts";
+import { Program, mustRun, run } from "../../../support/programs/process.ts";
+import { SteadyLoad } from "../../../support/programs/steady_load.ts";
+import { until } from "../../../support/programs/until.ts";
+
+setDefaultTimeout(900_000);
+
+const CHART = join(import.meta.dir, "../../../../docs/helm");
+const WHY_NOT = whyNoImage() ?? whyNoKubernetes() ?? whyNoKafka();
+if (WHY_NOT !== null) console.error(`skipped: Kubernetes: ${WHY_NOT}`);
+
+const [repository, tag] = IMAGE.split(":");
+const AS_ADMIN = ["--command-config", "/run/millrace/client.properties"];
+const BASE = { image: { repository, tag, pullPolicy: "Never" }, resources: { requests: { cpu: "10m" } } };
+
+let cluster: Kubernetes;
+let load: SteadyLoad;
+
+const inPod = (pod: string, ...command: string[]) => cluster.kubectl("exec", pod, "-c", "millrace", "--", ...command);
+const millrace = (...args: string[]) => inPod("millrace-0", "millrace", ...args, ...AS_ADMIN);
+const upgrade = (...flags: string[]) => cluster.helm("upgrade", "millrace", CHART, "--reuse-values", ...flags);
+
+async function mustUpgrade(...flags: string[]): Promise<void> {
+  expect(await upgrade(...flags)).toMatchObject({ code: 0 });
+}
+
+async function install(name: string, values: object): Promise<void> {
+  const file = join(cluster.dir, `${name}.json`);
+  writeFileSync(file, JSON.stringify({ ...BASE, ...values }));
+  expect(await cluster.helm("install", name, CHART, "--values", file)).toMatchObject({ code: 0 });
+}
+
+async function rolledOut(name = "millrace"): Promise<void> {
+  await cluster.kubectl("rollout", "status", `statefulset/${name}`, "--timeout=280s");
+}
+
+function podsField(path: string): Promise<string> {
+  const selector = "--selector=app.kubernetes.io/instance=millrace,app.kubernetes.io/component=node";
+  return cluster.kubectl("get", "pods", selector, `--output=jsonpath={.items[*]${path}}`);
+}
+
+/** The number of replicas on each node. */
+async function replicasByNode(): Promise<Record<number, number>> {
+  const { nodes } = JSON.parse(await millrace("cluster", "--json")) as { nodes: { id: number; replicas: number }[] };
+  return Object.fromEntries(nodes.map(({ id, replicas }) => [id, replicas]));
+}
+
+/** Creates or replaces the TLS secret. Its certificate is signed by the cluster's own, which stands in for a CA. */
+async function issueCertificate(serial: number): Promise<void> {
+  const names = ["DNS:millrace.default.svc.cluster.local", "DNS:*.millrace-nodes.default.svc.cluster.local"];
+  const subject = ["-subj", "/CN=millrace", "-addext", `subjectAltName=${names.join()},IP:${NODE_HOST}`];
+  const signer = ["-CA", "api.crt", "-CAkey", "api.key", "-set_serial", String(serial)];
+  const files = ["-newkey", "rsa:2048", "-nodes", "-keyout", "tls.key", "-out", "tls.crt"];
+  await mustRun(["openssl", "req", "-x509", ...subject, ...signer, ...files], { cwd: cluster.dir });
+  const read = (name: string) => readFileSync(join(cluster.dir, name), "utf8");
+  await applySecret("tls", { "tls.crt": read("tls.crt"), "tls.key": read("tls.key"), "ca.crt": read("api.crt") });
+}
+
+async function applySecret(name: string, stringData: Record<string, string>): Promise<void> {
+  const input = JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData });
+  await mustRun(cluster.kubectlCommand("apply", "-f", "-"), { input });
+}
+
+describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
+  beforeAll(async () => {
+    cluster = new Kubernetes();
+    await cluster.start([await imageArchive()]);
+    await cluster.kubectl("label", "node/node", "topology.kubernetes.io/zone=zone-a");
+    await issueCertificate(1);
+    await applySecret("users", { admin: 'a "quoted" \\ $(password)\n', "app.1": "made-up" });
+  }, 1_800_000);
+  afterAll(async () => {
+    await cluster.stop();
+    await Program.killAll();
+  });
+
+  test("the last pod starts first, and names resolve late", async () => {
+    const store = join(cluster.dir, "store");
+    mkdirSync(store);
+    await mustRun(["chown", "1000", store]);
+    await install("millrace", {
+      rollingUpdate: { minReadySeconds: DNS_TTL_SECONDS + 1 },
+      racks: { enabled: true },
+      tls: { secretName: "tls" },
+      sasl: { secretName: "users", acls: true },
+      external: { type: "NodePort" },
+      zookeeper: { enabled: true },
+      tieredStorage: { url: "/store" },
+      extraVolumes: [{ name: "store", hostPath: { path: store } }],
+      extraVolumeMounts: [{ name: "store", mountPath: "/store" }],
+      properties: { "offsets.topic.num.partitions": 5 },
+    });
+    await cluster.addVolume("data-millrace-2");
+    const probe = (path: string) => inPod("millrace-2", "curl", "--silent", `127.0.0.1:9644${path}`).catch(String);
+    await until("liveness", async () => (await probe("/livez")).includes('"ok"'));
+    expect(await probe("/readyz")).toContain("waiting for the controller quorum");
+    for (const id of [1, 0]) await cluster.addVolume(`data-millrace-${id}`);
+    await until("all pods", async () => (await podsField(".status.phase")) === "Running Running Running");
+    cluster.startDns();
+    await rolledOut();
+    expect(await podsField(".status.containerStatuses[0].restartCount")).toBe("0 0 0");
+  });
+
+  test("racks, metrics and the ZooKeeper port, with no setting ignored", async () => {
+    expect(await millrace("broker-api-versions")).toContain("rack: zone-a");
+    const get = (path: string) => inPod("millrace-1", "curl", "--silent", "--fail", `millrace:9644${path}`);
+    expect(await get("/metrics")).toContain("kafka_brokers 3");
+    expect(JSON.parse(await get("/health"))).toMatchObject({ problems: [] });
+    const srvr = () => inPod("millrace-1", "sh", "-c", "echo srvr | nc -w 5 millrace-2.millrace-nodes 2181");
+    await until("a ZooKeeper quorum", async () => /Mode: (leader|follower)/.test(await srvr()));
+  });
+
+  test("a rolling update under load replaces every pod and fails no write", async () => {
+    await millrace("topics", "--create", "--topic", "orders", "--partitions", "10");
+    const rights = ["--producer", "--consumer", "--topic", "orders", "--group", "g"];
+    await millrace("acls", "--add", "--allow-principal", "User:app.1", ...rights);
+    const properties = `security.protocol=SASL_SSL
+      sasl.mechanism=PLAIN
+      sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="app.1" password="made-up";
+      ssl.truststore.type=PEM
+      ssl.truststore.location=${cluster.dir}/api.crt`;
+    const servers = [31090, 31091, 31092].map((port) => `${NODE_HOST}:${port}`).join();
+    load = await SteadyLoad.start(cluster.dir, servers, "orders", { prefix: cluster.outside, properties });
+    await load.goesOn();
+    await load.goesOn();
+    const [before, startMs] = [(await podsField(".metadata.uid")).split(" "), Date.now()];
+    await mustUpgrade("--set=properties.log\\.retention\\.hours=24");
+    await rolledOut();
+    await load.goesOn();
+    expect((await podsField(".metadata.uid")).split(" ").filter((uid) => before.includes(uid))).toEqual([]);
+    console.error(`rolling update: a partition went at most ${load.longestGapMs(startMs)} ms without an acknowledgement`);
+  });
+
+  test("3 to 5 to 3 nodes moves the replicas, and restarts no other pod", async () => {
+    const before = await podsField(".metadata.uid");
+    for (const id of [3, 4]) await cluster.addVolume(`data-millrace-${id}`);
+    await mustUpgrade("--set=replicas=5");
+    const grown = await replicasByNode();
+    expect(Object.keys(grown)).toHaveLength(5);
+    expect(Math.min(...Object.values(grown))).toBeGreaterThan(4);
+    await load.goesOn();
+    await mustUpgrade("--set=replicas=3");
+    expect(await replicasByNode()).toEqual({ 0: 15, 1: 15, 2: 15 });
+    await until("the removed pods are gone", async () => (await podsField(".metadata.uid")) === before);
+    await load.goesOn();
+  });
+
+  test("while a node is missing, no other is evicted or upgraded, and it returns with an empty disk", async () => {
+    await cluster.kubectl("delete", "pvc/data-millrace-1", "pod/millrace-1");
+    const allowed = () => cluster.kubectl("get", "pdb/millrace", "--output=jsonpath={.status.currentHealthy}");
+    await until("no pod is ready", async () => (await allowed()) === "0");
+    const input = JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name: "millrace-0" } });
+    const evict = ["create", "--raw=/api/v1/namespaces/default/pods/millrace-0/eviction", "-f", "-"];
+    expect((await run(cluster.kubectlCommand(...evict), { input })).stderr).toContain("disruption budget");
+    const refused = await upgrade("--set=podLabels.next=yes");
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("no node can stop safely now") });
+    await load.goesOn();
+    await cluster.addVolume("data-millrace-1");
+    await until("every pod is ready", async () => (await allowed()) === "3");
+  });
+
+  test("no acknowledged record is lost", async () => {
+    expect((await load.end()).length).toBeGreaterThan(1_000);
+  });
+
+  test("a renewed certificate is served without a restart", async () => {
+    await issueCertificate(0x4242);
+    const served = `openssl s_client -connect ${NODE_HOST}:31090 </dev/null | openssl x509 -noout -serial`;
+    await until("the new certificate", async () => {
+      await Bun.sleep(500);
+      return (await run([...cluster.outside, "sh", "-c", served])).stdout === "serial=4242\n";
+    });
+  });
+
+  test("what a rolling update cannot change is refused", async () => {
+    expect((await upgrade("--set=controllers=1")).stderr).toContain("controllers is 3 in the running cluster");
+    expect((await upgrade("--set=replicas=2")).stderr).toContain("the cluster has 3 controllers");
+    expect((await upgrade("--set=tls.secretName=")).stderr).toContain("uninstall the release");
+  });
+
+  test("a single node without security, under any user id, gets a second broker", async () => {
+    for (const id of [0, 1]) await cluster.addVolume(`data-one-millrace-${id}`);
+    await install("one", { replicas: 1, podSecurityContext: { runAsUser: 1000670000, fsGroup: 1000670000 } });
+    await cluster.kubectl("wait", "statefulset/one-millrace", "--for=jsonpath={.status.readyReplicas}=1", "--timeout=280s");
+    const shell = (text: string) => inPod("one-millrace-0", "sh", "-c", `${text} ${AS_ADMIN.join(" ")}`);
+    await shell("millrace topics --create --topic t --partitions 4");
+    await shell("seq 4 | millrace produce --topic t");
+    expect(await cluster.helm("upgrade", "one", CHART, "--reuse-values", "--set=replicas=2")).toMatchObject({ code: 0 });
+    expect(await shell("millrace topics --describe --topic t")).toContain("Leader: 1");
+    expect((await shell("millrace consume --topic t --from-beginning --exit-at-end")).split("\n").sort().join("")).toBe("1234");
+  });
+});
