@@ -19,6 +19,7 @@ const COMMANDS: Commands = {
   transactions: async () => (await import("./admin/transactions.ts")).transactionsCommand,
   "log-dirs": async () => (await import("./admin/cluster/log_dirs.ts")).logDirsCommand,
   reassign: async () => (await import("./admin/replicas/reassign.ts")).reassignCommand,
+  rebalance: async () => (await import("./admin/replicas/rebalance.ts")).rebalanceCommand,
   "elect-leaders": async () => (await import("./admin/replicas/elect_leaders.ts")).electLeadersCommand,
   cluster: async () => (await import("./admin/cluster/cluster.ts")).clusterCommand,
   features: async () => (await import("./admin/cluster/features.ts")).featuresCommand,
@@ -41,6 +42,7 @@ const HELP_GROUPS: HelpGroups = {
   Cluster: [
     "cluster",
     "configs",
+    "rebalance",
     "reassign",
     "elect-leaders",
     "quorum",

@@ -25,6 +25,7 @@ import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
 import { withDynamicConfigs } from "../cluster/store/served_topics.ts";
 import { ControllerListener } from "../server/kafka/controller_listener.ts";
+import type * as AutoRebalancing from "../cluster/member/auto_rebalancer.ts";
 import { ControllerRole } from "../cluster/member/controller_role.ts";
 import { DeathWatch } from "../cluster/member/death_watch.ts";
 import { InternalCopies } from "../cluster/member/internal_copies.ts";
@@ -80,8 +81,8 @@ export class ControllerNode {
   readonly #listener: ControllerListener;
   readonly #registration: SelfRegistration;
   readonly #sameCluster: SameCluster;
-  /** The background tasks of an auto-growing cluster. */
-  readonly #growth: readonly { start(): void; stop(): void }[];
+  /** The background tasks that put new nodes to use. */
+  readonly #growth: { start(): void; stop(): void }[];
 
   constructor(options: ControllerNodeOptions) {
     const { clusterId, config, dir, environment } = options;
@@ -129,6 +130,10 @@ export class ControllerNode {
           new VoteGiver({ ...options, nodeId: config.nodeId, quorum, rules: metadataVoting(quorum, role) }),
           new InternalCopies({ ...options, role, image: () => quorum.image }),
         ];
+    if (config.flag("auto.replica.rebalance.enable")) {
+      const { AutoRebalancer } = require("../cluster/member/auto_rebalancer.ts") as typeof AutoRebalancing;
+      this.#growth.push(new AutoRebalancer({ ...options, role, image: () => quorum.image }));
+    }
     this.#registration = new SelfRegistration({
       ...options,
       quorum,

@@ -15,7 +15,7 @@ const LAYERS = [
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/partition",
   "cluster/client", "cluster/raft", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
-  "cluster/tier", "cluster/store", "cluster/member",
+  "cluster/balance", "cluster/tier", "cluster/store", "cluster/member",
   "server/net", "server/security", "server/coordinators/runtime", "server/coordinators/group",
   "server/coordinators/transaction", "server/coordinators/share", "server/kafka", "server/metrics",
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",

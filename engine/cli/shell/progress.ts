@@ -21,7 +21,7 @@ export class Progress {
   }
 
   /** `total` 0 means that nobody knows how much there is. */
-  update(done: number, total: number, unit: string): void {
+  update(done: number, total: number, unit: string, detail = ""): void {
     if (!this.#terminal.interactive) return;
     const now = this.#clock.monotonicMs();
     if (this.#drawnAt !== null && now - this.#drawnAt < REDRAW_MS) return;
@@ -31,7 +31,7 @@ export class Progress {
     const filled = Math.round(share * BAR_COLUMNS);
     const bar = "#".repeat(filled).padEnd(BAR_COLUMNS, "-");
     const figure = total > 0 ? `${Math.floor(share * 100)} %` : `${done} ${unit}`;
-    this.#terminal.error(`\r${this.#label} [${bar}] ${figure}   `);
+    this.#terminal.error(`\r${this.#label} [${bar}] ${figure}${detail}   `);
   }
 
   end(): void {

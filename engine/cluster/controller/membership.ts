@@ -1,3 +1,7 @@
+import { CORDON_CONFIG } from "../../core/config/rebalance_config.ts";
+import { configRecord } from "../metadata/configs/topic_configs.ts";
+import { ConfigResourceType } from "../metadata/image.ts";
+import { hasCordonConfig } from "../metadata/plans/placement.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { brokerChangeRecord } from "../metadata/image_records.ts";
 import { isReassigning } from "../metadata/plans/placement.ts";
@@ -106,8 +110,11 @@ export function replaceIncarnation(
 /** Removes a broker permanently. */
 export function unregisterBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
   const { epoch } = view.broker(brokerId)!;
+  // A node that later registers with this ID must get replicas again.
+  const uncordon = configRecord(ConfigResourceType.BROKER, String(brokerId), CORDON_CONFIG, null);
   return [
     ...replaceIncarnation(view, brokerId, false),
+    ...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []),
     { kind: "unregisterBroker", version: 0, value: { brokerId, brokerEpoch: epoch } },
   ];
 }

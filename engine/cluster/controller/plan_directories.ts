@@ -1,5 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { BrokerImage, PartitionImage } from "../metadata/image.ts";
+import { hasCordonConfig } from "../metadata/plans/placement.ts";
+import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import { isReassigning } from "../metadata/plans/placement.ts";
 import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
@@ -69,6 +70,14 @@ function hasLostDirectory(partition: PartitionImage, brokerId: number, online: r
 
 /** The first record version with cordoned directories. */
 const CORDONS_SINCE = 3;
+
+/** What a broker's heartbeat reports, because Apache Kafka's controllers do not read the config. Null: nothing. */
+export function cordonReport(image: MetadataImage, brokerId: number): readonly Uuid[] | null {
+  const broker = image.brokers.get(brokerId);
+  if (broker === undefined || brokerRegistrationChangeVersion(image.metadataVersion) < CORDONS_SINCE) return null;
+  if (hasCordonConfig(image, brokerId)) return broker.logDirs;
+  return (broker.cordonedLogDirs ?? []).length > 0 ? [] : null;
+}
 
 /** KIP-1066. A broker repeats them in every heartbeat. */
 export function cordonDirectories(

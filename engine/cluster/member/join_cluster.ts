@@ -15,6 +15,7 @@ import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directo
 import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
 import { changedTiering } from "../metadata/configs/tiered_topics.ts";
+import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
@@ -227,6 +228,7 @@ class ClusterConnection {
       until: (isWanted) => source.until(isWanted),
       kraftVersion: () => source.kraftVersion,
       offlineDirectories: directories.failedIds,
+      cordonedDirectories: () => cordonReport(source.image, config.nodeId),
       onStale: (proposals) => this.#repair!.suspect(proposals),
     });
   }

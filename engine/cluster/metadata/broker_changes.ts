@@ -3,6 +3,7 @@ import { newContradiction } from "../../core/config/broker_config_validation.ts"
 import { REFUSED_BROKER_CONFIGS, findBrokerConfig } from "../../core/config/broker_config_table.ts";
 import type { BrokerConfigDefinition } from "../../core/config/broker_config_definition.ts";
 import { parseConfigValue } from "../../core/config/config_definition.ts";
+import { cordonsBroker } from "../../core/config/rebalance_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { Outcome } from "./plans/plan.ts";
 import { refused } from "./plans/plan.ts";
@@ -30,7 +31,6 @@ const STORE_OF_KEYS = /^ssl\.(key\.password$|keystore\.|truststore\.)/;
 /** May be set while running, but only to what they are: everything else would be a lie. */
 const FIXED: ReadonlySet<string> = new Set([
   "config.providers",
-  "cordoned.log.dirs",
   "listener.security.protocol.map",
   "listeners",
   "metric.reporters",
@@ -65,6 +65,7 @@ export function brokerChangesRefusal(
   for (const { name, value, definition } of known) {
     // The broker that has passed it on to this controller knows whether it can: those of Kafka can.
     if (name === "cordoned.log.dirs" && resourceName !== String(config.nodeId)) continue;
+    if (cordonsBroker(name, value)) continue;
     const refusal = definition === undefined ? null : valueRefusal(config, name, value);
     if (refusal !== null) return refusal;
   }

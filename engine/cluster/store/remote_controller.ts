@@ -52,6 +52,8 @@ export interface RemoteControllerOptions {
   readonly kraftVersion: () => number;
   /** Log directories that cannot be used any more. */
   readonly offlineDirectories: () => readonly Uuid[];
+  /** KIP-1066. Null reports nothing. */
+  readonly cordonedDirectories?: () => readonly Uuid[] | null;
   /** Called with proposals that the controller refused for their partition epoch. */
   readonly onStale: (proposals: readonly IsrProposal[]) => void;
 }
@@ -200,6 +202,7 @@ export class RemoteController {
       impairedReplicas: heartbeat.impairedReplicas ?? [],
       leaderlessLogs: heartbeat.leaderlessLogs ?? null,
       offlineLogDirs: this.#options.offlineDirectories(),
+      cordonedLogDirs: this.#options.cordonedDirectories?.() ?? null,
     });
     refuse(response.errorCode, "the controller refused the heartbeat");
     return response;

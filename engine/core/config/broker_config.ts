@@ -10,6 +10,7 @@ import { isInertBrokerConfig } from "./broker_config_inert.ts";
 import { isSecurityConfig } from "./broker_config_security.ts";
 import { contradictionsOf } from "./broker_config_validation.ts";
 import type { Contradiction } from "./broker_config_validation.ts";
+import { cordonsBroker } from "./rebalance_config.ts";
 import type { ConfigValue } from "./config_definition.ts";
 import { ConfigSource, parseConfigValue } from "./config_definition.ts";
 import { listOf, providersNamedIn } from "./config_providers.ts";
@@ -406,7 +407,7 @@ function keepUsable(dynamic: Texts, leftOut: string[]): Map<string, string> {
   for (const [name, text] of dynamic) {
     const definition = findBrokerConfig(name);
     const parsed = definition === undefined ? null : parseConfigValue(definition, text);
-    const refused = REFUSED_BROKER_CONFIGS.get(name);
+    const refused = cordonsBroker(name, text) ? undefined : REFUSED_BROKER_CONFIGS.get(name);
     if (definition?.update === "read-only") leftOut.push(`${name}: set it in the properties of the start`);
     else if (parsed?.ok === false) leftOut.push(parsed.reason);
     else if (refused?.allowed.test(text.trim()) === false) leftOut.push(`${name}=${text}: ${refused.reason}`);

@@ -38,6 +38,8 @@ const definitions = (): readonly BrokerConfigDefinition[] => [
   define("controller.quorum.retry.backoff.ms", "int", "20", "The retry backoff for quorum requests.", { check: atLeast(0) }),
   define("controller.socket.timeout.ms", "int", "30000", "How long a request to the controller may take."),
   define("cordoned.log.dirs", "list", "", "Log directories that get no new partitions.", { update: "per-broker" }),
+  define("auto.replica.rebalance.brokers", "list", "", "Written by the controller: the brokers that the last automatic rebalance included.", { update: "cluster-wide", internal: true }),
+  define("replica.rebalance.throttled", "boolean", "false", "Written by a rebalance: it has set this broker's follower.replication.throttled.rate.", { update: "per-broker", internal: true }),
   define("create.topic.policy.class.name", "class", null, "A Java class that validates new topics."),
   define("delete.records.purgatory.purge.interval.requests", "int", "1", "The number of completed deletions between purges of the purgatory."),
   define("early.start.listeners", "list", null, "Listeners that open before authorization is ready."),

@@ -8,6 +8,7 @@ import { inertBrokerConfigs, listenerSettingOf } from "./broker_config_inert.ts"
 import { LONG_MAX_TEXT, atLeast, listOf } from "./config_definition.ts";
 import type { ConfigType } from "./config_definition.ts";
 import { QUOTA_CONFIGS } from "./broker_config_quotas.ts";
+import { REBALANCE_CONFIGS } from "./rebalance_config.ts";
 import { TOPIC_CONFIGS } from "./topic_config.ts";
 import { MEMORY_CONFIGS } from "./broker_config_memory.ts";
 
@@ -38,6 +39,7 @@ const DEFINITIONS = [
   ...DISK_CONFIGS,
   ...MEMORY_CONFIGS,
   ...QUOTA_CONFIGS,
+  ...REBALANCE_CONFIGS,
   define("advertised.listeners", "list", null, "The addresses advertised to clients; by default the one that a client reached."),
   define("auto.create.topics.enable", "boolean", "true", "Create a topic when a client first asks for it."),
   define("broker.id", "int", null, "The older name of node.id.", { check: atLeast(0) }),
@@ -142,7 +144,7 @@ export const REFUSED_BROKER_CONFIGS: ReadonlyMap<string, { allowed: RegExp; reas
   ["create.topic.policy.class.name", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["alter.config.policy.class.name", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
   ["client.quota.callback.class", { allowed: /^$/, reason: "Java classes cannot be loaded" }],
-  ["cordoned.log.dirs", { allowed: /^$/, reason: "data directories cannot be cordoned yet" }],
+  ["cordoned.log.dirs", { allowed: /^$/, reason: "only a whole running broker can be cordoned: use `millrace rebalance --drain`" }],
 ]);
 
 let known: ReadonlyMap<string, BrokerConfigDefinition> | null = null;

@@ -12,7 +12,7 @@ const QUORUM_MS_MAX = 5_000;
 
 export interface State extends ClusterState {
   readonly clusterId: string | null;
-  readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
+  readonly brokers: readonly (BrokerState & { readonly address: string | null; readonly isDrained?: boolean })[];
 }
 
 /** Resolves to null if the controllers do not respond in time. */
@@ -47,6 +47,7 @@ export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
       id,
       address: broker?.address ?? null,
       isInService: broker?.isInService ?? null,
+      ...(broker?.isDrained === true && { isDrained: true }),
       controller: roleOf(id, quorum),
       leads: partitions.filter(({ leader }) => leader === id).length,
       replicas: replicas.length,

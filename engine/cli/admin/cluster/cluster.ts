@@ -10,6 +10,7 @@ import { risksOf } from "../../../tools/client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../../../tools/client/cluster_risks.ts";
 import { queryQuorum, summaryOf } from "../../../tools/client/cluster_summary.ts";
 import type { State } from "../../../tools/client/cluster_summary.ts";
+import { storedOrNothing } from "./stored_replicas.ts";
 import { removeNodes } from "./cluster_remove.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
@@ -34,7 +35,8 @@ export const clusterCommand: Command = {
 Exits with code 1 if a partition is offline or rejects acks=all.
 
 remove permanently decommissions nodes, running or not: it reassigns their replicas, removes them from the
-controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.`,
+controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.
+An ID can be a range, such as 3..4 or 3.. (3 and above).`,
   run(flags, [action, ...ids], terminal) {
     if (action === "remove") return removeNodes(flags, ids, terminal);
     if (action !== undefined) {
@@ -96,7 +98,8 @@ async function stateOf(cluster: Cluster): Promise<State> {
           cluster.learn(id, host, port);
           const isReached = await isReachable(cluster, id);
           const reach = isReached ? { isRunning: true } : { unreachableAt: address };
-          return { id, isInService: true, address, ...reach };
+          const isDrained = isReached && (await storedOrNothing(cluster, id, [])).isCordoned;
+          return { id, isInService: true, address, isDrained, ...reach };
         }),
       )),
       ...(await Promise.all(
@@ -127,10 +130,18 @@ function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
 
 function stateText(state: State): string {
   const { clusterId, nodes } = summaryOf(state);
-  const rows = nodes.map(({ address, controller, id, inSync, isInService, leads, replicas }) => [
+  const rows = nodes.map(({ address, controller, id, inSync, isDrained, isInService, leads, replicas }) => [
     String(id),
     address ?? "-",
-    isInService === null ? "-" : isInService ? "in service" : "not there",
+    isInService === null
+      ? "-"
+      : isDrained === true
+        ? replicas > 0
+          ? "draining"
+          : "drained"
+        : isInService
+          ? "in service"
+          : "not there",
     controller ?? "-",
     String(leads),
     `${inSync} of ${replicas}`,

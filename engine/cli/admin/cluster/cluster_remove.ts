@@ -1,20 +1,27 @@
 /** `millrace cluster remove`: reassigns the nodes' replicas, removes them as voters, then unregisters them. */
+import { keyOf } from "../../../cluster/balance/layout.ts";
+import type { BalanceBroker, Move } from "../../../cluster/balance/layout.ts";
+import { Mover, SILENCE_MS_MAX } from "../../../cluster/balance/mover.ts";
+import type { MoverOptions } from "../../../cluster/balance/mover.ts";
+import { largestSizes } from "../../../cluster/balance/survey.ts";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
 import { describeQuorum, isTransient } from "../../../cluster/client/described_quorum.ts";
 import { isSameData } from "../../../core/base/same_data.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import { SystemClock, pause } from "../../../io/clock.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { electLeadersRequest, electLeadersResponse } from "../../../core/wire/api/43_elect_leaders.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../../core/wire/api/64_unregister_broker.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
 import { allBrokers } from "./brokers.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { withCluster } from "../../shell/connection_flags.ts";
 import { Progress } from "../../shell/progress.ts";
-import type { PartitionName } from "../replicas/reassignment_file.ts";
-import { allPartitions, currentReassignments, reassign } from "../replicas/reassignments.ts";
+import { allPartitions, currentReassignments, electLeaders, reassign } from "../replicas/reassignments.ts";
+import { remoteBalanceAdmin } from "../replicas/remote_balance_admin.ts";
+import { parseNodeIds, selectNodes } from "./node_ids.ts";
+import { storedOrNothing } from "./stored_replicas.ts";
 import { checkVotes, planRemoval, znodeRisk } from "./removal_plan.ts";
 import type { LedPartition, Removal } from "./removal_plan.ts";
 
@@ -22,23 +29,20 @@ const POLL_MS = 200;
 const CHANGE_MS_MAX = 60_000;
 /** A controller accepts at most 10,000 records in one operation. */
 const MOVES_AT_ONCE = 1_000;
-const UNCLEAN = 1;
 
 export function removeNodes(flags: Flags, texts: readonly string[], terminal: Terminal): Promise<number> {
-  if (texts.length === 0 || !texts.every((text) => /^\d+$/.test(text))) {
-    throw new UsageError("name the nodes by their ids, as in `millrace cluster remove 3`");
-  }
-  const ids = [...new Set(texts.map(Number))];
+  const advice = "name the nodes by their ids, as in `millrace cluster remove 3`";
+  if (texts.length === 0) throw new UsageError(advice);
+  const selection = parseNodeIds(texts, advice);
   const [allowsFewer, allowsLoss] = [flags.switch("fewer-replicas"), flags.switch("lose-records")];
-  const removal = { ids, allowsFewer, allowsLoss };
   return withCluster(flags, async (cluster) => {
     const quorum = await withRetries(() => describeQuorum(cluster));
     const known = new Set([
       ...[...(await allBrokers(cluster, true)), ...quorum.voters].map(({ id }) => id),
       ...(await allPartitions(cluster)).flatMap(({ replicas }) => replicas),
     ]);
-    const unknown = ids.find((id) => !known.has(id));
-    if (unknown !== undefined) throw new UsageError(`there is no node ${unknown}: see \`millrace cluster\``);
+    const ids = selectNodes(selection, [...known]);
+    const removal = { ids, allowsFewer, allowsLoss };
     checkVotes(quorum, ids);
     const risk = allowsLoss ? null : znodeRisk(quorum, ids);
     if (risk !== null) throw new UsageError(`${risk}, or add --lose-records`);
@@ -49,7 +53,9 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     terminal.out(
       flags.switch("json")
         ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
-        : `removed node ${ids.join(", ")}; partitions that were moved: ${moved}\n`,
+        : ids.length === 0
+          ? "no node matches: nothing was removed\n"
+          : `removed node ${ids.join(", ")}; partitions that were moved: ${moved}\n`,
     );
     return 0;
   });
@@ -58,8 +64,8 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
 /** Resolves to the number of moved partitions once the nodes hold no replicas. */
 async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Terminal): Promise<number> {
   const progress = new Progress("moving partitions", terminal, new SystemClock());
-  let most = 0;
   try {
+    let most = removal.allowsLoss ? 0 : await moveInBatches(cluster, removal, progress);
     for (;;) {
       const left = await withRetries(() => startReassignments(cluster, removal));
       if (left === 0) return most;
@@ -70,6 +76,42 @@ async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Termin
   } finally {
     progress.end();
   }
+}
+
+/**
+ * Makes the one-for-one moves, unthrottled, unless reassignments are running already. Those, moves that lower a
+ * replication factor and unclean elections are left to `startReassignments`. Returns the number of planned moves.
+ */
+async function moveInBatches(cluster: Cluster, removal: Removal, bar: Progress): Promise<number> {
+  const planned = await withRetries(async (): Promise<Move[]> => {
+    if ((await currentReassignments(cluster)).length > 0) return [];
+    await pause(POLL_MS); // brokers see a move finish after the controller
+    const partitions = await allPartitions(cluster);
+    if (!partitions.some(({ replicas }) => replicas.some((id) => removal.ids.includes(id)))) return [];
+    const { brokers, sizes } = await brokersAndSizes(cluster);
+    const before = new Map(partitions.map((each) => [keyOf(each), each.replicas]));
+    return planRemoval(partitions, brokers, removal, sizes).map(({ replicas: to, ...name }) => ({
+      ...name,
+      from: before.get(keyOf(name))!,
+      to,
+      bytes: sizes.get(keyOf(name)) ?? 0,
+    }));
+  });
+  const moves = planned.filter(({ from, to }) => from.length === to.length);
+  if (moves.length === 0) return planned.length;
+  const options: MoverOptions = {
+    admin: { ...remoteBalanceAdmin(cluster), stored: (id, wanted) => storedOrNothing(cluster, id, wanted) },
+    clock: new SystemClock(),
+    sleep: pause,
+    rebalancer: "command",
+    rate: Infinity,
+    movesAtOnce: MOVES_AT_ONCE,
+    silenceMsMax: SILENCE_MS_MAX,
+    progress: ({ copiedBytes, totalBytes }) => bar.update(copiedBytes, totalBytes, "bytes"),
+    warn: ignore,
+  };
+  await new Mover(options, moves, []).moveReplicas();
+  return planned.length;
 }
 
 /** Starts the missing reassignments, and returns how many partitions still have replicas on the nodes. */
@@ -96,7 +138,11 @@ async function startReassignments(cluster: Cluster, removal: Removal): Promise<n
       !isThere(each) &&
       each.replicas.every((id) => each.isr.includes(id)),
   );
-  const moves = [...planRemoval(wanted, await allBrokers(cluster), removal), ...stuck];
+  const moves: Omit<LedPartition, "isr" | "leader">[] = [...stuck];
+  if (wanted.some(isThere)) {
+    const { brokers, sizes } = await brokersAndSizes(cluster);
+    for (const move of planRemoval(wanted, brokers, removal, sizes)) moves.push(move);
+  }
   for (let at = 0; at < moves.length; at += MOVES_AT_ONCE) {
     await reassign(cluster, moves.slice(at, at + MOVES_AT_ONCE), true);
   }
@@ -104,24 +150,18 @@ async function startReassignments(cluster: Cluster, removal: Removal): Promise<n
   if (leaderless.length > 0 && !removal.allowsLoss) {
     throw new UsageError(`partition ${keyOf(leaderless[0]!)} has lost its leader: see \`millrace cluster\``);
   }
-  if (leaderless.length > 0) await electUnclean(cluster, leaderless.slice(0, MOVES_AT_ONCE));
+  if (leaderless.length > 0) await electLeaders(cluster, "unclean", leaderless.slice(0, MOVES_AT_ONCE));
   return left.length;
 }
 
-function keyOf({ partition, topic }: PartitionName): string {
-  return `${topic}-${partition}`;
-}
-
-async function electUnclean(cluster: Cluster, partitions: readonly PartitionName[]): Promise<void> {
-  const topicPartitions = Array.from(
-    Map.groupBy(partitions, ({ topic }) => topic),
-    ([topic, some]) => ({ topic, partitions: some.map(({ partition }) => partition) }),
-  );
-  const { errorCode } = await cluster.any(
-    { request: electLeadersRequest, response: electLeadersResponse },
-    { electionType: UNCLEAN, topicPartitions, timeoutMs: CHANGE_MS_MAX },
-  );
-  refuseError(errorCode, "the election");
+/** Returns the partition sizes, and the brokers in service. One that does not respond leaves the plan less exact. */
+async function brokersAndSizes(cluster: Cluster): Promise<{ brokers: BalanceBroker[]; sizes: Map<string, number> }> {
+  const listed = await allBrokers(cluster);
+  const stored = await Promise.all(listed.map(({ id }) => storedOrNothing(cluster, id, null)));
+  return {
+    brokers: listed.map((each, at) => ({ ...each, isCordoned: stored[at]!.isCordoned })),
+    sizes: largestSizes(stored),
+  };
 }
 
 /** Removes unresponsive voters first, so that a majority of the remaining voters is running after each step. */

@@ -1,7 +1,8 @@
 /** Planning and safety checks for `millrace cluster remove`. */
 import { hasFixedVoters, isFollowing } from "../../../cluster/client/described_quorum.ts";
 import type { DescribedQuorum } from "../../../cluster/client/described_quorum.ts";
-import { planFactor } from "../../../cluster/metadata/plans/replication_factor.ts";
+import { keyOf } from "../../../cluster/balance/layout.ts";
+import { planEvacuation } from "../../../cluster/balance/plan_balance.ts";
 import type { PlacedPartition } from "../../../cluster/metadata/plans/replication_factor.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 
@@ -54,34 +55,37 @@ export function znodeRisk(quorum: DescribedQuorum, ids: readonly number[]): stri
  */
 export function planRemoval(
   partitions: readonly LedPartition[],
-  inService: readonly { readonly id: number; readonly rack: string | null }[],
+  inService: readonly { readonly id: number; readonly rack: string | null; readonly isCordoned?: boolean }[],
   { allowsFewer, allowsLoss, ids }: Removal,
+  sizes: ReadonlyMap<string, number> = new Map(),
 ): Omit<PlacedPartition, "isr">[] {
-  const brokers = inService.filter(({ id }) => !ids.includes(id));
-  if (brokers.length === 0) throw new UsageError("no broker would be left in service");
-  const factors = new Map<PlacedPartition, number>();
-  const without = partitions.map((before) => {
-    const replicas = before.replicas.filter((id) => !ids.includes(id));
-    if (replicas.length === before.replicas.length) return before;
-    const refuse = (why: string) => new UsageError(`partition ${before.topic}-${before.partition} ${why}`);
-    const away = replicas.find((id) => !brokers.some((broker) => broker.id === id));
-    if (away !== undefined) throw refuse(`is on node ${away}, which is down: start it, or remove it, too`);
-    if (before.leader < 0 && !allowsLoss) {
-      throw refuse("has records that only a stopped node has: start that, or add --lose-records");
-    }
-    if (before.replicas.length > brokers.length && !allowsFewer) {
-      const advice = "let another node join first, or add --fewer-replicas";
-      throw refuse(`has ${before.replicas.length} replicas, more than brokers would be left: ${advice}`);
-    }
-    const after = { ...before, replicas };
-    factors.set(after, Math.min(before.replicas.length, brokers.length));
-    return after;
-  });
-  const whole = [...factors].filter(([{ replicas }, factor]) => replicas.length === factor);
-  return [
-    ...whole.map(([{ partition, replicas, topic }]) => ({ topic, partition, replicas })),
-    ...[...new Set(factors.values())].flatMap((factor) =>
-      planFactor(without, (each) => factors.get(each) === factor, brokers, factor),
-    ),
+  const staying = inService.filter(({ id }) => !ids.includes(id));
+  if (staying.length === 0) throw new UsageError("no broker would be left in service");
+  // To the planner, a drained broker that stays is like a fenced one: it keeps what it has, and gets nothing.
+  const brokers = [
+    ...staying.map(({ id, isCordoned = false, rack }) => ({ id, rack, isFenced: isCordoned, isCordoned: false })),
+    ...ids.map((id) => ({ id, rack: null, isFenced: true, isCordoned: true })),
   ];
+  const { moves } = planEvacuation({
+    brokers,
+    partitions: partitions.map((each) => ({ ...each, bytes: sizes.get(keyOf(each)) ?? 0 })),
+  });
+  const targets = new Map(moves.map((move) => [keyOf(move), move.to]));
+  return partitions
+    .filter(({ replicas }) => replicas.some((id) => ids.includes(id)))
+    .map((before) => {
+      const refuse = (why: string) => new UsageError(`partition ${keyOf(before)} ${why}`);
+      const away = before.replicas.find((id) => !brokers.some((broker) => broker.id === id));
+      if (away !== undefined) throw refuse(`is on node ${away}, which is down: start it, or remove it, too`);
+      if (before.leader < 0 && !allowsLoss) {
+        throw refuse("has records that only a stopped node has: start that, or add --lose-records");
+      }
+      const replicas = (targets.get(keyOf(before)) ?? before.replicas).filter((id) => !ids.includes(id));
+      if (replicas.length === 0) throw refuse("has only drained brokers to go to: see `millrace rebalance --undrain`");
+      if (replicas.length < before.replicas.length && !allowsFewer) {
+        const advice = "let another node join first, or add --fewer-replicas";
+        throw refuse(`has ${before.replicas.length} replicas, more than brokers would be left: ${advice}`);
+      }
+      return { topic: before.topic, partition: before.partition, replicas };
+    });
 }

@@ -4,6 +4,7 @@ import { findErrorMessage } from "../../../cluster/client/error_message.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import { electLeadersRequest, electLeadersResponse } from "../../../core/wire/api/43_elect_leaders.ts";
 import {
   alterPartitionReassignmentsRequest,
   alterPartitionReassignmentsResponse,
@@ -73,6 +74,23 @@ export async function reassign(
   if (refused.length > 0) throw new UsageError(`the cluster refused ${refused.join("; ")}`);
 }
 
+/** Ignores partitions for which the election is not needed or not possible. */
+export async function electLeaders(
+  cluster: Cluster,
+  kind: "preferred" | "unclean",
+  partitions: readonly PartitionName[],
+): Promise<void> {
+  const topicPartitions = Array.from(
+    Map.groupBy(partitions, ({ topic }) => topic),
+    ([topic, some]) => ({ topic, partitions: some.map(({ partition }) => partition) }),
+  );
+  const { errorCode } = await cluster.any(
+    { request: electLeadersRequest, response: electLeadersResponse },
+    { electionType: kind === "preferred" ? 0 : 1, topicPartitions, timeoutMs: TIMEOUT_MS },
+  );
+  refuseError(errorCode, "the election");
+}
+
 /** Returns each partition's replicas by topic, omitting topics that do not exist. */
 export async function replicasOf(
   cluster: Cluster,
@@ -93,10 +111,10 @@ export async function replicasOf(
   return found;
 }
 
-export async function allPartitions(cluster: Pick<Cluster, "any">) {
+export async function allPartitions(cluster: Pick<Cluster, "any">, names: readonly string[] | null = null) {
   const { topics } = await cluster.any(
     { request: metadataRequest, response: metadataResponse },
-    { topics: null, allowAutoTopicCreation: false },
+    { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false },
   );
   return topics.flatMap(({ name, partitions }) =>
     partitions.map((each) => ({

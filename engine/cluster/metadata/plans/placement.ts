@@ -1,8 +1,10 @@
 import { assert } from "../../../core/base/assert.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
+import { CORDON_CONFIG, cordonsBroker } from "../../../core/config/rebalance_config.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { LeaderEpoch } from "../../../core/model/offsets.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../image.ts";
+import { ConfigResourceType } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
 import { ReplicaPlacer } from "./replica_placer.ts";
@@ -17,14 +19,23 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
 
 /** Where replicas of new partitions go when the request leaves that to us. */
 export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
-  const brokers = [...image.brokers.values()].filter(takesReplicas);
+  const brokers = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
   return new ReplicaPlacer(brokers.map(({ fenced, id, rack }) => ({ id, rack, isFenced: fenced })), below);
 }
 
 /** One that has finished its stop is a last resort, as any fenced one: topics are made during restarts. */
-function takesReplicas({ cordonedLogDirs, fenced, inControlledShutdown, logDirs }: BrokerImage): boolean {
-  const isCordoned = logDirs.length > 0 && logDirs.every((id) => cordonedLogDirs?.includes(id) === true);
-  return !isCordoned && (fenced || !inControlledShutdown);
+function takesReplicas(image: MetadataImage, broker: BrokerImage): boolean {
+  return !isCordoned(image, broker) && (broker.fenced || !broker.inControlledShutdown);
+}
+
+/** The config holds across a broker's restart and at every metadata.version, which its heartbeats' report does not. */
+export function isCordoned(image: MetadataImage, { cordonedLogDirs, id, logDirs }: BrokerImage): boolean {
+  if (hasCordonConfig(image, id)) return true;
+  return logDirs.length > 0 && logDirs.every((directory) => cordonedLogDirs?.includes(directory) === true);
+}
+
+export function hasCordonConfig(image: MetadataImage, brokerId: number): boolean {
+  return cordonsBroker(CORDON_CONFIG, image.configs(ConfigResourceType.BROKER, String(brokerId)).get(CORDON_CONFIG));
 }
 
 /** Throws Refusal INVALID_REPLICA_ASSIGNMENT unless these replicas can be a partition's. */

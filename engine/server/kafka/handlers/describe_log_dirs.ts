@@ -4,6 +4,7 @@
  */
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
+import { hasCordonConfig } from "../../../cluster/metadata/plans/placement.ts";
 import { directoryOf } from "../../../cluster/store/replica_moves.ts";
 import type { DirectoryPlace } from "../../../cluster/store/several_directories.ts";
 import {
@@ -51,7 +52,8 @@ async function handle(
     const partitionIndex = partition.index;
     add(topics, partition, { partitionIndex, partitionSize: bytesCopied, offsetLag, isFutureKey: true });
   }
-  const results = store.logDirectories.map((place) => resultOf(place, topicsOf.get(place.dir)));
+  const isCordoned = hasCordonConfig(store.image, store.nodeId);
+  const results = store.logDirectories.map((place) => ({ ...resultOf(place, topicsOf.get(place.dir)), isCordoned }));
   return { errorCode: ErrorCode.NONE, results };
 }
 

@@ -1,0 +1,91 @@
+import { loadsOf } from "./layout.ts";
+import type { BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
+
+export interface DraftPartition {
+  readonly before: SizedPartition;
+  readonly bytes: number;
+  readonly replicas: number[];
+}
+
+/** A broker that may receive replicas. */
+export interface DraftBroker extends BrokerLoad {
+  readonly id: number;
+  readonly partitions: Set<DraftPartition>;
+}
+
+/** Draft: a layout while the planner changes it, with each broker's load kept current. Owner: one plan. */
+export class Draft {
+  /** Largest first. */
+  readonly partitions: readonly DraftPartition[];
+  readonly brokers: readonly DraftBroker[];
+  readonly #byId: ReadonlyMap<number, DraftBroker>;
+  readonly #racks: ReadonlyMap<number, string | null>;
+
+  constructor(layout: Layout) {
+    const loads = loadsOf(layout);
+    this.#racks = new Map(layout.brokers.map(({ id, rack }) => [id, rack]));
+    this.brokers = layout.brokers
+      .filter(({ isCordoned, isFenced }) => !isCordoned && !isFenced)
+      .map(({ id }) => ({ id, ...loads.get(id)!, partitions: new Set<DraftPartition>() }));
+    this.#byId = new Map(this.brokers.map((broker) => [broker.id, broker]));
+    this.partitions = layout.partitions
+      .map((before) => ({ before, bytes: before.bytes, replicas: [...before.replicas] }))
+      .sort((one, other) => other.bytes - one.bytes);
+    for (const partition of this.partitions) {
+      for (const id of partition.replicas) this.#byId.get(id)?.partitions.add(partition);
+    }
+  }
+
+  broker(id: number): DraftBroker | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Counts the replicas in the rack of broker `id`, except the one on `leaving`. A broker without a rack shares none. */
+  sharingRack({ replicas }: DraftPartition, id: number, leaving: number): number {
+    const rack = this.#racks.get(id) ?? null;
+    if (rack === null) return 0;
+    let count = 0;
+    for (const other of replicas) if (other !== leaving && this.#racks.get(other) === rack) count++;
+    return count;
+  }
+
+  /** Whether the replica can move without making the partition's rack spread worse. */
+  mayMove(partition: DraftPartition, from: number, to: number): boolean {
+    if (partition.replicas.includes(to)) return false;
+    return this.sharingRack(partition, to, from) <= this.sharingRack(partition, from, from);
+  }
+
+  move(partition: DraftPartition, from: number, to: number): void {
+    this.#count(partition, from, -1);
+    this.#byId.get(from)?.partitions.delete(partition);
+    partition.replicas[partition.replicas.indexOf(from)] = to;
+    this.#byId.get(to)!.partitions.add(partition);
+    this.#count(partition, to, 1);
+  }
+
+  prefer({ replicas }: DraftPartition, leader: DraftBroker): void {
+    this.#byId.get(replicas[0]!)!.leaders--;
+    replicas.unshift(...replicas.splice(replicas.indexOf(leader.id), 1));
+    leader.leaders++;
+  }
+
+  moves(): Move[] {
+    return this.partitions
+      .filter(({ before, replicas }) => replicas.some((id, at) => id !== before.replicas[at]))
+      .map(({ before: { bytes, partition, replicas: from, topic }, replicas: to }) => ({
+        topic,
+        partition,
+        from,
+        to,
+        bytes,
+      }));
+  }
+
+  #count(partition: DraftPartition, id: number, sign: 1 | -1): void {
+    const broker = this.#byId.get(id);
+    if (broker === undefined) return;
+    broker.bytes += sign * partition.bytes;
+    broker.replicas += sign;
+    if (partition.replicas[0] === id) broker.leaders += sign;
+  }
+}

@@ -1,0 +1,76 @@
+/** What the rebalance planner reads and returns. */
+
+export interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface BalanceBroker {
+  readonly id: number;
+  readonly rack: string | null;
+  /** The planner neither takes replicas from a fenced broker, unless it is cordoned, nor gives it any. */
+  readonly isFenced: boolean;
+  /** The planner moves all replicas off a cordoned broker. */
+  readonly isCordoned: boolean;
+}
+
+export interface SizedPartition extends PartitionName {
+  /** The preferred leader comes first. */
+  readonly replicas: readonly number[];
+  /** The size of one replica. */
+  readonly bytes: number;
+}
+
+export interface Layout {
+  readonly brokers: readonly BalanceBroker[];
+  readonly partitions: readonly SizedPartition[];
+}
+
+/** A new replica list of the same length. A move that only reorders the list copies nothing. */
+export interface Move extends PartitionName {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  readonly bytes: number;
+}
+
+export interface BrokerLoad {
+  bytes: number;
+  replicas: number;
+  /** The partitions that have this broker as their preferred leader. */
+  leaders: number;
+}
+
+export function keyOf({ partition, topic }: PartitionName): string {
+  return `${topic}-${partition}`;
+}
+
+export function addedBy({ from, to }: Move): number[] {
+  return to.filter((id) => !from.includes(id));
+}
+
+export function copiedBytes(moves: readonly Move[]): number {
+  return moves.reduce((sum, move) => sum + move.bytes * addedBy(move).length, 0);
+}
+
+export function afterMoves(layout: Layout, moves: readonly Move[]): Layout {
+  const targets = new Map(moves.map((move) => [keyOf(move), move.to]));
+  const partitions = layout.partitions.map((each) => ({
+    ...each,
+    replicas: targets.get(keyOf(each)) ?? each.replicas,
+  }));
+  return { ...layout, partitions };
+}
+
+export function loadsOf({ brokers, partitions }: Layout): Map<number, BrokerLoad> {
+  const loads = new Map(brokers.map(({ id }): [number, BrokerLoad] => [id, { bytes: 0, replicas: 0, leaders: 0 }]));
+  for (const { bytes, replicas } of partitions) {
+    for (const id of replicas) {
+      const load = loads.get(id);
+      if (load === undefined) continue;
+      load.bytes += bytes;
+      load.replicas++;
+      if (id === replicas[0]) load.leaders++;
+    }
+  }
+  return loads;
+}
