@@ -1,5 +1,5 @@
 /** A real Kubernetes cluster with one node, in namespaces of its own that end with the test process. */
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Program, mustRun, run } from "../programs/process.ts";
@@ -107,8 +107,11 @@ export class Kubernetes {
   }
 
   async stop(): Promise<void> {
+    const list = [...this.#inside, "ctr", "--namespace", "k8s.io", "containers", "list", "--quiet"];
+    const containers = this.#services.has("kubelet") ? (await run(list)).stdout.match(/\w+/g) : null;
     await this.#holder?.kill();
     await Promise.all(Array.from(this.#services.values(), ({ exited }) => exited));
+    for (const id of containers ?? []) await removeCgroups(`k8s.io/${id}`);
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 10 });
   }
 
@@ -167,4 +170,12 @@ export class Kubernetes {
       return (await run(this.kubectlCommand(...args))).code === 0;
     });
   }
+}
+
+/** A cgroup outlives the namespace in which it was created. `path` is relative to this process's cgroups. */
+async function removeCgroups(path: string): Promise<void> {
+  const folders = Array.from(readFileSync("/proc/self/cgroup", "utf8").matchAll(/^\d+:(?:name=)?(.*?):(.*)$/gm), ([, name, own]) =>
+    join("/sys/fs/cgroup", name || "unified", own!, path),
+  );
+  await run(["rmdir", ...folders]);
 }
