@@ -40,7 +40,7 @@ export class Draft {
     return this.#byId.get(id);
   }
 
-  /** Counts the replicas in the rack of broker `id`, except the one on `leaving`. A broker without a rack shares none. */
+  /** Counts the replicas in the rack of broker `id`, if it has one, except the one on `leaving`. */
   sharingRack({ replicas }: DraftPartition, id: number, leaving: number): number {
     const rack = this.#racks.get(id) ?? null;
     if (rack === null) return 0;

@@ -192,7 +192,8 @@ function movesFor(layout: Layout): readonly Move[] {
   const left = layout.brokers.filter(({ isCordoned }) => !isCordoned).length;
   if (left === 0) throw new UsageError("no broker would be left: drain fewer nodes, or use --undrain");
   if (stuck === undefined) return moves;
-  const problem = `partition ${keyOf(stuck)} has ${stuck.replicas.length} replicas, and the drain leaves ${counted(left, "broker")}`;
+  const needed = `partition ${keyOf(stuck)} has ${stuck.replicas.length} replicas`;
+  const problem = `${needed}, and the drain leaves ${counted(left, "broker")}`;
   throw new UsageError(`${problem}: add a node, or lower the topic's replication factor`);
 }
 

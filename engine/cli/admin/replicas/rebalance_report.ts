@@ -52,9 +52,7 @@ export function reportText({ bytesToMove, moves, nodes }: RebalanceReport): stri
   ]);
   const copying = moves.filter((move) => addedBy(move).length > 0).length;
   const leaders = moves.filter(({ from, to }) => from[0] !== to[0]).length;
-  const summary =
-    moves.length === 0
-      ? "Nothing needs to move."
-      : `To move: ${bytesText(bytesToMove)} in ${counted(copying, "partition")}, and ${counted(leaders, "preferred leader")}.`;
+  const changes = `${counted(copying, "partition")}, and ${counted(leaders, "preferred leader")}`;
+  const summary = moves.length === 0 ? "Nothing needs to move." : `To move: ${bytesText(bytesToMove)} in ${changes}.`;
   return `${tableText(["node", "rack", "size before", "size after", "replicas", "leaders"], rows)}\n${summary}\n`;
 }
