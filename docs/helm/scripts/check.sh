@@ -2,6 +2,6 @@
 exit_at_first_install
 url="http://${BOOTSTRAP%:*}:9644/readyz?strict"
 until response=$(curl --fail-with-body --silent --show-error --max-time 5 --noproxy '*' "$url" 2>&1); do
-  ((SECONDS < 30)) || fail "no node can stop safely now: repair the cluster, or upgrade with --no-hooks: $response"
+  ((SECONDS < 15)) || fail "no node can stop safely now: repair the cluster, or upgrade with --no-hooks: $response"
   sleep 1
 done

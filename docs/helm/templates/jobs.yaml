@@ -17,7 +17,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
-  backoffLimit: 0
+  # A job may lose its connection to a pod that is stopping. The check retries by itself.
+  backoffLimit: {{ ternary 0 2 (eq .name "check") }}
   template:
     metadata:
       labels: {{ toJson $.Values.podLabels }}

@@ -25,6 +25,8 @@ export interface MoverOptions {
   readonly rebalancer: Rebalancer;
   /** The bytes per second that each broker copies for its new replicas. With Infinity, no config is read or set. */
   readonly rate: number;
+  /** The rate stays even if the copies cannot catch up with their producers. */
+  readonly isRateFixed?: boolean;
   readonly movesAtOnce: number;
   readonly silenceMsMax: number;
   readonly progress: (progress: MoveProgress) => void;
@@ -250,6 +252,7 @@ export class Mover {
     if (needed === rate) return;
     const problem = `producers write about as fast as broker ${id} copies, or faster`;
     if (own === null) return warn(`${problem}: raise its follower.replication.throttled.rate`);
+    if (this.#options.isRateFixed === true) return warn(`${problem}: run the command again with a higher --throttle`);
     await throttleBroker(admin, id, needed);
     this.#rates.set(id, needed);
     warn(`${problem}: its throttle is raised to ${needed} bytes per second`);

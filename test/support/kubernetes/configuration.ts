@@ -1,4 +1,5 @@
 /** The configuration files of a Kubernetes cluster with one node. */
+import { hostname } from "node:os";
 import { CNI_PLUGINS, PAUSE_IMAGE } from "./programs.ts";
 
 /** These ranges are reserved for documentation (RFC 5737), and no route leads out of the cluster's namespace. */
@@ -13,11 +14,15 @@ const TOKEN = "made-up-token";
 /** By path below `dir`. */
 export function configurationFiles(dir: string): Record<string, string> {
   return {
+    hosts: `127.0.0.1 localhost ${hostname()}\n${NODE_HOST} node\n`,
+    "resolv.conf": "nameserver 127.0.0.1\n",
     "tokens.csv": `${TOKEN},admin,admin,system:masters\n`,
     kubeconfig: JSON.stringify({
       apiVersion: "v1",
       kind: "Config",
-      clusters: [{ name: "test", cluster: { server: `https://${NODE_HOST}:6443`, "certificate-authority": `${dir}/api.crt` } }],
+      clusters: [
+        { name: "test", cluster: { server: `https://${NODE_HOST}:6443`, "certificate-authority": `${dir}/api.crt` } },
+      ],
       users: [{ name: "test", user: { token: TOKEN } }],
       contexts: [{ name: "test", context: { cluster: "test", user: "test" } }],
       "current-context": "test",

@@ -15,7 +15,7 @@ const START_MS_MAX = 300_000;
  * The kubelet writes sysctls that no namespace confines, so plain files hide them. It and containerd also use fixed
  * paths in /run, /var/lib and /var/log, and create cgroups, which belong below this process's own.
  */
-const PREPARE = `set -e
+const PREPARE = `
 for name in vm/overcommit_memory vm/panic_on_oom kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes; do
   [ -e /proc/sys/$name ] || continue
   cat /proc/sys/$name > "sysctl-\${name##*/}"
@@ -50,11 +50,21 @@ export class Kubernetes {
     [this.#bin, this.#helm] = [await kubernetesPrograms(), await helmProgram()];
     await this.#writeFiles();
     const namespaces = ["--net", "--mount", "--uts", "--cgroup", "--pid", "--mount-proc", "--kill-child"];
-    const command = ["setpriv", "--pdeathsig", "KILL", "unshare", ...namespaces, "sh", "-c", PREPARE];
+    const command = [
+      "setpriv",
+      "--pdeathsig",
+      "KILL",
+      "unshare",
+      ...namespaces,
+      "sh",
+      "-ec",
+      `${ownResolver(dir)}\n${PREPARE}`,
+    ];
     const holder = (this.#holder = Program.start(command, { cwd: dir }));
     await holder.waitFor(/^prepared/m, START_MS_MAX);
     const target = ["nsenter", "--target", String(holder.pid), "--net"];
-    this.outside = target;
+    const resolving = `${ownResolver(dir)} && exec "$@"`;
+    this.outside = [...target, "unshare", "--mount", "sh", "-c", resolving, "sh"];
     this.#inside = [...target, "--mount", "--uts", "--cgroup", `--pid=/proc/${holder.pid}/ns/pid_for_children`];
 
     this.#serve("containerd", ["containerd", "--config", `${dir}/containerd.toml`]);
@@ -172,10 +182,16 @@ export class Kubernetes {
   }
 }
 
+/** The machine's name server is out of reach, and Java's SASL client would block on its reverse lookups. */
+function ownResolver(dir: string): string {
+  return `mount --bind ${dir}/hosts /etc/hosts && mount --bind ${dir}/resolv.conf /etc/resolv.conf`;
+}
+
 /** A cgroup outlives the namespace in which it was created. `path` is relative to this process's cgroups. */
 async function removeCgroups(path: string): Promise<void> {
-  const folders = Array.from(readFileSync("/proc/self/cgroup", "utf8").matchAll(/^\d+:(?:name=)?(.*?):(.*)$/gm), ([, name, own]) =>
-    join("/sys/fs/cgroup", name || "unified", own!, path),
+  const folders = Array.from(
+    readFileSync("/proc/self/cgroup", "utf8").matchAll(/^\d+:(?:name=)?(.*?):(.*)$/gm),
+    ([, name, own]) => join("/sys/fs/cgroup", name || "unified", own!, path),
   );
   await run(["rmdir", ...folders]);
 }

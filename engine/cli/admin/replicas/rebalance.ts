@@ -33,6 +33,7 @@ interface Request {
   readonly undrain: NodeSelection;
   readonly brokersWanted: number | undefined;
   readonly rate: number;
+  readonly isRateFixed: boolean;
   readonly movesAtOnce: number;
   readonly silenceMsMax: number;
 }
@@ -80,6 +81,7 @@ function requestOf(flags: Flags): Request {
     undrain: ids("undrain"),
     brokersWanted: flags.number("wait-for-brokers", 1),
     rate: throttle === undefined ? REBALANCE_RATE : parseBytes("throttle", throttle),
+    isRateFixed: throttle !== undefined,
     movesAtOnce: flags.number("max-moves", 1) ?? MOVES_AT_ONCE,
     silenceMsMax: timeout === undefined ? SILENCE_MS_MAX : parseDurationMs("timeout", timeout),
   };

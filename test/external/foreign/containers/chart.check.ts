@@ -11,7 +11,14 @@ if (WHY_NOT !== null) console.error(`skipped: the Helm chart: ${WHY_NOT}`);
 
 let helm: string;
 const template = (...values: string[]) =>
-  run([helm, "template", "log", CHART, '--set-json=image.repository="r"', ...values.map((value) => `--set-json=${value}`)]);
+  run([
+    helm,
+    "template",
+    "log",
+    CHART,
+    '--set-json=image.repository="r"',
+    ...values.map((value) => `--set-json=${value}`),
+  ]);
 
 /** The rendered objects by "KIND NAME". */
 async function render(...values: string[]): Promise<Record<string, unknown>> {

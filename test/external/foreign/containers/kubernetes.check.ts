@@ -136,7 +136,9 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await rolledOut();
     await load.goesOn();
     expect((await podsField(".metadata.uid")).split(" ").filter((uid) => before.includes(uid))).toEqual([]);
-    console.error(`rolling update: a partition went at most ${load.longestGapMs(startMs)} ms without an acknowledgement`);
+    console.error(
+      `rolling update: a partition went at most ${load.longestGapMs(startMs)} ms without an acknowledgement`,
+    );
   });
 
   test("3 to 5 to 3 nodes moves the replicas, and restarts no other pod", async () => {
@@ -189,12 +191,21 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
   test("a single node without security, under any user id, gets a second broker", async () => {
     for (const id of [0, 1]) await cluster.addVolume(`data-one-millrace-${id}`);
     await install("one", { replicas: 1, podSecurityContext: { runAsUser: 1000670000, fsGroup: 1000670000 } });
-    await cluster.kubectl("wait", "statefulset/one-millrace", "--for=jsonpath={.status.readyReplicas}=1", "--timeout=280s");
+    await cluster.kubectl(
+      "wait",
+      "statefulset/one-millrace",
+      "--for=jsonpath={.status.readyReplicas}=1",
+      "--timeout=280s",
+    );
     const shell = (text: string) => inPod("one-millrace-0", "sh", "-c", `${text} ${AS_ADMIN.join(" ")}`);
     await shell("millrace topics --create --topic t --partitions 4");
     await shell("seq 4 | millrace produce --topic t");
-    expect(await cluster.helm("upgrade", "one", CHART, "--reuse-values", "--set=replicas=2")).toMatchObject({ code: 0 });
+    expect(await cluster.helm("upgrade", "one", CHART, "--reuse-values", "--set=replicas=2")).toMatchObject({
+      code: 0,
+    });
     expect(await shell("millrace topics --describe --topic t")).toContain("Leader: 1");
-    expect((await shell("millrace consume --topic t --from-beginning --exit-at-end")).split("\n").sort().join("")).toBe("1234");
+    expect((await shell("millrace consume --topic t --from-beginning --exit-at-end")).split("\n").sort().join("")).toBe(
+      "1234",
+    );
   });
 });
