@@ -1,5 +1,5 @@
 import { runProcess } from "./shell/process.ts";
-import type { Commands, HelpGroups } from "./shell/process.ts";
+import type { Commands, HelpGroups, HiddenCommands } from "./shell/process.ts";
 
 /** Each with what it needs, loaded when it is asked for: a broker starts without the other commands. */
 const COMMANDS: Commands = {
@@ -55,5 +55,9 @@ const HELP_GROUPS: HelpGroups = {
   Testing: ["test-broker", "bench"],
 };
 
+const HIDDEN_COMMANDS: HiddenCommands = new Map([
+  ["kafka-script", async (...call) => (await import("./kafka_scripts/kafka_script.ts")).runKafkaScript(...call)],
+]);
+
 // No await at the top: a bundle with bytecode, which starts faster, cannot have one.
-void runProcess(COMMANDS, HELP_GROUPS);
+void runProcess(COMMANDS, HELP_GROUPS, HIDDEN_COMMANDS);

@@ -22,7 +22,7 @@ const LAYERS = [
   "node",
   "tools/client", "tools/inspect", "tools/backup", "tools/ui",
   "embed", "embed/testing",
-  "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli", "cli/package",
+  "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli/kafka_scripts", "cli", "cli/package",
 ];
 
 /** What a layer must not know although it lies below. */

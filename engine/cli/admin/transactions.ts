@@ -30,6 +30,7 @@ import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../shell/connection_flags.ts";
 import { tableText } from "../shell/table.ts";
 import { allTopics } from "./topics/topic_names.ts";
+import { tabbedTable } from "../shell/kafka_style.ts";
 
 const MS_PER_MINUTE = 60_000;
 const HANGING_MINUTES_DEFAULT = 15;
@@ -115,7 +116,7 @@ function show(
   terminal.out(
     flags.switch("json")
       ? `${JSON.stringify(rows)}\n`
-      : tableText(
+      : (flags.script === null ? tableText : tabbedTable)(
           columns,
           rows.map((row) => Object.values(row).map(String)),
         ),
@@ -152,6 +153,11 @@ async function list(cluster: Cluster, flags: Flags, terminal: Terminal): Promise
   );
 }
 
+const KAFKA_TITLES: Readonly<Record<string, string>> = {
+  StartTimeMs: "CurrentTransactionStartTimeMs",
+  DurationMs: "TransactionDurationMs",
+};
+
 async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const id = transactionalId(flags);
   const clock = new SystemClock();
@@ -184,7 +190,12 @@ async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Pro
     "DurationMs",
     "TopicPartitions",
   ];
-  return show(flags, terminal, columns, [row]);
+  if (flags.script === null) return show(flags, terminal, columns, [row]);
+  const brokers = await allBrokers(cluster);
+  const coordinatorId = brokers.find(({ host, port }) => host === client.host && port === client.port)?.id ?? -1;
+  const titles = columns.map((title) => KAFKA_TITLES[title] ?? title);
+  const kafkaRow = { coordinatorId, transactionalId: id, ...row };
+  return show(flags, terminal, ["CoordinatorId", "TransactionalId", ...titles], [kafkaRow]);
 }
 
 type ActiveProducer = ValueOf<
@@ -317,6 +328,7 @@ async function abort(cluster: Cluster, flags: Flags, terminal: Terminal): Promis
   );
   const code = answer.markers[0]!.topics[0]!.partitions[0]!.errorCode;
   refuseError(code, `${place.topic} ${place.partition}`, `the abort was refused: ${errorName(code)}`);
+  if (flags.script !== null) return 0;
   terminal.out(
     `Aborted the transaction of producer ${producerId} in ${place.topic}-${place.partition}.\n`,
   );
@@ -369,6 +381,7 @@ async function forceTerminate(cluster: Cluster, flags: Flags, terminal: Terminal
     );
     refuseError(answer.errorCode, `transactional id ${id}`);
   });
+  if (flags.script !== null) return 0;
   const name = printable(id);
   terminal.out(`Fenced every producer of transactional id ${name}; an open transaction is aborted.\n`);
   return 0;

@@ -17,6 +17,8 @@ import { warningLine } from "../shell/error_line.ts";
 import { isScram, scramCredential } from "../shell/scram_text.ts";
 import { checkDirectoryNames, readServerConfig } from "../shell/server_properties.ts";
 import { systemReason } from "../shell/system_reason.ts";
+import { metadataVersionName } from "../shell/metadata_versions.ts";
+import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
 
 export const formatCommand: Command = {
   name: "format",
@@ -82,9 +84,13 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
   }
   const parts = { clock: new SystemClock(), random, nodeId };
   let ofCluster = clusterId ?? formatted?.meta?.clusterId ?? null;
+  const isScript = flags.script !== null;
+  if (isScript && found.every(({ meta }) => meta !== null)) {
+    terminal.out("All of the log directories are already formatted.\n");
+  }
   for (const [at, { dir, disk, meta }] of found.entries()) {
     if (meta !== null) {
-      terminal.out(`${dir} is formatted already\n`);
+      if (!isScript) terminal.out(`${dir} is formatted already\n`);
       continue;
     }
     // The first directory holds the metadata log and its bootstrap records.
@@ -93,7 +99,13 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
         ? formatDirectory({ ...parts, ...ofVoters, disk, dir, clusterId: ofCluster, records })
         : formatFurther({ ...parts, disk, dir, clusterId: ofCluster });
     ofCluster = made.clusterId;
-    terminal.out(`formatted ${dir} for node ${made.nodeId} of cluster ${made.clusterId}\n`);
+    const hasVoters = choice.standalone || choice.initialControllers !== null;
+    const kind = at > 0 ? "data" : hasVoters ? "dynamic metadata voter" : "metadata";
+    terminal.out(
+      isScript
+        ? `Formatting ${kind} directory ${dir} with metadata.version ${metadataVersionName(METADATA_VERSION_LATEST)}.\n`
+        : `formatted ${dir} for node ${made.nodeId} of cluster ${made.clusterId}\n`,
+    );
   }
   if (clusterId === null && role !== "alone") {
     terminal.out(`format the other nodes of this cluster with --cluster-id ${ofCluster}\n`);

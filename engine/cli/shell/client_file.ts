@@ -25,11 +25,30 @@ export function readClientFile(
   namedServers: string | undefined,
   warn: (text: string) => void,
 ): ClientFile {
-  const place = `--command-config ${path}`;
-  const { misreadings, properties } = readPropertiesFile("command-config", path, inJavaSyntax);
+  return clientFileOf(`--command-config ${path}`, readClientProperties(path, warn, false), namedServers, warn);
+}
+
+/** Kafka's scripts accept a file that sets nothing, and images ship such files. Throws UsageError. */
+export function readClientProperties(
+  path: string,
+  warn: (text: string) => void,
+  mayBeEmpty = true,
+): ReadonlyMap<string, string> {
+  const { misreadings, properties } = readPropertiesFile("command-config", path, inJavaSyntax, mayBeEmpty);
+  for (const one of misreadings) warn(`--command-config ${path}: ${misreadingText(one)}`);
+  return properties;
+}
+
+/** `place` says in messages where the properties come from. Throws UsageError. */
+export function clientFileOf(
+  place: string,
+  properties: ReadonlyMap<string, string>,
+  namedServers: string | undefined,
+  warn: (text: string) => void,
+): ClientFile {
   try {
     const plan = planClient(withProvidedValues(properties), namedServers);
-    for (const text of [...misreadings.map(misreadingText), ...plan.warnings]) warn(`${place}: ${text}`);
+    for (const text of plan.warnings) warn(`${place}: ${text}`);
     return { security: securityOf(plan), servers: plan.servers };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;

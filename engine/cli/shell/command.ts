@@ -2,6 +2,7 @@ import { didYouMean } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { PORT_MAX } from "../../core/config/listener.ts";
 import { plainNumber } from "../../core/config/typed_quantity.ts";
+import type { Cluster } from "../../cluster/client/cluster.ts";
 
 /**
  * One command of `millrace`. Its flags are data: the same table parses the arguments, refuses what
@@ -31,12 +32,32 @@ export interface Flag {
   readonly help: string;
 }
 
+export type FlagValues = Readonly<Record<string, string | boolean | string[] | undefined>>;
+
+/** Present when a command runs under the name of one of Kafka's scripts. It then prints what that script prints. */
+export interface ScriptCall {
+  /** Without ".sh". */
+  readonly name: string;
+  /** Connects with the script's client properties, and waits for the broker as long as the script does. */
+  connect(): Promise<Cluster>;
+}
+
 /** The flags that were given, read by kind. A wrong value is a UsageError. */
 export class Flags {
-  readonly #values: Record<string, string | boolean | string[] | undefined>;
+  readonly #values: FlagValues;
+  readonly script: ScriptCall | null;
 
-  constructor(values: Record<string, string | boolean | string[] | undefined>) {
+  constructor(values: FlagValues, script: ScriptCall | null = null) {
     this.#values = values;
+    this.script = script;
+  }
+
+  get values(): FlagValues {
+    return this.#values;
+  }
+
+  without(name: string): Flags {
+    return new Flags({ ...this.#values, [name]: undefined }, this.script);
   }
 
   has(name: string): boolean {
@@ -45,7 +66,7 @@ export class Flags {
 
   /** The same, as if `--name value` had been given too. */
   with(name: string, value: string): Flags {
-    return new Flags({ ...this.#values, [name]: value });
+    return new Flags({ ...this.#values, [name]: value }, this.script);
   }
 
   switch(name: string): boolean {
@@ -203,10 +224,10 @@ function valueText(flag: Flag): string {
   return flag.kind === "optional" ? ` [${name}]` : ` ${name}`;
 }
 
-export function helpText(command: Command): string {
+export function helpText(command: Command, program = `millrace ${command.name}`): string {
   const hasFlags = Object.keys(command.flags).length > 0;
   const operands = `${hasFlags ? "[flags] " : ""}${command.positionals}`;
-  const usage = `Usage: millrace ${command.name} ${operands}`.trimEnd();
+  const usage = `Usage: ${program} ${operands}`.trimEnd();
   const lines = Object.entries(command.flags).map(([name, flag]) => {
     const short = flag.short === undefined ? "    " : `-${flag.short}, `;
     const value = valueText(flag);

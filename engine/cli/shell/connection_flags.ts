@@ -39,13 +39,16 @@ export async function withCluster<Result>(
   flags: Flags,
   work: (cluster: Cluster) => Promise<Result>,
 ): Promise<Result> {
-  const { security, servers } = connectionOf(flags);
-  const cluster = await Cluster.connect(servers, "millrace-cli", new SystemClock(), security);
+  const cluster = await (flags.script?.connect() ?? connect(connectionOf(flags)));
   try {
     return await work(cluster);
   } finally {
     cluster.close();
   }
+}
+
+function connect({ security, servers }: Connection): Promise<Cluster> {
+  return Cluster.connect(servers, "millrace-cli", new SystemClock(), security);
 }
 
 /** Where the flags lead, and how to get in there. Throws UsageError. */

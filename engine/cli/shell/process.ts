@@ -4,7 +4,7 @@ import { SystemClock } from "../../io/clock.ts";
 import { hasPendingDials } from "../../io/runtime/dial.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { helpText, parseCommand } from "./command.ts";
-import type { Command, Flags } from "./command.ts";
+import type { Command, Flags, Terminal } from "./command.ts";
 import { errorLine, warningLine } from "./error_line.ts";
 import { checkLocalPath } from "./local_path.ts";
 import { OutputClosed, OutputFailed, ProcessTerminal } from "./terminal.ts";
@@ -25,6 +25,9 @@ export type Commands = Readonly<Record<string, () => Promise<Command>>>;
 /** The command names under each heading of `millrace --help`, in display order. */
 export type HelpGroups = Readonly<Record<string, readonly string[]>>;
 
+/** Commands that parse their own arguments and are not listed by `--help`. */
+export type HiddenCommands = ReadonlyMap<string, (args: readonly string[], terminal: Terminal) => Promise<number>>;
+
 const terminal = new ProcessTerminal();
 
 async function overview(table: Commands, groups: HelpGroups): Promise<string> {
@@ -43,10 +46,6 @@ async function run(table: Commands, groups: HelpGroups, args: readonly string[])
   if (name === undefined || name === "--help" || name === "-h" || name === "help") {
     terminal.out(await overview(table, groups));
     return name === undefined ? 1 : 0;
-  }
-  if (name === "kafka-script" && rest[0] !== undefined) {
-    const script = rest[0].replace(/^kafka-/, "");
-    return run(table, groups, [KAFKA_SCRIPTS.get(script) ?? script, ...rest.slice(1)]);
   }
   if (name === "--version") {
     terminal.out(`millrace ${releaseVersion()}\n`);
@@ -84,7 +83,7 @@ function commandHint(table: Commands, typed: string): string {
   return didYouMean(KAFKA_SCRIPTS.get(script) ?? script, Object.keys(table));
 }
 
-function checkPaths(command: Command, flags: Flags, positionals: readonly string[]): void {
+export function checkPaths(command: Command, flags: Flags, positionals: readonly string[]): void {
   const warn = (text: string): void => terminal.error(warningLine(text));
   for (const [name, { value }] of Object.entries(command.flags)) {
     const path = value === "FILE" || value === "DIR" ? flags.text(name) : undefined;
@@ -96,7 +95,7 @@ function checkPaths(command: Command, flags: Flags, positionals: readonly string
 }
 
 /** What the world did, or the user: a line is all that helps. Anything else is a mistake of ours. */
-function isForPeople(error: unknown): error is Error {
+export function isForPeople(error: unknown): error is Error {
   return error instanceof UsageError || error instanceof DataDirectoryError ||
     error instanceof KafkaError || error instanceof ConnectionLost || error instanceof OutputFailed;
 }
@@ -120,10 +119,12 @@ function followLauncher(): void {
 export async function runProcess(
   table: Commands,
   groups: HelpGroups = { Commands: Object.keys(table) },
+  hidden: HiddenCommands = new Map(),
 ): Promise<void> {
   followLauncher();
   try {
-    process.exitCode = await run(table, groups, process.argv.slice(2));
+    const args = process.argv.slice(2);
+    process.exitCode = await (hidden.get(args[0] ?? "")?.(args.slice(1), terminal) ?? run(table, groups, args));
     await terminal.finished();
   } catch (error) {
     if (error instanceof OutputClosed) {

@@ -9,6 +9,7 @@ export function readPropertiesFile(
   flag: string | null,
   path: string,
   prepared: (bytes: Buffer) => Buffer = (bytes) => bytes,
+  mayBeEmpty = false,
 ): PropertiesFile {
   const named = flag === null ? path : `--${flag} ${path}`;
   let file: PropertiesFile;
@@ -19,7 +20,7 @@ export function readPropertiesFile(
     const reason = systemReason(error).replace(/(?<=escape) in ".*/s, ": write a backslash as \\\\");
     throw new UsageError(`${named}: ${reason}`, { cause: error });
   }
-  if (file.properties.size > 0) return file;
+  if (file.properties.size > 0 || mayBeEmpty) return file;
   const otherwise = flag === null ? "leave it out" : `leave out --${flag}`;
   throw new UsageError(`${named}: it sets nothing: fill it, or ${otherwise}`);
 }

@@ -11,6 +11,10 @@ const EXIT_BY_SIGNAL: Readonly<Record<string, number>> = { SIGHUP: 129, SIGINT: 
  */
 const SAME_SIGNAL_MS = 500;
 
+export function exitCodeOf(signal: string): number {
+  return EXIT_BY_SIGNAL[signal]!;
+}
+
 /** The first signal that asks this process to end is awaited, the second ends it at once. */
 export class Signals {
   readonly first: Promise<string>;

@@ -68,7 +68,7 @@ export class Cluster {
         failures.push(error);
       }
     }
-    throw new UsageError(connectFailureText(failures, security));
+    throw new UsageError(connectFailureText(failures, security), { cause: failures[0] });
   }
 
   /** Then others lead when one dies. */

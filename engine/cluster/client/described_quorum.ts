@@ -12,14 +12,32 @@ const METADATA_TOPIC = "__cluster_metadata";
 
 type DescribedPartition = ValueOf<typeof describeQuorumResponse>["topics"][number]["partitions"][number];
 
-/** Describes the voters and observers of the metadata log. */
-export async function describeQuorum(cluster: Pick<Cluster, "any">) {
+/** The endpoint types of DescribeCluster. A listener answers only for its own type. */
+const BROKERS = 1;
+const CONTROLLERS = 2;
+
+export async function describeCluster(cluster: Pick<Cluster, "any">, isController = false) {
   const about = await cluster.any(
     { request: describeClusterRequest, response: describeClusterResponse },
-    { includeClusterAuthorizedOperations: false },
+    { includeClusterAuthorizedOperations: false, endpointType: isController ? CONTROLLERS : BROKERS },
   );
   refuseError(about.errorCode, "the cluster", about.errorMessage);
-  return { clusterId: about.clusterId, ...(await describeVoters(cluster)) };
+  return about;
+}
+
+/** Describes the voters and observers of the metadata log. */
+export async function describeQuorum(cluster: Pick<Cluster, "any">) {
+  return { clusterId: (await describeCluster(cluster)).clusterId, ...(await describeVoters(cluster)) };
+}
+
+/** The same through a controller's listener. Only the active controller describes the voters. */
+export async function describeQuorumAtController(cluster: Cluster): Promise<DescribedQuorum> {
+  const { brokers, clusterId, controllerId } = await describeCluster(cluster, true);
+  const leader = brokers.find(({ brokerId }) => brokerId === controllerId);
+  if (leader === undefined || brokers.length === 1) return { clusterId, ...(await describeVoters(cluster)) };
+  cluster.learn(controllerId, leader.host, leader.port);
+  const client = await cluster.broker(controllerId);
+  return { clusterId, ...(await describeVoters({ any: (call, value) => client.call(call, value) })) };
 }
 
 /** The part of `describeQuorum` that the active controller's own listener serves too. */

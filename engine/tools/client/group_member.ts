@@ -220,7 +220,9 @@ export class GroupMember {
       const answer = await this.#heartbeat();
       this.#epoch = answer.memberEpoch;
       if (answer.assignment !== null) this.#assigned(answer.assignment.topicPartitions);
-      return answer.heartbeatIntervalMs;
+      // The broker may compute an assignment just after a heartbeat, and only the next one fetches it.
+      const isWaiting = (this.#next ?? this.#partitions).length === 0;
+      return Math.min(answer.heartbeatIntervalMs, isWaiting ? UNASSIGNED_HEARTBEAT_MS : Infinity);
     } finally {
       this.#isBeating = false;
     }
@@ -291,3 +293,4 @@ export class GroupMember {
 }
 
 const RETRY_MS = 200;
+const UNASSIGNED_HEARTBEAT_MS = 500;

@@ -10,8 +10,10 @@ import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { tableText } from "../../shell/table.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
+import { metadataLevel, metadataVersionName } from "../../shell/metadata_versions.ts";
 
 const WAIT_MS = 30_000;
+const METADATA_VERSION = "metadata.version";
 
 /** `millrace features`: has the subcommands of kafka-features, with numeric levels. */
 export const featuresCommand: Command = {
@@ -54,6 +56,8 @@ function updatesOf(flags: Flags, upgradeType: number): FeatureUpdate[] {
   if (flags.list("feature").length === 0) throw new UsageError("--feature is missing: give NAME=LEVEL");
   return Array.from(flags.pairs("feature"), ([feature, level]) => {
     if (/^\d{1,4}$/.test(level)) return { feature, maxVersionLevel: Number(level), upgradeType };
+    const named = feature === METADATA_VERSION ? metadataLevel(level) : null;
+    if (named !== null) return { feature, maxVersionLevel: named, upgradeType };
     throw new UsageError(`--feature ${feature}=${level}: give a number that \`features describe\` allows`);
   });
 }
@@ -70,8 +74,23 @@ export async function updateFeatures(
   for (const result of response.results) refuseError(result.errorCode, result.feature, result.errorMessage);
 }
 
+interface FeatureLevels {
+  readonly feature: string;
+  readonly level: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+function kafkaLine({ feature, level, max, min }: FeatureLevels, epoch: number): string {
+  const text = (one: number): string => (feature === METADATA_VERSION ? metadataVersionName(one) : `${one}`).padEnd(15);
+  return (
+    `Feature: ${feature.padEnd(40)}  SupportedMinVersion: ${text(min)}  SupportedMaxVersion: ${text(max)}  ` +
+    `FinalizedVersionLevel: ${text(level)}  Epoch: ${epoch < 0 ? "-" : epoch}\n`
+  );
+}
+
 async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
-  const { errorCode, finalizedFeatures, supportedFeatures } = await cluster.any(
+  const { errorCode, finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await cluster.any(
     { request: apiVersionsRequest, response: apiVersionsResponse },
     { clientSoftwareName: "millrace", clientSoftwareVersion: releaseVersion() },
   );
@@ -82,6 +101,10 @@ async function describe(cluster: Cluster, flags: Flags, terminal: Terminal): Pro
       return { feature: name, level, min, max };
     })
     .sort((one, other) => (one.feature < other.feature ? -1 : 1));
+  if (flags.script !== null && !flags.switch("json")) {
+    terminal.out(features.map((feature) => kafkaLine(feature, finalizedFeaturesEpoch)).join(""));
+    return 0;
+  }
   const rows = features.map(({ feature, level, max, min }) => [feature, String(level), `${min} to ${max}`]);
   terminal.out(
     flags.switch("json")

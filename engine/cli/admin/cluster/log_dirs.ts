@@ -59,7 +59,13 @@ async function describeLogDirs(cluster: Cluster, flags: Flags, terminal: Termina
     terminal.out("Querying brokers for log directories information\n");
     terminal.out(`Received log directory information from brokers ${wanted.join(",")}\n`);
   }
-  terminal.out(`${JSON.stringify({ version: 1, brokers })}\n`);
+  // Scripts cut this line up with grep and sed, so the order of the keys matters.
+  const asInKafka = brokers.map(({ broker, logDirs }) => ({
+    broker,
+    logDirs: logDirs.map(({ error, logDir, partitions }) => ({ partitions, error, logDir })),
+  }));
+  const report = flags.script === null ? { version: 1, brokers } : { brokers: asInKafka, version: 1 };
+  terminal.out(`${JSON.stringify(report)}\n`);
   return 0;
 }
 

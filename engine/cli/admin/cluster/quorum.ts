@@ -5,10 +5,11 @@ import { SystemClock } from "../../../io/clock.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
-import { describeQuorum } from "../../../cluster/client/described_quorum.ts";
+import { describeQuorum, describeQuorumAtController } from "../../../cluster/client/described_quorum.ts";
 import { addController, upgradeQuorum, removeController } from "./quorum_changes.ts";
 import { rescue } from "../../data/quorum_rescue.ts";
 import { tableText } from "../../shell/table.ts";
+import { tabbedTable } from "../../shell/kafka_style.ts";
 
 const UNKNOWN = -1;
 
@@ -50,6 +51,7 @@ Examples:
     if (positionals.length === 1 && positionals[0] === "rescue") return rescue(flags, terminal);
     const change = positionals.length === 1 ? CHANGES[positionals[0]!] : undefined;
     if (change !== undefined) {
+      if (flags.has("bootstrap-controller")) throw new UsageError("name a broker with --bootstrap-server for this");
       return withCluster(flags, async (cluster) => {
         await change(cluster, flags, terminal);
         return 0;
@@ -67,10 +69,10 @@ Examples:
       throw new UsageError("--human-readable goes with --replication only");
     }
     return withCluster(flags, async (cluster) => {
-      const quorum = await describeQuorum(cluster);
+      const quorum = await (flags.has("bootstrap-controller") ? describeQuorumAtController : describeQuorum)(cluster);
       if (flags.switch("json")) terminal.out(`${JSON.stringify(quorum, null, 2)}\n`);
       else if (isStatus) printStatus(quorum, terminal);
-      else printReplication(quorum, flags.switch("human-readable"), terminal);
+      else printReplication(quorum, flags, terminal);
       return 0;
     });
   },
@@ -128,7 +130,8 @@ function listText(replicas: readonly ReplicaView[]): string {
   return `[${texts.join(", ")}]`;
 }
 
-function printReplication(quorum: Quorum, isHumanReadable: boolean, terminal: Terminal): void {
+function printReplication(quorum: Quorum, flags: Flags, terminal: Terminal): void {
+  const isHumanReadable = flags.switch("human-readable");
   const leader = leaderOf(quorum);
   const now = new SystemClock().wallMs();
   const timeText = (time: number) => (isHumanReadable && time !== UNKNOWN ? `${now - time} ms ago` : String(time));
@@ -142,7 +145,7 @@ function printReplication(quorum: Quorum, isHumanReadable: boolean, terminal: Te
     status,
   ];
   terminal.out(
-    tableText(
+    (flags.script === null ? tableText : tabbedTable)(
       ["NodeId", "DirectoryId", "LogEndOffset", "Lag", "LastFetchTimestamp", "LastCaughtUpTimestamp", "Status"],
       [
         row(leader, "Leader"),

@@ -22,6 +22,7 @@ import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { warningLine } from "../../shell/error_line.ts";
 import { alterQuotas, describeQuotas } from "../security/quotas.ts";
 import { allTopics } from "../topics/topic_names.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
 
 const SET = 0;
 const DELETE = 1;
@@ -121,8 +122,9 @@ async function alterConfigs(
   for (const key of unknownConfigs(type, changes.remove)) {
     terminal.error(warningLine(`--delete-config ${key}: no such config is known${configHint(type, key)}`));
   }
+  const where = entity.name === null && flags.script !== null ? " in the cluster" : "";
   terminal.out(
-    `Completed updating ${entity.name === null ? "default " : ""}config for ${describeEntity(type, name)}.\n`,
+    `Completed updating ${entity.name === null ? "default " : ""}config for ${describeEntity(type, name)}${where}.\n`,
   );
   return 0;
 }
@@ -153,6 +155,10 @@ async function describeConfigs(
       },
     );
     const result = answer.results[0]!;
+    if (flags.script !== null && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
+      terminal.out(`The topic '${printable(name)}' doesn't exist and doesn't have dynamic config.\n`);
+      continue;
+    }
     refuseError(result.errorCode, describeEntity(entity.type, name), result.errorMessage);
     const configs = result.configs.filter((config) => all || isSetHere(config, entity.type, name));
     described.push({ type: entity.type, name, configs });

@@ -10,6 +10,8 @@ import { LATEST, listOffset } from "../../../tools/client/offsets.ts";
 import { shareOffsets } from "../../../tools/client/share_groups.ts";
 import type { GroupWork } from "./group_work.ts";
 import { cellText, tableText } from "../../shell/table.ts";
+import { allBrokers } from "../cluster/brokers.ts";
+import { kafkaMembersTable, kafkaPartitionsTable, kafkaStateTable } from "./kafka_group_tables.ts";
 
 /** A committed or assigned partition, as kafka-consumer-groups lays it out. */
 interface OffsetRow extends TopicPartition {
@@ -31,6 +33,9 @@ export async function describeGroups(work: GroupWork, groupIds: readonly string[
   for (const groupId of groupIds) {
     const group = await describeGroup(cluster, clock, groupId);
     const name = printable(groupId);
+    if (group === null && flags.script !== null) {
+      throw new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, `Group ${name} not found.`);
+    }
     if (group === null) {
       failures++;
       terminal.error(
@@ -39,6 +44,11 @@ export async function describeGroups(work: GroupWork, groupIds: readonly string[
       continue;
     }
     if (isRebalancing(group)) terminal.error(`Warning: Consumer group '${name}' is rebalancing.\n`);
+    if (flags.script !== null && !flags.switch("json")) {
+      if (group.members.length === 0) terminal.error(`\n${noMembersText(group)}`);
+      terminal.out(await kafkaView(work, group));
+      continue;
+    }
     const { rows, text } = await viewOf(work, group);
     if (flags.switch("json")) views.push({ ...group, offsets: rows });
     else terminal.out(`\n${text}`);
@@ -63,6 +73,19 @@ async function viewOf(
   const rows = await offsetRows(work, group);
   const note = group.members.length === 0 ? `${noMembersText(group)}\n` : "";
   return { text: note + offsetsText(rows, flags.switch("verbose")), rows };
+}
+
+async function kafkaView(work: GroupWork, group: DescribedGroup): Promise<string> {
+  const { flags } = work;
+  const verbose = flags.switch("verbose");
+  if (flags.switch("members")) return `\n${kafkaMembersTable(group, verbose, assignmentText)}`;
+  if (flags.has("state")) {
+    const brokers = await allBrokers(work.cluster);
+    const id = brokers.find(({ host, port }) => `${host}:${port}` === group.coordinator)?.id;
+    return `\n${kafkaStateTable(group, `${group.coordinator}  (${cellText(id)})`, verbose)}`;
+  }
+  const rows = await offsetRows(work, group);
+  return rows.length === 0 ? "" : `\n${offsetsText(rows, verbose, kafkaPartitionsTable)}`;
 }
 
 /** As kafka-share-groups lays it out. */
@@ -137,7 +160,7 @@ function keyOf({ partition, topic }: TopicPartition): string {
   return `${topic}-${partition}`;
 }
 
-function offsetsText(rows: readonly OffsetRow[], verbose: boolean): string {
+function offsetsText(rows: readonly OffsetRow[], verbose: boolean, table = tableText): string {
   const columns: [string, (row: OffsetRow) => string | number | null][] = [
     ["GROUP", (row) => row.group],
     ["TOPIC", (row) => row.topic],
@@ -155,7 +178,7 @@ function offsetsText(rows: readonly OffsetRow[], verbose: boolean): string {
     ["HOST", (row) => row.host],
     ["CLIENT-ID", (row) => row.clientId],
   ];
-  return tableText(
+  return table(
     columns.map(([title]) => title),
     rows.map((row) => columns.map(([, of]) => cellText(of(row)))),
   );

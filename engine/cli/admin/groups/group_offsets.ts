@@ -10,6 +10,7 @@ import { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/ap
 import { existingTopic } from "../../shell/connection_flags.ts";
 import type { GroupWork } from "./group_work.ts";
 import { tableText } from "../../shell/table.ts";
+import { kafkaPartitionsTable } from "./kafka_group_tables.ts";
 
 /** The partitions that `--topic NAME` and `--topic NAME:0,1` name. Throws UsageError. */
 export async function namedPartitions({ cluster, flags }: GroupWork): Promise<TopicPartition[]> {
@@ -32,7 +33,7 @@ export async function namedPartitions({ cluster, flags }: GroupWork): Promise<To
 
 /** `groups --delete-offsets` */
 export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]): Promise<number> {
-  const { clock, cluster, terminal } = work;
+  const { clock, cluster, flags, terminal } = work;
   const named = await namedPartitions(work);
   if (named.length === 0)
     throw new UsageError("--topic is missing: name the topics whose offsets to delete");
@@ -64,7 +65,11 @@ export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]
         ];
       }),
     );
-    terminal.out(`${tableText(["TOPIC", "PARTITION", "STATUS"], rows)}`);
+    const head = ["TOPIC", "PARTITION", "STATUS"];
+    const outcome = failures === 0
+      ? `Request succeeded for deleting offsets from group ${groupId}.`
+      : "\nError: Encountered some partition-level error, see the follow-up details.";
+    terminal.out(flags.script === null ? tableText(head, rows) : `${outcome}\n\n${kafkaPartitionsTable(head, rows)}`);
   }
-  return failures === 0 ? 0 : 1;
+  return failures === 0 || flags.script !== null ? 0 : 1;
 }

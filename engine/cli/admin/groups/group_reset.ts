@@ -21,6 +21,7 @@ import { offsetLine, readOffsetsFile } from "./offsets_file.ts";
 import type { OffsetLine } from "./offsets_file.ts";
 import { tableText } from "../../shell/table.ts";
 import { timestampOf } from "../../shell/time_flag.ts";
+import { kafkaPartitionsTable } from "./kafka_group_tables.ts";
 
 /** Where to: the way, and what it says for all groups. */
 interface Target {
@@ -71,7 +72,7 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
     const lines = reset.map(({ group, offset, partition, topic }) =>
       offsetLine([...(isOfSeveral ? [group] : []), topic, partition, offset]),
     );
-    terminal.out(lines.join(""));
+    terminal.out(lines.join("") + (flags.script === null ? "" : "\n"));
   } else {
     const rows = reset.map(({ group, offset, partition, topic }) => [
       group,
@@ -79,7 +80,8 @@ export async function resetOffsets(work: GroupWork, groupIds: readonly string[])
       String(partition),
       String(offset),
     ]);
-    terminal.out(`\n${tableText(["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"], rows)}`);
+    const table = flags.script === null ? tableText : kafkaPartitionsTable;
+    terminal.out(`\n${table(["GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"], rows)}`);
     if (!flags.switch("execute")) terminal.error("Nothing is changed yet: --execute does it.\n");
   }
   return 0;

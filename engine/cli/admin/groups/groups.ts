@@ -16,6 +16,10 @@ import { resetOffsets } from "./group_reset.ts";
 import type { GroupWork } from "./group_work.ts";
 import { tableText } from "../../shell/table.ts";
 import { TIME_HELP } from "../../shell/time_flag.ts";
+import { javaException } from "../../shell/kafka_style.ts";
+import { findErrorMessage } from "../../../cluster/client/error_message.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { kafkaConsumerGroupsTable, kafkaGroupsTable } from "./kafka_group_tables.ts";
 
 /** `millrace groups`: the flags of kafka-consumer-groups and kafka-groups. */
 export const groupsCommand: Command = {
@@ -111,7 +115,11 @@ async function list(work: GroupWork): Promise<number> {
   const withType = flags.has("type") || isKafkaGroups(flags);
   if (flags.switch("json")) {
     terminal.out(`${JSON.stringify(groups)}\n`);
-  } else if (withState || withType) {
+  } else if (flags.script?.name === "kafka-groups") {
+    terminal.out(kafkaGroupsTable(groups));
+  } else if (flags.script !== null && (withState || flags.has("type"))) {
+    terminal.out(kafkaConsumerGroupsTable(groups, flags.has("type"), withState));
+  } else if (flags.script === null && (withState || withType)) {
     const columns: [string, (group: ListedGroup) => string][] = [["GROUP", ({ groupId }) => groupId]];
     if (withType) columns.push(["TYPE", ({ type }) => type]);
     if (isKafkaGroups(flags)) columns.push(["PROTOCOL", ({ protocolType }) => protocolType]);
@@ -188,10 +196,16 @@ async function wantedGroups(work: GroupWork): Promise<readonly string[]> {
   return groups.filter(isOfConsumers).map(({ groupId }) => groupId);
 }
 
+/** The texts of Kafka's Java client. */
+const DELETE_ERRORS: ReadonlyMap<ErrorCode, string> = new Map([
+  [ErrorCode.GROUP_ID_NOT_FOUND, "The group id does not exist."],
+  [ErrorCode.NON_EMPTY_GROUP, "The group is not empty."],
+]);
+
 async function deleteGroups(work: GroupWork): Promise<number> {
   const { clock, cluster, terminal } = work;
   const deleted: string[] = [];
-  let failures = 0;
+  const failures = new Map<string, KafkaError>();
   for (const groupId of await wantedGroups(work)) {
     const client = await coordinatorOf(cluster, clock, GROUP_KEY, groupId);
     try {
@@ -205,13 +219,20 @@ async function deleteGroups(work: GroupWork): Promise<number> {
       deleted.push(groupId);
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
-      failures++;
+      failures.set(groupId, error);
       terminal.error(`millrace: ${error.message}\n`);
     }
   }
-  if (deleted.length > 0) {
-    const names = deleted.map((id) => `'${printable(id)}'`).join(", ");
-    terminal.out(`Deletion of requested consumer groups (${names}) was successful.\n`);
+  const names = deleted.map((id) => `'${printable(id)}'`).join(", ");
+  if (work.flags.script !== null && failures.size > 0) {
+    terminal.out("\nError: Deletion of some consumer groups failed:\n");
+    for (const [id, { code, errorCode }] of failures) {
+      const reason = javaException({ code, message: DELETE_ERRORS.get(errorCode) ?? findErrorMessage(errorCode) });
+      terminal.out(`* Group '${printable(id)}' could not be deleted due to: ${reason}\n`);
+    }
+    if (deleted.length > 0) terminal.out(`\nThese consumer groups were deleted successfully: ${names}\n`);
+    return 0;
   }
-  return failures === 0 ? 0 : 1;
+  if (deleted.length > 0) terminal.out(`Deletion of requested consumer groups (${names}) was successful.\n`);
+  return failures.size === 0 ? 0 : 1;
 }

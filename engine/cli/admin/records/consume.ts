@@ -92,43 +92,68 @@ Examples:
     withCluster(flags, (cluster) => consume(cluster, flags, terminal)),
 };
 
+/** Shared by the readers of several topics. */
+export interface Consumption {
+  /** How many more records to print. */
+  left: number;
+  readonly stopped: AbortSignal;
+}
+
+export interface TopicReading {
+  readonly cluster: Cluster;
+  readonly flags: Flags;
+  readonly terminal: Terminal;
+  readonly found: TopicToRead;
+  readonly print: RecordFormat;
+  readonly consumption: Consumption;
+}
+
 async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
-  const committedOnly = isolation(flags);
-  const idleMs = flags.number("timeout-ms", 1) ?? Number.POSITIVE_INFINITY;
-  let left = flags.number("max-messages", 0) ?? Number.POSITIVE_INFINITY;
+  // Mistakes in the flags are reported before a topic is waited for.
+  isolation(flags);
+  flags.number("timeout-ms", 1);
+  const left = flags.number("max-messages", flags.has("group") ? 1 : 0) ?? Number.POSITIVE_INFINITY;
   const name = flags.required("topic", "name the topic to read");
-  const range = wantedRange(flags);
+  wantedRange(flags);
   const found = await topicToRead(cluster, name, flags, terminal);
+  const stop = new AbortController();
+  if (flags.has("group")) void new Signals(new SystemClock()).first.then(() => stop.abort());
+  const print = recordFormat(found.topic.name, flags);
+  await consumeTopic({ cluster, flags, terminal, found, print, consumption: { left, stopped: stop.signal } });
+  return 0;
+}
+
+export async function consumeTopic(reading: TopicReading): Promise<void> {
+  const { cluster, consumption, flags, found, print, terminal } = reading;
   const { isNew, topic } = found;
   const groupId = flags.text("group");
-  if (groupId !== undefined) return consumeAsMember(cluster, found, groupId, flags, terminal);
+  if (groupId !== undefined) return consumeAsMember(reading, groupId);
   const partitions = wantedPartitions(topic, flags);
-  const { ends, starts } = await offsetRange({ cluster, topic, isNew, partitions }, range, terminal);
-  if (left === 0) return 0;
-  const print = recordFormat(topic.name, flags);
+  const { ends, starts } = await offsetRange({ cluster, topic, isNew, partitions }, wantedRange(flags), terminal);
+  if (consumption.left === 0) return;
   const output = new RecordsOutput(terminal);
   const loop = new FetchLoop(cluster, topic, starts, {
     codecs: new NativeCodecs(),
     crc32c,
-    committedOnly,
-    idleMs,
+    committedOnly: isolation(flags),
+    idleMs: flags.number("timeout-ms", 1) ?? Number.POSITIVE_INFINITY,
     ends: hasEnd(flags) ? ends : null,
+    isOver: () => consumption.stopped.aborted,
     ...patience(flags, terminal),
   });
   for await (const { partition, records } of loop.records()) {
     for (const record of records) {
+      if (consumption.left === 0) break;
       print(record, partition, output);
-      left--;
-      if (left === 0) break;
+      consumption.left--;
       if (output.isFull) await output.flush();
     }
     await output.flush();
-    if (left === 0) break;
+    if (consumption.left === 0) break;
   }
-  return 0;
 }
 
-interface TopicToRead {
+export interface TopicToRead {
   readonly topic: TopicPlace;
   /** It came after us, so all of its records are new ones. */
   readonly isNew: boolean;
@@ -163,13 +188,9 @@ async function topicToRead(
 }
 
 async function consumeAsMember(
-  cluster: Cluster,
-  { isNew, topic }: TopicToRead,
+  { cluster, consumption, flags, found: { isNew, topic }, print, terminal }: TopicReading,
   groupId: string,
-  flags: Flags,
-  terminal: Terminal,
-): Promise<number> {
-  let left = flags.number("max-messages", 1) ?? Number.POSITIVE_INFINITY;
+): Promise<void> {
   const reading = new GroupReading(cluster, topic, {
     groupId,
     fromBeginning: isNew || flags.switch("from-beginning"),
@@ -179,25 +200,24 @@ async function consumeAsMember(
     onExpelled: (error) => terminal.error(`millrace: ${error.message}: joining the group again\n`),
     ...patience(flags, terminal),
   });
-  void new Signals(new SystemClock()).first.then(() => reading.stop());
-  const print = recordFormat(topic.name, flags);
+  if (consumption.stopped.aborted) return;
+  consumption.stopped.addEventListener("abort", () => reading.stop());
   const output = new RecordsOutput(terminal);
   for await (const { partition, records } of reading.records()) {
     let next: Offset | null = null;
     for (const record of records) {
+      if (consumption.left === 0) break;
       print(record, partition, output);
       next = (record.offset + 1) as Offset;
-      left--;
-      if (left === 0) break;
+      consumption.left--;
       if (!output.isFull) continue;
       await output.flush();
       reading.done(partition, next); // whoever reads may stop within the batch, as head does
     }
     await output.flush();
     if (next !== null) reading.done(partition, next);
-    if (left === 0) break;
+    if (consumption.left === 0) break;
   }
-  return 0;
 }
 
 /** How soon a broker that went away is asked again. */

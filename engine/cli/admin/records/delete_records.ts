@@ -66,7 +66,7 @@ async function deleteRecords(cluster: Cluster, flags: Flags, terminal: Terminal)
     }
   }
   terminal.out(`Records delete operation completed:\n${lines.join("")}`);
-  return failures === 0 ? 0 : 1;
+  return failures === 0 || flags.script !== null ? 0 : 1;
 }
 
 function wantedCuts(flags: Flags): readonly Cut[] {

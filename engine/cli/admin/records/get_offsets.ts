@@ -86,10 +86,11 @@ async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promis
   if (found.length === 0 && failures === 0) {
     throw new UsageError("no partition matches: `millrace topics --describe` shows those that exist");
   }
+  const shown = flags.script === null ? found : found.filter(({ offset }) => offset !== null);
   terminal.out(
     flags.switch("json")
       ? `${JSON.stringify(found)}\n`
-      : found.map(({ topic, partition, offset }) => `${topic}:${partition}:${offset ?? ""}\n`).join(""),
+      : shown.map(({ topic, partition, offset }) => `${topic}:${partition}:${offset ?? ""}\n`).join(""),
   );
   return failures === 0 ? 0 : 1;
 }

@@ -110,11 +110,12 @@ Examples:
     withCluster(flags, (cluster) => produce(cluster, flags, positionals, terminal)),
 };
 
-async function produce(
+export async function produce(
   cluster: Cluster,
   flags: Flags,
   positionals: readonly string[],
   terminal: Terminal,
+  reader?: LineReader,
 ): Promise<number> {
   const name = flags.required("topic", "name the topic to write to");
   if (positionals.length > 1) throw new UsageError("give one FILE, or none to read standard input");
@@ -124,7 +125,7 @@ async function produce(
     progress.end(); // else it would stand behind the bar
     terminal.error(`millrace: ${text}\n`);
   };
-  const records = readerOf(flags);
+  const records = reader ?? readerOf(flags);
   const wantedBytes = flags.number("batch-size", 1) ?? BATCH_BYTES_DEFAULT;
   const options = {
     codecs: new NativeCodecs(),

@@ -123,7 +123,7 @@ async function elect(
   if (settled.length > 0) {
     terminal.out(`Valid replica already elected for partitions ${names(settled)}\n`);
   }
-  if (results.length === 0) terminal.out("No partition needs this election.\n");
+  if (results.length === 0 && flags.script === null) terminal.out("No partition needs this election.\n");
   for (const result of failed) {
     terminal.out(`Error completing leader election (${kind}) for partition: ${names([result])}: ${result.error}\n`);
   }

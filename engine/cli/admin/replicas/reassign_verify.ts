@@ -51,7 +51,7 @@ export async function verifyReassignment(cluster: Cluster, flags: Flags, termina
     terminal.out(`${JSON.stringify({ partitions, logDirs: moves })}\n`);
   } else {
     terminal.out(`Status of partition reassignment:\n${partitions.map(partitionText).join("")}`);
-    terminal.out(moves.map(moveText).join(""));
+    terminal.out(moves.map(moveText).join("") || (flags.script === null ? "" : "\n"));
   }
   await requirePartitions(cluster, wanted, current);
   const isAllDone = underWay.length === 0 && moves.every(({ future }) => (future ?? null) === null);

@@ -58,7 +58,11 @@ function list(flags: Flags, terminal: Terminal): Action {
     // One prefixed ACL may match several names, so the results need deduplication.
     const all = new Map(found.flat().map((acl) => [JSON.stringify(acl), acl]));
     const acls = [...all.values()].filter(({ principal }) => principals.length === 0 || principals.includes(principal));
-    printAcls(acls, flags, terminal);
+    if (flags.script === null || principals.length === 0) printAcls(acls, flags, terminal);
+    for (const wanted of flags.script === null ? [] : principals) {
+      terminal.out(`ACLs for principal \`${printable(wanted)}\`\n`);
+      printAcls(acls.filter(({ principal }) => principal === wanted), flags, terminal);
+    }
     return 0;
   };
 }
@@ -66,13 +70,23 @@ function list(flags: Flags, terminal: Terminal): Action {
 function add(flags: Flags, terminal: Terminal): Action {
   const acls = wantedAcls(flags, false);
   return async (cluster) => {
+    if (flags.script !== null) await announceAdding(cluster, acls, terminal);
     const creations = acls.map(({ patternType: resourcePatternType, ...acl }) => ({ ...acl, resourcePatternType }));
     const { results } = await cluster.any({ request: createAclsRequest, response: createAclsResponse }, { creations });
     results.forEach(({ errorCode, errorMessage }, at) => refuseError(errorCode, aclText(acls[at]!), errorMessage));
     if (flags.switch("json")) printAcls(acls, flags, terminal);
-    else for (const text of groupTexts("Added ACLs", acls)) terminal.out(text);
+    else if (flags.script === null) for (const text of groupTexts("Added ACLs", acls)) terminal.out(text);
     return 0;
   };
+}
+
+/** kafka-acls tells the ACLs that exist already from those that it adds. */
+async function announceAdding(cluster: Cluster, acls: readonly Acl[], terminal: Terminal): Promise<void> {
+  const binding = (acl: Acl): string => `(pattern=${patternText(acl)}, entry=${aclText(acl)})`;
+  const existing = new Set((await find(cluster, ANYTHING)).map(binding));
+  for (const text of acls.map(binding)) if (existing.has(text)) terminal.out(`Acl ${printable(text)} already exists.\n`);
+  const added = acls.filter((acl) => !existing.has(binding(acl)));
+  for (const text of groupTexts("Adding ACLs", added, ": \n ")) terminal.out(text);
 }
 
 function remove(flags: Flags, terminal: Terminal): Action {
@@ -105,7 +119,7 @@ function remove(flags: Flags, terminal: Terminal): Action {
       filterResults.flatMap(({ matchingAcls }) => matchingAcls).map((acl) => [aclText(acl), acl]),
     );
     if (flags.switch("json")) printAcls([...removed.values()], flags, terminal);
-    else for (const text of groupTexts("Removed ACLs", [...removed.values()])) terminal.out(text);
+    else if (flags.script === null) terminal.out(groupTexts("Removed ACLs", [...removed.values()]).join(""));
     return 0;
   };
 }
@@ -181,16 +195,18 @@ function aclText(acl: Acl): string {
   return `(principal=${principal}, host=${host}, operation=${operation}, permissionType=${permissionType})`;
 }
 
+function patternText(acl: Acl): string {
+  const { patternType, resourceName, resourceType } = named(acl);
+  return `ResourcePattern(resourceType=${resourceType}, name=${resourceName}, patternType=${patternType})`;
+}
+
 /** Matches the output of kafka-acls, because scripts parse these lines. */
-function groupTexts(title: string, acls: readonly Acl[]): string[] {
-  const byResource = Map.groupBy(sorted(acls), (acl) => {
-    const { patternType, resourceName, resourceType } = named(acl);
-    return `ResourcePattern(resourceType=${resourceType}, name=${resourceName}, patternType=${patternType})`;
-  });
+function groupTexts(title: string, acls: readonly Acl[], titleEnd = ":\n"): string[] {
+  const byResource = Map.groupBy(sorted(acls), patternText);
   return Array.from(
     byResource,
     ([resource, rules]) =>
-      `${title} for resource \`${printable(resource)}\`:\n` +
+      `${title} for resource \`${printable(resource)}\`${titleEnd}` +
       `${rules.map((acl) => `\t${printable(aclText(acl))}\n`).join("")}\n`,
   );
 }

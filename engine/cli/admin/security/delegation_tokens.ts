@@ -25,6 +25,7 @@ import type { ValueOf } from "../../../core/wire/schema.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
 import { tableText } from "../../shell/table.ts";
+import { paddedTable } from "../../shell/kafka_style.ts";
 
 /** `millrace delegation-tokens`: kafka-delegation-tokens. */
 export const delegationTokensCommand: Command = {
@@ -94,7 +95,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
         expiryTimestamp: made.expiryTimestampMs,
         maxTimestamp: made.maxTimestampMs,
       });
-      const text = `Created delegation token with tokenId : ${token.tokenId}\n\n${table([token])}`;
+      const text = `Created delegation token with tokenId : ${token.tokenId}\n\n${table([token], flags)}`;
       return { text, json: token };
     };
   },
@@ -111,7 +112,8 @@ const ACTIONS: Readonly<Record<string, Action>> = {
     return async (cluster) => {
       const tokens = granted(await cluster.any(DESCRIBE, { owners })).tokens.map(shown);
       tokens.sort((one, other) => one.issueTimestamp - other.issueTimestamp);
-      return { text: `Total number of tokens : ${tokens.length}\n\n${table(tokens)}`, json: tokens };
+      const gap = flags.script === null ? "\n\n" : "\n";
+      return { text: `Total number of tokens : ${tokens.length}${gap}${table(tokens, flags)}`, json: tokens };
     };
   },
 };
@@ -121,7 +123,9 @@ async function run(flags: Flags, _positionals: readonly string[], terminal: Term
   if (chosen === undefined || others.length > 0) {
     throw new UsageError("give one of --create, --renew, --expire and --describe");
   }
-  const { json, text } = await withCluster(flags, ACTIONS[chosen]!(flags));
+  const action = ACTIONS[chosen]!(flags);
+  if (flags.script !== null) terminal.out(announcement(chosen, flags));
+  const { json, text } = await withCluster(flags, action);
   terminal.out(flags.switch("json") ? `${JSON.stringify(json)}\n` : text);
   return 0;
 }
@@ -171,19 +175,30 @@ function shown(token: Token) {
   };
 }
 
-function table(tokens: readonly ReturnType<typeof shown>[]): string {
+function table(tokens: readonly ReturnType<typeof shown>[], flags: Flags): string {
   const header = ["TOKENID", "HMAC", "OWNER", "REQUESTER", "RENEWERS", "ISSUEDATE", "EXPIRYDATE", "MAXDATE"];
-  return tableText(
-    header,
-    tokens.map((token) => [
-      token.tokenId,
-      token.hmac,
-      token.owner,
-      token.requester,
-      `[${token.renewers.join(", ")}]`,
-      ...[token.issueTimestamp, token.expiryTimestamp, token.maxTimestamp].map(minuteOf),
-    ]),
-  );
+  const rows = tokens.map((token) => [
+    token.tokenId,
+    token.hmac,
+    token.owner,
+    token.requester,
+    `[${token.renewers.join(", ")}]`,
+    ...[token.issueTimestamp, token.expiryTimestamp, token.maxTimestamp].map(minuteOf),
+  ]);
+  if (flags.script === null) return tableText(header, rows);
+  return [header, ...rows].map((row) => paddedTable([15, 30, 15, 15, 25, 15, 15, 15], [row])).join("\n");
+}
+
+/** The line that kafka-delegation-tokens prints first. */
+function announcement(action: string, flags: Flags): string {
+  const list = (flag: string): string => `[${flags.list(flag).join(", ")}]`;
+  const start = `Calling ${action} token operation`;
+  if (action === "describe") {
+    return `${start} for ${flags.has("owner-principal") ? `owners: ${list("owner-principal")}` : "current user."}\n`;
+  }
+  const subject = action === "create" ? `renewers :${list("renewer-principal")}` : `hmac :${flags.text("hmac")}`;
+  const name = action === "create" ? "max-life-time-period" : `${action}-time-period`;
+  return `${start} with ${subject} , ${name} :${period(flags, name.replace("expire", "expiry"))}\n`;
 }
 
 function changed(action: string, expiryTimestamp: number): Output {

@@ -17,6 +17,8 @@ import { QUOTA_ENTITIES } from "../configs/config_entities.ts";
 import type { Entity } from "../configs/config_entities.ts";
 import { withConfigHint } from "../configs/config_names.ts";
 import { alterLogins, describeLogins } from "./scram_users.ts";
+import { javaDouble } from "../../shell/kafka_style.ts";
+import type { ConfigChanges } from "../configs/config_changes.ts";
 
 /** How DescribeClientQuotas matches a component. */
 const MATCH_NAME = 0;
@@ -29,8 +31,25 @@ export async function alterQuotas(
   flags: Flags,
   terminal: Terminal,
 ): Promise<number> {
-  const { remove, set } = await alterLogins(cluster, entities, changesOf(flags, terminal), terminal);
-  if (set.size + remove.length === 0) return 0;
+  const say = (text: string): void => (flags.script === null ? terminal.out(text) : undefined);
+  const changes = await alterLogins(cluster, entities, changesOf(flags, terminal), say);
+  if (changes.set.size + changes.remove.length > 0) await setQuotas(cluster, entities, changes, say);
+  if (flags.script !== null) {
+    const { name, type } = entities[0]!;
+    const what = typeof name === "string"
+      ? `config for ${type.slice(0, -1)} ${printable(name)}`
+      : `default config for ${type} in the cluster`;
+    terminal.out(`Completed updating ${what}.\n`);
+  }
+  return 0;
+}
+
+async function setQuotas(
+  cluster: Cluster,
+  entities: readonly Entity[],
+  { remove, set }: ConfigChanges,
+  say: (text: string) => void,
+): Promise<void> {
   const entity = entities.map(({ name, type }) => {
     if (name === undefined) throw new UsageError("--alter needs --entity-name or --entity-default");
     return { entityType: QUOTA_ENTITIES.get(type)!, entityName: name };
@@ -47,8 +66,7 @@ export async function alterQuotas(
   const what = describeQuotaEntity(entity);
   const refusal = withConfigHint(result.errorMessage, entities[0]!.type, ops.map(({ key }) => key));
   refuseError(result.errorCode, what, refusal);
-  terminal.out(`Completed updating config for ${what}.\n`);
-  return 0;
+  say(`Completed updating config for ${what}.\n`);
 }
 
 export async function describeQuotas(
@@ -71,11 +89,13 @@ export async function describeQuotas(
     terminal.out(`${JSON.stringify(entries)}\n`);
     return 0;
   }
-  await describeLogins(cluster, entities, terminal);
+  const isScript = flags.script !== null;
+  if (!isScript) await describeLogins(cluster, entities, terminal);
   for (const { entity, values } of entries) {
-    const pairs = values.map(({ key, value }) => `${key}=${value}`).join(", ");
-    terminal.out(`Quota configs for ${describeQuotaEntity(entity)} are ${pairs}\n`);
+    const pairs = values.map(({ key, value }) => `${key}=${isScript ? javaDouble(value) : value}`).join(", ");
+    terminal.out(`Quota configs for ${describeQuotaEntity(isScript ? asInKafka(entity) : entity)} are ${pairs}\n`);
   }
+  if (isScript) await describeLogins(cluster, entities, terminal);
   return 0;
 }
 
@@ -95,9 +115,16 @@ function quotaValue(key: string, text: string): number {
   return value;
 }
 
-function describeQuotaEntity(
-  entity: readonly { entityType: string; entityName: string | null }[],
-): string {
+type QuotaEntity = readonly { entityType: string; entityName: string | null }[];
+
+/** kafka-configs names the user first, as "user-principal". */
+function asInKafka(entity: QuotaEntity): QuotaEntity {
+  const users = entity.filter(({ entityType }) => entityType === "user");
+  const others = entity.filter((part) => !users.includes(part));
+  return [...users.map((user) => ({ ...user, entityType: "user-principal" })), ...others];
+}
+
+function describeQuotaEntity(entity: QuotaEntity): string {
   return entity
     .map(({ entityName, entityType }) =>
       entityName === null ? `the default ${entityType}` : `${entityType} '${printable(entityName)}'`,

@@ -22,7 +22,7 @@ export async function alterLogins(
   cluster: Cluster,
   entities: readonly Entity[],
   { remove, set }: ConfigChanges,
-  terminal: Terminal,
+  say: (text: string) => void,
 ): Promise<ConfigChanges> {
   const others = {
     set: new Map([...set].filter(([key]) => !isScram(key))),
@@ -47,7 +47,7 @@ export async function alterLogins(
     );
     refuseError(results[0]!.errorCode, `user ${name}`, results[0]!.errorMessage);
   }
-  terminal.out(`Completed updating the passwords of user ${printable(name)}.\n`);
+  say(`Completed updating the passwords of user ${printable(name)}.\n`);
   return others;
 }
 

@@ -15,6 +15,7 @@ import { currentReassignments } from "../replicas/reassignments.ts";
 
 /** Kafka's config source code for topic-level overrides. */
 const TOPIC_CONFIG_SOURCE = 1;
+const DEFAULT_CONFIG_SOURCE = 5;
 const MIN_IN_SYNC = "min.insync.replicas";
 
 export interface DescribedTopic {
@@ -91,7 +92,9 @@ export async function describeTopics(
   const underWay = new Map(reassignments.map((each) => [nameOf(each), each]));
   const live = reports.length === 0 ? [] : (await allBrokers(cluster)).map(({ id }) => id);
   const described = topics.flatMap((topic) => {
-    const { minInSync, own } = configs.get(topic.name)!;
+    const { minInSync, nonDefault, own: overrides } = configs.get(topic.name)!;
+    // kafka-topics also lists what a topic inherits from the broker's settings.
+    const own = flags.script === null ? overrides : nonDefault;
     const isWanted = (partition: DescribedPartition) => {
       const move = underWay.get(nameOf({ topic: topic.name, partition: partition.partitionIndex }));
       const state = {
@@ -161,6 +164,7 @@ function partitionText(
 interface TopicConfigs {
   /** Topic-level overrides. */
   readonly own: Readonly<Record<string, string>>;
+  readonly nonDefault: Readonly<Record<string, string>>;
   readonly minInSync: number;
 }
 
@@ -181,7 +185,9 @@ export async function configsOf(cluster: Cluster, names: readonly string[]): Pro
   for (const { configs, errorCode, errorMessage, resourceName } of response.results) {
     refuseError(errorCode, `configs of ${resourceName}`, errorMessage);
     const own = configs.filter(({ configSource }) => configSource === TOPIC_CONFIG_SOURCE);
+    const nonDefault = configs.filter(({ configSource }) => configSource !== DEFAULT_CONFIG_SOURCE);
     byTopic.set(resourceName, {
+      nonDefault: Object.fromEntries(nonDefault.map(({ name, value }) => [name, value ?? ""])),
       own: Object.fromEntries(own.map(({ name, value }) => [name, value ?? ""])),
       minInSync: Number(configs.find(({ name }) => name === MIN_IN_SYNC)?.value ?? 1),
     });

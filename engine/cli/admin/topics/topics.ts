@@ -18,6 +18,10 @@ import type { DescribedTopic } from "./topic_description.ts";
 
 const REQUEST_TIMEOUT_MS = 30_000;
 
+const COLLISION_WARNING =
+  "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. " +
+  "To avoid issues it is best to use either, but not both.\n";
+
 /** `millrace topics`: the flags of kafka-topics. */
 export const topicsCommand: Command = {
   name: "topics",
@@ -78,6 +82,7 @@ const ACTIONS: Record<string, Action> = {
 
 async function createTopic(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const name = flags.required("topic", "name the topic to create");
+  if (flags.script !== null && /[._]/.test(name)) terminal.out(COLLISION_WARNING);
   const assignment = parseReplicaAssignment(flags);
   const counts = ["partitions", "replication-factor"].filter((flag) => flags.has(flag));
   if (assignment !== null && counts.length > 0) {
@@ -132,7 +137,8 @@ function topicPattern(text: string | undefined): RegExp {
 async function listTopics(cluster: Cluster, flags: Flags, terminal: Terminal): Promise<number> {
   const names = (await matchingTopics(cluster, flags)).map((topic) => topic.name);
   const lines = names.map((name) => `${name}\n`).join("");
-  terminal.out(flags.switch("json") ? `${JSON.stringify(names)}\n` : lines);
+  const text = lines === "" && flags.script !== null ? "\n" : lines;
+  terminal.out(flags.switch("json") ? `${JSON.stringify(names)}\n` : text);
   return 0;
 }
 
@@ -219,11 +225,14 @@ async function deleteTopics(cluster: Cluster, flags: Flags, _terminal: Terminal)
 function requireSome(topics: readonly DescribedTopic[], flags: Flags): void {
   const pattern = flags.text("topic");
   if (topics.length > 0 || pattern === undefined || flags.switch("if-exists")) return;
-  throw new UsageError(`no topic matches ${pattern}: \`millrace topics --list\` names those that exist`);
+  throw new UsageError(`no topic matches ${pattern}: \`millrace topics --list\` names those that exist`, {
+    cause: `Topic '${pattern}' does not exist as expected`, // kafka-topics prints this
+  });
 }
 
 /** Turns an error code of an answer into the one line that ends the command. */
 export function refuse(errorCode: number, what: string, message: string | null): void {
   if (errorCode === ErrorCode.NONE) return;
-  throw new UsageError(`${what}: ${message ?? findErrorMessage(errorCode)}`);
+  const reason = message ?? findErrorMessage(errorCode);
+  throw new UsageError(`${what}: ${reason}`, { cause: reason });
 }

@@ -1,0 +1,59 @@
+import { refuseError } from "../../cluster/client/coordinators.ts";
+import type { Cluster } from "../../cluster/client/cluster.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { describeCluster } from "../../cluster/client/described_quorum.ts";
+import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../core/wire/api/64_unregister_broker.ts";
+import { allBrokers } from "../admin/cluster/brokers.ts";
+import type { Command, Flags } from "../shell/command.ts";
+import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
+import { paddedTable } from "../shell/kafka_style.ts";
+
+/** Each returns its output. */
+const ACTIONS: ReadonlyMap<string, (cluster: Cluster, flags: Flags) => Promise<string>> = new Map([
+  ["cluster-id", clusterId],
+  ["list-endpoints", listEndpoints],
+  ["unregister", unregister],
+]);
+
+export const clusterToolCommand: Command = {
+  name: "cluster",
+  summary: "Print the cluster's ID or its brokers; unregister a broker.",
+  positionals: [...ACTIONS.keys()].join(" | "),
+  flags: {
+    ...CONNECTION_FLAGS,
+    id: { kind: "number", short: "i", value: "ID", help: "unregister: the broker" },
+    "include-fenced-brokers": { kind: "switch", help: "list-endpoints: also brokers that are down" },
+  },
+  async run(flags, words, terminal) {
+    const action = ACTIONS.get(words.join(" "));
+    if (action === undefined) throw new UsageError(`give one of ${[...ACTIONS.keys()].join(", ")}`);
+    terminal.out(await withCluster(flags, (cluster) => action(cluster, flags)));
+    return 0;
+  },
+};
+
+async function clusterId(cluster: Cluster, flags: Flags): Promise<string> {
+  return `Cluster ID: ${(await describeCluster(cluster, flags.has("bootstrap-controller"))).clusterId}\n`;
+}
+
+async function listEndpoints(cluster: Cluster, flags: Flags): Promise<string> {
+  if (flags.has("bootstrap-controller")) {
+    throw new UsageError("list-endpoints lists brokers only: for controllers, use kafka-metadata-quorum describe --status");
+  }
+  const brokers = await allBrokers(cluster, flags.switch("include-fenced-brokers"));
+  const racks = brokers.flatMap(({ rack }) => rack?.length ?? []);
+  const rows = brokers.map(({ host, id, isFenced, port, rack }) =>
+    [id, host, port, rack, isFenced ? "fenced" : "unfenced", "broker"].map(String),
+  );
+  const widths = [10, Math.max(...brokers.map(({ host }) => host.length)), 10, racks.length === 0 ? 10 : Math.max(...racks), 10, 15];
+  return paddedTable(widths, [["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"], ...rows]);
+}
+
+async function unregister(cluster: Cluster, flags: Flags): Promise<string> {
+  const brokerId = flags.number("id");
+  if (brokerId === undefined) throw new UsageError("--id is missing: name the broker to unregister");
+  const call = { request: unregisterBrokerRequest, response: unregisterBrokerResponse };
+  const { errorCode, errorMessage } = await cluster.any(call, { brokerId });
+  refuseError(errorCode, `broker ${brokerId}`, errorMessage);
+  return `Broker ${brokerId} is no longer registered.\n`;
+}

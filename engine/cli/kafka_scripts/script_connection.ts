@@ -1,0 +1,55 @@
+/** Connects as Kafka's Java tools do: with their client properties, and waiting for the broker to come up. */
+import { Cluster } from "../../cluster/client/cluster.ts";
+import { ConnectionLost, HandshakeFailed } from "../../cluster/client/connection_lost.ts";
+import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
+import { sleep } from "../../io/async/wait.ts";
+import { SystemClock } from "../../io/clock.ts";
+import { clientFileOf, readClientProperties } from "../shell/client_file.ts";
+import type { Flags } from "../shell/command.ts";
+import { connectionOf } from "../shell/connection_flags.ts";
+import type { Connection } from "../shell/connection_flags.ts";
+import type { ClientProperties } from "./script.ts";
+
+const RETRY_MS = 250;
+
+type Warn = (text: string) => void;
+
+export function clientPropertiesOf(flags: Flags, warn: Warn): ClientProperties {
+  const path = flags.text("command-config");
+  return new Map([...(path === undefined ? [] : readClientProperties(path, warn)), ...flags.pairs("command-property")]);
+}
+
+/** Returns a function that opens a connection. Throws UsageError. */
+export function connector(flags: Flags, client: ClientProperties, waitMs: number, warn: Warn): () => Promise<Cluster> {
+  let connection: Connection | undefined;
+  return async () => {
+    const { security, servers } = (connection ??= scriptConnection(flags, client, warn));
+    const clock = new SystemClock();
+    const deadline = clock.monotonicMs() + waitMs;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await Cluster.connect(servers, client.get("client.id") ?? "millrace-cli", clock, security);
+      } catch (error) {
+        if (!isBrokerDown(error) || clock.monotonicMs() >= deadline) throw error;
+        if (attempt === 0) warn(`${error.message}: waiting for the broker`);
+      }
+      await sleep(clock, RETRY_MS);
+    }
+  };
+}
+
+export function isBrokerDown(error: unknown): error is Error {
+  return error instanceof Error && error.cause instanceof ConnectionLost && !(error.cause instanceof HandshakeFailed);
+}
+
+function scriptConnection(flags: Flags, client: ClientProperties, warn: Warn): Connection {
+  const typed = flags.text("bootstrap-server") ?? flags.text("bootstrap-controller");
+  const named = typed?.replace(/([\w-]+):\/\//g, (scheme, name: string) =>
+    // Java ignores a listener's name before the address.
+    SECURITY_PROTOCOLS.some((protocol) => protocol === name.toUpperCase()) ? scheme : "",
+  );
+  const plain = flags.without("command-config");
+  if (client.size === 0) return connectionOf(named === undefined ? plain : plain.with("bootstrap-server", named));
+  const { security, servers } = clientFileOf("client properties", client, named, warn);
+  return { security, servers: servers ?? connectionOf(plain).servers };
+}

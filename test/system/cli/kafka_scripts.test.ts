@@ -1,0 +1,125 @@
+/** Kafka's script names against the recorded output of Kafka's own tools, and what those do not cover. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { SCRIPTS } from "../../../engine/cli/kafka_scripts/scripts.ts";
+import { MAIN, millrace } from "../../support/cli/harness.ts";
+import type { Outcome } from "../../support/cli/harness.ts";
+import { CASES, GOLDEN_FILE, startStage } from "../../support/kafka_scripts/cases.ts";
+import type { Result, Stage } from "../../support/kafka_scripts/cases.ts";
+import { Program, freePorts } from "../../support/programs/process.ts";
+
+const TIMEOUT_MS = 120_000;
+
+/** Lines of Kafka's that docs/reference.md lists as left out. */
+const LEFT_OUT = /^((Warning:|Option) --\S+ is deprecated|Bootstrap metadata: ).*\n/gm;
+
+let stage: Stage;
+beforeAll(async () => void (stage = await startStage()), TIMEOUT_MS);
+afterAll(() => stage.close(), TIMEOUT_MS);
+
+const script = (line: string, input?: string | Uint8Array): Promise<Outcome> =>
+  millrace(["kafka-script", ...stage.argumentsOf(line)], input);
+const start = (line: string): Program => Program.start([process.execPath, MAIN, "kafka-script", ...stage.argumentsOf(line)]);
+
+describe("as Kafka 4.3.1", () => {
+  const golden = JSON.parse(readFileSync(GOLDEN_FILE, "utf8")) as (Result & { line: string })[];
+
+  test("every case is recorded", () => {
+    expect(golden.map(({ line }) => line)).toEqual(CASES.map(([line]) => line));
+  });
+
+  for (const [at, [line, input]] of CASES.entries()) {
+    test(line, async () => {
+      const { code, error, out } = await script(line, input);
+      const wanted = golden[at]!;
+      const expected = { code: wanted.code, out: wanted.out.replace(LEFT_OUT, "") };
+      expect({ code, out: stage.normalized(out) }, error).toEqual(expected);
+    }, TIMEOUT_MS);
+  }
+});
+
+test("the image links every script, and the help does not list the command", async () => {
+  const names = readFileSync(join(MAIN, "../kafka_scripts/names.txt"), "utf8").trim().split("\n");
+  expect(names.sort()).toEqual([...SCRIPTS.keys(), "kafka-run-class"].sort());
+  expect((await millrace(["--help"])).out).not.toContain("kafka-script");
+  expect((await script("topics --version")).out).toBe("4.3.1\n");
+  expect((await script("topics --help")).out).toContain("Usage: kafka-topics [flags]\n");
+}, TIMEOUT_MS);
+
+test("flags of Kafka 3, abbreviations and class names", async () => {
+  const produce = "console-producer --broker-list @A --producer.config @D/empty.properties --request-required-acks 1";
+  expect((await script(`${produce} --topic old-1`, "a\nb\n")).code).toBe(0);
+  expect((await script(`${produce} --topic old-2`, "c\n")).code).toBe(0);
+  for (const group of ["", " --group old"]) {
+    const read = await script(`console-consumer --bootstrap @A --whitelist old-.* --from-begin --max-messages 3${group}`);
+    expect(read.out.split("\n").sort()).toEqual(["", "a", "b", "c"]);
+    expect(read.error).toBe("Processed a total of 3 messages\n");
+  }
+  const offsets = await script("run-class kafka.tools.GetOffsetShell --broker-list @A --topic old-1 --time -1");
+  expect(offsets.out).toBe("old-1:0:2\n");
+}, TIMEOUT_MS);
+
+test("the consumer deserializes numbers", async () => {
+  await script("console-producer @B --topic numbers", Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 2, 10, 65, 10));
+  const long = "--value-deserializer org.apache.kafka.common.serialization.LongDeserializer";
+  const line = `console-consumer @B --topic numbers --from-beginning --max-messages 2 ${long}`;
+  expect(await script(`${line} --skip-message-on-error`)).toMatchObject({ code: 0, out: "258\n" });
+  expect(await script(line)).toMatchObject({ code: 1, out: "258\n" });
+}, TIMEOUT_MS);
+
+test("a consumer that is stopped prints its count", async () => {
+  await script("console-producer @B --topic followed", "hello\n");
+  const consumer = start("console-consumer @B --topic followed --from-beginning");
+  await consumer.waitFor(/hello/, TIMEOUT_MS);
+  expect(await consumer.stop()).toBe(143);
+  expect(consumer.output).toContain("Processed a total of 1 messages");
+}, TIMEOUT_MS);
+
+test.each([
+  ["topics --zookeeper 127.0.0.1:1 --list", "--bootstrap-server HOST:9092"],
+  ["topics @B --alter --topic a --config retention.ms=1", "kafka-configs --alter"],
+  ["topics @B --de", "--describe or --delete"],
+  ["console-consumer @B --topic a --formatter my.Formatter", "leave it out"],
+  ["console-producer @B --topic a --producer-property partitioner.class=my.Partitioner", "leave it out"],
+  ["run-class kafka.tools.JmxTool", "Kafka image"],
+  ["storage format -c @D/server.properties --release-version 3.9", "leave the flag out"],
+])("%s is refused with the edit", async (line, advice) => {
+  const { code, error } = await script(line);
+  expect(error).toContain(advice);
+  expect(code).toBe(1);
+}, TIMEOUT_MS);
+
+test("health checks fail and an init job waits, until the scripts have started a broker", async () => {
+  const [client, controller] = freePorts(2).map((port) => `127.0.0.1:${port}`);
+  const properties = [
+    "process.roles=broker,controller",
+    "node.id=1",
+    `listeners=PLAINTEXT://${client},CONTROLLER://${controller}`,
+    "controller.listener.names=CONTROLLER",
+    `controller.quorum.voters=1@${controller}`,
+    "log.dirs=" + join(stage.root, "late"),
+  ];
+  writeFileSync(join(stage.root, "late.properties"), properties.join("\n"));
+  writeFileSync(join(stage.root, "brief.properties"), "default.api.timeout.ms=1\n");
+  expect((await script(`broker-api-versions --bootstrap-server ${client}`)).code).toBe(1);
+  expect((await script(`topics --bootstrap-server ${client} --list --command-config @D/brief.properties`)).code).toBe(1);
+
+  const job = start(`topics --bootstrap-server ${client} --create --topic first`);
+  let server: Program | undefined;
+  try {
+    await job.waitFor(/waiting for the broker/, TIMEOUT_MS);
+    const id = (await script("storage random-uuid")).out.trim();
+    expect((await script(`storage format -t ${id} -c @D/late.properties`)).code).toBe(0);
+    server = start("server-start @D/late.properties --override num.partitions=3");
+    expect(await job.exited, job.output).toBe(0);
+    expect((await script(`topics --bootstrap-server ${client} --describe`)).out).toContain("PartitionCount: 3");
+    const atController = `--bootstrap-controller ${controller}`;
+    expect(await script(`cluster cluster-id ${atController}`)).toMatchObject({ out: `Cluster ID: ${id}\n`, error: "" });
+    expect((await script(`metadata-quorum ${atController} describe --status`)).out).toMatch(/LeaderId: +1\n/);
+    expect((await script(`features ${atController} describe`)).out).toContain("FinalizedVersionLevel: 4.3-IV0");
+  } finally {
+    await job.kill();
+    await server?.stop();
+  }
+}, TIMEOUT_MS);
