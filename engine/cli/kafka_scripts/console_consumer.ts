@@ -1,13 +1,13 @@
 /** `kafka-console-consumer`: runs `millrace consume` for each topic, with one count and one timeout for all. */
-import type { Cluster } from "../../cluster/client/cluster.ts";
+import type { Cluster, TopicPlace } from "../../cluster/client/cluster.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { sleep } from "../../io/async/wait.ts";
-import { SystemClock } from "../../io/clock.ts";
+import { SystemClock, pause } from "../../io/clock.ts";
 import { topicConfigs } from "../../tools/client/topic_configs.ts";
+import { topicToCome } from "../../tools/client/topic_wait.ts";
 import { consumeTopic } from "../admin/records/consume.ts";
-import type { Consumption, TopicToRead } from "../admin/records/consume.ts";
+import type { Consumption } from "../admin/records/consume.ts";
 import { wantedRange } from "../admin/records/consume_range.ts";
 import type { RecordFormat } from "../admin/records/records_output.ts";
 import { allTopics, wholeName } from "../admin/topics/topic_names.ts";
@@ -20,6 +20,7 @@ import { messageFormatter } from "./message_formatter.ts";
 const TICK_MS = 20;
 /** How often the broker is asked for topics that may have been created. */
 const DISCOVER_MS = 500;
+const TOPIC_WAIT_MS = 5_000;
 const TIMESTAMP_TYPE = "message.timestamp.type";
 const OWN_FLAGS = ["json", "print-key", "key-separator", "exit-at-end"];
 
@@ -81,11 +82,11 @@ class ConsoleConsumer implements Consumption {
       const isComplete = this.#flags.has("topic") && this.#readers.size > 0;
       if (!isComplete && now - (discoveredAt ?? -Infinity) >= DISCOVER_MS) {
         for (const topic of await this.#discover(cluster)) {
-          if (!this.#readers.has(topic.name)) this.#start({ topic, isNew: discoveredAt !== null });
+          if (!this.#readers.has(topic.name)) this.#start(topic.name, discoveredAt !== null);
         }
         discoveredAt = now;
       }
-      await sleep(this.#clock, TICK_MS);
+      await pause(TICK_MS);
       // A slow reader of standard output is not silence from the broker.
       const before = this.#clock.monotonicMs();
       await this.#terminal.drained();
@@ -96,7 +97,7 @@ class ConsoleConsumer implements Consumption {
     }
   }
 
-  async #discover(cluster: Cluster): Promise<TopicToRead["topic"][]> {
+  async #discover(cluster: Cluster): Promise<TopicPlace[]> {
     const flags = this.#flags;
     const name = flags.text("topic");
     try {
@@ -112,9 +113,11 @@ class ConsoleConsumer implements Consumption {
   }
 
   /** Each topic has its own connections, because a broker answers those of one connection in order. */
-  #start(found: TopicToRead): void {
+  #start(name: string, isNew: boolean): void {
     const reader = withCluster(this.#flags, async (cluster) => {
-      const configs = await topicConfigs(cluster, found.topic.name, [TIMESTAMP_TYPE]);
+      // This broker may hear of a new topic later than the one that listed it.
+      const found = { topic: await topicToCome(cluster, name, this.#clock, TOPIC_WAIT_MS), isNew };
+      const configs = await topicConfigs(cluster, name, [TIMESTAMP_TYPE]);
       const format = this.#formatOf(configs.get(TIMESTAMP_TYPE) ?? "CreateTime");
       const print: RecordFormat = (record, partition, output) => {
         this.#count++;
@@ -125,6 +128,6 @@ class ConsoleConsumer implements Consumption {
       await consumeTopic({ cluster, flags, terminal: this.#terminal, found, print, consumption: this });
     });
     const ended = reader.catch((error: unknown) => void this.#failures.push(error)).then(() => this.#stop.abort());
-    this.#readers.set(found.topic.name, ended);
+    this.#readers.set(name, ended);
   }
 }

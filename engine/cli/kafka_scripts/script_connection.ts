@@ -2,8 +2,11 @@
 import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost, HandshakeFailed } from "../../cluster/client/connection_lost.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
-import { sleep } from "../../io/async/wait.ts";
-import { SystemClock } from "../../io/clock.ts";
+import { formatJaas, parseJaasFile } from "../../core/config/jaas.ts";
+import { JAAS_FILE_PROPERTY, KAFKA_JVM_VARIABLES, jaasFilePath, jvmOptions, systemProperty } from "../../core/config/jvm_options.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { SystemClock, pause } from "../../io/clock.ts";
+import { systemEnvironment } from "../serve/host_environment.ts";
 import { clientFileOf, readClientProperties } from "../shell/client_file.ts";
 import type { Flags } from "../shell/command.ts";
 import { connectionOf } from "../shell/connection_flags.ts";
@@ -11,12 +14,30 @@ import type { Connection } from "../shell/connection_flags.ts";
 import type { ClientProperties } from "./script.ts";
 
 const RETRY_MS = 250;
+const JAAS_CONFIG = "sasl.jaas.config";
 
 type Warn = (text: string) => void;
 
 export function clientPropertiesOf(flags: Flags, warn: Warn): ClientProperties {
   const path = flags.text("command-config");
-  return new Map([...(path === undefined ? [] : readClientProperties(path, warn)), ...flags.pairs("command-property")]);
+  const inFile = path === undefined ? [] : readClientProperties(path, warn);
+  const properties = new Map([...inFile, ...flags.pairs("command-property")]);
+  const needsLogin = /^sasl/i.test(properties.get("security.protocol") ?? "") && !properties.has(JAAS_CONFIG);
+  const login = needsLogin && !properties.has("sasl.username") ? jvmLogin() : null;
+  return login === null ? properties : properties.set(JAAS_CONFIG, login);
+}
+
+/** The KafkaClient section of the JAAS file that KAFKA_OPTS names. Throws UsageError. */
+function jvmLogin(): string | null {
+  const system = new Map(jvmOptions(process.env, KAFKA_JVM_VARIABLES).map(systemProperty).filter((one) => one !== null));
+  const named = system.get(JAAS_FILE_PROPERTY);
+  if (!named) return null;
+  const path = jaasFilePath(named);
+  const text = systemEnvironment().readText(path);
+  const file = text === null ? "it cannot be read" : parseJaasFile(text, (name) => system.get(name) ?? null);
+  if (typeof file === "string") throw new UsageError(`JAAS file ${path}: ${file}`);
+  const entry = file.get("KafkaClient")?.[0];
+  return entry === undefined ? null : formatJaas(entry);
 }
 
 /** Returns a function that opens a connection. Throws UsageError. */
@@ -33,7 +54,8 @@ export function connector(flags: Flags, client: ClientProperties, waitMs: number
         if (!isBrokerDown(error) || clock.monotonicMs() >= deadline) throw error;
         if (attempt === 0) warn(`${error.message}: waiting for the broker`);
       }
-      await sleep(clock, RETRY_MS);
+      // A timer of the clock would not keep the process alive.
+      await pause(RETRY_MS);
     }
   };
 }

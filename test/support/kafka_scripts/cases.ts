@@ -2,12 +2,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Millrace } from "../programs/millrace.ts";
+import { MAIN, Millrace, millrace } from "../programs/millrace.ts";
+import { Program } from "../programs/process.ts";
 
 /** The script without "kafka-", then its arguments. @B names the broker, @A is its address and @D the folder. */
 export type Case = readonly [line: string, input?: string];
 
 export interface Result {
+  readonly line: string;
   readonly code: number;
   readonly out: string;
 }
@@ -107,6 +109,19 @@ export const CASES: readonly Case[] = [
   ["storage info -c @D/server.properties"],
 ];
 
+/** These follow CASES, after `Stage.startMember`. */
+export const MEMBER_CASES: readonly Case[] = [
+  ["consumer-groups @B --describe --group live"],
+  ["consumer-groups @B --describe --group live --verbose"],
+  ["consumer-groups @B --describe --group live --members"],
+  ["consumer-groups @B --describe --group live --members --verbose"],
+  ["consumer-groups @B --describe --group live --state --verbose"],
+  ["consumer-groups @B --list --type consumer --state stable"],
+  ["consumer-groups @B --delete --group live"],
+  ["consumer-groups @B --delete-offsets --group live --topic k"],
+  ["metadata-quorum @B describe --replication"],
+];
+
 const FILES: Readonly<Record<string, string>> = {
   "empty.properties": "# nothing\n",
   "reader.properties": "parse.key=true\nparse.headers=true\nnull.marker=NIL\n",
@@ -139,6 +154,8 @@ export interface Stage {
   argumentsOf(line: string): string[];
   /** Replaces what differs from run to run. */
   normalized(out: string): string;
+  /** Resolves when group "live" has committed all of topic k, and has a member that owns it. */
+  startMember(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -148,6 +165,7 @@ export async function startStage(): Promise<Stage> {
   const args = PROPERTIES.flatMap((property) => ["--set", property]);
   const broker = await Millrace.start({ dataDir: join(root, "data"), args });
   const { address } = broker;
+  let member: Program | undefined;
   return {
     root,
     address,
@@ -162,9 +180,22 @@ export async function startStage(): Promise<Stage> {
         // The Java tool quotes the broker here, and ours uses the words of a Kafka broker.
         .replace("is not a consumer group, or not found", "not found")
         .replaceAll(String(broker.port), "@PORT")
-        .replace(/(TopicId: |Cluster ?I[Dd]: +|directory\.id=|"directoryId": ")[\w-]{22}/g, "$1@ID")
+        .replace(/(TopicId: |Cluster ?I[Dd]: +|directory\.id=|"directoryId": "|live +)[\w-]{22}/g, "$1@ID")
+        .replace(/[\w-]{22}(?= \/127)/g, "@ID")
+        .replace(/^1 +\t[\w-]{22}\t.*/gm, (row) => row.replace(/[\w-]{22}|\d+ */g, "@N"))
         .replace(/(CreateTime:|HighWatermark: +|  Epoch: |"(?:total|usable)Bytes":)\d+/g, "$1@N"),
+    async startMember() {
+      const consume = ["consume", "-b", address, "-t", "k", "-g", "live", "--from-beginning"];
+      await millrace([...consume, "--exit-at-end"]);
+      member = Program.start([process.execPath, MAIN, ...consume]);
+      const describe = ["groups", "-b", address, "--describe", "--group", "live"];
+      const deadline = Date.now() + 60_000;
+      while (!(await millrace(describe)).stdout.includes("millrace-cli")) {
+        if (Date.now() > deadline) throw new Error(`no member joined: ${member.output}`);
+      }
+    },
     async close() {
+      await member?.kill();
       await broker.stop();
       rmSync(root, { recursive: true, force: true });
     },

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { SCRIPTS } from "../../../engine/cli/kafka_scripts/scripts.ts";
 import { MAIN, millrace } from "../../support/cli/harness.ts";
 import type { Outcome } from "../../support/cli/harness.ts";
-import { CASES, GOLDEN_FILE, startStage } from "../../support/kafka_scripts/cases.ts";
+import { CASES, GOLDEN_FILE, MEMBER_CASES, startStage } from "../../support/kafka_scripts/cases.ts";
 import type { Result, Stage } from "../../support/kafka_scripts/cases.ts";
-import { Program, freePorts } from "../../support/programs/process.ts";
+import { Millrace } from "../../support/programs/millrace.ts";
+import { Program, freePorts, run } from "../../support/programs/process.ts";
 
 const TIMEOUT_MS = 120_000;
 
@@ -23,14 +24,16 @@ const script = (line: string, input?: string | Uint8Array): Promise<Outcome> =>
 const start = (line: string): Program => Program.start([process.execPath, MAIN, "kafka-script", ...stage.argumentsOf(line)]);
 
 describe("as Kafka 4.3.1", () => {
-  const golden = JSON.parse(readFileSync(GOLDEN_FILE, "utf8")) as (Result & { line: string })[];
+  const golden = JSON.parse(readFileSync(GOLDEN_FILE, "utf8")) as Result[];
+  const cases = [...CASES, ...MEMBER_CASES];
 
   test("every case is recorded", () => {
-    expect(golden.map(({ line }) => line)).toEqual(CASES.map(([line]) => line));
+    expect(golden.map(({ line }) => line)).toEqual(cases.map(([line]) => line));
   });
 
-  for (const [at, [line, input]] of CASES.entries()) {
+  for (const [at, [line, input]] of cases.entries()) {
     test(line, async () => {
+      if (at === CASES.length) await stage.startMember();
       const { code, error, out } = await script(line, input);
       const wanted = golden[at]!;
       const expected = { code: wanted.code, out: wanted.out.replace(LEFT_OUT, "") };
@@ -90,6 +93,31 @@ test.each([
   expect(code).toBe(1);
 }, TIMEOUT_MS);
 
+test("a login comes from the JAAS file in KAFKA_OPTS, or from properties on the command line", async () => {
+  const module = "org.apache.kafka.common.security.plain.PlainLoginModule required";
+  const settings = [
+    `listeners=SASL_PLAINTEXT://127.0.0.1:${freePorts(1)[0]}`,
+    "sasl.enabled.mechanisms=PLAIN",
+    `listener.name.sasl_plaintext.plain.sasl.jaas.config=${module} user_alice="secret";`,
+  ];
+  const args = settings.flatMap((setting) => ["--set", setting]);
+  const broker = await Millrace.start({ dataDir: join(stage.root, "sasl"), hasListeners: true, args });
+  try {
+    const login = `${module} username="alice" password="secret";`;
+    const [jaas, file] = [join(stage.root, "client.jaas"), join(stage.root, "sasl.properties")];
+    writeFileSync(jaas, `KafkaClient { ${login} };`);
+    writeFileSync(file, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n");
+    const at = ["--bootstrap-server", broker.address, "--command-config", file];
+    const inline = ["--topic", "t", "--producer-property", `sasl.jaas.config=${login}`];
+    expect(await millrace(["kafka-script", "kafka-console-producer", ...at, ...inline], "x\n")).toMatchObject({ code: 0, error: "" });
+    const env = { KAFKA_OPTS: `-Djava.security.auth.login.config=${jaas}` };
+    const listed = await run([process.execPath, MAIN, "kafka-script", "kafka-topics", ...at, "--list"], { env });
+    expect(listed).toEqual({ code: 0, stdout: "t\n", stderr: "" });
+  } finally {
+    await broker.stop();
+  }
+}, TIMEOUT_MS);
+
 test("health checks fail and an init job waits, until the scripts have started a broker", async () => {
   const [client, controller] = freePorts(2).map((port) => `127.0.0.1:${port}`);
   const properties = [
@@ -112,8 +140,10 @@ test("health checks fail and an init job waits, until the scripts have started a
     const id = (await script("storage random-uuid")).out.trim();
     expect((await script(`storage format -t ${id} -c @D/late.properties`)).code).toBe(0);
     server = start("server-start @D/late.properties --override num.partitions=3");
-    expect(await job.exited, job.output).toBe(0);
-    expect((await script(`topics --bootstrap-server ${client} --describe`)).out).toContain("PartitionCount: 3");
+    await job.waitFor(/Created topic first/, TIMEOUT_MS);
+    expect(await job.exited).toBe(0);
+    const described = await script(`topics --bootstrap-server ${client} --describe`);
+    expect(described.out, described.error).toContain("PartitionCount: 3");
     const atController = `--bootstrap-controller ${controller}`;
     expect(await script(`cluster cluster-id ${atController}`)).toMatchObject({ out: `Cluster ID: ${id}\n`, error: "" });
     expect((await script(`metadata-quorum ${atController} describe --status`)).out).toMatch(/LeaderId: +1\n/);

@@ -44,6 +44,7 @@ async function print(cluster: Cluster, flags: Flags, terminal: Terminal): Promis
     for (const { key, listeners, name } of APIS) {
       if (listeners.includes("broker") && !served.has(key)) lines.push(`\t${name}(${key}): UNSUPPORTED`);
     }
+    if (flags.script !== null) lines.sort((one, other) => keyIn(one) - keyIn(other));
     const head = printable(`${host}:${port} (id: ${id} rack: ${rack} isFenced: ${isFenced})`);
     terminal.out(`${head} -> (\n${lines.join(",\n")}\n)\n`);
   }
@@ -65,6 +66,10 @@ async function servedVersions(client: Client): Promise<ServedVersions[]> {
       return { key, name: api?.name ?? "UNKNOWN", min, max, usable: isUsable ? highest : null };
     })
     .sort((one, other) => one.key - other.key);
+}
+
+function keyIn(line: string): number {
+  return Number.parseInt(line.slice(line.indexOf("(") + 1));
 }
 
 function servedText({ key, max, min, name, usable }: ServedVersions): string {

@@ -160,7 +160,10 @@ async function describeConfigs(
       continue;
     }
     refuseError(result.errorCode, describeEntity(entity.type, name), result.errorMessage);
-    const configs = result.configs.filter((config) => all || isSetHere(config, entity.type, name));
+    // kafka-configs leaves out what a topic inherits from the brokers' dynamic configs.
+    const isInherited = ({ configSource }: DescribedConfig): boolean =>
+      flags.script !== null && entity.type === "topics" && SOURCES[configSource] !== "DYNAMIC_TOPIC_CONFIG";
+    const configs = result.configs.filter((one) => all || (isSetHere(one, entity.type, name) && !isInherited(one)));
     described.push({ type: entity.type, name, configs });
   }
   if (flags.switch("json")) {

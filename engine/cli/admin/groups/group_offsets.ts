@@ -10,6 +10,7 @@ import { offsetDeleteRequest, offsetDeleteResponse } from "../../../core/wire/ap
 import { existingTopic } from "../../shell/connection_flags.ts";
 import type { GroupWork } from "./group_work.ts";
 import { tableText } from "../../shell/table.ts";
+import { javaException } from "../../shell/kafka_style.ts";
 import { kafkaPartitionsTable } from "./kafka_group_tables.ts";
 
 /** The partitions that `--topic NAME` and `--topic NAME:0,1` name. Throws UsageError. */
@@ -29,6 +30,12 @@ export async function namedPartitions({ cluster, flags }: GroupWork): Promise<To
     }
   }
   return named.sort(byTopicPartition);
+}
+
+function errorText(errorCode: number, asInKafka: boolean): string {
+  if (!asInKafka || errorCode !== ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC) return findErrorMessage(errorCode);
+  const message = "Deleting offsets of a topic is forbidden while the consumer group is actively subscribed to it.";
+  return javaException({ code: "GROUP_SUBSCRIBED_TO_TOPIC", message });
 }
 
 /** `groups --delete-offsets` */
@@ -61,7 +68,7 @@ export async function deleteOffsets(work: GroupWork, groupIds: readonly string[]
         return [
           name,
           String(partitionIndex),
-          isDone ? "Successful" : `Error: ${findErrorMessage(errorCode)}`,
+          isDone ? "Successful" : `Error: ${errorText(errorCode, flags.script !== null)}`,
         ];
       }),
     );

@@ -142,13 +142,16 @@ export async function consumeTopic(reading: TopicReading): Promise<void> {
     ...patience(flags, terminal),
   });
   for await (const { partition, records } of loop.records()) {
-    for (const record of records) {
-      if (consumption.left === 0) break;
-      print(record, partition, output);
-      consumption.left--;
-      if (output.isFull) await output.flush();
+    try {
+      for (const record of records) {
+        if (consumption.left === 0) break;
+        print(record, partition, output);
+        consumption.left--;
+        if (output.isFull) await output.flush();
+      }
+    } finally {
+      await output.flush(); // also the records before one that cannot be printed
     }
-    await output.flush();
     if (consumption.left === 0) break;
   }
 }
@@ -205,16 +208,19 @@ async function consumeAsMember(
   const output = new RecordsOutput(terminal);
   for await (const { partition, records } of reading.records()) {
     let next: Offset | null = null;
-    for (const record of records) {
-      if (consumption.left === 0) break;
-      print(record, partition, output);
-      next = (record.offset + 1) as Offset;
-      consumption.left--;
-      if (!output.isFull) continue;
+    try {
+      for (const record of records) {
+        if (consumption.left === 0) break;
+        print(record, partition, output);
+        next = (record.offset + 1) as Offset;
+        consumption.left--;
+        if (!output.isFull) continue;
+        await output.flush();
+        reading.done(partition, next); // whoever reads may stop within the batch, as head does
+      }
+    } finally {
       await output.flush();
-      reading.done(partition, next); // whoever reads may stop within the batch, as head does
     }
-    await output.flush();
     if (next !== null) reading.done(partition, next);
     if (consumption.left === 0) break;
   }
