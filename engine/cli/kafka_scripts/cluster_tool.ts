@@ -38,14 +38,23 @@ async function clusterId(cluster: Cluster, flags: Flags): Promise<string> {
 
 async function listEndpoints(cluster: Cluster, flags: Flags): Promise<string> {
   if (flags.has("bootstrap-controller")) {
-    throw new UsageError("list-endpoints lists brokers only: for controllers, use kafka-metadata-quorum describe --status");
+    throw new UsageError(
+      "list-endpoints lists brokers only: for controllers, use kafka-metadata-quorum describe --status",
+    );
   }
   const brokers = await allBrokers(cluster, flags.switch("include-fenced-brokers"));
   const racks = brokers.flatMap(({ rack }) => rack?.length ?? []);
   const rows = brokers.map(({ host, id, isFenced, port, rack }) =>
     [id, host, port, rack, isFenced ? "fenced" : "unfenced", "broker"].map(String),
   );
-  const widths = [10, Math.max(...brokers.map(({ host }) => host.length)), 10, racks.length === 0 ? 10 : Math.max(...racks), 10, 15];
+  const widths = [
+    10,
+    Math.max(...brokers.map(({ host }) => host.length)),
+    10,
+    racks.length === 0 ? 10 : Math.max(...racks),
+    10,
+    15,
+  ];
   return paddedTable(widths, [["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"], ...rows]);
 }
 

@@ -107,7 +107,8 @@ class ConsoleConsumer implements Consumption {
       return matches.filter(({ isInternal }) => !isInternal || flags.switch("include-internal"));
     } catch (error) {
       const coming: ErrorCode[] = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.LEADER_NOT_AVAILABLE];
-      if (error instanceof ConnectionLost || (error instanceof KafkaError && coming.includes(error.errorCode))) return [];
+      if (error instanceof ConnectionLost || (error instanceof KafkaError && coming.includes(error.errorCode)))
+        return [];
       throw error;
     }
   }

@@ -37,7 +37,8 @@ export function messageFormatter(flags: Flags, terminal: Terminal): (timestampTy
   const properties = toolProperties(flags, "formatter", PROPERTIES, terminal);
   const reader = (part: (typeof PARTS)[number]) => {
     const read = deserializer(properties.get(`${part}.deserializer`) ?? flags.text(`${part}-deserializer`));
-    return (bytes: Uint8Array | null): Piece => (bytes === null ? (properties.get("null.literal") ?? "null") : read(bytes));
+    return (bytes: Uint8Array | null): Piece =>
+      bytes === null ? (properties.get("null.literal") ?? "null") : read(bytes);
   };
   const [key, value, header] = [reader("key"), reader("value"), reader("headers")];
   const shown = FIELDS.filter((field) => isTrue(properties, `print.${field}`, field === "value"));
@@ -60,7 +61,10 @@ export function messageFormatter(flags: Flags, terminal: Terminal): (timestampTy
     };
     return (record, partition, output) => {
       try {
-        const pieces = shown.flatMap((field) => [...fields[field](record, partition), field === shown.at(-1) ? end : between]);
+        const pieces = shown.flatMap((field) => [
+          ...fields[field](record, partition),
+          field === shown.at(-1) ? end : between,
+        ]);
         for (const piece of pieces) output.add(typeof piece === "string" ? Buffer.from(piece) : piece);
       } catch (error) {
         if (!(error instanceof UsageError) || !flags.switch("skip-message-on-error")) throw error;

@@ -3,7 +3,13 @@ import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost, HandshakeFailed } from "../../cluster/client/connection_lost.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
 import { formatJaas, parseJaasFile } from "../../core/config/jaas.ts";
-import { JAAS_FILE_PROPERTY, KAFKA_JVM_VARIABLES, jaasFilePath, jvmOptions, systemProperty } from "../../core/config/jvm_options.ts";
+import {
+  JAAS_FILE_PROPERTY,
+  KAFKA_JVM_VARIABLES,
+  jaasFilePath,
+  jvmOptions,
+  systemProperty,
+} from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
 import { systemEnvironment } from "../serve/host_environment.ts";
@@ -29,7 +35,11 @@ export function clientPropertiesOf(flags: Flags, warn: Warn): ClientProperties {
 
 /** The KafkaClient section of the JAAS file that KAFKA_OPTS names. Throws UsageError. */
 function jvmLogin(): string | null {
-  const system = new Map(jvmOptions(process.env, KAFKA_JVM_VARIABLES).map(systemProperty).filter((one) => one !== null));
+  const system = new Map(
+    jvmOptions(process.env, KAFKA_JVM_VARIABLES)
+      .map(systemProperty)
+      .filter((one) => one !== null),
+  );
   const named = system.get(JAAS_FILE_PROPERTY);
   if (!named) return null;
   const path = jaasFilePath(named);

@@ -17,7 +17,8 @@ export function toolProperties(
   const properties = new Map([...inFile, ...flags.pairs(`${tool}-property`)]);
   for (const name of properties.keys()) {
     // Kafka skips these too, so a script that works there may have them.
-    if (!known.includes(name)) terminal.error(warningLine(`unknown ${tool} property ${name}${didYouMean(name, known)}`));
+    if (!known.includes(name))
+      terminal.error(warningLine(`unknown ${tool} property ${name}${didYouMean(name, known)}`));
   }
   return properties;
 }

@@ -21,7 +21,12 @@ export function paddedTable(widths: readonly Width[], given: Rows, separator = "
 
 /** Cells are padded, and each is followed by a tab. */
 export function tabbedTable(head: readonly string[], rows: Rows): string {
-  return paddedTable(head.map(() => ({ least: 0 })), [head, ...rows], "\t", "\t\n");
+  return paddedTable(
+    head.map(() => ({ least: 0 })),
+    [head, ...rows],
+    "\t",
+    "\t\n",
+  );
 }
 
 export function javaDouble(value: number): string {

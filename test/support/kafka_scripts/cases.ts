@@ -183,7 +183,7 @@ export async function startStage(): Promise<Stage> {
         .replace(/(TopicId: |Cluster ?I[Dd]: +|directory\.id=|"directoryId": "|live +)[\w-]{22}/g, "$1@ID")
         .replace(/[\w-]{22}(?= \/127)/g, "@ID")
         .replace(/^1 +\t[\w-]{22}\t.*/gm, (row) => row.replace(/[\w-]{22}|\d+ */g, "@N"))
-        .replace(/(CreateTime:|HighWatermark: +|  Epoch: |"(?:total|usable)Bytes":)\d+/g, "$1@N"),
+        .replace(/(CreateTime:|HighWatermark: +| {2}Epoch: |"(?:total|usable)Bytes":)\d+/g, "$1@N"),
     async startMember() {
       const consume = ["consume", "-b", address, "-t", "k", "-g", "live", "--from-beginning"];
       await millrace([...consume, "--exit-at-end"]);

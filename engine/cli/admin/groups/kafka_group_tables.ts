@@ -28,10 +28,17 @@ const WIDTHS: Readonly<Record<string, Width>> = {
 
 /** Any table with a row for each partition. */
 export function kafkaPartitionsTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return paddedTable(head.map((title) => WIDTHS[title] ?? 15), [head, ...rows]);
+  return paddedTable(
+    head.map((title) => WIDTHS[title] ?? 15),
+    [head, ...rows],
+  );
 }
 
-export function kafkaConsumerGroupsTable(groups: readonly ListedGroup[], withType: boolean, withState: boolean): string {
+export function kafkaConsumerGroupsTable(
+  groups: readonly ListedGroup[],
+  withType: boolean,
+  withState: boolean,
+): string {
   const width = groups.reduce((most, { groupId }) => Math.max(most, groupId.length), 15) + 10;
   return table<ListedGroup>(
     [

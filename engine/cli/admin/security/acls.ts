@@ -61,7 +61,11 @@ function list(flags: Flags, terminal: Terminal): Action {
     if (flags.script === null || principals.length === 0) printAcls(acls, flags, terminal);
     for (const wanted of flags.script === null ? [] : principals) {
       terminal.out(`ACLs for principal \`${printable(wanted)}\`\n`);
-      printAcls(acls.filter(({ principal }) => principal === wanted), flags, terminal);
+      printAcls(
+        acls.filter(({ principal }) => principal === wanted),
+        flags,
+        terminal,
+      );
     }
     return 0;
   };
@@ -84,7 +88,8 @@ function add(flags: Flags, terminal: Terminal): Action {
 async function announceAdding(cluster: Cluster, acls: readonly Acl[], terminal: Terminal): Promise<void> {
   const binding = (acl: Acl): string => `(pattern=${patternText(acl)}, entry=${aclText(acl)})`;
   const existing = new Set((await find(cluster, ANYTHING)).map(binding));
-  for (const text of acls.map(binding)) if (existing.has(text)) terminal.out(`Acl ${printable(text)} already exists.\n`);
+  for (const text of acls.map(binding))
+    if (existing.has(text)) terminal.out(`Acl ${printable(text)} already exists.\n`);
   const added = acls.filter((acl) => !existing.has(binding(acl)));
   for (const text of groupTexts("Adding ACLs", added, ": \n ")) terminal.out(text);
 }
