@@ -65,7 +65,7 @@ export class Flags {
   }
 
   /** The same, as if `--name value` had been given too. */
-  with(name: string, value: string): Flags {
+  with(name: string, value: string | true): Flags {
     return new Flags({ ...this.#values, [name]: value }, this.script);
   }
 
