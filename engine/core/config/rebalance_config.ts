@@ -32,7 +32,7 @@ export const REBALANCE_CONFIGS = [
     "auto.replica.rebalance.throttle",
     "long",
     String(REBALANCE_RATE),
-    "Millrace only: the bytes per second that each broker copies in an automatic rebalance, unless producers are faster.",
+    "Millrace only: the bytes per second that each broker copies at first in an automatic rebalance.",
     { check: atLeast(1), internal: true },
   ),
 ] as const;
