@@ -3,9 +3,10 @@ import { chainOf, pemBlock } from "../../core/model/certificate.ts";
 import { contentOf, elementAt, identifierOf, numberOf, partsOf } from "../../core/model/der.ts";
 import type { Element } from "../../core/model/der.ts";
 import { isJks, trustedOfJks } from "./jks.ts";
+import { decryptLegacy, isLegacyScheme } from "./legacy_pkcs12.ts";
 
 /**
- * Returns the certificates of a trust store as PEM. Reads JKS, and PKCS12 as written by OpenSSL 3 and Java since 2021.
+ * Returns the certificates of a trust store as PEM. Reads JKS and PKCS12.
  * The password-based checksums are not verified: anyone who can modify the file can also modify its settings. Throws
  * RangeError for other formats and for a wrong password.
  */
@@ -86,9 +87,24 @@ function certificatesOf(bags: readonly Bag[]): Uint8Array[] {
   });
 }
 
+function decryptedLegacy(
+  scheme: Element | undefined,
+  parameters: Element | undefined,
+  content: Element | undefined,
+  password: string,
+): Uint8Array {
+  if (numberOf(partsOf(parameters)[1]) > ITERATIONS_MAX) throw new RangeError("encrypted with unsupported parameters");
+  const { at, bytes, end } = parameters!;
+  const plain = decryptLegacy(identifierOf(scheme), bytes.subarray(at, end), contentOf(content), password);
+  // The padding alone lets some wrong passwords through.
+  if (plain?.[0] !== 0x30) throw new RangeError("the password is wrong or missing");
+  return plain;
+}
+
 function decrypted(encrypted: Element | undefined, password: string): Uint8Array {
   const [, algorithm, content] = partsOf(encrypted);
   const [scheme, parameters] = partsOf(algorithm);
+  if (isLegacyScheme(identifierOf(scheme))) return decryptedLegacy(scheme, parameters, content, password);
   if (identifierOf(scheme) !== PBES2) throw new RangeError("encrypted with an unsupported legacy algorithm");
   const [derivation, encryption] = partsOf(parameters);
   const [derivedBy, derivedFrom] = partsOf(derivation);

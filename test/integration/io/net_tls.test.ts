@@ -275,7 +275,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     expect((await visit(port, shown("stranger"))).server).toBe("renewed");
   }, 30_000);
 
-  test.each(["trusted.p12", "trusted.jks"])("Java's %s tells whose certificates are good", async (name) => {
+  test.each(["trusted.p12", "trusted_rc2.p12", "trusted_3des.p12", "trusted.jks"])("Java's %s tells whose certificates are good", async (name) => {
     const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };
     const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...store }));
     expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
@@ -431,6 +431,11 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       [
         "a wrong password of a trust store",
         { ...SERVER, "ssl.truststore.location": certificatePath("trusted.p12"), "ssl.truststore.password": "other" },
+        /password is wrong or missing/,
+      ],
+      [
+        "a wrong password of a trust store in the older encryption",
+        { ...SERVER, "ssl.truststore.location": certificatePath("trusted_rc2.p12"), "ssl.truststore.password": "x" },
         /password is wrong or missing/,
       ],
       [

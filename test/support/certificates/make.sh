@@ -70,6 +70,10 @@ for store in trusted.p12:PKCS12 trusted.jks:JKS; do
   keytool -importcert -noprompt -alias authority -file authority.pem -keystore "${store%:*}" -storetype "${store#*:}" \
     -storepass secret 2> /dev/null
 done
+legacy=(-importcert -noprompt -alias authority -file authority.pem -storetype PKCS12 -storepass secret)
+rm -f trusted_rc2.p12 trusted_3des.p12
+keytool -J-Dkeystore.pkcs12.legacy "${legacy[@]}" -keystore trusted_rc2.p12 2> /dev/null
+keytool -J-Dkeystore.pkcs12.certProtectionAlgorithm=PBEWithSHA1AndDESede "${legacy[@]}" -keystore trusted_3des.p12 2> /dev/null
 rm -f server.jks
 keytool -importkeystore -srckeystore server.p12 -srcstorepass secret -srcalias 1 -destkeystore server.jks -deststoretype JKS \
   -deststorepass secret -destkeypass of-the-key 2> /dev/null
