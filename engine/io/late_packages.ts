@@ -3,6 +3,8 @@ import type * as Lz4 from "lz4-napi";
 import type * as Aws4fetch from "aws4fetch";
 import type * as Re2js from "re2js";
 import type * as Snappy from "snappy";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError } from "../core/model/errors.ts";
 
 /**
  * Loads rarely needed packages on first use. zlib alone takes 5 ms, which a broker that never decompresses saves. `bun
@@ -16,7 +18,7 @@ let snappyPackage: typeof Snappy | null = null;
 let zlibModule: typeof Zlib | null = null;
 
 export function lz4(): typeof Lz4 {
-  return (lz4Package ??= require("lz4-napi") as typeof Lz4);
+  return (lz4Package ??= loadCodec("lz4", () => require("lz4-napi") as typeof Lz4));
 }
 
 export function aws4fetch(): typeof Aws4fetch {
@@ -28,7 +30,20 @@ export function re2js(): typeof Re2js {
 }
 
 export function snappy(): typeof Snappy {
-  return (snappyPackage ??= require("snappy") as typeof Snappy);
+  return (snappyPackage ??= loadCodec("snappy", () => require("snappy") as typeof Snappy));
+}
+
+/** Throws a KafkaError, because callers take a CompressionError for damage to the records. */
+function loadCodec<Package>(name: string, load: () => Package): Package {
+  try {
+    return load();
+  } catch (cause) {
+    const advice =
+      "reinstall Millrace with its optional dependencies; for the single executable, " +
+      "set TMPDIR to a writable directory that is not mounted noexec";
+    const message = `this installation cannot load its ${name} codec: ${advice}`;
+    throw new KafkaError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message, cause);
+  }
 }
 
 export function zlib(): typeof Zlib {

@@ -2,6 +2,7 @@
 import { cc, dlopen } from "bun:ffi";
 import { SHIM_SYMBOLS } from "../symbols.ts";
 import type { ShimSymbols } from "../symbols.ts";
+import { withLoadablePath } from "./embedded_library.ts";
 
 /** Whether node:fs takes descriptors that native code has opened. */
 export const SHARES_DESCRIPTORS: boolean = true;
@@ -13,7 +14,7 @@ export function isSingleExecutable(): boolean {
 
 /** Throws for a file that cannot be loaded. */
 export function openLibrary(path: string): ShimSymbols {
-  return dlopen(path, SHIM_SYMBOLS).symbols;
+  return withLoadablePath(path, (loadable) => dlopen(loadable, SHIM_SYMBOLS).symbols);
 }
 
 /** With TinyCC, which fails on a missing libc even where nothing is needed from it: hence `-nostdlib`. */

@@ -10,6 +10,7 @@ import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const ENTRY = join(import.meta.dir, "millrace.ts");
+const LOADER = join(ROOT, "native/bun/embedded_library.ts");
 const THREAD = join(import.meta.dir, "thread.ts");
 
 const outfile = resolve(process.argv[2] ?? join(ROOT, "build/millrace"));
@@ -33,6 +34,21 @@ await Bun.build({
         building.onLoad({ filter: /\/transfer_thread\.ts$/ }, async ({ path }) => ({
           contents: withTransferEntryAt(await Bun.file(path).text(), '"/$bunfs/root/thread.js"'),
           loader: "ts",
+        }));
+      },
+    },
+    {
+      name: "addons",
+      setup(building) {
+        building.onLoad({ filter: /\.node$/, namespace: "file" }, ({ path }) => ({
+          contents: `module.exports = require(${JSON.stringify(LOADER)})
+            .loadAddon(require(${JSON.stringify(`${path}.addon`)}));`,
+          loader: "js",
+        }));
+        building.onResolve({ filter: /\.addon$/ }, ({ path }) => ({ path, namespace: "addon" }));
+        building.onLoad({ filter: /./, namespace: "addon" }, async ({ path }) => ({
+          contents: await Bun.file(path.replace(/\.addon$/, "")).bytes(),
+          loader: "file",
         }));
       },
     },

@@ -6,6 +6,16 @@ export function isInPath(program: string): boolean {
   return Bun.which(program) !== null;
 }
 
+/** Whether the package is installed where this module would find it. */
+export function canResolve(name: string): boolean {
+  try {
+    Bun.resolveSync(name, import.meta.dir);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** stdout and stderr go to descriptors, or nowhere. Throws if there is no such program. */
 export function spawnProgram(command: readonly string[], stdout: number | "ignore", stderr: number): Program {
   return Bun.spawn([...command], { stdin: "ignore", stdout, stderr });

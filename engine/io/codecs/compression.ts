@@ -5,6 +5,7 @@ import { readInt32, writeInt32 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs, TakePiece } from "../../core/model/compression.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import { lz4, snappy, zlib } from "../late_packages.ts";
 import { parseLz4Frame } from "./lz4_frame.ts";
 import type { Lz4Block } from "./lz4_frame.ts";
@@ -305,8 +306,8 @@ function tooLarge(bytesMax: number): CompressionError {
   return new CompressionError("TOO_LARGE", `records decompress to more than ${bytesMax} bytes`);
 }
 
-function asCompressionError(error: unknown): CompressionError {
-  if (error instanceof CompressionError) return error;
+function asCompressionError(error: unknown): CompressionError | KafkaError {
+  if (error instanceof CompressionError || error instanceof KafkaError) return error;
   if ((error as { code?: string }).code === "ERR_BUFFER_TOO_LARGE") {
     return new CompressionError("TOO_LARGE", "records decompress to more than allowed", error);
   }

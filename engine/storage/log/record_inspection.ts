@@ -7,6 +7,7 @@ import { writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { blocksOf } from "../../io/codecs/packed_blocks.ts";
 import { Codec, CompressionError } from "../../core/model/compression.ts";
 import type { Codecs } from "../../core/model/compression.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
@@ -104,6 +105,7 @@ function startWalk(scan: BatchScan): RecordWalk {
 
 /** Avoids CORRUPT_MESSAGE, because clients would keep retrying with the same bytes. */
 export function refuseDamage(error: unknown): AppendRefusal {
+  if (error instanceof KafkaError) return refusal(error.errorCode, error.message); // a codec cannot be loaded
   if (!(error instanceof CompressionError)) throw error;
   const errorCode = error.code === "TOO_LARGE" ? ErrorCode.MESSAGE_TOO_LARGE : ErrorCode.INVALID_RECORD;
   return refusal(errorCode, error.message);
