@@ -21,12 +21,20 @@ export function keyAndChainOf(store: Buffer, password: string): string[] {
   const bags = bagsOfPkcs12(store, password);
   const bag = bags.find(({ type }) => type === KEY_BAG || type === ENCRYPTED_KEY_BAG);
   if (bag === undefined) return [];
-  const pem = pemOf(bag.type === KEY_BAG ? "PRIVATE KEY" : "ENCRYPTED PRIVATE KEY", contentOf(bag.value));
-  const key = createPrivateKey({ key: pem, passphrase: password });
+  const key = createPrivateKey({ key: keyPemOf(bag, password), passphrase: password });
   const certificates = certificatesOf(bags).map((der) => pemOf("CERTIFICATE", der));
   const own = certificates.find((each) => new X509Certificate(each).checkPrivateKey(key));
   const chain = own === undefined ? [] : chainOf(own, certificates);
   return [key.export({ type: "pkcs8", format: "pem" }).toString(), ...chain];
+}
+
+function keyPemOf({ type, value }: Bag, password: string): string {
+  if (type === KEY_BAG) return pemOf("PRIVATE KEY", contentOf(value));
+  const [algorithm, content] = partsOf(partsOf(value)[0]);
+  const [scheme, parameters] = partsOf(algorithm);
+  // Deno cannot decrypt the older schemes itself.
+  if (!isLegacyScheme(identifierOf(scheme))) return pemOf("ENCRYPTED PRIVATE KEY", contentOf(value));
+  return pemOf("PRIVATE KEY", decryptedLegacy(scheme, parameters, content, password));
 }
 
 function pemOf(label: string, der: Uint8Array): string {

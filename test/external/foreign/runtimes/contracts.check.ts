@@ -39,8 +39,6 @@ const ABOUT_BUN = [
   "whenever a transaction is interrupted",
   "transactions continue after the transactional id",
 ];
-/** The OpenSSL of these runtimes lacks RC2. See docs/platforms.md. */
-const LIMITS = ["key store employee\\.p12"];
 const LIMITS_OF_DENO = [
   // The broker rejects such a listener under Deno, which installed.check.ts tests.
   "the runtime's TLS",
@@ -60,11 +58,7 @@ for (const runtime of OTHER_RUNTIMES) {
   test(
     runtime.name,
     async () => {
-      const { failures, passed } = await runTests(runtime, [
-        ...ABOUT_BUN,
-        ...LIMITS,
-        ...(runtime === DENO ? LIMITS_OF_DENO : []),
-      ]);
+      const { failures, passed } = await runTests(runtime, [...ABOUT_BUN, ...(runtime === DENO ? LIMITS_OF_DENO : [])]);
       console.error(`${runtime.name}: ${passed} tests passed`);
       expect(failures).toEqual([]);
       expect(passed).toBeGreaterThan(900);
