@@ -1,9 +1,6 @@
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 
-/** Not from Bun's own cache, which keeps an address for 30 s after a machine has moved. */
-export function lookup(host: string): Promise<readonly { readonly address: string }[]> {
-  return Bun.dns.lookup(host, { backend: "system", socketType: "tcp" });
-}
+export { lookup } from "./name_lookup.ts";
 
 export async function connectAddress(address: string, port: number, events: TcpEvents): Promise<TcpStream> {
   const stream = new BunTcpStream(events);
