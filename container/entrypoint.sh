@@ -1,11 +1,15 @@
 #!/bin/sh
 # The image's entry point. It takes a Millrace command, flags for `serve`, or any other program.
-case "${1-serve}" in
+case "${1-}" in
   # `groups` is also a program of coreutils.
   -h | --help | --version | groups) exec millrace "$@" ;;
-  -*) exec millrace serve "$@" ;;
-  */*) exec "$@" ;;
+  "" | -*) set -- serve "$@" ;;
 esac
-[ $# -gt 0 ] || exec millrace serve
+if [ "$1" = serve ]; then
+  shift
+  . /usr/local/lib/millrace/kafka_image.sh
+  start_node "$@"
+fi
+case "$1" in */*) exec "$@" ;; esac
 command -v "$1" >/dev/null && exec "$@"
 exec millrace "$@"

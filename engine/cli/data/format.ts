@@ -113,7 +113,7 @@ function format(flags: Flags, _positionals: readonly string[], terminal: Termina
   return Promise.resolve(0);
 }
 
-function scramRecordOf(text: string): MetadataRecord {
+export function scramRecordOf(text: string): MetadataRecord {
   const match = /^\s*([A-Z0-9-]+)=\[(.*)\]\s*$/s.exec(text);
   if (match !== null && isScram(match[1]!)) {
     // kafka-storage strips the quotes around a value; kafka-configs keeps them.

@@ -8,6 +8,7 @@ import { DEFAULT_DIRECTORY, METADATA_LOG_DIRECTORY } from "../../storage/log/dir
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
 import { formatDirectory, formatFurther } from "../../cluster/metadata/log/format.ts";
+import type { FormatOptions } from "../../cluster/metadata/log/format.ts";
 import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
@@ -23,7 +24,7 @@ export function directoriesOf({ dataDirectories }: BrokerConfig): Directories {
   return [resolve(first), ...others.map((dir) => resolve(dir))];
 }
 
-interface Identity {
+interface Identity extends Pick<FormatOptions, "records" | "controls"> {
   /** Null creates a new cluster. */
   readonly clusterId: string | null;
   readonly nodeId: number;

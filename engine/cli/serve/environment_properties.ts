@@ -1,50 +1,60 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import type { Variables } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { directoriesOf, ensureFormatted } from "../data/node_directory.ts";
 import { systemReason } from "../shell/system_reason.ts";
 import type { HostEnvironment } from "./host_environment.ts";
+import { checkKafkaVariables, isProperty } from "./image_variables.ts";
 import { imageLogDirs } from "./image_volumes.ts";
-import { checkKafkaVariables } from "./kafka_images.ts";
-
-/** Variables of Apache Kafka's image that configure the JVM, logging or its scripts. */
-const OTHERS = /^KAFKA_(VERSION|HEAP_OPTS|OPTS|JVM_PERFORMANCE_OPTS|GC_LOG_OPTS|JMX_.*|.*LOG4J.*)$/;
 
 /** The directory where the image looks for the files named by the settings in OF_SECRETS. */
 const SECRETS = "/etc/kafka/secrets";
 const OF_SECRETS = /^(ssl\.(?:key|keystore|truststore))\.(filename|credentials)$/;
 
-/** Many compose files set no cluster id and rely on the image's default. */
-const IMAGE_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw";
-
 /**
  * Converts variables to properties like Apache Kafka's container image: KAFKA_LOG_DIRS is log.dirs, `__` is an
- * underscore and `___` is a hyphen. Variables override `ofFile`. Throws UsageError.
+ * underscore and `___` is a hyphen. Bitnami's KAFKA_CFG_LOG_DIRS is the same. Variables override `ofFile`.
+ * Throws UsageError.
  */
 export function environmentProperties(
-  variables: Readonly<Record<string, string | undefined>>,
+  variables: Variables,
   ofFile: ReadonlyMap<string, string> = new Map(),
 ): Map<string, string> {
   checkKafkaVariables(variables);
   const properties = new Map(ofFile);
-  for (const [variable, value] of Object.entries(variables)) {
-    if (value === undefined || !variable.startsWith("KAFKA_") || OTHERS.test(variable)) continue;
-    const name = variable
-      .slice("KAFKA_".length)
-      .toLowerCase()
-      .replaceAll(/_+/g, (run) => (run.length === 1 ? "." : run.length === 2 ? "_" : "-"));
+  // As in bitnami/kafka, KAFKA_NODE_ID overrides KAFKA_CFG_NODE_ID.
+  const names = Object.keys(variables).sort((one, other) => Number(isBitnami(other)) - Number(isBitnami(one)));
+  for (const variable of names) {
+    const value = variables[variable];
+    if (value === undefined || !isProperty(variable, value)) continue;
+    const name = propertyName(variable);
     const [, start, kind] = OF_SECRETS.exec(name) ?? [];
     if (kind === undefined) properties.set(name, value);
     else if (kind === "filename") properties.set(`${start}.location`, resolve(SECRETS, value));
     else properties.set(`${start}.password`, passwordIn(resolve(SECRETS, value), variable));
   }
-  const advertised = properties.get("advertised.listeners") || variables["MILLRACE_DEFAULT_LISTENERS"];
-  if (!properties.get("listeners") && advertised) {
-    properties.set("advertised.listeners", advertised);
-    properties.set("listeners", advertised.replaceAll(/:\/\/[^,]*:/g, "://0.0.0.0:"));
-  }
+  addDefaultListeners(properties, variables);
   return properties;
+}
+
+function isBitnami(variable: string): boolean {
+  return variable.startsWith("KAFKA_CFG_");
+}
+
+function propertyName(variable: string): string {
+  const name = variable
+    .replace(/^KAFKA_(CFG_)?/, "")
+    .toLowerCase()
+    .replaceAll(/_+/g, (run) => (run.length === 1 ? "." : run.length === 2 ? "_" : "-"));
+  return isBitnami(variable) ? name.replace(/(?<=^listener\.name\.)sasl\.(ssl|plaintext)/, "sasl_$1") : name;
+}
+
+/** Without `listeners`, the node listens on all interfaces at the advertised ports. */
+export function addDefaultListeners(properties: Map<string, string>, variables: Variables): void {
+  const advertised = properties.get("advertised.listeners") || variables["MILLRACE_DEFAULT_LISTENERS"];
+  if (properties.get("listeners") || !advertised) return;
+  properties.set("advertised.listeners", advertised);
+  properties.set("listeners", advertised.replaceAll(/:\/\/[^,]*:/g, "://0.0.0.0:"));
 }
 
 /** In the image, sets log.dirs unless KAFKA_LOG_DIRS has. Throws UsageError. */
@@ -54,7 +64,7 @@ export function chooseVolume(
   warn: (text: string) => void,
 ): void {
   const fallback = host.variables["MILLRACE_DEFAULT_LOG_DIRS"];
-  if (!fallback || host.variables["KAFKA_LOG_DIRS"] !== undefined) return;
+  if (!fallback || (host.variables["KAFKA_LOG_DIRS"] ?? host.variables["KAFKA_CFG_LOG_DIRS"]) !== undefined) return;
   const configured = properties.get("log.dirs") ?? properties.get("log.dir");
   properties.set("log.dirs", imageLogDirs(host, fallback, configured, warn));
 }
@@ -67,11 +77,4 @@ function passwordIn(path: string, variable: string): string {
     const advice = `name a file in ${SECRETS} that holds the password`;
     throw new UsageError(`${variable}: ${systemReason(cause)}: ${advice}`);
   }
-}
-
-/** Formats the directories before the first start, like Kafka's image. `given` is the CLUSTER_ID variable. */
-export function formatFirst(config: BrokerConfig, given: string | undefined): void {
-  if (!given && !config.isSet("process.roles")) return;
-  const clusterId = given || IMAGE_CLUSTER_ID;
-  ensureFormatted(directoriesOf(config), { clusterId, nodeId: config.nodeId });
 }

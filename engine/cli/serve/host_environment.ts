@@ -1,6 +1,8 @@
 /** The environment variables and files that a node reads its settings from at startup. */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import type { Variables } from "../../core/config/jvm_options.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
 
 export interface HostEnvironment {
   readonly variables: Variables;
@@ -21,6 +23,16 @@ export function systemEnvironment(): HostEnvironment {
  */
 export function isInImage({ variables }: HostEnvironment): boolean {
   return variables["MILLRACE_DEFAULT_LOG_DIRS"] !== undefined;
+}
+
+/** The address that ports listen on by default in the image, where loopback is out of everyone's reach. */
+export function imageHost({ variables }: HostEnvironment): string | undefined {
+  return variables["MILLRACE_DEFAULT_HOST"] || undefined;
+}
+
+/** A node that keeps its data below the working directory must not start empty in the image's volume. */
+export function hasDataHere(host: HostEnvironment): boolean {
+  return host.exists(`${DEFAULT_DIRECTORY}/${META_PROPERTIES_FILE}`);
 }
 
 export function textOrNull(path: string): string | null {

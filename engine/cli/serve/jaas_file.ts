@@ -10,7 +10,18 @@ import {
 } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { HostEnvironment } from "./host_environment.ts";
-import { mountedJaasFile } from "./kafka_images.ts";
+import { mountedJaasFile, originalOfCopy } from "./kafka_images.ts";
+
+/** The path of the JAAS file that the JVM options name, or that was mounted for bitnami/kafka. */
+export function namedJaasFile(host: HostEnvironment): string | undefined {
+  const named = systemProperties(host).get(JAAS_FILE_PROPERTY);
+  return named ? originalOfCopy(host, jaasFilePath(named)) : mountedJaasFile(host);
+}
+
+function systemProperties({ variables }: HostEnvironment): Map<string, string> {
+  const options = jvmOptions(variables, KAFKA_JVM_VARIABLES);
+  return new Map(options.map(systemProperty).filter((property) => property !== null));
+}
 
 /** The `sasl.jaas.config` properties that the file adds to `properties`. Throws UsageError. */
 export function jaasFileProperties(
@@ -19,11 +30,9 @@ export function jaasFileProperties(
   warn: (text: string) => void,
 ): Map<string, string> {
   const added = new Map<string, string>();
-  const options = jvmOptions(host.variables, KAFKA_JVM_VARIABLES);
-  const system = new Map(options.map(systemProperty).filter((property) => property !== null));
-  const named = system.get(JAAS_FILE_PROPERTY) || mountedJaasFile(host);
-  if (named === undefined) return added;
-  const path = jaasFilePath(named);
+  const path = namedJaasFile(host);
+  if (path === undefined) return added;
+  const system = systemProperties(host);
   const logins = saslLogins(properties);
   const missing = logins.filter(({ property }) => !properties.has(property));
   const text = host.readText(path);
@@ -41,7 +50,9 @@ export function jaasFileProperties(
     // Listeners that were chosen to be PLAINTEXT or SSL behave the same in Kafka.
     const fallback = host.variables["MILLRACE_DEFAULT_LISTENERS"];
     const isChosen =
-      host.variables["KAFKA_ADVERTISED_LISTENERS"] || properties.get("advertised.listeners") !== fallback;
+      host.variables["KAFKA_ADVERTISED_LISTENERS"] ||
+      host.variables["KAFKA_CFG_ADVERTISED_LISTENERS"] ||
+      properties.get("advertised.listeners") !== fallback;
     if (fallback !== undefined && !isChosen) throw new UsageError(problem);
     warn(problem);
   }

@@ -31,7 +31,15 @@ import { DEFAULT_DIRECTORY, MEMBER_STATE_FILE } from "../../storage/log/director
 import { controllerLine, readyLines } from "./ready_lines.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
-import { formatFromEnvironment, readConfig, settingsOfSecure } from "./serve_config.ts";
+import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from "./serve_config.ts";
+import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { within } from "../../io/async/wait.ts";
+import { warnOfMissingCodecs } from "./codec_check.ts";
+import type * as DeclaredTopics from "./declared_topics.ts";
+import { imageHost, isInImage, systemEnvironment } from "./host_environment.ts";
+import type { HostEnvironment } from "./host_environment.ts";
+import type * as ImageFlags from "./image_flags.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
@@ -39,6 +47,12 @@ const LONG_STOP_MS = 5_000;
 /** Others take over what a broker leads within a second or two, if there is any other. */
 const HAND_OVER_MS_MAX = 30_000;
 const REMOVED = "removed from the cluster";
+
+/** The ready line waits this long for declared topics. Those that need more brokers are created later. */
+const DECLARED_TOPICS_WAIT_MS = 15_000;
+
+/** Testcontainers and many scripts wait for these words of Kafka's log. */
+const KAFKA_READY_LINE = "as Kafka would say: Transitioning from RECOVERY to RUNNING. Kafka Server started\n";
 
 /** `millrace serve`: a broker on one data directory. */
 export const serveCommand: Command = {
@@ -70,6 +84,12 @@ export const serveCommand: Command = {
     "from-environment": {
       kind: "switch",
       help: "read properties from KAFKA_LISTENERS, KAFKA_LOG_DIRS, etc., like Kafka's container image",
+    },
+    "write-config": { kind: "text", value: "FILE", help: "write the resulting properties to this file and exit" },
+    "create-topics": {
+      kind: "text",
+      value: "LIST",
+      help: "create these topics if missing: NAME:PARTITIONS:REPLICAS[:compact],...",
     },
     "controller-port": {
       kind: "text",
@@ -111,21 +131,45 @@ function withConfigFile(flags: Flags, positionals: readonly string[]): Flags {
   return flags.with("config", positionals[0]!);
 }
 
+function withImageDefaults(flags: Flags, platform: Platform, logger: Logger): Flags {
+  const host = systemEnvironment();
+  const address = imageHost(host);
+  if (address === undefined) return flags;
+  const { portProbe, withImageFlags } = require("./image_flags.ts") as typeof ImageFlags;
+  const isFree = portProbe(platform.netOf("broker"), address, (text) => logger.warn(text));
+  return withImageFlags(flags, host, address, isFree);
+}
+
+/** Throws UsageError. */
+function declaredTopics(flags: Flags, { variables }: HostEnvironment): readonly TopicRequest[] {
+  const typed = flags.text("create-topics");
+  if (typed !== undefined) return loadDeclaredTopics().parseDeclaredTopics("--create-topics", typed);
+  const { KAFKA_CREATE_TOPICS: text, KAFKA_CREATE_TOPICS_SEPARATOR: separator } = variables;
+  if (!text || !flags.switch("from-environment")) return [];
+  return loadDeclaredTopics().parseDeclaredTopics("KAFKA_CREATE_TOPICS", text, separator || ",");
+}
+
 async function serve(typed: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
-  const flags = withConfigFile(typed, positionals);
   const platform = systemPlatform();
   const { clock } = platform;
   const lines = new LineLogger({
     clock,
-    level: logLevel(flags),
-    json: flags.switch("json-log"),
+    level: logLevel(typed),
+    json: typed.switch("json-log"),
     write: (line) => terminal.error(line),
   });
   const logger = withoutFloods(lines, clock);
   const settings = new KeptWarnings(lines);
+  const flags = withImageDefaults(withConfigFile(typed, positionals), platform, logger);
   const secured = settingsOfSecure(flags);
   if (secured !== undefined) logger.info("using the settings of `millrace secure`", { config: secured });
-  const given = readConfig(flags, settings);
+  const read = readConfig(flags, settings);
+  const given = read.config;
+  const topics = declaredTopics(flags, read.host);
+  if (flags.has("write-config")) {
+    writeConfig(flags.text("write-config")!, read);
+    return 0;
+  }
   const start = { flags, config: given, logger, net: platform.netOf("broker") };
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
@@ -134,11 +178,11 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   // Probes are answered from here on, however long the node waits for its cluster.
   const http = status.serve(httpPlacesOf(flags, given.listeners), start.net);
   try {
-    formatFromEnvironment(flags, given);
+    prepareDirectories(flags, read, logger);
     const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
     const signals = new Signals(clock);
-    const run = { start, terminal, platform, logger, settings, signals, status, zoo, cancelSlowStop() {} };
-    return await serveAs(place === null ? given : readConfig(flags, settings, place), run);
+    const run = { start, terminal, platform, logger, settings, signals, status, topics, zoo, cancelSlowStop() {} };
+    return await serveAs(place === null ? given : readConfig(flags, settings, place).config, run);
   } finally {
     http.stop();
   }
@@ -159,6 +203,7 @@ interface Run {
   readonly settings: KeptWarnings;
   readonly signals: Signals;
   readonly status: NodeStatus;
+  readonly topics: readonly TopicRequest[];
   readonly zoo: ZooService | null;
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
@@ -177,9 +222,11 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker } = node;
   status.started(node, znodes?.status);
+  const serving = new Lifetime(platform.clock);
   try {
-    await Promise.race([node.ready, signals.first]);
+    await Promise.race([node.ready.then(() => createTopics(broker, run, serving)), signals.first]);
   } catch (error) {
+    serving.stop();
     await node.stop();
     throw error;
   }
@@ -188,7 +235,10 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);
   if (broker === null) terminal.out(controllerLine(config, dirs[0]) + (znodes?.line ?? ""));
   else terminal.out(readyLines(broker, config, dirs.join(", ")) + (znodes?.line ?? "") + (page?.line ?? ""));
+  if (isInImage(systemEnvironment())) terminal.out(KAFKA_READY_LINE);
+  if (broker !== null) warnOfMissingCodecs((text) => run.settings.warn(text));
   const end = await Promise.race([signals.first, node.ended]);
+  serving.stop();
   const excluded = typeof end !== "string" && "error" in end ? end.error : null;
   const grown = typeof end !== "string" && end.kind === "growing" ? end.config : null;
   if (grown !== null) logger.info("another node is joining: this one reopens its data as a cluster member");
@@ -202,6 +252,13 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   logger.info("stopped");
   if (excluded !== null && broker === null) throw excluded; // the last line says why
   return isWhole && excluded === null ? 0 : 1;
+}
+
+async function createTopics(broker: Broker | null, { platform, settings, topics }: Run, life: Lifetime): Promise<void> {
+  if (topics.length === 0) return;
+  if (broker === null) return settings.warn("a controller does not create declared topics: declare them on a broker");
+  const creation = loadDeclaredTopics().createDeclaredTopics(broker.store, topics, life, settings);
+  await within(platform.clock, DECLARED_TOPICS_WAIT_MS, creation);
 }
 
 /** What the command line adds to a node: its log lines, and a start that a signal ends. */
@@ -238,6 +295,10 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
 
 function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
+}
+
+function loadDeclaredTopics(): typeof DeclaredTopics {
+  return require("./declared_topics.ts") as typeof DeclaredTopics;
 }
 
 function loadZooSources(): typeof ZooSources {

@@ -1,6 +1,6 @@
 /** Reads the configuration of `serve` from its file, its environment and its flags. */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Logger } from "../../io/logger.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -8,7 +8,14 @@ import { UsageError } from "../../core/model/errors.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
 import type { Flags } from "../shell/command.ts";
-import { systemEnvironment } from "./host_environment.ts";
+import type { BitnamiSecurity } from "./bitnami_security.ts";
+import type * as ContainerSettings from "./container_settings.ts";
+import type * as FirstFormat from "./first_format.ts";
+import type * as GeneratedFiles from "./generated_files.ts";
+import { hasDataHere, imageHost, isInImage, systemEnvironment } from "./host_environment.ts";
+import type { HostEnvironment } from "./host_environment.ts";
+import type * as ImageVariables from "./image_variables.ts";
+import type * as VolumeAccess from "./volume_access.ts";
 import { jaasFileProperties } from "./jaas_file.ts";
 import { mountedConfig } from "./kafka_images.ts";
 import { checkZooKeeperMode } from "./zookeeper_mode.ts";
@@ -20,20 +27,29 @@ import type * as EnvironmentProperties from "./environment_properties.ts";
 import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type * as RemoteFlag from "./remote_flag.ts";
 
+export interface ServeConfig {
+  readonly config: BrokerConfig;
+  /** What `config` was parsed from. */
+  readonly properties: ReadonlyMap<string, string>;
+  /** Includes the variables that are read from files. */
+  readonly host: HostEnvironment;
+  readonly bitnami: BitnamiSecurity | null;
+}
+
 /** `ofCluster`: what --join and --controller-port say. */
 export function readConfig(
   flags: Flags,
   logger: Logger,
   ofCluster: ReadonlyMap<string, string> = NOTHING,
-): BrokerConfig {
-  const host = systemEnvironment();
+): ServeConfig {
   const warn = (text: string): void => logger.warn(text);
   const isFromEnvironment = flags.switch("from-environment");
+  const host = isFromEnvironment ? loadImageVariables().withFileVariables(systemEnvironment()) : systemEnvironment();
   const path = flags.text("config") ?? (isFromEnvironment ? mountedConfig(host) : settingsOfSecure(flags));
   const file = path === undefined ? NO_FILE : readPropertiesFile("config", path);
-  const properties = isFromEnvironment
-    ? loadEnvironment().environmentProperties(process.env, file.properties)
-    : file.properties;
+  const { bitnami, properties } = isFromEnvironment
+    ? loadContainerSettings().containerSettings(withListenerFlags(host, flags), path, file.properties, warn)
+    : { bitnami: null, properties: file.properties };
   const names = [...properties.keys()];
   for (const one of file.misreadings) logger.warn(`${path}: ${misreadingText(one)}`);
   const overrides = flags.pairs("set");
@@ -41,18 +57,21 @@ export function readConfig(
   if (dir !== undefined) overrides.set("log.dirs", dir);
   if (!overrides.has("log.dirs")) keepDirectory(file, logger);
   if (isFromEnvironment && !overrides.has("log.dirs")) loadEnvironment().chooseVolume(properties, host, warn);
+  if (!isFromEnvironment && isInImage(host)) {
+    addImageDefaults(properties, overrides, withListenerFlags(host, flags), warn);
+  }
   const mode = flags.text("flush");
   if (mode !== undefined) overrides.set("flush.mode", mode);
   const remote = flags.text("remote");
   const ofRemote = remote === undefined ? [] : loadRemoteFlag().remoteProperties(remote, logger);
   for (const [name, value] of ofRemote) overrides.set(name, value);
   if (flags.switch("take-over")) overrides.set("rsm.config.take.over", "true");
-  const address = { host: flags.text("host"), port: flags.port("port") };
-  applyListenerFlags(address, properties, overrides, logger);
+  applyListenerFlags(listenerAddress(flags, host, properties, overrides), properties, overrides, logger);
   for (const [name, value] of ofCluster) overrides.set(name, value);
   const all = new Map([...properties, ...overrides]);
   if (!flags.has("join")) checkZooKeeperMode(all, host, warn);
-  const parsed = parseServerProperties(new Map([...all, ...jaasFileProperties(all, host, warn)]));
+  for (const [name, value] of jaasFileProperties(all, host, warn)) all.set(name, value);
+  const parsed = parseServerProperties(all);
   if (path !== undefined && names.length > 0 && names.every((name) => parsed.unknown.includes(name))) {
     const found = `nothing in it is a broker's property, such as ${unknownProperty(names[0]!).name}`;
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
@@ -63,7 +82,44 @@ export function readConfig(
     logger.warn(`unknown property${hint}`, { name });
   }
   for (const name of parsed.withoutEffect) logger.debug("property has no effect in Millrace", { name });
-  return parsed.config;
+  return { config: parsed.config, properties: all, host, bitnami };
+}
+
+/** In the image, --port alone moves the default listener: it listens on all interfaces and advertises localhost. */
+function listenerAddress(
+  flags: Flags,
+  host: HostEnvironment,
+  properties: ReadonlyMap<string, string>,
+  overrides: Map<string, string>,
+): { host: string | undefined; port: number | undefined } {
+  const port = flags.port("port");
+  const ofImage = imageHost(host);
+  if (port === undefined || flags.has("host") || ofImage === undefined) return { host: flags.text("host"), port };
+  const isSet = (name: string): boolean => properties.has(name) || overrides.has(name);
+  if (port !== 0 && !isSet("listeners") && !isSet("advertised.listeners")) {
+    overrides.set("advertised.listeners", `PLAINTEXT://localhost:${port}`);
+  }
+  return { host: ofImage, port };
+}
+
+/** Flags that choose the listeners replace the image's default, including the address that it advertises. */
+function withListenerFlags(host: HostEnvironment, flags: Flags): HostEnvironment {
+  if (!flags.has("host") && !flags.has("port") && !flags.pairs("set").has("listeners")) return host;
+  return { ...host, variables: { ...host.variables, MILLRACE_DEFAULT_LISTENERS: undefined } };
+}
+
+/** A properties file that names no directory or no listener gets the image's. */
+function addImageDefaults(
+  properties: Map<string, string>,
+  overrides: ReadonlyMap<string, string>,
+  { variables, ...files }: HostEnvironment,
+  warn: (text: string) => void,
+): void {
+  const { addDefaultListeners, chooseVolume } = loadEnvironment();
+  const host = { ...files, variables: { MILLRACE_DEFAULT_LOG_DIRS: variables["MILLRACE_DEFAULT_LOG_DIRS"] } };
+  const hasDirectory = DIRECTORY_NAMES.some((name) => properties.has(name) || overrides.has(name));
+  if (!hasDirectory && !hasDataHere(host)) chooseVolume(properties, host, warn);
+  addDefaultListeners(properties, variables);
 }
 
 /** What `millrace secure` has made here holds, unless other settings are named. */
@@ -93,11 +149,33 @@ function keepDirectory({ misreadings, properties }: PropertiesFile, logger: Logg
 
 const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
 
-/** Kafka's container image formats a new directory by itself. A joining node learns the cluster ID first. */
-export function formatFromEnvironment(flags: Flags, config: BrokerConfig): void {
-  if (flags.switch("from-environment") && !flags.has("join")) {
-    loadEnvironment().formatFirst(config, process.env["CLUSTER_ID"]);
+/** Kafka's container images format a new directory by themselves. A joining node learns the cluster ID first. */
+export function prepareDirectories(flags: Flags, { bitnami, config, host }: ServeConfig, logger: Logger): void {
+  if (isInImage(host)) {
+    const { checkVolumeAccess } = require("./volume_access.ts") as typeof VolumeAccess;
+    for (const dir of config.dataDirectories) checkVolumeAccess(resolve(dir));
   }
+  if (bitnami !== null) loadGeneratedFiles().writeBitnamiClientFiles(host, bitnami.client, (text) => logger.info(text));
+  if (!flags.switch("from-environment") || flags.has("join")) return;
+  const { formatFirst } = require("./first_format.ts") as typeof FirstFormat;
+  formatFirst(config, host.variables, bitnami?.scramUsers ?? []);
+}
+
+/** For --write-config. Throws UsageError. */
+export function writeConfig(path: string, { properties }: ServeConfig): void {
+  loadGeneratedFiles().writeGenerated(path, properties);
+}
+
+function loadGeneratedFiles(): typeof GeneratedFiles {
+  return require("./generated_files.ts") as typeof GeneratedFiles;
+}
+
+function loadContainerSettings(): typeof ContainerSettings {
+  return require("./container_settings.ts") as typeof ContainerSettings;
+}
+
+function loadImageVariables(): typeof ImageVariables {
+  return require("./image_variables.ts") as typeof ImageVariables;
 }
 
 function loadEnvironment(): typeof EnvironmentProperties {

@@ -15,6 +15,13 @@ export function isScram(mechanism: string): boolean {
   return SCRAM_HASHES.has(mechanism);
 }
 
+/** Unlike `scramCredential`, it takes a password with any characters. */
+export function passwordCredential(mechanism: string, name: string, password: string): ScramUpsertion {
+  const [salt, iterations] = [secretBytes(SALT_BYTES), SCRAM_ITERATIONS_MIN];
+  const salted = saltedPassword(SCRAM_HASHES.get(mechanism)!, password, salt, iterations);
+  return { name, mechanism: SCRAM_NUMBERS.get(mechanism)!, iterations, salt, saltedPassword: salted };
+}
+
 /**
  * Builds a credential from `password=SECRET,iterations=8192`; the `format` command also passes `name=NAME`. Base64
  * `saltedpassword` and `salt` may replace the password. Errors name `flag` but never quote the text.

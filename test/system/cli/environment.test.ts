@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { environmentProperties } from "../../../engine/cli/serve/environment_properties.ts";
 import { Program, freePort, hasProgram, run } from "../../support/programs/process.ts";
+import type { RunResult } from "../../support/programs/process.ts";
 import { MAIN, printed } from "../../support/cli/harness.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
@@ -103,7 +104,8 @@ test("the nodes of compose.yaml find each other", async () => {
 }, 300_000);
 
 test.each([
-  ["KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://127.0.0.1:0", "KAFKA_CFG_LISTENERS to KAFKA_LISTENERS"],
+  ["KAFKA_CFG_LISTENERS", "SSL://127.0.0.1:0", "there is no kafka.keystore.jks"],
+  ["KAFKA_CREATE_TOPICS", "orders:many", "NAME:PARTITIONS:REPLICAS"],
   ["KAFKA_ZOOKEEPER_CONNECT", "127.0.0.1:1", "ZooKeeper mode is not supported"],
 ])(
   "%s is refused before anything is written",
@@ -133,7 +135,9 @@ test("with the image's variables, a JAAS file and the log.dirs of --config are u
     client,
     `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=${plain} username="app" password="secret";`,
   );
-  const image = /^ENV (.*)$/m.exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!.replace("/var/lib", root);
+  const image = /^ENV (MILLRACE_DEFAULT_LOG_DIRS.*)$/m
+    .exec(readFileSync(join(ROOT, "Dockerfile"), "utf8"))![1]!
+    .replace("/var/lib", root);
   const command = [
     "env",
     ...image.split(" "),
@@ -149,6 +153,31 @@ test("with the image's variables, a JAAS file and the log.dirs of --config are u
   await printed(["produce", "-b", address, "--command-config", client, "--topic", "t"], "record\n");
   expect(await node.stop()).toBe(0);
   expect(existsSync(join(dir, "t-0"))).toBe(true);
+}, 300_000);
+
+test("declared topics exist when the broker is ready, and one that cannot is reported", async () => {
+  const [port, dir] = [String(freePort()), join(root, "declared")];
+  const serve = [process.execPath, MAIN, "serve", "--dir", dir, "--port", port, "--page-port", "off"];
+  for (const list of ["orders:3:1:compact,wide:1:2", "orders:5:1"]) {
+    const node = Program.start([...serve, "--create-topics", list]);
+    await node.waitFor(/^millrace ready/m, 120_000);
+    const described = await printed(["topics", "-b", `127.0.0.1:${port}`, "--describe"]);
+    expect(described).toMatch(/orders.*PartitionCount: 3.*cleanup.policy=compact/);
+    expect(/a declared topic was not created topic=wide/.test(node.output)).toBe(list.includes("wide"));
+    expect(await node.stop()).toBe(0);
+  }
+}, 300_000);
+
+test("--write-config replaces only a file of its own, and creates no data directory", async () => {
+  const [file, dir] = [join(root, "written.properties"), join(root, "unused")];
+  const write = (): Promise<RunResult> =>
+    run([process.execPath, MAIN, "serve", "--from-environment", "--write-config", file], {
+      env: { KAFKA_LOG_DIRS: dir },
+    });
+  expect([(await write()).code, (await write()).code, existsSync(dir)]).toEqual([0, 0, false]);
+  expect(readFileSync(file, "utf8")).toContain(`log.dirs=${dir}`);
+  writeFileSync(file, "mine");
+  expect([(await write()).code, readFileSync(file, "utf8")]).toEqual([1, "mine"]);
 }, 300_000);
 
 /** Stands in for systemd. It uses Python because Bun has no Unix datagram sockets. */

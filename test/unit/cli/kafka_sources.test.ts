@@ -2,7 +2,7 @@
 import { describe, expect, mock, test } from "bun:test";
 import { chooseVolume, environmentProperties } from "../../../engine/cli/serve/environment_properties.ts";
 import { jaasFileProperties } from "../../../engine/cli/serve/jaas_file.ts";
-import { mountedConfig } from "../../../engine/cli/serve/kafka_images.ts";
+import { GENERATED_HEADER, mountedConfig } from "../../../engine/cli/serve/kafka_images.ts";
 import { checkZooKeeperMode } from "../../../engine/cli/serve/zookeeper_mode.ts";
 import { parseJaas } from "../../../engine/core/config/jaas.ts";
 import type { JaasEntry } from "../../../engine/core/config/jaas.ts";
@@ -11,32 +11,48 @@ import { IN_IMAGE, fakeHost } from "../../support/cli/fake_host.ts";
 type Texts = Record<string, string>;
 const mapOf = (texts: Texts): Map<string, string> => new Map(Object.entries(texts));
 
-test.each([
-  "KAFKA_CFG_LISTENERS",
-  "KAFKA_CFG_ZOOKEEPER_CONNECT",
-  "KAFKA_CFG_LOG_DIRS",
-  "KAFKA_CLIENT_PASSWORDS",
-  "KAFKA_CLIENT_PASSWORDS_FILE",
-  "KAFKA_INTER_BROKER_PASSWORD",
-  "KAFKA_TLS_TRUSTSTORE_FILE",
-  "KAFKA_TLS_CLIENT_AUTH",
-  "BROKER_ID_COMMAND",
-])("%s is refused without its value", (name) => {
-  expect(() => environmentProperties({ [name]: "sesame" })).toThrow(new RegExp(`^(?!.*sesame).*${name}`));
+test.each(["BROKER_ID_COMMAND", "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "KAFKA_PROTOCOL_NAME", "CUSTOM_INIT_SCRIPT"])(
+  "%s is refused without its value",
+  (name) => {
+    expect(() => environmentProperties({ [name]: "sesame" })).toThrow(new RegExp(`^(?!.*sesame).*${name}`));
+  },
+);
+
+test("Bitnami's variables are properties, and Apache's override them", () => {
+  const properties = environmentProperties({
+    KAFKA_NODE_ID: "4",
+    KAFKA_CFG_NODE_ID: "3",
+    KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH: "required",
+    KAFKA_KRAFT_CLUSTER_ID: "id",
+    KAFKA_CLIENT_PASSWORDS: "sesame",
+  });
+  expect(Object.fromEntries(properties)).toEqual({
+    "node.id": "4",
+    "listener.name.sasl_ssl.ssl.client.auth": "required",
+  });
 });
 
-test("Bitnami's variables pass if they repeat ours, or only tune", () => {
-  expect(
-    environmentProperties({ KAFKA_CFG_NODE_ID: "3", KAFKA_NODE_ID: "3", KAFKA_CFG_NUM_PARTITIONS: "2" }).get("node.id"),
-  ).toBe("3");
+test("the variables that Kubernetes sets for Services are no properties", () => {
+  const properties = environmentProperties({
+    KAFKA_PORT: "tcp://10.0.0.1:9092",
+    KAFKA_PORT_9092_TCP: "tcp://10.0.0.1:9092",
+    KAFKA_UI_PORT_80_TCP_PROTO: "tcp",
+    KAFKA_SERVICE_HOST: "10.0.0.1",
+    KAFKA_SERVICE_PORT_TCP_CLIENT: "9092",
+    KAFKA_SASL_KERBEROS_SERVICE_NAME: "kafka",
+  });
+  expect([...properties.keys()]).toEqual(["sasl.kerberos.service.name"]);
 });
 
 test("a mounted server.properties is read or refused, in the image only", () => {
   const [apache, bitnami] = ["/mnt/shared/config/server.properties", "/bitnami/kafka/config/server.properties"];
+  const other = "/etc/kafka/kafka.properties";
   expect(mountedConfig(fakeHost(IN_IMAGE, { [apache]: "" }))).toBe(apache);
-  expect(() => mountedConfig(fakeHost(IN_IMAGE, { [bitnami]: "" }))).toThrow(
-    `${bitnami} is not read: mount it at ${apache}`,
+  expect(mountedConfig(fakeHost(IN_IMAGE, { [bitnami]: "" }))).toBe(bitnami);
+  expect(() => mountedConfig(fakeHost(IN_IMAGE, { [other]: "" }))).toThrow(
+    `${other} is not read: mount it at ${apache}`,
   );
+  expect(mountedConfig(fakeHost(IN_IMAGE, { [other]: GENERATED_HEADER }))).toBeUndefined();
   expect(mountedConfig(fakeHost({}, { [apache]: "", [bitnami]: "" }))).toBeUndefined();
 });
 
