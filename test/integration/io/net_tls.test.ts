@@ -275,12 +275,15 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     expect((await visit(port, shown("stranger"))).server).toBe("renewed");
   }, 30_000);
 
-  test.each(["trusted.p12", "trusted_rc2.p12", "trusted_3des.p12", "trusted.jks"])("Java's %s tells whose certificates are good", async (name) => {
-    const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };
-    const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...store }));
-    expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
-    await expect(visit(port, shown("stranger"))).rejects.toThrow();
-  });
+  test.each(["trusted.p12", "trusted_rc2.p12", "trusted_3des.p12", "trusted.jks"])(
+    "Java's %s tells whose certificates are good",
+    async (name) => {
+      const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };
+      const port = listen(tellSubject, "required", identityOf({ ...SERVER, ...store }));
+      expect((await visit(port, shown("client"))).answer).toBe("CN=alice,OU=People,O=Example");
+      await expect(visit(port, shown("stranger"))).rejects.toThrow();
+    },
+  );
 
   test.each([
     ["required", "CN=alice,OU=People,O=Example"],

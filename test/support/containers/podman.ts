@@ -38,7 +38,8 @@ export class Podman {
     writeFileSync(containers, containersConf(this.folder));
     writeFileSync(storage, storageConf(this.folder));
     const variables = [`CONTAINERS_CONF=${containers}`, `CONTAINERS_STORAGE_CONF=${storage}`];
-    this.command = [...prefix, "env", ...variables, "podman"];
+    // Podman would schedule health checks with systemd.
+    this.command = [...prefix, "env", ...variables, "DISABLE_HC_SYSTEMD=true", "podman"];
   }
 
   run(...args: string[]): Promise<RunResult> {
@@ -51,8 +52,16 @@ export class Podman {
   }
 
   async remove(): Promise<void> {
+    await this.removeContainers();
+    await this.removeFolder();
+  }
+
+  async removeContainers(): Promise<void> {
     const containers = (await this.run("ps", "--all", "--quiet")).stdout.split("\n").filter(Boolean);
     if (containers.length > 0) await this.run("rm", "--force", "--time", "0", ...containers);
+  }
+
+  async removeFolder(): Promise<void> {
     const mounts = readFileSync("/proc/self/mounts", "utf8").split("\n");
     const points = mounts.map((line) => line.split(" ")[1] ?? "").reverse();
     for (const point of points) if (point.startsWith(`${this.folder}/`)) await run(["umount", "--lazy", point]);

@@ -1,0 +1,1 @@
+echo ran >>/bitnami/kafka/first_start.log
