@@ -15,7 +15,7 @@ const ACTIONS: ReadonlyMap<string, (cluster: Cluster, flags: Flags) => Promise<s
   ["unregister", unregister],
 ]);
 
-export const clusterToolCommand: Command = {
+export const clusterTool: Command = {
   name: "cluster",
   summary: "Print the cluster's ID or its brokers; unregister a broker.",
   positionals: [...ACTIONS.keys()].join(" | "),

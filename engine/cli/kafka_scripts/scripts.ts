@@ -61,7 +61,7 @@ const SERVER_START: Script = {
 };
 
 const STORAGE: Script = {
-  command: async () => (await import("./storage.ts")).storageCommand,
+  command: async () => (await import("./storage.ts")).storageTool,
   takesWords: true,
   refused: { feature: "leave it out, and run kafka-features once the cluster is up" },
 };
@@ -94,7 +94,7 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       connectMs: () => 0,
     },
     "kafka-cluster": {
-      command: async () => (await import("./cluster_tool.ts")).clusterToolCommand,
+      command: async () => (await import("./cluster_tool.ts")).clusterTool,
       takesWords: true,
       flags: BOOTSTRAP_CONTROLLER,
       aliases: { config: "command-config", c: "command-config", C: "bootstrap-controller" },

@@ -10,7 +10,7 @@ import { metadataLevel, metadataVersionName } from "../shell/metadata_versions.t
 import { readServerConfig } from "../shell/server_properties.ts";
 
 /** `kafka-storage`: `millrace format`, and the two subcommands that scripts run before it. */
-export const storageCommand: Command = {
+export const storageTool: Command = {
   name: "format",
   summary: "Format or describe the data directories of a node; generate a cluster ID.",
   positionals: "format | info | random-uuid",

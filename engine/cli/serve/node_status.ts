@@ -38,7 +38,7 @@ export class NodeStatus {
   #requests: RequestTimes | null = null;
   #started: Started | null = null;
   #isServed = false;
-  #isStopping = false;
+  #phase: "starting" | "serving" | "stopping" = "starting";
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -54,7 +54,7 @@ export class NodeStatus {
   /** Called before each start: a single node starts again when it grows into a cluster. */
   starting(config: BrokerConfig): Pick<NodeOptions, "requestMeter"> {
     this.#started = null;
-    this.#isStopping = false;
+    this.#phase = "starting";
     this.#requests = clusterRole(config) === "controller" ? new RequestTimes(this.#clock) : null;
     return this.#requests === null ? {} : { requestMeter: this.#requests };
   }
@@ -64,9 +64,14 @@ export class NodeStatus {
     this.#started = { node, part };
   }
 
+  /** Called once the node is unfenced and has created its declared topics. */
+  serving(): void {
+    this.#phase = "serving";
+  }
+
   /** Readiness ends before the node hands over its leaderships, so that new clients go elsewhere. */
   stopping(): void {
-    this.#isStopping = true;
+    this.#phase = "stopping";
   }
 
   #health(): Health {
@@ -79,8 +84,8 @@ export class NodeStatus {
   }
 
   #whyNotServing(): string[] {
-    if (this.#started === null) return [STARTING];
-    if (this.#isStopping) return ["the node is stopping"];
+    if (this.#started === null || this.#phase === "starting") return [STARTING];
+    if (this.#phase === "stopping") return ["the node is stopping"];
     const { node } = this.#started;
     if (!hasQuorum(node)) return [QUORUM_MISSING.reason];
     if (!this.#health().ok) return ["a disk has failed or is stalled: see /health"];

@@ -230,6 +230,7 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
     await node.stop();
     throw error;
   }
+  status.serving();
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);
   const stopTelling = tellUnheard(logger);
   tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);

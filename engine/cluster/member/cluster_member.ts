@@ -71,6 +71,10 @@ export interface MemberOptions {
 /** The retry delay for a registration, for example while the previous process still has a session. */
 const REGISTER_RETRY_MS = 500;
 
+/** The last node of a stopping cluster has no controller, and container engines kill it after 10 s. */
+const SHUTDOWN_SILENCE_MS = 6_000;
+const SHUTDOWN_HEARTBEATS = 3;
+
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
 
@@ -210,10 +214,18 @@ export class ClusterMember {
     return this.#served.promise;
   }
 
-  /** Requests a controlled shutdown. Resolves when the controller allows it, or has been unreachable for a session. */
+  /** Requests a controlled shutdown. Resolves when the controller allows it, or is unreachable. */
   leave(): Promise<void> {
     this.#wantsShutdown = true;
     void this.#beat();
+    const { clock, settings } = this.#options;
+    const silenceMsMax = Math.max(SHUTDOWN_SILENCE_MS, SHUTDOWN_HEARTBEATS * settings.heartbeatMs);
+    const leaveIfSilent = (): void => {
+      const leftMs = (this.#heardMs ?? -Infinity) + silenceMsMax - clock.monotonicMs();
+      if (leftMs <= 0) this.#left.resolve();
+      else this.#lifetime.after(leftMs, leaveIfSilent);
+    };
+    if (settings.sessionMs !== undefined) this.#lifetime.after(silenceMsMax, leaveIfSilent);
     return this.#left.promise;
   }
 
