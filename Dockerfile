@@ -9,7 +9,7 @@ RUN npm run compile
 FROM debian:bookworm-slim AS system
 # Health checks and init jobs that were written for Kafka's images use curl and nc. Add other packages here.
 RUN apt-get update && apt-get install -y --no-install-recommends curl netcat-openbsd
-COPY container/ engine/cli/kafka_scripts/names.txt /usr/local/lib/millrace/
+COPY engine/cli/container/ engine/cli/kafka_scripts/names.txt /usr/local/lib/millrace/
 RUN /usr/local/lib/millrace/install.sh && /usr/local/lib/millrace/prune.sh
 
 # Files that a layer removes still count, so the image starts from a copy.
