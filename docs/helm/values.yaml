@@ -15,6 +15,8 @@ controllers: 0
 clusterId: ""
 clusterDomain: cluster.local
 fullnameOverride: ""
+# The numbers of pods that, from their next start, only wait so that you can work on their volumes.
+maintenance: []
 
 # Broker properties, such as `log.retention.hours: 24`. With three or more controllers the chart defaults to
 # default.replication.factor 3 and min.insync.replicas 2.

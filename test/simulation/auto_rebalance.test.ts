@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { ConfigResourceType } from "../../engine/cluster/metadata/image.ts";
 import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
+import { configRecord } from "../../engine/cluster/metadata/configs/topic_configs.ts";
 import { isReassigning } from "../../engine/cluster/metadata/plans/placement.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { SILENT_LOGGER } from "../../engine/io/logger.ts";
@@ -169,4 +170,16 @@ test("a throttle below the producers' rate is raised, with a warning", () => {
   scene.produceUntil(() => scene.hasLogged("rebalance is complete"), 5_000);
   expect(scene.hasLogged("its throttle is raised")).toBe(true);
   expect(scene.counts).toEqual([6, 6, 6, 6, 6]);
+}, 120_000);
+
+test("a rebalance whose new brokers are drained meanwhile leaves no throttle behind", () => {
+  const scene = new Scene(100_000);
+  const { cluster } = scene;
+  scene.start(4, 5);
+  scene.produceUntil(() => scene.partitions.some(isReassigning));
+  const records = ["4", "5"].map((id) => configRecord(ConfigResourceType.BROKER, id, "cordoned.log.dirs", "*"));
+  scene.world.wait(cluster.active!.controller!.role.active!.change(() => ({ records, results: [] })));
+  scene.produceUntil(() => scene.hasLogged("rebalance is complete"));
+  expect(scene.counts).toEqual([10, 10, 10, 0, 0]);
+  expect(cluster.image.configs(ConfigResourceType.TOPIC, "t").has(THROTTLED)).toBe(false);
 }, 120_000);

@@ -41,10 +41,31 @@ fi
   fi
 } >/run/millrace/server.properties
 
+if [[ $(</etc/millrace/config/maintenance) == *" $id "* ]]; then
+  echo "millrace: this pod is in maintenance, and starts no node"
+  BUN_BE_BUN=1 exec millrace -e 'process.on("SIGTERM", () => process.exit());
+    Bun.serve({ port: 9644, fetch: ({ url }) => new Response("maintenance", { status: url.endsWith("/livez") ? 200 : 503 }) });'
+fi
+
+# Volumes outlive a release. Under other voters, brokers' outdated copies of the metadata could win an election.
+volume=/var/lib/millrace
+reinstall="uninstall the release, which keeps the volumes, and install it with"
+if [[ -e $volume/controllers && $(<$volume/controllers) != "$CONTROLLERS" ]] &&
+  [[ -n $(find $volume/data/__cluster_metadata-0 -name '*.log' -size +0 2>/dev/null) ]]; then
+  fail "this volume is from a cluster with another number of controllers: $reinstall controllers=$(<$volume/controllers)"
+fi
+stored_id=$(sed -n 's/^cluster[.]id=//p' $volume/data/meta.properties 2>/dev/null || true)
+[[ ${stored_id:-$CLUSTER_ID} == "$CLUSTER_ID" ]] || fail "this volume is from another cluster: $reinstall clusterId=$stored_id"
+if [[ ! -e $volume/controllers || $(<$volume/controllers) != "$CONTROLLERS" ]]; then
+  (umask 022 && echo "$CONTROLLERS" >$volume/controllers.new)
+  sync $volume/controllers.new && mv $volume/controllers.new $volume/controllers
+fi
+founders=$(seq -s , -f "${POD_NAME%-*}-%g.$NODES_DOMAIN:9644" 0 $(($(</etc/millrace/config/replicas) - 1)))
+
 # Kubernetes updates a mounted secret in place when the certificate is renewed.
 if [[ $PROTOCOL == *SSL ]]; then
   while sleep 10; do write_keystore || true; done &
 fi
 
 umask 022
-exec millrace serve --from-environment --config /run/millrace/server.properties "$@"
+exec millrace serve --from-environment --config /run/millrace/server.properties --founders "$founders" "$@"

@@ -45,6 +45,9 @@
 {{- if or (has $name $reserved) (and $.Values.tls.secretName (regexMatch "^ssl[.](key|trust)store[.](type|location)$" $name)) -}}
 {{- fail (printf "properties: the chart sets %s by itself: leave it out" $name) -}}
 {{- end -}}
+{{- if and (kindIs "float64" $value) (gt (len (toJson $value)) 15) -}}
+{{- fail (printf "properties: Helm may have rounded %s: put its value in quotes" $name) -}}
+{{- end -}}
 {{- /* Helm reads YAML numbers as floats, and would print 604800000 as 6.048e+08. */ -}}
 {{- $text := ternary (toJson $value) (toString $value) (kindIs "float64" $value) -}}
 {{- $_ := set $all $name (ternary (printf "User:admin;%s" $text) $text (and $.Values.sasl.acls (eq $name "super.users"))) -}}

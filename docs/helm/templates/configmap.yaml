@@ -1,6 +1,9 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  # Pods read these two at their next start: a change restarts none.
+  replicas: {{ .Values.replicas | quote }}
+  maintenance: " {{ join " " .Values.maintenance }} "
   name: {{ include "millrace.name" . }}
   labels: {{- include "millrace.labels" . | nindent 4 }}
 data:

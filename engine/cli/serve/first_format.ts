@@ -21,13 +21,25 @@ const IMAGE_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw";
 const CLUSTER_ID_VARIABLES = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 
 /** Throws UsageError. */
-export function formatFirst(config: BrokerConfig, variables: Variables, users: readonly ScramUser[]): void {
+export function formatFirst(
+  config: BrokerConfig,
+  variables: Variables,
+  users: readonly ScramUser[],
+  warn: (text: string) => void,
+): void {
   if (/^(true|yes|1)$/i.test(variables["KAFKA_SKIP_KRAFT_STORAGE_INIT"] ?? "")) return;
   const given = CLUSTER_ID_VARIABLES.map((name) => variables[name]).find(Boolean);
   const clusterId = given ?? (config.isSet("process.roles") ? IMAGE_CLUSTER_ID : null);
   if (clusterId === null && users.length === 0 && !variables["STORAGE_FORMAT_ARGS"]) return;
   const dirs = directoriesOf(config);
-  const contents = metaOf(dirs[0]) === null ? firstContents(config, variables, users) : {};
+  const stored = metaOf(dirs[0]);
+  if (given !== undefined && stored !== null && stored.clusterId !== given) {
+    const advice = "correct the variable, or new nodes cannot join";
+    warn(
+      `the cluster ID ${given} is not used, because ${dirs[0]} belongs to the cluster ${stored.clusterId}: ${advice}`,
+    );
+  }
+  const contents = stored === null ? firstContents(config, variables, users) : {};
   ensureFormatted(dirs, { ...contents, clusterId, nodeId: config.nodeId });
 }
 

@@ -34,14 +34,18 @@ const STARTING = "the node is opening its data or waiting for the controller quo
 
 export class NodeStatus {
   readonly #clock: Clock;
+  readonly #wasEmpty: boolean;
   /** Set only for a controller-only node, which needs its request meter at startup. */
   #requests: RequestTimes | null = null;
   #started: Started | null = null;
   #isServed = false;
   #phase: "starting" | "serving" | "stopping" = "starting";
+  #whyStarting = STARTING;
 
-  constructor(clock: Clock) {
+  /** `wasEmpty` is what the other nodes' --founders ask about. */
+  constructor(clock: Clock, wasEmpty: boolean) {
     this.#clock = clock;
+    this.#wasEmpty = wasEmpty;
   }
 
   /** Throws UsageError. */
@@ -51,10 +55,15 @@ export class NodeStatus {
     return startHttp(places, net, () => this.#health(), { "/metrics": () => this.#scrape() }, readiness);
   }
 
+  waiting(reason: string): void {
+    this.#whyStarting = reason;
+  }
+
   /** Called before each start: a single node starts again when it grows into a cluster. */
   starting(config: BrokerConfig): Pick<NodeOptions, "requestMeter"> {
     this.#started = null;
     this.#phase = "starting";
+    this.#whyStarting = STARTING;
     this.#requests = clusterRole(config) === "controller" ? new RequestTimes(this.#clock) : null;
     return this.#requests === null ? {} : { requestMeter: this.#requests };
   }
@@ -76,15 +85,22 @@ export class NodeStatus {
 
   #health(): Health {
     const version = releaseVersion();
-    if (this.#started === null)
-      return { ok: false, details: { version, starting: true, problemCount: 0, problems: [] } };
+    // A controller-only node has started before it has a quorum.
+    const empty = this.#wasEmpty && (this.#started?.node.controller?.quorum.sizeBytes ?? 0) === 0;
+    if (this.#started === null) {
+      return { ok: false, details: { version, starting: true, empty, problemCount: 0, problems: [] } };
+    }
     const { node, part } = this.#started;
     const { details, ok } = node.broker?.health() ?? controllerHealth(node);
-    return { ok: ok && hasQuorum(node), details: { version, ...details, ...part?.details() } };
+    const ofController = node.controller && {
+      hasLeader: node.controller.quorum.hasLiveLeader,
+      ...(empty && { empty }),
+    };
+    return { ok: ok && hasQuorum(node), details: { version, ...details, ...ofController, ...part?.details() } };
   }
 
   #whyNotServing(): string[] {
-    if (this.#started === null || this.#phase === "starting") return [STARTING];
+    if (this.#started === null || this.#phase === "starting") return [this.#whyStarting];
     if (this.#phase === "stopping") return ["the node is stopping"];
     const { node } = this.#started;
     if (!hasQuorum(node)) return [QUORUM_MISSING.reason];

@@ -17,6 +17,7 @@ import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_log.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../shell/listener_flags.ts";
+import type * as Founders from "./founders.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
 import { NodeStatus } from "./node_status.ts";
@@ -97,6 +98,11 @@ export const serveCommand: Command = {
       help: "controller port (default: the next free port above --port); none: broker only",
     },
     join: { kind: "text", value: "HOST:PORT", help: "join the cluster of the node with this client address" },
+    founders: {
+      kind: "text",
+      value: "LIST",
+      help: "health ports of all nodes: an empty controller waits until one has a quorum, or all are empty",
+    },
     replace: { kind: "number", value: "ID", help: "with --join: replace this node after losing its disk" },
     set: {
       kind: "list",
@@ -174,13 +180,20 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
-  const status = new NodeStatus(clock);
+  const founders = flags.has("founders") ? loadFounders().parseFounders(flags) : null;
+  const isEmpty = founders !== null && loadFounders().isEmptyNode(given);
+  const status = new NodeStatus(clock, isEmpty);
   // Probes are answered from here on, however long the node waits for its cluster.
   const http = status.serve(httpPlacesOf(flags, given.listeners), start.net);
   try {
-    prepareDirectories(flags, read, logger);
+    prepareDirectories(flags, read, settings);
     const place = mayHavePlace(start) ? await loadClusterFlags().placeOf(start) : null;
     const signals = new Signals(clock);
+    if (isEmpty && given.listeners.controllers.length > 0) {
+      const waiting = (reason: string): void => status.waiting(reason);
+      const wait = { founders, platform, logger, waiting, signalled: signals.first };
+      await keepingAlive(loadFounders().waitForFounders(wait));
+    }
     const run = { start, terminal, platform, logger, settings, signals, status, topics, zoo, cancelSlowStop() {} };
     return await serveAs(place === null ? given : readConfig(flags, settings, place).config, run);
   } finally {
@@ -292,6 +305,10 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
   };
   const adopt = isAdopting ? { adopt: loadAdopted().adoptFolders } : {};
   return { config, dirs, logger, cancelled, events, mayGrow: true, ...adopt };
+}
+
+function loadFounders(): typeof Founders {
+  return require("./founders.ts") as typeof Founders;
 }
 
 function loadZooKeeperPort(): typeof ZooKeeperPort {

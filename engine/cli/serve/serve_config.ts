@@ -158,7 +158,7 @@ export function prepareDirectories(flags: Flags, { bitnami, config, host }: Serv
   if (bitnami !== null) loadGeneratedFiles().writeBitnamiClientFiles(host, bitnami.client, (text) => logger.info(text));
   if (!flags.switch("from-environment") || flags.has("join")) return;
   const { formatFirst } = require("./first_format.ts") as typeof FirstFormat;
-  formatFirst(config, host.variables, bitnami?.scramUsers ?? []);
+  formatFirst(config, host.variables, bitnami?.scramUsers ?? [], (text) => logger.warn(text));
 }
 
 /** For --write-config. Throws UsageError. */

@@ -125,6 +125,8 @@ export class AutoRebalancer {
           resumed: running.length,
           bytes: copiedBytes(all),
         });
+      // An interrupted run stays due and removes its throttles, even if the brokers that caused it have left.
+      if (all.length > 0) await recordBalanced(controller(), new Set());
       let loggedMs = clock.monotonicMs();
       const progress = (fields: MoveProgress): void => {
         if (clock.monotonicMs() - loggedMs < PROGRESS_MS) return;
@@ -153,9 +155,9 @@ export class AutoRebalancer {
   #connect(id: number): Promise<Client> {
     const { clock, config, dialer, image } = this.#options;
     const listener = quorumPlace(config).interBrokerListener;
-    const endpoint = image()
-      .brokers.get(id)
-      ?.endpoints.find(({ name }) => name === listener);
+    const broker = image().brokers.get(id);
+    if (broker === undefined) throw new UsageError(`broker ${id} was removed`);
+    const endpoint = broker.endpoints.find(({ name }) => name === listener);
     if (endpoint === undefined)
       throw new UsageError(
         `broker ${id} has no listener ${listener}: set inter.broker.listener.name on the controllers`,

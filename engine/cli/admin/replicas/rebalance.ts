@@ -182,7 +182,8 @@ async function checkReady(
   const [foreign] = await foreignMoves(admin, running, "command");
   if (foreign !== undefined) {
     const advice = "wait until `millrace reassign --list` shows nothing, or cancel the reassignment";
-    throw new UsageError(`somebody else is reassigning ${keyOf(foreign)}: ${advice}`);
+    const who = "somebody else, or the controller's automatic rebalance,";
+    throw new UsageError(`${who} is reassigning ${keyOf(foreign)}: ${advice}`);
   }
 }
 

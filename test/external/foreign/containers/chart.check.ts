@@ -78,6 +78,7 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     ['image.repository=""', "set image.repository"],
     ["controllers=5", "set replicas to at least"],
     ['properties={"listeners":"A://:1"}', "the chart sets listeners"],
+    ['properties={"log.flush.interval.messages":9223372036854775807}', "put its value in quotes"],
     ["sasl.acls=true", "set sasl.secretName"],
     ['external.type="NodePort"', "anybody outside Kubernetes"],
     ['external.domain="example.org"', "go together"],

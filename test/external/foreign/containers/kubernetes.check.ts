@@ -101,7 +101,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await cluster.addVolume("data-millrace-2");
     const probe = (path: string) => inPod("millrace-2", "curl", "--silent", `127.0.0.1:9644${path}`).catch(String);
     await until("liveness", async () => (await probe("/livez")).includes('"ok"'));
-    expect(await probe("/readyz")).toContain("waiting for the controller quorum");
+    await until("the reason", async () => (await probe("/readyz")).includes("waits until a quorum exists"));
     for (const id of [1, 0]) await cluster.addVolume(`data-millrace-${id}`);
     await until("all pods", async () => (await podsField(".status.phase")) === "Running Running Running");
     cluster.startDns();
@@ -207,5 +207,42 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     expect((await shell("millrace consume --topic t --from-beginning --exit-at-end")).split("\n").sort().join("")).toBe(
       "1234",
     );
+  });
+
+  test("its volumes are refused under another number of controllers", async () => {
+    await cluster.helm("uninstall", "one", "--wait");
+    await install("one", { replicas: 3, podSecurityContext: { runAsUser: 1000670000, fsGroup: 1000670000 } });
+    const log = () => cluster.kubectl("logs", "one-millrace-1").catch(String);
+    await until("the refusal", async () => (await log()).includes("install it with controllers=1"));
+    await cluster.helm("uninstall", "one");
+  });
+
+  test("after the loss of two volumes, the manual's recovery keeps the records", async () => {
+    const replace = async (...ids: number[]) => {
+      await cluster.kubectl("delete", ...ids.flatMap((id) => [`pvc/data-millrace-${id}`, `pod/millrace-${id}`]));
+      for (const id of ids) await cluster.addVolume(`data-millrace-${id}`);
+    };
+    const consume = () => millrace("consume", "--topic", "orders", "--from-beginning", "--exit-at-end");
+    const maintain = async (value: string, word: string) => {
+      await mustUpgrade("--no-hooks", `--set-json=maintenance=${value}`);
+      await cluster.kubectl("delete", "pod/millrace-0");
+      await logs("millrace-0", word);
+    };
+    const logs = (pod: string, text: string) =>
+      until(text, async () => (await cluster.kubectl("logs", pod, "-c", "millrace").catch(String)).includes(text));
+    const before = (await consume()).split("\n").sort();
+    await replace(1, 2);
+    await logs("millrace-1", "millrace-0.millrace-nodes.default.svc.cluster.local:9644 has data");
+    await maintain("[0]", "in maintenance");
+    const config = ["--config", "/run/millrace/server.properties"];
+    await inPod("millrace-0", "millrace", "quorum", "rescue", ...config, "--force");
+    await maintain("[]", "millrace ready");
+    for (const pod of ["millrace-1", "millrace-2"]) {
+      await logs(pod, "millrace ready");
+      await inPod(pod, "millrace", "quorum", "add-controller", ...config, ...AS_ADMIN);
+    }
+    await millrace("elect-leaders", "--election-type", "unclean", "--all-topic-partitions");
+    await rolledOut();
+    expect((await consume()).split("\n").sort()).toEqual(before);
   });
 });
