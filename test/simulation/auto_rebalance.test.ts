@@ -175,11 +175,12 @@ test("a throttle below the producers' rate is raised, with a warning", () => {
 test("a rebalance whose new brokers are drained meanwhile leaves no throttle behind", () => {
   const scene = new Scene(100_000);
   const { cluster } = scene;
+  scene.produceFor(3 * DELAY_MS);
   scene.start(4, 5);
   scene.produceUntil(() => scene.partitions.some(isReassigning));
   const records = ["4", "5"].map((id) => configRecord(ConfigResourceType.BROKER, id, "cordoned.log.dirs", "*"));
   scene.world.wait(cluster.active!.controller!.role.active!.change(() => ({ records, results: [] })));
-  scene.produceUntil(() => scene.hasLogged("rebalance is complete"));
-  expect(scene.counts).toEqual([10, 10, 10, 0, 0]);
+  scene.produceUntil(() => scene.counts.join() === "10,10,10,0,0");
+  scene.produceFor(DELAY_MS);
   expect(cluster.image.configs(ConfigResourceType.TOPIC, "t").has(THROTTLED)).toBe(false);
 }, 120_000);

@@ -1,11 +1,11 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  # Pods read these two at their next start: a change restarts none.
-  replicas: {{ .Values.replicas | quote }}
-  maintenance: " {{ join " " .Values.maintenance }} "
   name: {{ include "millrace.name" . }}
   labels: {{- include "millrace.labels" . | nindent 4 }}
 data:
+  # Pods read these two at their next start: a change restarts none.
+  replicas: {{ .Values.replicas | quote }}
+  maintenance: " {{ join " " .Values.maintenance }} "
   server.properties: |
     {{- include "millrace.properties" . | trim | nindent 4 }}

@@ -1,5 +1,6 @@
-#!/bin/sh
+#!/bin/bash
 # The image's entry point. It takes a Millrace command, flags for `serve`, or any other program.
+# It needs bash, because dash drops variables with a dot or a hyphen in their name.
 case "${1-}" in
   # `groups` is also a program of coreutils.
   -h | --help | --version | groups) exec millrace "$@" ;;

@@ -39,7 +39,7 @@ export interface BitnamiSecurity {
 }
 
 const STORE_PROPERTY = /^ssl\.(key|keystore|truststore)\./;
-const DEFAULT_PASSWORD = "bitnami";
+export const DEFAULT_PASSWORD = "bitnami";
 const DEFAULT_MECHANISMS = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 const PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE = "org.apache.kafka.common.security.scram.ScramLoginModule";
@@ -203,6 +203,9 @@ function saslSettings(given: Properties, host: HostEnvironment, protocols: Proto
   const warnings = [...used].flatMap(({ name, unset }) =>
     unset === null ? [] : [`the user "${name}" has the published default password of bitnami/kafka: set ${unset}`],
   );
+  if (mountedJaasFile(host) !== undefined && host.variables["KAFKA_CLIENT_USERS"]) {
+    warnings.push("the JAAS file replaces KAFKA_CLIENT_USERS for the mechanism PLAIN: add the users to the file");
+  }
   const byName = new Map(
     scramUsers.map(({ account, mechanism }) => [`${mechanism} ${account.name}`, { ...account, mechanism }]),
   );

@@ -31,7 +31,9 @@ export function containerSettings(
 ): ContainerSettings {
   const mounted = mountedBitnamiConfig(host);
   // Bitnami's setup.sh generates the second path from the first.
-  const isFileAlone = mounted !== undefined && [mounted, `${BITNAMI_CONFIG_FOLDER}/server.properties`].includes(path!);
+  const isOfBitnami = mounted !== undefined && [mounted, `${BITNAMI_CONFIG_FOLDER}/server.properties`].includes(path!);
+  // A script that appends a line creates the file. Taken as the whole configuration, it would open a secured broker.
+  const isFileAlone = isOfBitnami && (ofFile.has("listeners") || ofFile.has("process.roles"));
   const variables = isFileAlone ? withoutBitnami(host.variables, mounted, warn) : host.variables;
   const given = environmentProperties(variables, ofFile);
   for (const [name, value] of given) given.set(name, originalOfCopy(host, value));

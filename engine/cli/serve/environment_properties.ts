@@ -5,7 +5,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { systemReason } from "../shell/system_reason.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 import { checkKafkaVariables, isProperty } from "./image_variables.ts";
-import { imageLogDirs } from "./image_volumes.ts";
+import { imageLogDirs, warnOfUnusedData } from "./image_volumes.ts";
 
 /** The directory where the image looks for the files named by the settings in OF_SECRETS. */
 const SECRETS = "/etc/kafka/secrets";
@@ -27,6 +27,7 @@ export function environmentProperties(
   for (const variable of names) {
     const value = variables[variable];
     if (value === undefined || !isProperty(variable, value)) continue;
+    if (value === "" && variables[variable.replace("KAFKA_", "KAFKA_CFG_")]) continue;
     const name = propertyName(variable);
     const [, start, kind] = OF_SECRETS.exec(name) ?? [];
     if (kind === undefined) properties.set(name, value);
@@ -64,7 +65,9 @@ export function chooseVolume(
   warn: (text: string) => void,
 ): void {
   const fallback = host.variables["MILLRACE_DEFAULT_LOG_DIRS"];
-  if (!fallback || (host.variables["KAFKA_LOG_DIRS"] ?? host.variables["KAFKA_CFG_LOG_DIRS"]) !== undefined) return;
+  if (!fallback) return;
+  const named = host.variables["KAFKA_LOG_DIRS"] ?? host.variables["KAFKA_CFG_LOG_DIRS"];
+  if (named !== undefined) return warnOfUnusedData(host, fallback, named, warn);
   const configured = properties.get("log.dirs") ?? properties.get("log.dir");
   properties.set("log.dirs", imageLogDirs(host, fallback, configured, warn));
 }

@@ -3,12 +3,16 @@ import { hostname } from "node:os";
 import type { FormatOptions } from "../../cluster/metadata/log/format.ts";
 import { newDirectoryId } from "../../cluster/metadata/log/format.ts";
 import { firstVoters } from "../../cluster/member/first_voters.ts";
+import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Variables } from "../../core/config/jvm_options.ts";
 import { clusterRole } from "../../core/config/member_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemRandom } from "../../io/random.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
 import { scramRecord } from "../../server/security/scram_credentials.ts";
+import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { formatCommand, scramRecordOf } from "../data/format.ts";
 import { directoriesOf, ensureFormatted, metaOf } from "../data/node_directory.ts";
 import { parseCommand } from "../shell/command.ts";
@@ -33,6 +37,10 @@ export function formatFirst(
   if (clusterId === null && users.length === 0 && !variables["STORAGE_FORMAT_ARGS"]) return;
   const dirs = directoriesOf(config);
   const stored = metaOf(dirs[0]);
+  if (stored === null && hasMetadataFiles(systemDisk({ readOnly: true }), `${dirs[0]}/${METADATA_LOG_DIRECTORY}`)) {
+    const advice = "restore it from a backup, or start with an empty volume";
+    throw new UsageError(`${dirs[0]} has a metadata log but no ${META_PROPERTIES_FILE}: ${advice}`);
+  }
   if (given !== undefined && stored !== null && stored.clusterId !== given) {
     const advice = "correct the variable, or new nodes cannot join";
     warn(

@@ -1,5 +1,5 @@
 /** The environment variables and files that a node reads its settings from at startup. */
-import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { accessSync, existsSync, readFileSync, readdirSync } from "node:fs";
 import type { Variables } from "../../core/config/jvm_options.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -14,7 +14,18 @@ export interface HostEnvironment {
 }
 
 export function systemEnvironment(): HostEnvironment {
-  return { variables: process.env, exists: existsSync, readText: textOrNull, list: namesIn };
+  const host = { variables: process.env, exists: existsSync, readText: textOrNull, list: namesIn };
+  return isInImage(host) ? { ...host, exists: mayExist } : host;
+}
+
+/** A mounted folder that this user cannot enter may hold the settings or the data, so it does not count as empty. */
+function mayExist(path: string): boolean {
+  try {
+    accessSync(path);
+    return true;
+  } catch (error) {
+    return path.startsWith("/") && (error as { code?: string }).code === "EACCES";
+  }
 }
 
 /**

@@ -22,6 +22,13 @@ export function isProperty(variable: string, value: string): boolean {
   return !SERVICE_LINK.test(variable) && !(variable.endsWith("_PORT") && /^(tcp|udp|sctp):\/\//.test(value));
 }
 
+/** The names of the variables that `--from-environment` would turn into properties or accounts. */
+export function settingVariables(variables: Variables): string[] {
+  return Object.keys(variables).filter(
+    (name) => isProperty(name, variables[name] ?? "") || BITNAMI_SECURITY.test(name),
+  );
+}
+
 function isOfScript(variable: string): boolean {
   return OF_SCRIPTS.some((pattern) => pattern.test(variable));
 }
@@ -36,6 +43,7 @@ export function withFileVariables(host: HostEnvironment): HostEnvironment {
     const text = host.readText(path);
     // The message omits the path, because the user may have set the variable to the secret itself.
     if (text === null) throw new UsageError(`${variable}: name a file that this container's user can read`);
+    if (text.trim() === "" && name.includes("PASSWORD")) throw new UsageError(`${variable}: the file is empty`);
     variables[name] = text.replace(/[\r\n]+$/, "");
     variables[variable] = undefined;
   }

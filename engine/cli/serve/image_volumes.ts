@@ -27,7 +27,7 @@ export function imageLogDirs(
   configured: string | undefined,
   warn: (text: string) => void,
 ): string {
-  const hasData = (dirs: string): boolean => listOf(dirs).some((dir) => host.exists(`${dir}/${META_PROPERTIES_FILE}`));
+  const hasData = (dirs: string): boolean => holdsData(host, dirs);
   if (configured !== undefined && listOf(configured).some((dir) => resolve(dir) === fallback)) {
     return configured;
   }
@@ -40,15 +40,36 @@ export function imageLogDirs(
   }
   const [chosen = fallback] = candidates;
   if (chosen === fallback && wanted.length > 0) {
-    warn(`${wanted[0]} is not used, because the data is in ${fallback}: move it, or set KAFKA_LOG_DIRS`);
+    const risk = "Unless you have mounted a volume there, `docker compose down` leaves the data behind";
+    const advice = `stop the node and move the contents of ${fallback} to ${wanted[0]}`;
+    warn(`${wanted[0]} is not used, because the data is in ${fallback}. ${risk}: ${advice}`);
   }
   return chosen;
+}
+
+/** `named` is the value of KAFKA_LOG_DIRS, which always holds. */
+export function warnOfUnusedData(
+  host: HostEnvironment,
+  fallback: string,
+  named: string,
+  warn: (text: string) => void,
+): void {
+  if (holdsData(host, named)) return;
+  const other = [fallback, ...knownDirectories(host)].find((dir) => holdsData(host, dir));
+  if (other !== undefined)
+    warn(`this node starts empty in ${named}, although ${other} holds data: check KAFKA_LOG_DIRS`);
+}
+
+function holdsData(host: HostEnvironment, dirs: string): boolean {
+  return listOf(dirs).some((dir) => host.exists(`${dir}/${META_PROPERTIES_FILE}`));
 }
 
 function knownDirectories(host: HostEnvironment): string[] {
   // wurstmeister/kafka appends the container's host name.
   const perHost = host.list("/kafka").filter((name) => name.startsWith("kafka-logs-"));
-  return [...new Set(DIRECTORIES.values()), ...perHost.map((name) => `/kafka/${name}`)];
+  // A volume whose root is a data directory may be mounted one level too high.
+  const roots = [...DIRECTORIES.keys()].filter((dir) => host.readText(`${dir}/${META_PROPERTIES_FILE}`) !== null);
+  return [...new Set([...DIRECTORIES.values(), ...roots]), ...perHost.map((name) => `/kafka/${name}`)];
 }
 
 function mountedDirectories(host: HostEnvironment): string[] {

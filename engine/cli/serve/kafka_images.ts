@@ -7,7 +7,7 @@ import type { HostEnvironment } from "./host_environment.ts";
 const APACHE_CONFIG = "/mnt/shared/config/server.properties";
 /** bitnami/kafka copies the folder that users mount into this one. */
 export const BITNAMI_CONFIG_FOLDER = "/opt/bitnami/kafka/config";
-const OTHER_FOLDERS = ["/opt/kafka/config", "/etc/kafka", "/etc/kafka/docker"];
+const OTHER_FOLDERS = ["/mnt/shared/config", "/opt/kafka/config", "/etc/kafka", "/etc/kafka/docker"];
 const CONFIG_NAMES = ["server.properties", "kraft/server.properties", "kafka.properties"];
 
 /** The first line of a file that Millrace may replace. cli/container/kafka_image.sh looks for it too. */

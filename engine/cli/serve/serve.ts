@@ -17,6 +17,8 @@ import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_log.ts";
 import { DEFAULT_HOST, DEFAULT_PORT } from "../shell/listener_flags.ts";
+import type { ScramUser } from "./bitnami_security.ts";
+import type * as StoredUsers from "./stored_users.ts";
 import type * as Founders from "./founders.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
@@ -194,7 +196,8 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
       const wait = { founders, platform, logger, waiting, signalled: signals.first };
       await keepingAlive(loadFounders().waitForFounders(wait));
     }
-    const run = { start, terminal, platform, logger, settings, signals, status, topics, zoo, cancelSlowStop() {} };
+    const declared = { topics, scramUsers: read.bitnami?.scramUsers ?? null };
+    const run = { start, terminal, platform, logger, settings, signals, status, ...declared, zoo, cancelSlowStop() {} };
     return await serveAs(place === null ? given : readConfig(flags, settings, place).config, run);
   } finally {
     http.stop();
@@ -217,6 +220,8 @@ interface Run {
   readonly signals: Signals;
   readonly status: NodeStatus;
   readonly topics: readonly TopicRequest[];
+  /** Null unless Bitnami's variables are in use. */
+  readonly scramUsers: readonly ScramUser[] | null;
   readonly zoo: ZooService | null;
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
@@ -242,6 +247,10 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
     serving.stop();
     await node.stop();
     throw error;
+  }
+  if (broker !== null && run.scramUsers !== null) {
+    const { storedUserWarnings } = require("./stored_users.ts") as typeof StoredUsers;
+    for (const text of storedUserWarnings(broker.store.image, run.scramUsers)) run.settings.warn(text);
   }
   status.serving();
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);

@@ -59,6 +59,8 @@ export function readConfig(
   if (isFromEnvironment && !overrides.has("log.dirs")) loadEnvironment().chooseVolume(properties, host, warn);
   if (!isFromEnvironment && isInImage(host)) {
     addImageDefaults(properties, overrides, withListenerFlags(host, flags), warn);
+    const unread = loadImageVariables().settingVariables(host.variables);
+    if (unread.length > 0) warn(`${unread.join(", ")} are not read beside a properties file: add --from-environment`);
   }
   const mode = flags.text("flush");
   if (mode !== undefined) overrides.set("flush.mode", mode);
@@ -151,14 +153,15 @@ const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
 
 /** Kafka's container images format a new directory by themselves. A joining node learns the cluster ID first. */
 export function prepareDirectories(flags: Flags, { bitnami, config, host }: ServeConfig, logger: Logger): void {
+  const warn = (text: string): void => logger.warn(text);
   if (isInImage(host)) {
     const { checkVolumeAccess } = require("./volume_access.ts") as typeof VolumeAccess;
-    for (const dir of config.dataDirectories) checkVolumeAccess(resolve(dir));
+    for (const dir of config.dataDirectories) checkVolumeAccess(resolve(dir), warn);
   }
   if (bitnami !== null) loadGeneratedFiles().writeBitnamiClientFiles(host, bitnami.client, (text) => logger.info(text));
   if (!flags.switch("from-environment") || flags.has("join")) return;
   const { formatFirst } = require("./first_format.ts") as typeof FirstFormat;
-  formatFirst(config, host.variables, bitnami?.scramUsers ?? [], (text) => logger.warn(text));
+  formatFirst(config, host.variables, bitnami?.scramUsers ?? [], warn);
 }
 
 /** For --write-config. Throws UsageError. */

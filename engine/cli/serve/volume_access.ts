@@ -5,9 +5,12 @@ import { UsageError } from "../../core/model/errors.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 
 /** Throws UsageError with the edit that a compose file needs. */
-export function checkVolumeAccess(dir: string): void {
+export function checkVolumeAccess(dir: string, warn: (text: string) => void): void {
   let nearest = dir;
   while (!existsSync(nearest)) nearest = dirname(nearest);
+  if (statSync(nearest).dev === statSync("/").dev) {
+    warn(`${dir} is not on a volume, so the data is lost when the container is replaced: mount a volume there`);
+  }
   // Bitnami's volumes may be open to a group while their contents are not.
   for (const path of [nearest, join(dir, ".lock"), join(dir, METADATA_LOG_DIRECTORY)]) {
     try {

@@ -226,3 +226,31 @@ test.skipIf(!hasProgram("systemd-analyze"))(
   },
   300_000,
 );
+
+test("a restart reports variables that the stored data contradicts, and does not format beside a metadata log", async () => {
+  const dir = join(root, "stored");
+  const start = async (variables: Record<string, string>): Promise<string> => {
+    const env = {
+      KAFKA_LOG_DIRS: dir,
+      CLUSTER_ID: "MkU3OEVBNTcwNTJENDM2Qg",
+      KAFKA_CFG_LISTENERS: `SASL_PLAINTEXT://127.0.0.1:${freePort()}`,
+      ...variables,
+    };
+    const node = Program.start([process.execPath, MAIN, "serve", "--from-environment"], { env });
+    await node.waitFor(/^millrace(:| ready)/m, 120_000);
+    await node.stop();
+    return node.output;
+  };
+  expect(await start({})).not.toContain("SCRAM");
+  const output = await start({
+    KAFKA_CLIENT_USERS: "app",
+    KAFKA_CLIENT_PASSWORDS: "made-up",
+    CLUSTER_ID: "5L6g3nShT-eMCtK--X86sw",
+  });
+  expect(output).toContain('the stored SCRAM user "user" still has the published default password');
+  expect(output).toContain('the password of "app" in the variables is not its stored SCRAM password');
+  expect(output).toContain("belongs to the cluster MkU3OEVBNTcwNTJENDM2Qg");
+  rmSync(join(dir, "meta.properties"));
+  expect(await start({})).toContain("restore it");
+  expect(existsSync(join(dir, "meta.properties"))).toBe(false);
+}, 300_000);

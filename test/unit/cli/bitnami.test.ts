@@ -18,10 +18,15 @@ const SASL = {
 };
 const CERTS = "/bitnami/kafka/config/certs";
 
-function settingsOf(variables: Texts, files: Texts = {}, path?: string): ContainerSettings & { warnings: string[] } {
+function settingsOf(
+  variables: Texts,
+  files: Texts = {},
+  path?: string,
+  ofFile: Texts = {},
+): ContainerSettings & { warnings: string[] } {
   const warnings: string[] = [];
   const host = withFileVariables(fakeHost({ ...IN_IMAGE, ...variables }, files));
-  return { ...containerSettings(host, path, new Map(), (text) => warnings.push(text)), warnings };
+  return { ...containerSettings(host, path, new Map(Object.entries(ofFile)), (text) => warnings.push(text)), warnings };
 }
 
 function plainOptions({ properties }: ContainerSettings, listener: string): Texts | undefined {
@@ -93,6 +98,18 @@ test("a path in Bitnami's copy of the mounted folder leads to the mounted file",
 
 test("a mounted server.properties replaces the variables, with a warning", () => {
   const path = "/bitnami/kafka/config/server.properties";
-  const { properties, warnings } = settingsOf(SASL, { [path]: "" }, path);
-  expect([properties.size, warnings]).toEqual([0, [expect.stringContaining("replaces KAFKA_CFG_LISTENERS")]]);
+  const { properties, warnings } = settingsOf(SASL, { [path]: "" }, path, { listeners: "SSL://:1" });
+  expect([properties.size, warnings]).toEqual([1, [expect.stringContaining("replaces KAFKA_CFG_LISTENERS")]]);
+});
+
+test("a server.properties to which a script has only appended a line keeps the variables in force", () => {
+  const path = "/opt/bitnami/kafka/config/server.properties";
+  const { properties } = settingsOf(SASL, { [path]: "" }, path, { "num.partitions": "7" });
+  expect([properties.get("num.partitions"), properties.get("listeners")]).toEqual(["7", SASL.KAFKA_CFG_LISTENERS]);
+});
+
+test("an empty secret is refused, and an empty variable does not undo Bitnami's", () => {
+  expect(() => settingsOf({ KAFKA_CLIENT_PASSWORDS_FILE: "/s" }, { "/s": "\n" })).toThrow("the file is empty");
+  const { properties } = settingsOf({ KAFKA_CFG_AUTHORIZER_CLASS_NAME: "a", KAFKA_AUTHORIZER_CLASS_NAME: "" });
+  expect(properties.get("authorizer.class.name")).toBe("a");
 });

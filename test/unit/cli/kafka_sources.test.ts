@@ -52,6 +52,7 @@ test("a mounted server.properties is read or refused, in the image only", () => 
   expect(() => mountedConfig(fakeHost(IN_IMAGE, { [other]: "" }))).toThrow(
     `${other} is not read: mount it at ${apache}`,
   );
+  expect(() => mountedConfig(fakeHost(IN_IMAGE, { "/mnt/shared/config/kafka.properties": "" }))).toThrow("is not read");
   expect(mountedConfig(fakeHost(IN_IMAGE, { [other]: GENERATED_HEADER }))).toBeUndefined();
   expect(mountedConfig(fakeHost({}, { [apache]: "", [bitnami]: "" }))).toBeUndefined();
 });
@@ -80,6 +81,16 @@ describe("the image's data directory", () => {
 
   test("stays the default once that has data", () => {
     expect([chosen({ ...MOUNTED, ...dataIn(OWN) }), chosen(dataIn(OWN), { KAFKA_LOG_DIR: "/d" })]).toEqual([OWN, OWN]);
+  });
+
+  test("is the root of a volume that was mounted one level too high", () => {
+    expect(chosen(dataIn("/bitnami/kafka"))).toBe("/bitnami/kafka");
+  });
+
+  test("that KAFKA_LOG_DIRS names is not started empty in silence beside other data", () => {
+    const warn = mock();
+    chooseVolume(new Map(), fakeHost({ ...IN_IMAGE, KAFKA_LOG_DIRS: "/new" }, dataIn(CONFLUENT)), warn);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(`${CONFLUENT} holds data`)]]);
   });
 
   test("must be named if two have data", () => {

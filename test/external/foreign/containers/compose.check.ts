@@ -1,6 +1,6 @@
 /** Compose files in the style of three Kafka images run with Millrace's, and a client reaches their published ports. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { certificatePath } from "../../../support/certificates.ts";
 import { ContainerHost, whyNoCompose } from "../../../support/containers/container_host.ts";
@@ -235,6 +235,24 @@ describe.skipIf(whyNot !== null)("the image", () => {
       });
       await produce(clientOf("127.0.0.1:32001"), "orders");
       await host.podman.must("rm", "--force", "--time", "0", id);
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
+    "variables with dots and hyphens are read, and a config folder that cannot be entered is refused",
+    async () => {
+      const start = (...args: string[]): Promise<RunResult> =>
+        host.podman.run("run", "--rm", "--network", "none", ...args);
+      const env = ["--env", "KAFKA_CFG_NUM.PARTITIONS=7", "--env", "KAFKA_LISTENER_NAME_A-B_SSL_CLIENT_AUTH=required"];
+      const written = "millrace serve --write-config /tmp/written 2>/dev/null; cat /tmp/written";
+      const { stdout } = await start(...env, IMAGE, "bash", "-c", written);
+      expect(stdout.split("\n")).toEqual(
+        expect.arrayContaining(["num.partitions=7", "listener.name.a-b.ssl.client.auth=required"]),
+      );
+      const closed = mkdtempSync(join(host.podman.folder, "closed-"));
+      const refused = await start("--volume", `${closed}:/mnt/shared/config`, IMAGE, "--write-config", "/tmp/written");
+      expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining("/mnt/shared/config")]);
     },
     TIMEOUT_MS,
   );
