@@ -236,6 +236,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await maintain("[0]", "in maintenance");
     const config = ["--config", "/run/millrace/server.properties"];
     await inPod("millrace-0", "millrace", "quorum", "rescue", ...config, "--force");
+    await inPod("millrace-0", "millrace", "quorum", "rescue", ...config, "--force", "--znodes");
     await maintain("[]", "millrace ready");
     for (const pod of ["millrace-1", "millrace-2"]) {
       await logs(pod, "millrace ready");
