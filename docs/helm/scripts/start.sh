@@ -50,12 +50,15 @@ fi
 # Volumes outlive a release. Under other voters, brokers' outdated copies of the metadata could win an election.
 volume=/var/lib/millrace
 reinstall="uninstall the release, which keeps the volumes, and install it with"
-if [[ -e $volume/controllers && $(<$volume/controllers) != "$CONTROLLERS" ]] &&
-  [[ -n $(find $volume/data/__cluster_metadata-0 -name '*.log' -size +0 2>/dev/null) ]]; then
-  fail "this volume is from a cluster with another number of controllers: $reinstall controllers=$(<$volume/controllers)"
-fi
 stored_id=$(sed -n 's/^cluster[.]id=//p' $volume/data/meta.properties 2>/dev/null || true)
-[[ ${stored_id:-$CLUSTER_ID} == "$CLUSTER_ID" ]] || fail "this volume is from another cluster: $reinstall clusterId=$stored_id"
+if [[ -n $(find $volume/data -mindepth 2 \( -name '*.log' -o -name '*.checkpoint' \) -size +0 -print -quit 2>/dev/null) ]]; then
+  [[ ${stored_id:-$CLUSTER_ID} == "$CLUSTER_ID" ]] || fail "this volume has data of another cluster: $reinstall clusterId=$stored_id"
+  [[ ! -e $volume/controllers || $(<$volume/controllers) == "$CONTROLLERS" ]] ||
+    fail "this volume has data of another number of controllers: $reinstall controllers=$(<$volume/controllers)"
+elif [[ ${stored_id:-$CLUSTER_ID} != "$CLUSTER_ID" ]]; then
+  # The volume was only formatted, by an install that never formed a cluster.
+  mv $volume/data "$(mktemp -d $volume/unused-XXXXXX)"
+fi
 if [[ ! -e $volume/controllers || $(<$volume/controllers) != "$CONTROLLERS" ]]; then
   (umask 022 && echo "$CONTROLLERS" >$volume/controllers.new)
   sync $volume/controllers.new && mv $volume/controllers.new $volume/controllers

@@ -32,7 +32,11 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{- define "millrace.installed" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "millrace.name" .) -}}
 {{- if $set -}}
-{{- set (index $set.metadata.annotations "millrace/fixed" | fromJson) "replicas" $set.spec.replicas | toJson -}}
+{{- $revision := index $set.metadata.annotations "millrace/revision" -}}
+{{- $record := lookup "v1" "Secret" .Release.Namespace (printf "sh.helm.release.v1.%s.v%s" .Release.Name $revision) -}}
+{{- $isUnfinished := and (ne $revision "1") (not (has (dig "metadata" "labels" "status" "deployed" $record) (list "deployed" "superseded"))) -}}
+{{- $fixed := index $set.metadata.annotations "millrace/fixed" | fromJson -}}
+{{- merge (dict "replicas" $set.spec.replicas "isUnfinished" $isUnfinished) $fixed | toJson -}}
 {{- else }}{}{{ end -}}
 {{- end }}
 
@@ -61,6 +65,10 @@ protocol: {{ include "millrace.protocol" . | quote }}
 {{- if and $installed (ne $value (get $installed $name)) -}}
 {{- fail (printf "%s is %s in the running cluster and cannot change to %s: %s" $name (get $installed $name) $value (get $advice $name)) -}}
 {{- end -}}
+{{- end -}}
+{{- /* --reuse-values takes the last successful revision, and so would undo a scale-up that has timed out. */ -}}
+{{- if and $installed.isUnfinished (lt (int .Values.replicas) (int $installed.replicas)) -}}
+{{- fail (printf "an upgrade to %d replicas did not complete: repeat it with --set replicas=%d, or undo it with helm rollback" (int $installed.replicas) (int $installed.replicas)) -}}
 {{- end -}}
 {{- $controllers := include "millrace.controllers" . -}}
 {{- if lt (int .Values.replicas) (int $controllers) -}}

@@ -1,6 +1,6 @@
 {{- $name := include "millrace.name" . -}}
 {{- $installed := include "millrace.installed" . | fromJson -}}
-{{- $hasGrown := gt (int .Values.replicas) (int ($installed.replicas | default .Values.replicas)) -}}
+{{- $hasGrown := or ($installed.isUnfinished | default false) (gt (int .Values.replicas) (int ($installed.replicas | default .Values.replicas))) -}}
 {{- $jobs := list
   (dict "name" "check" "hook" "pre-upgrade" "weight" "0" "script" "check.sh")
   (dict "name" "drain" "hook" "pre-upgrade,pre-rollback" "weight" "1" "script" "drain.sh")

@@ -6,6 +6,7 @@ metadata:
   name: {{ $name }}
   labels: {{- include "millrace.labels" . | nindent 4 }}
   annotations:
+    millrace/revision: {{ .Release.Revision | quote }}
     millrace/fixed: {{ include "millrace.fixed" . | fromYaml | toJson | quote }}
 spec:
   serviceName: {{ $name }}-nodes

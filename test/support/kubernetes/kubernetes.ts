@@ -111,9 +111,12 @@ export class Kubernetes {
     return (await mustRun(this.kubectlCommand(...args))).stdout;
   }
 
+  helmCommand(...args: readonly string[]): string[] {
+    return [...this.outside, "env", `HOME=${this.dir}`, `KUBECONFIG=${this.dir}/kubeconfig`, this.#helm, ...args];
+  }
+
   helm(...args: readonly string[]): Promise<RunResult> {
-    const env = { HOME: this.dir, KUBECONFIG: `${this.dir}/kubeconfig` };
-    return run([...this.outside, this.#helm, ...args], { env, timeoutMs: 2 * START_MS_MAX });
+    return run(this.helmCommand(...args), { timeoutMs: 2 * START_MS_MAX });
   }
 
   async stop(): Promise<void> {

@@ -143,7 +143,15 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
 
   test("3 to 5 to 3 nodes moves the replicas, and restarts no other pod", async () => {
     const before = await podsField(".metadata.uid");
+    // Without volumes the new pods are pending, so the first attempt is interrupted.
+    const attempt = Program.start(
+      cluster.helmCommand("upgrade", "millrace", CHART, "--reuse-values", "--set=replicas=5"),
+    );
+    await until("five pods", async () => (await podsField(".status.phase")).split(" ").length === 5);
+    await attempt.stop();
+    expect((await upgrade("--no-hooks")).stderr).toContain("an upgrade to 5 replicas did not complete");
     for (const id of [3, 4]) await cluster.addVolume(`data-millrace-${id}`);
+    await rolledOut();
     await mustUpgrade("--set=replicas=5");
     const grown = await replicasByNode();
     expect(Object.keys(grown)).toHaveLength(5);
@@ -209,11 +217,34 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     );
   });
 
-  test("its volumes are refused under another number of controllers", async () => {
-    await cluster.helm("uninstall", "one", "--wait");
-    await install("one", { replicas: 3, podSecurityContext: { runAsUser: 1000670000, fsGroup: 1000670000 } });
-    const log = () => cluster.kubectl("logs", "one-millrace-1").catch(String);
-    await until("the refusal", async () => (await log()).includes("install it with controllers=1"));
+  test("its volumes are refused under other settings, and the advice brings its records back", async () => {
+    const reinstall = async (values: object) => {
+      await cluster.helm("uninstall", "one", "--wait");
+      await cluster.kubectl(
+        "wait",
+        "--for=delete",
+        "pods",
+        "--selector=app.kubernetes.io/instance=one",
+        "--timeout=280s",
+      );
+      await install("one", {
+        replicas: 3,
+        podSecurityContext: { runAsUser: 1000670000, fsGroup: 1000670000 },
+        ...values,
+      });
+    };
+    const logs = (id: number, text: string) =>
+      until(text, async () => (await cluster.kubectl("logs", `one-millrace-${id}`).catch(String)).includes(text));
+    await cluster.addVolume("data-one-millrace-2");
+    await reinstall({ clusterId: "MkU3OEVBNTcwNTJENDM2Qg" });
+    await logs(0, "install it with clusterId=");
+    await logs(2, "this controller is empty");
+    await reinstall({});
+    await logs(1, "install it with controllers=1");
+    await reinstall({ controllers: 1 });
+    await rolledOut("one-millrace");
+    const consume = ["consume", "--topic", "t", "--from-beginning", "--exit-at-end", ...AS_ADMIN];
+    expect((await inPod("one-millrace-2", "millrace", ...consume)).split("\n").sort().join("")).toBe("1234");
     await cluster.helm("uninstall", "one");
   });
 
