@@ -19,13 +19,15 @@ if (WHY_NOT !== null) console.error(`skipped: Kubernetes: ${WHY_NOT}`);
 
 const [repository, tag] = IMAGE.split(":");
 const AS_ADMIN = ["--command-config", "/run/millrace/client.properties"];
+/** kube-proxy updates a service a moment after its pods have changed, and a command connects only once. */
+const AT_FIRST_POD = ["--bootstrap-server", "millrace-0.millrace-nodes.default.svc.cluster.local:9092"];
 const BASE = { image: { repository, tag, pullPolicy: "Never" }, resources: { requests: { cpu: "10m" } } };
 
 let cluster: Kubernetes;
 let load: SteadyLoad;
 
 const inPod = (pod: string, ...command: string[]) => cluster.kubectl("exec", pod, "-c", "millrace", "--", ...command);
-const millrace = (...args: string[]) => inPod("millrace-0", "millrace", ...args, ...AS_ADMIN);
+const millrace = (...args: string[]) => inPod("millrace-0", "millrace", ...args, ...AS_ADMIN, ...AT_FIRST_POD);
 const upgrade = (...flags: string[]) => cluster.helm("upgrade", "millrace", CHART, "--reuse-values", ...flags);
 
 async function mustUpgrade(...flags: string[]): Promise<void> {
@@ -206,6 +208,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
       "--timeout=280s",
     );
     const shell = (text: string) => inPod("one-millrace-0", "sh", "-c", `${text} ${AS_ADMIN.join(" ")}`);
+    await until("the service", async () => (await shell("millrace cluster").catch(String)).includes("in service"));
     await shell("millrace topics --create --topic t --partitions 4");
     await shell("seq 4 | millrace produce --topic t");
     expect(await cluster.helm("upgrade", "one", CHART, "--reuse-values", "--set=replicas=2")).toMatchObject({
@@ -271,7 +274,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await maintain("[]", "millrace ready");
     for (const pod of ["millrace-1", "millrace-2"]) {
       await logs(pod, "millrace ready");
-      await inPod(pod, "millrace", "quorum", "add-controller", ...config, ...AS_ADMIN);
+      await inPod(pod, "millrace", "quorum", "add-controller", ...config, ...AS_ADMIN, ...AT_FIRST_POD);
     }
     await millrace("elect-leaders", "--election-type", "unclean", "--all-topic-partitions");
     await rolledOut();
