@@ -3,16 +3,10 @@ import { Cluster } from "../../cluster/client/cluster.ts";
 import { ConnectionLost, HandshakeFailed } from "../../cluster/client/connection_lost.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
 import { formatJaas, parseJaasFile } from "../../core/config/jaas.ts";
-import {
-  JAAS_FILE_PROPERTY,
-  KAFKA_JVM_VARIABLES,
-  jaasFilePath,
-  jvmOptions,
-  systemProperty,
-} from "../../core/config/jvm_options.ts";
+import { JAAS_FILE_PROPERTY, jaasFilePath, kafkaSystemProperties } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
-import { systemEnvironment } from "../serve/host_environment.ts";
+import { textOrNull } from "../serve/host_environment.ts";
 import { clientFileOf, readClientProperties } from "../shell/client_file.ts";
 import type { Flags } from "../shell/command.ts";
 import { connectionOf } from "../shell/connection_flags.ts";
@@ -35,15 +29,11 @@ export function clientPropertiesOf(flags: Flags, warn: Warn): ClientProperties {
 
 /** The KafkaClient section of the JAAS file that KAFKA_OPTS names. Throws UsageError. */
 function jvmLogin(): string | null {
-  const system = new Map(
-    jvmOptions(process.env, KAFKA_JVM_VARIABLES)
-      .map(systemProperty)
-      .filter((one) => one !== null),
-  );
+  const system = kafkaSystemProperties(process.env);
   const named = system.get(JAAS_FILE_PROPERTY);
   if (!named) return null;
   const path = jaasFilePath(named);
-  const text = systemEnvironment().readText(path);
+  const text = textOrNull(path);
   const file = text === null ? "it cannot be read" : parseJaasFile(text, (name) => system.get(name) ?? null);
   if (typeof file === "string") throw new UsageError(`JAAS file ${path}: ${file}`);
   const entry = file.get("KafkaClient")?.[0];

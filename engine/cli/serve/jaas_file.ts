@@ -1,26 +1,15 @@
 /** Applies the JAAS file that a broker's JVM options name. */
 import { BROKER_SECTION, jaasConfigFor, saslLogins } from "../../core/config/broker_jaas.ts";
 import { parseJaasFile } from "../../core/config/jaas.ts";
-import {
-  JAAS_FILE_PROPERTY,
-  KAFKA_JVM_VARIABLES,
-  jaasFilePath,
-  jvmOptions,
-  systemProperty,
-} from "../../core/config/jvm_options.ts";
+import { JAAS_FILE_PROPERTY, jaasFilePath, kafkaSystemProperties } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { HostEnvironment } from "./host_environment.ts";
 import { mountedJaasFile, originalOfCopy } from "./kafka_images.ts";
 
 /** The path of the JAAS file that the JVM options name, or that was mounted for bitnami/kafka. */
 export function namedJaasFile(host: HostEnvironment): string | undefined {
-  const named = systemProperties(host).get(JAAS_FILE_PROPERTY);
+  const named = kafkaSystemProperties(host.variables).get(JAAS_FILE_PROPERTY);
   return named ? originalOfCopy(host, jaasFilePath(named)) : mountedJaasFile(host);
-}
-
-function systemProperties({ variables }: HostEnvironment): Map<string, string> {
-  const options = jvmOptions(variables, KAFKA_JVM_VARIABLES);
-  return new Map(options.map(systemProperty).filter((property) => property !== null));
 }
 
 /** The `sasl.jaas.config` properties that the file adds to `properties`. Throws UsageError. */
@@ -32,7 +21,7 @@ export function jaasFileProperties(
   const added = new Map<string, string>();
   const path = namedJaasFile(host);
   if (path === undefined) return added;
-  const system = systemProperties(host);
+  const system = kafkaSystemProperties(host.variables);
   const logins = saslLogins(properties);
   const missing = logins.filter(({ property }) => !properties.has(property));
   const text = host.readText(path);

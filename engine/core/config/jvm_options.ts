@@ -39,6 +39,12 @@ export function systemProperty({ text }: JvmOption): [name: string, value: strin
   return name === undefined ? null : [name, value];
 }
 
+/** The -D options that Kafka's scripts would pass to the JVM. */
+export function kafkaSystemProperties(variables: Variables): Map<string, string> {
+  const options = jvmOptions(variables, KAFKA_JVM_VARIABLES);
+  return new Map(options.map(systemProperty).filter((property) => property !== null));
+}
+
 /** Java also accepts a `file:` URL, and a leading `=` for "this file only". */
 export function jaasFilePath(value: string): string {
   return value.replace(/^=?(file:(\/\/)?)?/, "");
