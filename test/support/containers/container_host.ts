@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir } from "../kafka/kafka.ts";
-import { keepInCache, whyNoPrograms } from "../programs/obtained.ts";
-import { Program, mustFetch, run } from "../programs/process.ts";
+import { fromCondaForge, whyNoPrograms } from "../programs/obtained.ts";
+import { Program, run } from "../programs/process.ts";
 import type { RunResult } from "../programs/process.ts";
 import { until } from "../programs/until.ts";
 import { IMAGE, imageArchive, whyNoImage } from "./image.ts";
@@ -25,11 +25,7 @@ export function whyNoCompose(): string | null {
 }
 
 async function composeProgram(): Promise<string> {
-  const folder = await keepInCache(COMPOSE_FOLDER, async (into) => {
-    const create = ["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge"];
-    await mustFetch([...create, `docker-compose=${COMPOSE_VERSION}`], { timeoutMs: 600_000 });
-  });
-  return join(folder, "env/bin/docker-compose");
+  return join(await fromCondaForge(COMPOSE_FOLDER, [`docker-compose=${COMPOSE_VERSION}`]), "docker-compose");
 }
 
 /** Whoever starts it calls `stop`. Every container ends with it, however the test ends. */

@@ -1,8 +1,8 @@
 /** The programs of a Kubernetes cluster. containerd, runc and the CNI plugins come from the system's packages. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { keepInCache, whyNoPrograms } from "../programs/obtained.ts";
-import { mustFetch, mustRun } from "../programs/process.ts";
+import { fromCondaForge, keepInCache, whyNoPrograms } from "../programs/obtained.ts";
+import { mustRun } from "../programs/process.ts";
 
 export const CNI_PLUGINS = "/usr/lib/cni";
 export const PAUSE_IMAGE = "localhost/pause:test";
@@ -21,21 +21,12 @@ export function whyNoKubernetes(): string | null {
   return whyNoPrograms(["micromamba", "containerd", "ctr", "runc", "iptables", "ip", "openssl", "cc", "setpriv"]);
 }
 
-/** Returns the folder of the packages' executables. */
-async function fromCondaForge(name: string, packages: readonly string[]): Promise<string> {
-  const folder = await keepInCache(name, async (into) => {
-    const create = ["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge"];
-    await mustFetch([...create, ...packages], { timeoutMs: 900_000 });
-  });
-  return join(folder, "env/bin");
-}
-
 export async function helmProgram(): Promise<string> {
-  return join(await fromCondaForge("helm-4.2.0", ["kubernetes-helm=4.2.0"]), "helm");
+  return join(await fromCondaForge("helm-4.2.0", ["kubernetes-helm=4.2.0"], 900_000), "helm");
 }
 
 export function kubernetesPrograms(): Promise<string> {
-  return fromCondaForge("kubernetes-1.34.3", [...PARTS, "etcd=3.4.16", "coredns=1.8.4"]);
+  return fromCondaForge("kubernetes-1.34.3", [...PARTS, "etcd=3.4.16", "coredns=1.8.4"], 900_000);
 }
 
 /** Builds the image that holds a pod's namespaces, which Kubernetes would pull from a registry. */

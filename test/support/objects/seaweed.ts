@@ -10,9 +10,9 @@ import { S3Store } from "../../../engine/io/objects/s3_store.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { cacheDir } from "../kafka/kafka.ts";
 import { eventually } from "../node/nodes.ts";
-import { keepInCache } from "../programs/obtained.ts";
+import { fromCondaForge } from "../programs/obtained.ts";
 import { startPeer } from "../programs/peer.ts";
-import { freePorts, hasProgram, mustFetch } from "../programs/process.ts";
+import { freePorts, hasProgram } from "../programs/process.ts";
 import type { Program } from "../programs/process.ts";
 
 const FOLDER = "seaweedfs-4.18";
@@ -51,19 +51,14 @@ export class Seaweed {
 
   /** Resolves when the bucket "logs" accepts writes. */
   async start(): Promise<this> {
-    const folder = await keepInCache(FOLDER, async (into) => {
-      await mustFetch(
-        ["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge", "seaweedfs=4.18"],
-        { timeoutMs: 600_000 },
-      );
-    });
+    const bin = await fromCondaForge(FOLDER, ["seaweedfs=4.18"]);
     const credentials = [{ accessKey: CREDENTIALS.accessKeyId, secretKey: CREDENTIALS.secretAccessKey }];
     const identities = [{ name: "test", credentials, actions: ["Admin", "Read", "Write", "List"] }];
     writeFileSync(join(this.root, "s3.json"), JSON.stringify({ identities }));
     this.program = await startPeer(
       "SeaweedFS",
       [
-        join(folder, "env/bin/weed"),
+        join(bin, "weed"),
         "server",
         "-dir=.",
         "-ip=127.0.0.1",

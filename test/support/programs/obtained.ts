@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir } from "../kafka/kafka.ts";
-import { hasProgram } from "./process.ts";
+import { hasProgram, mustFetch } from "./process.ts";
 
 /**
  * The folder `name` of the cache. `make` fills an empty folder that is given this name when it is done. Others
@@ -24,6 +24,15 @@ export async function keepInCache(name: string, make: (folder: string) => Promis
     rmSync(unfinished, { recursive: true, force: true });
   }
   return folder;
+}
+
+/** Installs packages from conda-forge into the cache's folder `name`, and returns the folder of their executables. */
+export async function fromCondaForge(name: string, packages: readonly string[], timeoutMs = 600_000): Promise<string> {
+  const folder = await keepInCache(name, async (into) => {
+    const create = ["micromamba", "create", "-y", "-q", "-p", join(into, "env"), "-c", "conda-forge"];
+    await mustFetch([...create, ...packages], { timeoutMs });
+  });
+  return join(folder, "env/bin");
 }
 
 /** What killed processes left: their number follows the prefix. */
