@@ -1,0 +1,41 @@
+/** What the registry and the tools need of a schema, in any of the three formats. */
+
+export const SCHEMA_TYPES = ["AVRO", "JSON", "PROTOBUF"] as const;
+export type SchemaType = (typeof SCHEMA_TYPES)[number];
+
+/** A schema's text with its references resolved. A source that is referenced twice is the same object both times. */
+export interface SchemaSource {
+  readonly type: SchemaType;
+  readonly text: string;
+  /** `name` is what the text uses: an Avro full name, a Protobuf import path, or the URL of a `$ref`. */
+  readonly references: readonly { readonly name: string; readonly source: SchemaSource }[];
+}
+
+/** A parsed schema. It is immutable, and every method throws SchemaError when it exceeds a limit. */
+export interface Schema {
+  readonly type: SchemaType;
+  /** The form that registries store and return. Parsing it gives the same text again. */
+  readonly text: string;
+  /** The form for `normalize=true`. Schemas that differ only in meaningless order or spelling share it. */
+  normalizedText(): string;
+  /** The form for `format=serialized`: a base64 descriptor for Protobuf, otherwise `text`. */
+  serializedText(): string;
+  /** The names for the record name strategies: an Avro full name, all Protobuf messages, or a JSON Schema title. */
+  recordNames(): readonly string[];
+  /** Why this schema cannot read all data of `writer`, which has the same type. Empty if it can. */
+  problemsReading(writer: Schema): readonly string[];
+  /** Converts the bytes after the schema id to JSON text, with exact 64-bit integers. Throws DataError. */
+  decode(payload: Uint8Array): string;
+  /** The inverse of `decode`. `recordName` selects a Protobuf message other than the first. Throws DataError. */
+  encode(json: string, recordName?: string): Uint8Array;
+}
+
+/** A schema is invalid or exceeds a limit. The message says where and why. */
+export class SchemaError extends Error {
+  override readonly name = "SchemaError";
+}
+
+/** A message does not match its schema. The message names the field. */
+export class DataError extends Error {
+  override readonly name = "DataError";
+}
