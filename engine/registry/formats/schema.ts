@@ -9,6 +9,8 @@ export interface SchemaSource {
   readonly text: string;
   /** `name` is what the text uses: an Avro full name, a Protobuf import path, or the URL of a `$ref`. */
   readonly references: readonly { readonly name: string; readonly source: SchemaSource }[];
+  /** Set for a schema that is already registered. Other registries store invalid Avro names and defaults. */
+  readonly isStored?: boolean;
 }
 
 /** A parsed schema. It is immutable, and every method throws SchemaError when it exceeds a limit. */

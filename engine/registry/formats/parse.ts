@@ -1,0 +1,16 @@
+/** Each format is loaded on first use, so a registry that holds only Avro never loads the Protobuf package. */
+import type * as Avro from "./avro/avro_schema.ts";
+import { type Schema, SchemaError, type SchemaSource } from "./schema.ts";
+
+let avro: typeof Avro | undefined;
+
+/** Throws SchemaError. */
+export function parseSchema(source: SchemaSource): Schema {
+  switch (source.type) {
+    case "AVRO":
+      avro ??= require("./avro/avro_schema.ts") as typeof Avro;
+      return new avro.AvroSchema(source);
+    default:
+      throw new SchemaError(`${source.type} schemas are not supported`);
+  }
+}
