@@ -435,6 +435,8 @@ export interface StartBrokerOptions extends DirectoryOptions {
     readonly host?: string;
     /** Port to listen on (default 9092); 0 picks a free one. */
     readonly port?: number;
+    /** Also serve a schema registry, on this port of the same address; 0 picks a free one. */
+    readonly registryPort?: number;
 }
 
 /** A broker in this process. Await `close` before the process exits. */
@@ -444,6 +446,8 @@ export interface EmbeddedBroker extends AsyncDisposable {
     /** The addresses of all listeners, if `properties.listeners` names several. */
     readonly addresses: readonly BrokerAddress[];
     readonly clusterId: string;
+    /** The schema registry's URL, or null without the option `registryPort`. */
+    readonly registryUrl: string | null;
     /** Completes pending requests, closes the connections and releases the data directory. */
     close(): Promise<void>;
 }

@@ -1,5 +1,7 @@
 import type { BrokerAddress } from "../server/kafka/broker.ts";
 import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
+import { PORT_MAX } from "../core/config/listener.ts";
+import type { ListenerSettings } from "../core/config/listener.ts";
 import { UsageError } from "../core/model/errors.ts";
 import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { systemPlatform } from "../io/runtime/system_platform.ts";
@@ -16,6 +18,8 @@ export interface StartBrokerOptions extends DirectoryOptions {
   readonly host?: string;
   /** Port to listen on (default 9092); 0 picks a free one. */
   readonly port?: number;
+  /** Also serve a schema registry, on this port of the same address; 0 picks a free one. */
+  readonly registryPort?: number;
 }
 
 /** A broker in this process. Await `close` before the process exits. */
@@ -25,11 +29,13 @@ export interface EmbeddedBroker extends AsyncDisposable {
   /** The addresses of all listeners, if `properties.listeners` names several. */
   readonly addresses: readonly BrokerAddress[];
   readonly clusterId: string;
+  /** The schema registry's URL, or null without the option `registryPort`. */
+  readonly registryUrl: string | null;
   /** Completes pending requests, closes the connections and releases the data directory. */
   close(): Promise<void>;
 }
 
-const OPTIONS: OptionTable<StartBrokerOptions> = { ...DIRECTORY_OPTIONS, host: null, port: null };
+const OPTIONS: OptionTable<StartBrokerOptions> = { ...DIRECTORY_OPTIONS, host: null, port: null, registryPort: null };
 
 const DEFAULT_HOST = "127.0.0.1";
 const DEFAULT_PORT = 9092;
@@ -52,13 +58,22 @@ export async function startBroker(options: StartBrokerOptions): Promise<Embedded
     dirs: [options.dir],
     logger,
     listeners: config.listeners,
+    registry: registryOf(options, config.listeners),
     openStore: () => openStore(options, config, { clock, codecs, random, logger }),
   }));
   const { addresses } = node.broker!;
   const { host, port } = addresses[0]!;
   let closing: Promise<void> | null = null;
   const close = (): Promise<void> => (closing ??= keepingAlive(node.stop()).then(() => {}));
-  return { host, port, addresses, clusterId: node.clusterId, close, [Symbol.asyncDispose]: close };
+  await keepingAlive(node.ready);
+  const registryUrl = node.registry?.url ?? null;
+  return { host, port, addresses, clusterId: node.clusterId, registryUrl, close, [Symbol.asyncDispose]: close };
+}
+
+function registryOf({ registryPort: port }: StartBrokerOptions, { listeners }: ListenerSettings) {
+  if (port === undefined) return undefined;
+  if (Number.isInteger(port) && port >= 0 && port <= PORT_MAX) return { host: listeners[0]!.host, port };
+  throw new UsageError(`registryPort ${String(port)}: give a port, from 0 to ${PORT_MAX}`);
 }
 
 /** `listeners` among the properties, unless host or port say otherwise. */

@@ -5,6 +5,7 @@ import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import type { BrokerConfig } from "../core/config/broker_config.ts";
 import type { HostAndPort } from "../core/config/member_config.ts";
 import type { Logger } from "../io/logger.ts";
+import type { RegistryPort, RegistryPortOptions } from "../registry/registry_port.ts";
 import type { Broker, BrokerOptions } from "../server/kafka/broker.ts";
 import type { RequestMeter } from "../server/kafka/call.ts";
 import type { ZooConfig, ZooService } from "../zookeeper/zoo_cfg.ts";
@@ -27,6 +28,8 @@ export interface NodeOptions extends Pick<StoreOptions, "adopt">, Pick<BrokerOpt
   readonly events?: NodeEvents;
   /** The node also serves ZooKeeper's protocol. A later fault of the znodes ends only their service. */
   readonly znodes?: ZooService;
+  /** The broker also serves the schema registry's REST API. */
+  readonly registry?: RegistryPortOptions | undefined;
 }
 
 /** A node that serves only ZooKeeper's protocol. */
@@ -68,6 +71,8 @@ export interface Node {
   readonly broker: Broker | null;
   readonly controller: ControllerNode | null;
   readonly znodes: ZnodeRole | null;
+  /** Absent unless the options asked for it. */
+  readonly registry?: Pick<RegistryPort, "port" | "url">;
   /** Null unless the node is a broker in a cluster. */
   readonly member: ClusterMember | null;
   /** Resolves when the cluster has taken the node into service. Rejects if it is excluded before. */

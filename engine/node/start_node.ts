@@ -4,10 +4,12 @@ import { openAlone } from "../cluster/store/store_opening.ts";
 import { clusterRole } from "../core/config/member_config.ts";
 import { UsageError } from "../core/model/errors.ts";
 import type { Platform } from "../io/platform.ts";
+import type * as Registries from "../registry/registry.ts";
 import { Broker } from "../server/kafka/broker.ts";
 import type * as ClusterRoles from "./cluster_roles.ts";
 import type { Membership } from "./cluster_roles.ts";
 import type * as Growths from "./growth.ts";
+import type * as HostedRegistry from "./hosted_registry.ts";
 import type * as HostedZnodes from "./hosted_znodes.ts";
 import type { Node, NodeEnd, NodeOptions, ZooKeeperOptions } from "./node.ts";
 import { storeOptionsOf } from "./store_options.ts";
@@ -17,7 +19,7 @@ import type * as ZooKeeperNode from "./zookeeper_node.ts";
  * Starts a node in the roles that its configuration gives it. The command line, the library, the test kit and
  * the simulation all start and stop nodes here.
  *
- *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [znodes], [unfenced]
+ *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [registry], [znodes], [unfenced]
  *   stop    [znodes] -> [leaderships handed over] -> [no more heartbeats] -> listeners -> store, [controller]
  *
  * Resolves when the node listens. Rejects with DataDirectoryError, KafkaError or UsageError, with one line
@@ -27,12 +29,25 @@ export async function startNode(platform: Platform, options: NodeOptions | ZooKe
   if ("zookeeper" in options) {
     return (require("./zookeeper_node.ts") as typeof ZooKeeperNode).startZooKeeper(platform, options);
   }
-  if (options.znodes === undefined) return startKafkaRoles(platform, options);
+  if (options.znodes === undefined) return startWithRegistry(platform, options);
   if (clusterRole(options.config) === "broker") {
     throw new UsageError("--zookeeper-port: the znodes live on controllers, and this node is only a broker");
   }
   const { withZnodes } = require("./hosted_znodes.ts") as typeof HostedZnodes;
-  return withZnodes(platform, options, options.znodes, await startKafkaRoles(platform, options));
+  return withZnodes(platform, options, options.znodes, await startWithRegistry(platform, options));
+}
+
+async function startWithRegistry(platform: Platform, options: NodeOptions): Promise<Node> {
+  if (options.registry === undefined) return startKafkaRoles(platform, options);
+  if (options.openStore === undefined && clusterRole(options.config) === "controller") {
+    throw new UsageError("--registry-port: brokers serve the schema registry, and this node is only a controller");
+  }
+  const { withRegistry } = require("./hosted_registry.ts") as typeof HostedRegistry;
+  return withRegistry(platform, options, options.registry, await startKafkaRoles(platform, options));
+}
+
+function makeRegistry({ clock, codecs, logger, store }: Broker): Registries.Registry {
+  return new (require("../registry/registry.ts") as typeof Registries).Registry({ clock, codecs, logger, store });
 }
 
 async function startKafkaRoles(platform: Platform, options: NodeOptions): Promise<Node> {
@@ -43,7 +58,8 @@ async function startKafkaRoles(platform: Platform, options: NodeOptions): Promis
   try {
     options.events?.storeOpened?.(store);
     const { clock, codecs, random } = platform;
-    const broker = Broker.start(store, { ...options, clock, codecs, random, net: platform.netOf("broker") });
+    const net = platform.netOf("broker");
+    const broker = Broker.start(store, { ...options, clock, codecs, random, net, makeRegistry });
     const mayGrow = membership === null && options.mayGrow === true;
     return brokerNode(broker, membership, mayGrow ? expectOthers(platform, options, broker) : null, options);
   } catch (error) {

@@ -32,6 +32,7 @@ import type { NodeEvents, NodeOptions } from "../../node/node.ts";
 import { startNode } from "../../node/start_node.ts";
 import { DEFAULT_DIRECTORY, MEMBER_STATE_FILE } from "../../storage/log/directory_names.ts";
 import { controllerLine, readyLines } from "./ready_lines.ts";
+import type * as RegistryFlags from "./registry_flags.ts";
 import type * as ZooKeeperPort from "./zookeeper_port.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from "./serve_config.ts";
@@ -118,6 +119,12 @@ export const serveCommand: Command = {
     ...HTTP_FLAGS,
     "zookeeper-port": { kind: "text", value: "PORT", help: "also serve ZooKeeper's protocol; or HOST:PORT" },
     "zookeeper-config": { kind: "text", value: "FILE", help: "settings of that service, as in zoo.cfg" },
+    "registry-port": { kind: "text", value: "PORT", help: "also serve a schema registry; or HOST:PORT" },
+    "registry-listener": {
+      kind: "text",
+      value: "NAME",
+      help: "listener whose TLS and users the registry has (default: the most secure)",
+    },
     ...PAGE_FLAGS,
   },
   notes: `
@@ -182,6 +189,8 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
   const hasZnodes = flags.has("zookeeper-port") || flags.has("zookeeper-config");
   const zoo = hasZnodes ? loadZooKeeperPort().planZnodes(flags, platform, lines) : null;
   if (hasZnodes) loadZooSources().checkHostedSources(flags.text("zookeeper-config"));
+  const hasRegistry = flags.has("registry-port") || flags.has("registry-listener");
+  const registry = hasRegistry ? loadRegistryFlags().planRegistry(flags, given.listeners, start.net) : undefined;
   const founders = flags.has("founders") ? loadFounders().parseFounders(flags) : null;
   const isEmpty = founders !== null && loadFounders().isEmptyNode(given);
   const status = new NodeStatus(clock, isEmpty);
@@ -196,7 +205,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
       const wait = { founders, platform, logger, waiting, signalled: signals.first };
       await keepingAlive(loadFounders().waitForFounders(wait));
     }
-    const declared = { topics, scramUsers: read.bitnami?.scramUsers ?? null };
+    const declared = { topics, registry, scramUsers: read.bitnami?.scramUsers ?? null };
     const run = { start, terminal, platform, logger, settings, signals, status, ...declared, zoo, cancelSlowStop() {} };
     return await serveAs(place === null ? given : readConfig(flags, settings, place).config, run);
   } finally {
@@ -223,6 +232,7 @@ interface Run {
   /** Null unless Bitnami's variables are in use. */
   readonly scramUsers: readonly ScramUser[] | null;
   readonly zoo: ZooService | null;
+  registry: NodeOptions["registry"];
   /** Of the warning about a slow stop. */
   cancelSlowStop: Cancel;
 }
@@ -235,10 +245,12 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   // Before anything is made: a port in use should not leave a new directory behind.
   Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dirs[0]));
   const pagePlan = planPage(flags, probe);
-  const options = { ...nodeOptions(config, dirs, run), ...status.starting(config) };
+  const options = { ...nodeOptions(config, dirs, run), ...status.starting(config), registry: run.registry };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
-  const { broker } = node;
+  const { broker, registry } = node;
+  // A node that reopens its store for a second one keeps the URL that it printed.
+  if (registry !== undefined) run.registry = { ...run.registry!, port: registry.port };
   status.started(node, znodes?.status);
   const serving = new Lifetime(platform.clock);
   try {
@@ -257,7 +269,10 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const stopTelling = tellUnheard(logger);
   tellSystemd(`${broker === null ? "controller" : "broker"} ${node.nodeId}`, logger);
   if (broker === null) terminal.out(controllerLine(config, dirs[0]) + (znodes?.line ?? ""));
-  else terminal.out(readyLines(broker, config, dirs.join(", ")) + (znodes?.line ?? "") + (page?.line ?? ""));
+  else {
+    const others = [znodes?.line, registry && `registry: ${registry.url}\n`, page?.line];
+    terminal.out(readyLines(broker, config, dirs.join(", ")) + others.join(""));
+  }
   if (isInImage(systemEnvironment())) terminal.out(KAFKA_READY_LINE);
   if (broker !== null) warnOfMissingCodecs((text) => run.settings.warn(text));
   const end = await Promise.race([signals.first, node.ended]);
@@ -322,6 +337,10 @@ function loadFounders(): typeof Founders {
 
 function loadZooKeeperPort(): typeof ZooKeeperPort {
   return require("./zookeeper_port.ts") as typeof ZooKeeperPort;
+}
+
+function loadRegistryFlags(): typeof RegistryFlags {
+  return require("./registry_flags.ts") as typeof RegistryFlags;
 }
 
 function loadDeclaredTopics(): typeof DeclaredTopics {

@@ -21,6 +21,7 @@ export const testBrokerCommand: Command = {
     brokers: { kind: "number", value: "N", help: "number of brokers (default 1); leader changes need 2" },
     port: { kind: "text", value: "PORT", help: "port of broker 1 (default: a free port)" },
     "control-port": { kind: "text", value: "PORT", help: "control API port (default: a free port)" },
+    "registry-port": { kind: "text", value: "PORT", help: "also serve a schema registry; 0 picks a free port" },
     now: { kind: "text", value: "TIME", help: "initial time of the broker's clock" },
     set: { kind: "list", value: "KEY=VALUE", help: "set a property; repeatable" },
     "until-eof": { kind: "switch", help: "stop when standard input closes, e.g. if the test crashes" },
@@ -39,7 +40,8 @@ async function run(flags: Flags, _positionals: readonly string[], terminal: Term
   const server = listen(controlPort, controlApi(broker, stop.resolve));
   const input = flags.switch("until-eof") ? process.stdin.on("end", stop.resolve).resume() : null;
   const control = `http://${HOST}:${server.port}`;
-  terminal.out(`${JSON.stringify({ bootstrapServers: broker.bootstrapServers, control })}\n`);
+  const registryUrl = broker.registryUrl ?? undefined;
+  terminal.out(`${JSON.stringify({ bootstrapServers: broker.bootstrapServers, control, registryUrl })}\n`);
   await Promise.race([signals.first, stop.promise]);
   input?.destroy();
   await broker.close(); // the response to /stop is sent meanwhile
@@ -54,6 +56,7 @@ function optionsOf(flags: Flags, terminal: Terminal): TestBrokerOptions {
     topics: jsonObject("--topics", flags.text("topics") ?? "{}") as TestTopics,
     brokers: flags.number("brokers", 1) ?? 1,
     port: flags.port("port") ?? 0,
+    registry: flags.port("registry-port") ?? false,
     properties: Object.fromEntries(flags.pairs("set")),
     ...(now !== undefined && { now }),
   };

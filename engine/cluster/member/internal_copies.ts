@@ -8,6 +8,7 @@ import { isActive, isReassigning } from "../metadata/plans/placement.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { planFactor } from "../metadata/plans/replication_factor.ts";
 import type { PlacedPartition } from "../metadata/plans/replication_factor.ts";
+import { isRegistryTopic } from "../metadata/registry_topic.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
@@ -81,11 +82,11 @@ export class InternalCopies {
 }
 
 function internalTopics(image: MetadataImage): TopicImage[] {
-  return [...image.topics()].filter(({ name }) => isOfCluster(name));
+  return [...image.topics()].filter(({ name }) => isOfCluster(image, name));
 }
 
-function isOfCluster(topic: string): boolean {
-  return isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC;
+function isOfCluster(image: MetadataImage, topic: string): boolean {
+  return isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC || isRegistryTopic(image, topic);
 }
 
 function isInSync({ partitions }: TopicImage, replicas: number): boolean {
@@ -107,6 +108,6 @@ export function missingCopies(image: MetadataImage): ReturnType<typeof planFacto
     all.map((each, partition) => ({ ...each, topic, partition })),
   );
   const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
-    isOfCluster(topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
+    isOfCluster(image, topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
   return planFactor(partitions, lacksCopies, brokers, factor);
 }

@@ -1,4 +1,5 @@
 import { INT64_MAX } from "../base/int64.ts";
+import type { SchemaValidation } from "./registry_configs.ts";
 
 /**
  * What a topic can be told about its logs: Kafka's topic configs under their own names in camelCase,
@@ -39,6 +40,8 @@ export interface LogConfig {
   readonly remoteStorageEnable: boolean;
   readonly retentionBytes: number;
   readonly retentionMs: number;
+  readonly schemaRegistryManaged: boolean;
+  readonly schemaValidation: SchemaValidation | null;
   readonly segmentBytes: number;
   readonly segmentIndexBytes: number;
   readonly segmentJitterMs: number;
@@ -95,6 +98,8 @@ export const LOG_CONFIG_DEFAULTS: LogConfig = {
   remoteStorageEnable: false,
   retentionBytes: -1,
   retentionMs: 7 * DAY_MS,
+  schemaRegistryManaged: false,
+  schemaValidation: null,
   segmentBytes: 1_073_741_824,
   segmentIndexBytes: 10_485_760,
   segmentJitterMs: 0,

@@ -17,9 +17,10 @@ import type {
   LogConfig,
   TimestampType,
 } from "./log_config.ts";
+import { REGISTRY_MANAGED_CONFIG, STRATEGY_NAMES, VALIDATION_CONFIGS, schemaValidationOf } from "./registry_configs.ts";
 
 /**
- * Every config that a topic of Kafka 4.3 can carry, and two that are ours. Each one is
+ * Every config that a topic of Kafka 4.3 can carry, and some that are ours. Each one is
  * honoured - `honoured` says by whom and how: nothing is merely reported back.
  */
 export interface TopicConfigDefinition extends ConfigDefinition {
@@ -105,6 +106,14 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
   define("compression.zstd.level", "int", "3", "produce path, when it recompresses",
     "The zstd level for compression.type=zstd.",
     { check: between(-131_072, 22), synonyms: [broker("compression.zstd.level")] }),
+  ...Object.entries(VALIDATION_CONFIGS).flatMap(([side, { enable, strategy }]) => [
+    define(enable, "boolean", "false", "produce path",
+      `Reject records whose ${side} has no schema id that is registered for this topic.`,
+      { internal: true }),
+    define(strategy, "string", "TopicNameStrategy", "produce path",
+      `The subject under which the schema of a ${side} must be registered.`,
+      { check: oneOf(...STRATEGY_NAMES), internal: true }),
+  ]),
   define("delete.retention.ms", "long", "86400000", COMPACTION,
     "How long a tombstone in a compacted topic stays readable, in milliseconds.",
     { check: atLeast(0), synonyms: [broker("log.cleaner.delete.retention.ms")] }),
@@ -193,6 +202,9 @@ const DEFINITIONS: readonly TopicConfigDefinition[] = [
         broker("log.retention.hours", HOUR_MS),
       ],
     }),
+  define(REGISTRY_MANAGED_CONFIG, "boolean", "false", "log append checks and topic changes",
+    "Only for _schemas: the built-in schema registry is its only writer, and it cannot be deleted.",
+    { internal: true }),
   define("segment.bytes", "int", "1073741824", ROLL,
     "The size at which a segment is rolled, in bytes.",
     { check: atLeast(SEGMENT_BYTES_MIN), synonyms: [broker("log.segment.bytes")] }),
@@ -300,6 +312,8 @@ export function toLogConfig(source: TopicConfigSource): LogConfig {
     remoteStorageEnable: value("remote.storage.enable") as boolean,
     retentionBytes: number("retention.bytes"),
     retentionMs: number("retention.ms"),
+    schemaRegistryManaged: value(REGISTRY_MANAGED_CONFIG) as boolean,
+    schemaValidation: schemaValidationOf(value),
     segmentBytes: (value("internal.segment.bytes") as number | null) ?? number("segment.bytes"),
     segmentIndexBytes: number("segment.index.bytes"),
     segmentJitterMs: number("segment.jitter.ms"),

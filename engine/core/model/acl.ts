@@ -43,6 +43,9 @@ export const ANY_PRINCIPAL = "User:*";
 /** The one resource of type CLUSTER. */
 export const CLUSTER_NAME = "kafka-cluster";
 
+/** Kafka has no resource type for subjects, so their ACLs are topic ACLs under names that no topic can have. */
+export const SUBJECT_ACL_PREFIX = ":subject:";
+
 /** One ACL. It may contain codes that this release does not know. */
 export interface Acl {
   readonly resourceType: number;

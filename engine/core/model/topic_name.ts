@@ -6,6 +6,9 @@ export const METADATA_TOPIC_NAME = "__cluster_metadata";
 /** Lists the segments in tiered storage. Kafka treats it as an ordinary topic. */
 export const REMOTE_METADATA_TOPIC = "__remote_log_metadata";
 
+/** The schema registry's store. It is an ordinary topic until the built-in registry marks it as its own. */
+export const SCHEMAS_TOPIC = "_schemas";
+
 /** Topics that only coordinators write. A client may neither produce to them nor create them by chance. */
 const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   "__consumer_offsets",

@@ -131,8 +131,13 @@ export const APIS: readonly Api[] = [
   api(92, "DeleteShareGroupOffsets", "0", "0+", BROKER, () => require("./api/92_delete_share_group_offsets.ts")),
 ];
 
+/** Requests that only Millrace's brokers send to each other. */
+export const OWN_APIS: readonly Api[] = [
+  api(1000, "RegistryForward", "0", "0+", BROKER, () => require("./api/1000_registry_forward.ts")),
+];
+
 const byKey: (Api | undefined)[] = [];
-for (const one of APIS) byKey[one.key] = one;
+for (const one of [...APIS, ...OWN_APIS]) byKey[one.key] = one;
 
 export function findApi(apiKey: number): Api | undefined {
   return byKey[apiKey];

@@ -8,6 +8,8 @@ export interface TestBrokerOptions {
   readonly brokers?: number;
   /** Of broker 1, on 127.0.0.1 (default: any that is free). */
   readonly port?: number;
+  /** Also serve a schema registry on every broker. A number is the port of broker 1's (default: any that is free). */
+  readonly registry?: boolean | number;
   /** The time at which the clock starts (default: now). */
   readonly now?: Date | number;
   /** By the names of Kafka's server.properties. */
@@ -99,6 +101,10 @@ export interface TestBroker extends AsyncDisposable {
   readonly brokers: string[];
   /** The same with commas between them, for `bootstrap.servers`. */
   readonly bootstrapServers: string;
+  /** The URL of broker 1's schema registry, for `schema.registry.url`. Null without the option `registry`. */
+  readonly registryUrl: string | null;
+  /** That of each broker, in the order of their ids. */
+  readonly registryUrls: string[];
   readonly clock: TestClock;
   /** Faults that still wait for their request. */
   readonly pendingFaults: number;

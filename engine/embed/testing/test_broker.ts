@@ -8,7 +8,7 @@ import { pause } from "../../io/clock.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { isInternalTopic } from "../../core/model/topic_name.ts";
+import { SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { PORT_MAX } from "../../core/config/listener.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
@@ -26,13 +26,14 @@ import { recordsIn } from "./read_records.ts";
 import { RequestFaults } from "./request_faults.ts";
 import { SlowSyncs } from "./slow_syncs.ts";
 import { HOST, TestNodes } from "./test_nodes.ts";
+import type { FirstPorts } from "./test_nodes.ts";
 import { pollUntil, timeoutOf } from "./waits.ts";
 import type { Check } from "./waits.ts";
 import type * as WebUis from "./web_ui.ts";
 import { requireWhole } from "./whole_number.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 
-const OPTIONS = { topics: null, brokers: null, port: null, now: null, properties: null, logger: null };
+const OPTIONS = { topics: null, brokers: null, port: null, registry: null, now: null, properties: null, logger: null };
 const RECORDS_OPTIONS = { isolation: null, encoding: null };
 const BROKERS_MAX = 9;
 /** The end of the year 9999. */
@@ -47,13 +48,15 @@ const POLLS_MAX = 60_000;
 export async function testBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   requireBun(process.versions.bun);
   requireKnown(options, OPTIONS);
-  const { brokers = 1, port = 0, topics = {} } = options;
+  const { brokers = 1, port = 0, registry = false, topics = {} } = options;
   requireWhole("brokers", brokers, 1, BROKERS_MAX);
   requireWhole("port", port, 0, PORT_MAX);
+  const registryPort = registry === false ? null : registry === true ? 0 : registry;
+  if (registryPort !== null) requireWhole("registry", registryPort, 0, PORT_MAX);
   prepareRuntime({ writes: "temporary", listens: true });
   const kit = new Kit(options);
   try {
-    await kit.start(brokers, port, topics);
+    await kit.start(brokers, { port, registryPort }, topics);
     return kit;
   } catch (error) {
     await kit.close();
@@ -86,9 +89,9 @@ class Kit implements TestBroker {
     this.#nodes = new TestNodes({ machine, properties, apis: this.#faults.apis, syncs: this.#syncs });
   }
 
-  async start(count: number, port: number, topics: TestTopics): Promise<void> {
+  async start(count: number, ports: FirstPorts, topics: TestTopics): Promise<void> {
     this.#initialTopics = wantedTopics(topics, count);
-    await this.#nodes.start(count, port);
+    await this.#nodes.start(count, ports);
     await this.#populate();
   }
 
@@ -99,6 +102,9 @@ class Kit implements TestBroker {
       ({ image }) => [...image.brokers.values()].filter(({ fenced }) => !fenced).length === count,
     );
     await this.#create(this.#initialTopics);
+    if (this.registryUrl === null) return;
+    await this.#nodes.brokers[0]!.registry!.claimTopic(); // it needs all brokers
+    await this.#until("the schema registry's topic", ({ image }) => image.topic(SCHEMAS_TOPIC) !== undefined);
   }
 
   get brokers(): string[] {
@@ -107,6 +113,14 @@ class Kit implements TestBroker {
 
   get bootstrapServers(): string {
     return this.brokers.join(",");
+  }
+
+  get registryUrl(): string | null {
+    return this.registryUrls[0] ?? null;
+  }
+
+  get registryUrls(): string[] {
+    return this.#nodes.registryPorts.map((port) => `http://${HOST}:${port}`);
   }
 
   get pendingFaults(): number {

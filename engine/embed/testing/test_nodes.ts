@@ -63,10 +63,17 @@ export interface NodesOptions {
   readonly properties: ConfigValues;
 }
 
+/** The ports of broker 1. Zero means a free one, and null no registry. */
+export interface FirstPorts {
+  readonly port: number;
+  readonly registryPort: number | null;
+}
+
 /** A node's place in the cluster, which outlasts a stop. */
 interface Seat {
   readonly nodeId: number;
   readonly port: number;
+  registryPort: number | null;
   /** Reserves the port against other tests until the node listens. */
   held: Listener | null;
   scratch: ReturnType<typeof scratchDirectory> | null;
@@ -99,12 +106,17 @@ export class TestNodes {
     return this.#seats.filter(({ nodeId }) => nodeId !== CONTROLLER_ID).map(({ port }) => port);
   }
 
+  get registryPorts(): number[] {
+    return this.#seats.flatMap(({ registryPort }) => registryPort ?? []);
+  }
+
   /** Call `stop` also when this rejects. */
-  async start(count: number, port: number): Promise<void> {
+  async start(count: number, { port, registryPort }: FirstPorts): Promise<void> {
     const fixed = Object.keys(this.#options.properties).find((name) => FIXED.test(name));
     if (fixed !== undefined) throw new UsageError(`${fixed}: a test broker sets it by itself: leave it out`);
     this.#stops.defer(atExit(() => this.#seats.forEach(removeData)));
     for (let nodeId = 1; nodeId <= count; nodeId++) this.#seats.push(this.#seat(nodeId, nodeId === 1 ? port : 0));
+    if (registryPort !== null) this.#seats.forEach((seat, at) => (seat.registryPort = at === 0 ? registryPort : 0));
     if (count > 1) this.#seats.unshift(this.#seat(CONTROLLER_ID, 0));
     this.#stops.defer(() => this.#stopAll(false));
     await this.startAll();
@@ -151,7 +163,7 @@ export class TestNodes {
   /** A node must know its port before it listens. */
   #seat(nodeId: number, port: number): Seat {
     const held = hold(port, "leave it out");
-    const seat: Seat = { nodeId, port: held.port, held, scratch: null, node: null };
+    const seat: Seat = { nodeId, port: held.port, registryPort: null, held, scratch: null, node: null };
     this.#stops.defer(() => {
       seat.held?.stop();
       removeData(seat);
@@ -210,7 +222,9 @@ export class TestNodes {
         return newNet();
       },
     };
-    const node = await startNode(platform, { config, dirs: [dir], logger: machine.logger, apis });
+    const registry = seat.registryPort === null ? undefined : { host: HOST, port: seat.registryPort };
+    const node = await startNode(platform, { config, dirs: [dir], logger: machine.logger, apis, registry });
+    seat.registryPort = node.registry?.port ?? null;
     seat.node = node;
     this.#clusterId = node.clusterId;
     return node;

@@ -18,11 +18,25 @@ export const SCRAM_NUMBERS: ReadonlyMap<string, number> = new Map([
 export const SCRAM_ITERATIONS_MIN = 4096;
 export const SCRAM_ITERATIONS_MAX = 16_384;
 
+const KEY_BYTES: Readonly<Record<HashName, number>> = { sha256: 32, sha512: 64 };
+
 /** Takes milliseconds, by design. */
 export function saltedPassword(name: HashName, password: string, salt: Uint8Array, iterations: number): Uint8Array {
   // Loaded lazily, because a server has only derived keys and no passwords.
   const { pbkdf2Sync } = require("node:crypto") as typeof Crypto;
-  return pbkdf2Sync(password, salt, iterations, name === "sha256" ? 32 : 64, name);
+  return pbkdf2Sync(password, salt, iterations, KEY_BYTES[name], name);
+}
+
+export function saltedPasswordOffLoop(
+  name: HashName,
+  password: string,
+  salt: Uint8Array,
+  iterations: number,
+): Promise<Uint8Array> {
+  const { pbkdf2 } = require("node:crypto") as typeof Crypto;
+  return new Promise((resolve, reject) =>
+    pbkdf2(password, salt, iterations, KEY_BYTES[name], name, (error, key) => (error ? reject(error) : resolve(key))),
+  );
 }
 
 export function clientKeyOf(name: HashName, salted: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import { APIS } from "../../core/wire/apis.ts";
+import { APIS, OWN_APIS } from "../../core/wire/apis.ts";
 import type { ApiWithAccess } from "./access/table.ts";
 import type { NodeServices, ServedApi, Services } from "./call.ts";
 import { apiVersions } from "./handlers/api_versions.ts";
@@ -7,7 +7,7 @@ import { fetch } from "./handlers/fetch.ts";
 import { metadata } from "./handlers/metadata.ts";
 import { produce } from "./handlers/produce.ts";
 
-const API_BY_NAME = new Map(APIS.map((api) => [api.name, api]));
+const API_BY_NAME = new Map([...APIS, ...OWN_APIS].map((api) => [api.name, api]));
 
 /** What brokers and controllers serve with one handler. */
 export const SHARED_APIS: readonly ServedApi<NodeServices>[] = [
@@ -100,6 +100,7 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("DescribeShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("AlterShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("DeleteShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
+  { ...unadvertised("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
 ];
 
 /** `load` gives the module that exports the handler. */

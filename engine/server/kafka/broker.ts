@@ -31,6 +31,9 @@ import type { BoundListener } from "./kafka_server.ts";
 import type { ListenerGate } from "./listener_gate.ts";
 import type * as ClientQuotasFile from "./quotas/client_quotas.ts";
 import type { ClientQuotas } from "./quotas/client_quotas.ts";
+import type { RegistryService } from "./registry_service.ts";
+import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
+import { SCHEMAS_TOPIC } from "../../core/model/topic_name.ts";
 import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
 import { Settlements } from "./settlements.ts";
@@ -55,6 +58,8 @@ export interface BrokerOptions {
   readonly listeners?: ListenerSettings;
   /** Who handles requests; absent: SERVED_APIS. */
   readonly apis?: readonly ServedApi[];
+  /** Absent: this broker has no schema registry. */
+  readonly makeRegistry?: (broker: Broker) => RegistryService;
 }
 
 /** One address that the broker serves. */
@@ -100,6 +105,8 @@ export class Broker implements Services {
   /** Those of addresses, too; null as long as nothing is stored that could be one. */
   #allQuotas: ClientQuotas | null = null;
   readonly #stopWatching: Cancel;
+  readonly #makeRegistry: BrokerOptions["makeRegistry"];
+  #registry: RegistryService | null = null;
   #stopped: Promise<void> | null = null;
 
   private constructor(store: Store, options: BrokerOptions, settings: ListenerSettings) {
@@ -108,6 +115,7 @@ export class Broker implements Services {
     this.clock = options.clock;
     this.random = options.random;
     this.codecs = options.codecs;
+    this.#makeRegistry = options.makeRegistry;
     this.logger = GatheringLogger.over(options.logger, this.clock);
     const { clock, logger } = this;
     const { config } = store;
@@ -258,6 +266,7 @@ export class Broker implements Services {
 
   async #stop(): Promise<void> {
     this.#coordinators.stop();
+    this.#registry?.stop();
     this.deletedTopics.stop();
     await this.#server.stop(STOP_ANSWERS_MS_MAX);
     for (const queue of this.writes.all) queue.stop();
@@ -323,6 +332,16 @@ export class Broker implements Services {
 
   get shares(): Shares {
     return this.#coordinators.shares;
+  }
+
+  /** A broker without a registry port loads the registry too, when it must serve another's requests or validate ids. */
+  get registry(): RegistryService | null {
+    const isWanted = this.#registry === null && this.#stopped === null && isRegistryTopic(this.store.image, SCHEMAS_TOPIC);
+    return isWanted ? this.openRegistry() : this.#registry;
+  }
+
+  openRegistry(): RegistryService | null {
+    return (this.#registry ??= this.#makeRegistry?.(this) ?? null);
   }
 }
 

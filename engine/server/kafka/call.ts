@@ -27,6 +27,7 @@ import type { Rights } from "../security/authorizer.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
 import { refusalIn } from "./refusal_lines.ts";
+import type { RegistryService } from "./registry_service.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { Settlements } from "./settlements.ts";
 import type { WriteQueues } from "./write_queues.ts";
@@ -70,6 +71,8 @@ export interface Services extends NodeServices {
   readonly transactions: TransactionCoordinator;
   readonly groups: GroupCoordinator;
   readonly shares: Shares;
+  /** Null: neither this node nor its cluster runs a schema registry. */
+  readonly registry: RegistryService | null;
   /** For records on their way from the page cache into an answer; used within one call. */
   readonly scratch: Uint8Array;
   /** Absent: this node is one of several already, or cannot become one. */

@@ -1,6 +1,6 @@
 import type { Listener, Net } from "../../io/net.ts";
 import { isLoopback } from "../../core/config/listener.ts";
-import { isForOwnHost, serveHttp, textResponse } from "./http.ts";
+import { isForOwnHost, isFromBrowser, serveHttp, textResponse } from "./http.ts";
 import type { HttpResponse, HttpBody, HttpRequest } from "./http.ts";
 
 /** A request line and headers are shorter; whoever sends more is no health check. */
@@ -84,9 +84,4 @@ function readinessResponse(readiness: Readiness, query: string): HttpResponse | 
   if (readiness.strict === undefined) return textResponse("400 Bad Request", "this server has only /readyz");
   if (/^strict(=(true|1)?)?$/.test(query)) return readiness.strict().then(respond);
   return textResponse("400 Bad Request", "use /readyz or /readyz?strict");
-}
-
-/** A script can change the values of these headers, and cannot remove Accept-Language. */
-function isFromBrowser({ headers }: HttpRequest): boolean {
-  return headers.has("accept-language") || headers.has("origin") || headers.has("sec-fetch-site");
 }

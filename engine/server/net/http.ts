@@ -1,21 +1,18 @@
 import { SystemClock } from "../../io/clock.ts";
 import type { Listener, Net, Socket, SocketHandler, TlsListening } from "../../io/net.ts";
 import { SOCKET_CLOSED, SYSTEM_BUFFERS } from "../../io/net.ts";
+import { HttpReader } from "./http_reader.ts";
+import type { HttpHead, HttpLimits } from "./http_reader.ts";
 
 /** The number of response bytes written before yielding to the event loop. */
 const TURN_BYTES = 512 * 1024;
-const HEAD_END = "\r\n\r\n";
+const CONTINUE = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n");
 
-export interface HttpRequest {
-  readonly method: string;
-  /** Without the query. */
-  readonly path: string;
-  /** Without the question mark, and not decoded. */
-  readonly query: string;
-  /** Keyed by lowercase name. */
-  readonly headers: ReadonlyMap<string, string>;
+export interface HttpRequest extends Omit<HttpHead, "isPersistent"> {
   readonly body: Uint8Array;
   readonly remoteAddress: string;
+  /** Of the client's verified certificate (RFC 2253), or null. */
+  readonly clientSubject: string | null;
 }
 
 export type HttpBody = string | readonly Uint8Array[];
@@ -27,37 +24,35 @@ export interface HttpResponse {
   readonly body: HttpBody;
 }
 
-export interface HttpOptions {
+export interface HttpOptions extends HttpLimits {
   readonly host: string;
   readonly port: number;
   readonly tls?: TlsListening;
-  /** At this limit, a new connection evicts the oldest one. */
+  /** At this limit, a new connection evicts the one that has been silent longest. */
   readonly connectionsMax: number;
-  /** The server closes a connection whose request line and headers exceed this size. */
-  readonly headBytesMax: number;
-  /** If 0, request bodies are ignored. */
-  readonly bodyBytesMax: number;
+  /** For partial requests and unsent responses together. Beyond it, their connections are evicted in the same order. */
+  readonly heldBytesMax?: number;
+  /** A connection may carry more than one request. */
+  readonly keepsAlive?: boolean;
   /** A rejection becomes a 500 response with the error text. */
   readonly respond: (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 }
 
 /**
- * A tiny HTTP server: one request a connection. It is built on `Net` because its connections must be counted:
- * they share the descriptors with files and clients. `stop` closes all of them. Throws NetError.
+ * A small HTTP/1.1 server. It is built on `Net` because its connections must be counted: they share the descriptors
+ * with files and clients. `stop` closes all of them. Throws NetError.
  */
 export function serveHttp(net: Net, options: HttpOptions): Listener {
   const { host, port, tls } = options;
-  const sockets = new Set<Socket>();
+  const sockets = new OpenSockets(options);
   const listener = net.listen({
     host,
     port,
     ...(tls !== undefined && { tls }),
     buffers: SYSTEM_BUFFERS,
     accept: (socket) => {
-      const [oldest] = sockets;
-      if (sockets.size >= options.connectionsMax) oldest!.close();
       sockets.add(socket);
-      return new HttpConnection(socket, options, () => sockets.delete(socket));
+      return new HttpConnection(socket, options, sockets);
     },
   });
   return {
@@ -65,7 +60,7 @@ export function serveHttp(net: Net, options: HttpOptions): Listener {
     port: listener.port,
     stop() {
       listener.stop();
-      for (const socket of [...sockets]) socket.close();
+      sockets.closeAll();
     },
   };
 }
@@ -80,33 +75,90 @@ export function isForOwnHost({ headers }: HttpRequest, names: readonly string[])
   return isNamed || /^(localhost|\d+\.\d+\.\d+\.\d+|\[[\da-f:.]+\])$/.test(host);
 }
 
+/**
+ * A script cannot remove these headers. The fetch of Node.js sends Accept-Language too, but with Sec-Fetch-Mode, which
+ * a script cannot set and a browser never sends without Sec-Fetch-Site.
+ */
+export function isFromBrowser({ headers }: HttpRequest): boolean {
+  if (headers.has("origin") || headers.has("sec-fetch-site")) return true;
+  return headers.has("accept-language") && !headers.has("sec-fetch-mode");
+}
+
 export function textResponse(status: string, line: string): HttpResponse {
   return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
 }
 
-type Head = Pick<HttpRequest, "method" | "path" | "query" | "headers">;
+/** The connections of one server with the bytes that each holds, the least recently active first. */
+class OpenSockets {
+  readonly #options: HttpOptions;
+  readonly #held = new Map<Socket, number>();
+  #heldBytes = 0;
+
+  constructor(options: HttpOptions) {
+    this.#options = options;
+  }
+
+  add(socket: Socket): void {
+    const [oldest] = this.#held.keys();
+    if (this.#held.size >= this.#options.connectionsMax) this.#close(oldest!);
+    this.#held.set(socket, 0);
+  }
+
+  /** Records that the socket is active and holds `bytes`. */
+  touch(socket: Socket, bytes: number): void {
+    if (!this.delete(socket)) return;
+    this.#held.set(socket, bytes);
+    this.#heldBytes += bytes;
+    const { heldBytesMax = Infinity } = this.#options;
+    if (this.#heldBytes <= heldBytesMax) return;
+    for (const [other, held] of this.#held) {
+      if (this.#heldBytes > heldBytesMax && held > 0 && other !== socket) this.#close(other);
+    }
+  }
+
+  delete(socket: Socket): boolean {
+    this.#heldBytes -= this.#held.get(socket) ?? 0;
+    return this.#held.delete(socket);
+  }
+
+  closeAll(): void {
+    for (const socket of this.#held.keys()) this.#close(socket);
+  }
+
+  #close(socket: Socket): void {
+    this.delete(socket);
+    socket.close();
+  }
+}
 
 class HttpConnection implements SocketHandler {
-  readonly onClose: () => void;
   readonly #socket: Socket;
   readonly #options: HttpOptions;
-  #state: "head" | "body" | "answering" | "blocked" | "done" = "head";
-  #headText = "";
-  #head: Head | null = null;
-  #body = new Uint8Array(0);
-  #bodyFilled = 0;
+  readonly #sockets: OpenSockets;
+  readonly #reader: HttpReader;
+  #state: "reading" | "answering" | "blocked" | "done" = "reading";
+  /** The response under way ends the connection. */
+  #isLast = false;
+  #isPaused = false;
+  #hasPeerEnded = false;
+  /** Of the request under way, and then of its response. */
+  #workBytes = 0;
   /** What the socket has not taken yet, the last piece first. */
   #unsent: Uint8Array[] = [];
 
-  constructor(socket: Socket, options: HttpOptions, onClose: () => void) {
+  constructor(socket: Socket, options: HttpOptions, sockets: OpenSockets) {
     this.#socket = socket;
     this.#options = options;
-    this.onClose = onClose;
+    this.#sockets = sockets;
+    this.#reader = new HttpReader(options);
   }
 
   onData(bytes: Uint8Array): void {
-    if (this.#state === "head") this.#takeHead(bytes);
-    else if (this.#state === "body") this.#takeBody(bytes);
+    if (this.#isLast) return;
+    this.#reader.push(bytes);
+    if (this.#state === "reading") return this.#read();
+    this.#isPaused = true; // the client pipelines its requests
+    this.#socket.pause();
   }
 
   onWritable(): void {
@@ -114,58 +166,68 @@ class HttpConnection implements SocketHandler {
   }
 
   onEnd(): void {
-    if (this.#state !== "answering" && this.#state !== "blocked") this.#socket.close();
+    this.#hasPeerEnded = true;
+    if (this.#state === "reading" || this.#state === "done") this.#socket.close();
   }
 
-  #takeHead(bytes: Uint8Array): void {
-    const { bodyBytesMax, headBytesMax } = this.#options;
-    const before = this.#headText.length;
-    this.#headText += Buffer.from(bytes.subarray(0, headBytesMax + 1)).toString("latin1");
-    const end = this.#headText.indexOf(HEAD_END, before - HEAD_END.length);
-    if (end < 0) {
-      if (this.#headText.length > headBytesMax) this.#socket.close();
-      return;
-    }
-    this.#head = parseHead(this.#headText.slice(0, end));
-    const length = bodyBytesMax === 0 ? "0" : (this.#head.headers.get("content-length") ?? "0");
-    if (!/^\d+$/.test(length) || Number(length) > bodyBytesMax) {
-      this.#respond(textResponse("413 Content Too Large", `a request may have ${bodyBytesMax} bytes at most`));
-      return;
-    }
-    this.#state = "body";
-    this.#body = new Uint8Array(Number(length));
-    this.#takeBody(bytes.subarray(end + HEAD_END.length - before));
+  onClose(): void {
+    this.#state = "done";
+    this.#sockets.delete(this.#socket);
   }
 
-  #takeBody(bytes: Uint8Array): void {
-    const wanted = bytes.subarray(0, this.#body.length - this.#bodyFilled);
-    this.#body.set(wanted, this.#bodyFilled);
-    this.#bodyFilled += wanted.length;
-    if (this.#bodyFilled < this.#body.length) return;
+  #read(): void {
+    if (this.#state === "done") return;
+    this.#state = "reading";
+    const step = this.#reader.next();
+    this.#hold(step.kind === "request" ? step.body.length : 0);
+    switch (step.kind) {
+      case "incomplete":
+        if (this.#hasPeerEnded) return this.#socket.end();
+        if (this.#isPaused) this.#socket.resume();
+        return void (this.#isPaused = false);
+      case "headTooLarge":
+        return this.#socket.close();
+      case "continue":
+        this.#unsent = [CONTINUE];
+        return this.#send();
+      case "refused":
+        this.#isLast = true;
+        return this.#respond(step.head, textResponse(step.status, step.reason));
+      case "request":
+        return this.#serve(step.head, step.body);
+    }
+  }
+
+  #serve(head: HttpHead, body: Uint8Array): void {
     this.#state = "answering";
-    const request = { ...this.#head!, body: this.#body, remoteAddress: this.#socket.remoteAddress };
-    const result = this.#options.respond(request);
-    if (!(result instanceof Promise)) return this.#respond(result);
+    this.#isLast = this.#options.keepsAlive !== true || !head.isPersistent;
+    const { identity, remoteAddress } = this.#socket;
+    const { headers, method, path, query } = head;
+    const clientSubject = identity?.subject ?? null;
+    const result = this.#options.respond({ method, path, query, headers, body, remoteAddress, clientSubject });
+    if (!(result instanceof Promise)) return this.#respond(head, result);
     result.then(
-      (response) => this.#respond(response),
-      (error: unknown) => this.#respond(textResponse("500 Internal Server Error", String(error))),
+      (response) => this.#respond(head, response),
+      (error: unknown) => this.#respond(head, textResponse("500 Internal Server Error", String(error))),
     );
   }
 
-  #respond({ body, headers, status }: HttpResponse): void {
+  #respond({ method }: HttpHead, { body, headers, status }: HttpResponse): void {
+    if (this.#state === "done") return;
     const pieces = typeof body === "string" ? [Buffer.from(body)] : body;
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0);
-    const lines = Object.entries({ ...headers, "Content-Length": length, Connection: "close" }).map(
-      ([name, value]) => `${name}: ${value}\r\n`,
-    );
-    const head = Buffer.from(`HTTP/1.1 ${status}\r\n${lines.join("")}\r\n`);
-    const all = this.#head!.method === "HEAD" ? [head] : [head, ...pieces];
+    let lines = `HTTP/1.1 ${status}\r\n`;
+    for (const [name, value] of Object.entries(headers)) lines += `${name}: ${value}\r\n`;
+    const head = Buffer.from(`${lines}Content-Length: ${length}\r\n${this.#isLast ? "Connection: close\r\n" : ""}\r\n`);
+    const all = method === "HEAD" ? [head] : [head, ...pieces];
     // Simple health checks read only once, so a short response goes out in one write.
     this.#unsent = length < TURN_BYTES ? [Buffer.concat(all)] : all.reverse();
+    this.#workBytes = length;
     this.#send();
   }
 
   #send(): void {
+    if (this.#state === "done") return;
     this.#state = "answering";
     for (let budget = TURN_BYTES; this.#unsent.length > 0;) {
       if (budget === 0) return new SystemClock().atEndOfTick(() => this.#send());
@@ -174,23 +236,23 @@ class HttpConnection implements SocketHandler {
       const taken = offered === 0 ? 0 : this.#socket.write(piece, 0, offered);
       if (taken === SOCKET_CLOSED) return;
       budget -= taken;
-      if (taken < piece.length) this.#unsent.push(piece.subarray(taken));
+      if (taken < piece.length) {
+        this.#unsent.push(piece.subarray(taken));
+        this.#hold(this.#workBytes);
+      }
       if (taken < offered) return void (this.#state = "blocked");
     }
-    this.#state = "done";
-    this.#socket.end();
+    if (this.#isLast) {
+      this.#state = "done";
+      this.#hold(0);
+      this.#socket.end();
+    } else if (this.#reader.heldBytes === 0) this.#read();
+    // Pipelined requests must not keep other connections waiting.
+    else new SystemClock().atEndOfTick(() => this.#read());
   }
-}
 
-function parseHead(text: string): Head {
-  const [first = "", ...lines] = text.split("\r\n");
-  const [method = "", target = ""] = first.split(" ");
-  const headers = new Map(
-    lines.map((line) => {
-      const colon = line.indexOf(":");
-      return [line.slice(0, Math.max(colon, 0)).toLowerCase(), line.slice(colon + 1).trim()];
-    }),
-  );
-  const [path = "", ...query] = target.split("?");
-  return { method, path, query: query.join("?"), headers };
+  #hold(workBytes: number): void {
+    this.#workBytes = workBytes;
+    this.#sockets.touch(this.#socket, this.#reader.heldBytes + workBytes);
+  }
 }

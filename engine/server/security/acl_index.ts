@@ -2,7 +2,6 @@ import type { OperationSet } from "../../core/model/acl.ts";
 import {
   ALL_OPERATIONS,
   ANY_PRINCIPAL,
-  NO_OPERATIONS,
   Operation,
   Permission,
   ResourceType,
@@ -66,10 +65,18 @@ export class AclIndex {
   /** Returns the operations that `client` may perform on the named resource. */
   allowed(client: ClientIdentity, type: ResourceType, name: string): OperationSet {
     if (this.#isAllowedWithoutAcl && !this.#hasPattern(type, name)) return ALL_OPERATIONS;
+    return allowedBy(this.#verdictOf(client, type, name));
+  }
+
+  /** Like `allowed`, for a resource to which the ACLs of several names apply. */
+  allowedUnderNames(client: ClientIdentity, type: ResourceType, names: readonly string[]): OperationSet {
+    if (this.#isAllowedWithoutAcl && !names.some((name) => this.#hasPattern(type, name))) return ALL_OPERATIONS;
+    return allowedBy(names.reduce((verdict, name) => verdict | this.#verdictOf(client, type, name), 0));
+  }
+
+  #verdictOf({ host, principal }: ClientIdentity, type: ResourceType, name: string): Verdict {
     const byPrincipal = this.#byType.get(type);
-    if (byPrincipal === undefined) return NO_OPERATIONS;
-    const own = verdictAt(byPrincipal.get(client.principal), client.host, name);
-    return allowedBy(own | verdictAt(byPrincipal.get(ANY_PRINCIPAL), client.host, name));
+    return verdictAt(byPrincipal?.get(principal), host, name) | verdictAt(byPrincipal?.get(ANY_PRINCIPAL), host, name);
   }
 
   /**

@@ -163,6 +163,13 @@ export class Rights {
     return allowed;
   }
 
+  /** For a resource to which the ACLs of several names apply. It is not cached. */
+  operationsUnderNames(type: ResourceType, names: readonly string[]): OperationSet {
+    if (this.#isSuperUser) return ALL_OPERATIONS;
+    if (this.#authorizer.generation === NOT_LOADED) return NO_OPERATIONS;
+    return this.#authorizer.index.allowedUnderNames(this.#client, type, names);
+  }
+
   /** Whether the operation is allowed on at least one possible resource of the type. */
   hasSomewhere({ operation, type }: Need): boolean {
     if (this.#isSuperUser) return true;

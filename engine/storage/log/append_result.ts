@@ -39,6 +39,8 @@ export interface AppendRefused {
   readonly logStartOffset: Offset;
 }
 
+export type BatchRefusal = Pick<AppendRefused, "errorCode" | "message" | "recordErrors">;
+
 export interface RecordError {
   /** Index of the record in its batch. */
   readonly batchIndex: number;

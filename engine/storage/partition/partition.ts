@@ -5,7 +5,7 @@ import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ScannedBatch } from "../../io/disk.ts";
 import { SETTLED } from "../log/append_result.ts";
-import type { AppendResult, AppendSource, Appended } from "../log/append_result.ts";
+import type { AppendResult, AppendSource, Appended, BatchRefusal } from "../log/append_result.ts";
 import type { Prepared } from "../log/batch_preparation.ts";
 import type { TransactionEnd } from "../segment/control_record.ts";
 import type { EpochEnd } from "../log/epoch_history.ts";
@@ -25,6 +25,13 @@ import { Leadership } from "./leadership.ts";
 import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
 import type { RemotePart, RemoteRead } from "./remote_part.ts";
 import { Traffic } from "./traffic.ts";
+import { RELEASE_ADVICE } from "../../core/config/registry_configs.ts";
+
+/** A second writer would assign ids that the registry has assigned too. */
+const REGISTRY_WRITES_ONLY: BatchRefusal = {
+  errorCode: ErrorCode.INVALID_RECORD,
+  message: `Only the built-in schema registry writes to this topic. ${RELEASE_ADVICE}`,
+};
 
 /** What readers see: "written" is for followers, who need what is not committed yet. */
 export type Isolation = "uncommitted" | "committed" | "written";
@@ -352,6 +359,7 @@ export class Partition {
     scanned?: ScannedBatch,
   ): AppendResult {
     if (this.#isGone || this.isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
+    if (source === "client" && this.log.config.schemaRegistryManaged) return this.#refused(REGISTRY_WRITES_ONLY);
     const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard, scanned);
     if (!result.ok || result.duplicate) return result;
     const { traffic } = this;
@@ -432,6 +440,26 @@ export class Partition {
     const result = scanning === null
       ? this.#prepareAndAppend(records, guard, isOwn, before)
       : this.#appendScanned(records, guard, scanning, before);
+    return this.#holdBackLater(result);
+  }
+
+  /** Like `appendInOrder`, for a batch that `check` may refuse. The checks of one partition run one at a time. */
+  appendChecked(
+    records: readonly Uint8Array[],
+    guard: VerificationGuard | null,
+    check: () => Promise<BatchRefusal | null>,
+  ): AppendResult | Promise<AppendResult> {
+    if (this.#isGone || this.isFollowing) return this.#refuseGone();
+    const checked = (this.#preparing ?? SETTLED).then(check);
+    return this.#holdBackLater(checked.then((refusal) =>
+      refusal === null ? this.#prepareAndAppend(records, guard, false, null) : this.#refused(refusal)));
+  }
+
+  #refused(refusal: BatchRefusal): AppendResult {
+    return { ...refusal, ok: false, logStartOffset: this.log.logStartOffset };
+  }
+
+  #holdBackLater(result: Promise<AppendResult>): Promise<AppendResult> {
     const settled = result.then(ignore, ignore);
     this.#preparing = settled;
     void settled.then(() => {

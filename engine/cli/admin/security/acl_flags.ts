@@ -1,4 +1,12 @@
-import { CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD } from "../../../core/model/acl.ts";
+import {
+  CLUSTER_NAME,
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+  SUBJECT_ACL_PREFIX,
+  WILDCARD,
+} from "../../../core/model/acl.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import type { Flag, Flags } from "../../shell/command.ts";
 
@@ -7,6 +15,7 @@ export const ACL_FLAGS: Record<string, Flag> = {
   add: { kind: "switch", help: "add ACLs" },
   remove: { kind: "switch", help: "remove ACLs; without --force, only list the matches" },
   topic: { kind: "list", value: "NAME", help: "a topic, or * for all; repeatable" },
+  subject: { kind: "list", value: "NAME", help: "a subject of the schema registry, or * for all; repeatable" },
   group: { kind: "list", value: "ID", help: "a group, or * for all; repeatable" },
   cluster: { kind: "switch", help: "the cluster resource: create topics, alter configs, etc." },
   "transactional-id": { kind: "list", value: "ID", help: "a transactional ID, or * for all; repeatable" },
@@ -87,9 +96,17 @@ export function resourcesOf(flags: Flags): Resource[] {
   const patternType = patternOf(flags);
   const named = NAMED_RESOURCES.flatMap(([flag, type]) =>
     flags.list(flag).map((name): Resource => ({ type, name, patternType })),
-  );
+  ).concat(flags.list("subject").map((subject) => subjectResource(subject, patternType)));
   if (!flags.switch("cluster")) return named;
   return [...named, { type: ResourceType.CLUSTER, name: CLUSTER_NAME, patternType: PatternType.LITERAL }];
+}
+
+/** All subjects are a prefix, because the wildcard would also cover every topic. */
+function subjectResource(subject: string, patternType: PatternType): Resource {
+  const type = ResourceType.TOPIC;
+  if (subject === "") throw new UsageError("--subject: give a name, or * for all subjects");
+  if (subject !== WILDCARD) return { type, name: SUBJECT_ACL_PREFIX + subject, patternType };
+  return { type, name: SUBJECT_ACL_PREFIX, patternType: PatternType.PREFIXED };
 }
 
 /** Returns the rules to add or, with `isFilter`, to remove. */

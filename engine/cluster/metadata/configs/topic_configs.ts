@@ -1,5 +1,6 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { BATCH_CHECK_CONFIG } from "../../../core/config/log_config.ts";
+import { REGISTRY_CONFIGS } from "../../../core/config/registry_configs.ts";
 import { FLUSH_MODE_CONFIG } from "../../../core/config/topic_config.ts";
 import type { MetadataImage, TopicImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
@@ -14,7 +15,7 @@ import type { MetadataRecord } from "../records.ts";
  * and so drops them from its snapshots, but keeps broker configs of any name: there the choice
  * survives, and hinders nobody who alters the topic's other configs with Kafka.
  */
-const UNKNOWN_TO_KAFKA: ReadonlySet<string> = new Set([BATCH_CHECK_CONFIG, FLUSH_MODE_CONFIG]);
+const UNKNOWN_TO_KAFKA: ReadonlySet<string> = new Set([BATCH_CHECK_CONFIG, FLUSH_MODE_CONFIG, ...REGISTRY_CONFIGS]);
 const OF_ONE_TOPIC = ".topic.";
 const ALL_BROKERS = "";
 
@@ -23,6 +24,11 @@ export function ownTopicConfigs(image: MetadataImage, topic: TopicImage): Readon
   const recorded = image.configs(ConfigResourceType.TOPIC, topic.name);
   const ours = unknownToKafka(image, topic.id);
   return ours.length === 0 ? recorded : new Map([...recorded, ...ours]);
+}
+
+/** The value of one of the configs that Kafka does not know, if it is set on the topic. */
+export function configUnknownToKafka(image: MetadataImage, topic: TopicImage, name: string): string | undefined {
+  return image.configs(ConfigResourceType.BROKER, ALL_BROKERS).get(recordedName(name, topic.id));
 }
 
 /** The record that sets (or with null takes back) a config of a topic. */
@@ -84,6 +90,7 @@ function topicIdIn(name: string): Uuid | null {
 function unknownToKafka(image: MetadataImage, topicId: Uuid): [name: string, value: string][] {
   const recorded = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
   const found: [string, string][] = [];
+  if (recorded.size === 0) return found;
   for (const name of UNKNOWN_TO_KAFKA) {
     const value = recorded.get(recordedName(name, topicId));
     if (value !== undefined) found.push([name, value]);

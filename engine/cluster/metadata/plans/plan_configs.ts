@@ -16,6 +16,7 @@ import { groupConfigsRefusal } from "../configs/group_configs.ts";
 import type { MetadataImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
 import { internalConfigRefusal } from "../internal_topics.ts";
+import { registryConfigRefusal } from "../registry_topic.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -257,6 +258,8 @@ function planTopicChanges(
     const text = `The topic '${target.resourceName}' does not exist.`;
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);
   }
+  const harm = registryConfigRefusal(topic.name, config.logConfig(after), topic.partitions.length);
+  if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const records: MetadataRecord[] = [];
   for (const [name, value] of changes) {
     if ((target.values.get(name) ?? null) === value) continue;

@@ -2,6 +2,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import { partitionRecord } from "../image_records.ts";
 import { internalGrowthRefusal } from "../internal_topics.ts";
+import { registryTopicRefusal } from "../registry_topic.ts";
 import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import {
@@ -73,7 +74,7 @@ function planGrowth(context: PlanContext, request: PartitionsRequest): MetadataR
         `${request.count} would not be an increase.`,
     );
   }
-  const harm = internalGrowthRefusal(topic.name);
+  const harm = internalGrowthRefusal(topic.name) ?? registryTopicRefusal(image, topic.name);
   if (harm !== null) throw new Refusal(ErrorCode.POLICY_VIOLATION, harm);
   if (additional > PARTITIONS_PER_REQUEST_MAX) {
     throw new Refusal(ErrorCode.POLICY_VIOLATION, TOO_MANY_PARTITIONS);

@@ -3,6 +3,7 @@ import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { TopicImage } from "../image.ts";
 import { internalDeletionRefusal } from "../internal_topics.ts";
+import { registryTopicRefusal } from "../registry_topic.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_NAME, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -59,7 +60,8 @@ export function planDeleteTopics(
   }
   const records: MetadataRecord[] = [];
   for (const topic of doomed.values()) {
-    const harm = internalDeletionRefusal(context, topic.name, ({ id }) => doomed.has(id));
+    const harm = internalDeletionRefusal(context, topic.name, ({ id }) => doomed.has(id)) ??
+      registryTopicRefusal(image, topic.name);
     if (harm !== null) {
       answer(topic.name, topic.id, refused(ErrorCode.POLICY_VIOLATION, harm));
       continue;

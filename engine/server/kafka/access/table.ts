@@ -21,6 +21,8 @@ export const ACCESS = {
   Fetch: IN_HANDLER,
   // READ on the group and on the topics.
   ShareFetch: IN_HANDLER,
+  // CLUSTER_ACTION; the registry then applies the ACLs of the user who is named in it.
+  RegistryForward: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,

@@ -23,6 +23,7 @@
  *   meanwhile; what the connection produces next waits then, too.
  * - A request waits for its turn in each data directory whose write queue is full. Where that queue has
  *   stalled, its partitions get KAFKA_STORAGE_ERROR. A request that times out there appends nothing.
+ * - A topic that validates schema ids refuses a batch with INVALID_RECORD if one record has no valid id.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
  */
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
@@ -59,7 +60,7 @@ import type { NodeAnswer } from "../cluster_view.ts";
 import type { SettlementWaiter } from "../settlements.ts";
 import { mapInTurns } from "../turns.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
-import type { Verdicts } from "./produce_verification.ts";
+import type { Verdict, Verdicts } from "./produce_verification.ts";
 import type { WriteQueue } from "../write_queues.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 
@@ -79,6 +80,10 @@ const NO_QUEUES: readonly WriteQueue[] = [];
 const PARTITIONS_AT_ONCE = 32;
 /** Only Kafka's own tools may write to internal topics, under this client id. */
 const ADMIN_CLIENT_ID = "__admin_client";
+const NO_REGISTRY = {
+  errorCode: ErrorCode.INVALID_RECORD,
+  message: "the topic validates schema ids, but the cluster has no schema registry: start it with --registry-port",
+};
 
 export const produce: ServedApi = {
   api: findApi(produceRequest.apiKey)!,
@@ -280,7 +285,9 @@ class ProduceCall implements Reply, SettlementWaiter {
       return answer;
     }
     const bytes = totalBytes(data.records!);
-    const appended = partition.appendInOrder(data.records!, verdict.guard);
+    const appended = partition.log.config.schemaValidation === null
+      ? partition.appendInOrder(data.records!, verdict.guard)
+      : this.#appendValidated(partition, data.records!, verdict);
     if (appended instanceof Promise) {
       (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, bytes));
     } else {
@@ -288,6 +295,12 @@ class ProduceCall implements Reply, SettlementWaiter {
       this.#take(answer, partition, appended);
     }
     return answer;
+  }
+
+  #appendValidated(partition: Partition, records: readonly Uint8Array[], { guard }: Verdict) {
+    const { registry } = this.#call.services;
+    const check = async () => (registry === null ? NO_REGISTRY : registry.validate(partition, records));
+    return partition.appendChecked(records, guard, check);
   }
 
   #charge(queue: WriteQueue, bytes: number, appended: AppendResult): void {

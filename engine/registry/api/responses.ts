@@ -1,0 +1,15 @@
+import type { SubjectVersion } from "../state/model.ts";
+import { describedFields } from "../state/records.ts";
+import type { StoredVersion } from "../state/registry_state.ts";
+import type { ApiCall } from "./call.ts";
+
+/** The stored text, or its serialized form if the client asks for that. */
+export function textFor({ query, schemas }: ApiCall, stored: StoredVersion): string {
+  const isSerialized = stored.type === "PROTOBUF" && query.get("format") === "serialized";
+  return isSerialized ? schemas.of(stored).serializedText() : stored.text;
+}
+
+export function versionResponse(stored: SubjectVersion, schema: string): object {
+  const { deleted, id, subject, version } = stored;
+  return { subject, version, id, ...describedFields(stored), schema, deleted: deleted || undefined };
+}

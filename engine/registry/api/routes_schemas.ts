@@ -1,0 +1,89 @@
+/** The routes under /schemas. */
+import { SchemaError } from "../formats/schema.ts";
+import { RegistryCode, RegistryError } from "../state/errors.ts";
+import { resolveId } from "../state/lookup.ts";
+import { describedFields } from "../state/records.ts";
+import type { StoredVersion } from "../state/registry_state.ts";
+import { RawBody, flag, pageOf } from "./call.ts";
+import type { ApiCall } from "./call.ts";
+import { textFor, versionResponse } from "./responses.ts";
+import { visibleSubjects } from "./routes_subjects.ts";
+
+/** What the broker needs to validate a schema id. */
+export interface IdNames {
+  readonly subjects: readonly string[];
+  readonly recordNames: readonly string[];
+}
+
+/** A longer list is refused, because the response is built in memory. */
+const LISTED_TEXT_MAX = 32 * 1024 * 1024;
+
+export function getById(call: ApiCall): object {
+  const stored = storedById(call);
+  const maxId = flag(call, "fetchMaxId") ? call.state.highestId : undefined;
+  return { ...describedFields(stored), schema: textFor(call, stored), maxId };
+}
+
+export function getTextById(call: ApiCall): RawBody {
+  return new RawBody(textFor(call, storedById(call)));
+}
+
+export function listSubjectsOfId(call: ApiCall): string[] {
+  return pageOf(call, [...new Set(listedVersions(call).map(({ subject }) => subject))]);
+}
+
+export function listVersionsOfId(call: ApiCall): object[] {
+  return pageOf(call, listedVersions(call)).map(({ subject, version }) => ({ subject, version }));
+}
+
+export function getNamesOfId(call: ApiCall): IdNames {
+  const stored = storedById(call);
+  const subjects = [...new Set(Array.from(visibleVersions(call), ({ subject }) => subject))];
+  try {
+    return { subjects, recordNames: call.schemas.of(stored).recordNames() };
+  } catch (error) {
+    if (error instanceof SchemaError) return { subjects, recordNames: [] };
+    throw error;
+  }
+}
+
+export function listSchemas(call: ApiCall): object[] {
+  const [withDeleted, onlyLatest] = [flag(call, "deleted"), flag(call, "latestOnly")];
+  const all = visibleSubjects(call).flatMap((subject) =>
+    call.state.versions(subject, withDeleted).slice(onlyLatest ? -1 : 0),
+  );
+  const page = pageOf(call, all);
+  if (page.reduce((sum, { text }) => sum + text.length, 0) > LISTED_TEXT_MAX) {
+    throw new RegistryError(
+      RegistryCode.UNPROCESSABLE,
+      "The list exceeds 32 MiB: page through it with offset and limit",
+    );
+  }
+  return page.map((stored) => versionResponse(stored, stored.text));
+}
+
+/** The versions with the id in the path that the user may see. Throws RegistryError if there are none. */
+function* visibleVersions({ args: [text], permissions, state }: ApiCall): Generator<StoredVersion, void, undefined> {
+  const versions = state.withId(/^\d+$/.test(text!) ? Number(text) : -1);
+  if (versions.size === 0) throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, `Schema ${text} not found`);
+  let count = 0;
+  for (const stored of versions) {
+    if (!permissions.may("Describe", stored.subject)) continue;
+    count++;
+    yield stored;
+  }
+  if (count === 0) permissions.deny(`Describe on the subjects of schema ${text}: see \`millrace acls --subject\``);
+}
+
+function storedById(call: ApiCall): StoredVersion {
+  const stored = resolveId(visibleVersions(call), call.query.get("subject"))!;
+  call.dependsOnlyOn(stored.offset);
+  return stored;
+}
+
+function listedVersions(call: ApiCall): StoredVersion[] {
+  const withDeleted = flag(call, "deleted");
+  const bySubject = (one: StoredVersion, other: StoredVersion): number =>
+    one.subject === other.subject ? one.version - other.version : one.subject < other.subject ? -1 : 1;
+  return [...visibleVersions(call)].filter(({ deleted }) => withDeleted || !deleted).sort(bySubject);
+}

@@ -1,0 +1,68 @@
+/** The topic `_schemas`: how it is created, or taken over from another registry. */
+import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
+import { ConfigResourceType } from "../cluster/metadata/image.ts";
+import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
+import type { Store } from "../cluster/store/store.ts";
+import { REGISTRY_MANAGED_CONFIG } from "../core/config/registry_configs.ts";
+import { FLUSH_MODE_CONFIG } from "../core/config/topic_config.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError } from "../core/model/errors.ts";
+import { SCHEMAS_TOPIC } from "../core/model/topic_name.ts";
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
+} from "../core/wire/api/44_incremental_alter_configs.ts";
+import type { InternalTopic } from "../server/coordinators/runtime/internal_topic.ts";
+
+const WRITE_TIMEOUT_MS = 5_000;
+/** A schema is stored as a JSON string, whose escapes can double its size. */
+const BATCH_BYTES_MAX = 4 * 1024 * 1024;
+const SET = 0;
+
+/** An id that a power cut or an unclean election took from the log would be assigned again. */
+const REQUIRED_CONFIGS = [
+  { name: REGISTRY_MANAGED_CONFIG, value: "true" },
+  { name: "cleanup.policy", value: "compact" },
+  { name: FLUSH_MODE_CONFIG, value: "commit" },
+  { name: "unclean.leader.election.enable", value: "false" },
+];
+
+export const SCHEMAS: InternalTopic = {
+  name: SCHEMAS_TOPIC,
+  partitionCount: () => 1,
+  replicationFactor: (config) => config.number("offsets.topic.replication.factor"),
+  configs: (config, isAlone) => [
+    ...REQUIRED_CONFIGS,
+    { name: "max.message.bytes", value: String(BATCH_BYTES_MAX) },
+    { name: "min.insync.replicas", value: isAlone || SCHEMAS.replicationFactor(config) < 3 ? "1" : "2" },
+  ],
+  codec: () => 0,
+  writeTimeoutMs: () => WRITE_TIMEOUT_MS,
+};
+
+/** Marks the existing topic as the registry's, after which no client can write to it. Rejects with KafkaError. */
+export async function takeOver(store: Store): Promise<void> {
+  const topic = store.image.topic(SCHEMAS_TOPIC);
+  if (topic === undefined)
+    throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `${SCHEMAS_TOPIC} is being created`);
+  const { cleanupPolicy } = store.config.logConfig(ownTopicConfigs(store.image, topic));
+  if (cleanupPolicy.includes("delete")) {
+    const advice = "check that it has them all, then set cleanup.policy=compact with `millrace configs`";
+    throw new KafkaError(
+      ErrorCode.INVALID_CONFIG,
+      `retention may have deleted schemas from ${SCHEMAS_TOPIC}: ${advice}`,
+    );
+  }
+  const configs = REQUIRED_CONFIGS.map((config) => ({ ...config, configOperation: SET }));
+  const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: SCHEMAS_TOPIC, configs }];
+  const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
+  const [result] =
+    store.controller === null
+      ? await incrementalAlterConfigs(store, resources, { validateOnly: false })
+      : (await store.controller.call(call, { resources, validateOnly: false })).responses;
+  if (result!.errorCode === ErrorCode.NONE) return;
+  throw new KafkaError(
+    result!.errorCode as ErrorCode,
+    `${SCHEMAS_TOPIC} cannot be taken over: ${result!.errorMessage}`,
+  );
+}

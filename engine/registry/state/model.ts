@@ -1,0 +1,106 @@
+/** What the registry stores. */
+import { isSameData } from "../../core/base/same_data.ts";
+import type { SchemaType } from "../formats/schema.ts";
+
+export const LEVELS = [
+  "NONE",
+  "BACKWARD",
+  "BACKWARD_TRANSITIVE",
+  "FORWARD",
+  "FORWARD_TRANSITIVE",
+  "FULL",
+  "FULL_TRANSITIVE",
+] as const;
+export type Level = (typeof LEVELS)[number];
+export const DEFAULT_LEVEL: Level = "BACKWARD";
+
+export const MODES = ["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"] as const;
+export type Mode = (typeof MODES)[number];
+export const DEFAULT_MODE: Mode = "READWRITE";
+
+/** Ids and versions are Java ints. */
+export const NUMBER_MAX = 2 ** 31 - 1;
+
+export interface Reference {
+  readonly name: string;
+  readonly subject: string;
+  readonly version: number;
+}
+
+/** What an id stands for. */
+export interface SchemaContent {
+  readonly type: SchemaType;
+  readonly text: string;
+  readonly references: readonly Reference[];
+  /** Confluent's data contract. The registry only stores and returns it; clients apply the rules. */
+  readonly metadata?: object | undefined;
+  readonly ruleSet?: object | undefined;
+}
+
+export interface SubjectVersion extends SchemaContent {
+  readonly subject: string;
+  readonly version: number;
+  readonly id: number;
+  /** Soft-deleted: the id still resolves. */
+  readonly deleted: boolean;
+}
+
+/** Settings from another registry are kept as they are. */
+export interface SubjectConfig {
+  readonly compatibilityLevel?: Level;
+  readonly normalize?: boolean;
+  readonly [other: string]: unknown;
+}
+
+/** A change of the stored state. A null subject means the whole registry, and a null value removes the setting. */
+export type Change =
+  | { readonly kind: "version"; readonly value: SubjectVersion }
+  | { readonly kind: "removeVersion"; readonly subject: string; readonly version: number }
+  /** Soft-deletes the versions up to and including `version`. */
+  | { readonly kind: "deleteSubject"; readonly subject: string; readonly version: number }
+  | { readonly kind: "config"; readonly subject: string | null; readonly value: SubjectConfig | null }
+  | { readonly kind: "mode"; readonly subject: string | null; readonly value: Mode | null };
+
+/** The changes are written in this order, and `result` is returned once they are committed. */
+export interface Plan<Result> {
+  readonly changes: readonly Change[];
+  readonly result: Result;
+}
+
+export function hasSameReferences(one: SchemaContent, other: SchemaContent): boolean {
+  const sorted = ({ references }: SchemaContent): string[] =>
+    references.map(({ name, subject, version }) => JSON.stringify([name, subject, version])).sort();
+  return isSameData(sorted(one), sorted(other));
+}
+
+export function hasSameContract(one: SchemaContent, other: SchemaContent): boolean {
+  return isSameData(one.metadata, other.metadata) && isSameData(one.ruleSet, other.ruleSet);
+}
+
+export function isSameContent(one: SchemaContent, other: SchemaContent): boolean {
+  return (
+    one.type === other.type && one.text === other.text && hasSameReferences(one, other) && hasSameContract(one, other)
+  );
+}
+
+/** Confluent qualifies the subjects of a context as `:.context:subject`, and numbers each context's ids separately. */
+export function isInContext(subject: string): boolean {
+  return subject.startsWith(":.");
+}
+
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+export function isPositiveInt(value: unknown): value is number {
+  return Number.isInteger(value) && (value as number) >= 1 && (value as number) <= NUMBER_MAX;
+}
+
+export function isReference(value: unknown): value is Reference {
+  return (
+    isObject(value) &&
+    typeof value["name"] === "string" &&
+    typeof value["subject"] === "string" &&
+    Number.isInteger(value["version"])
+  );
+}

@@ -1,0 +1,106 @@
+import { parseSchema } from "../formats/parse.ts";
+import { SchemaError } from "../formats/schema.ts";
+import type { Schema, SchemaSource } from "../formats/schema.ts";
+import type { SchemaContent } from "./model.ts";
+import type { RegistryState, StoredVersion } from "./registry_state.ts";
+
+/** The parsed form takes several times the memory of the text. */
+const CACHED_TEXT_MAX = 4 * 1024 * 1024;
+const REFERENCE_DEPTH_MAX = 100;
+const REFERENCED_MAX = 1_000;
+
+/** The texts by which a stored version is recognized, whichever registry formatted it. */
+interface Spellings {
+  readonly text: string | null;
+  normalized?: string | null;
+}
+
+/**
+ * ParsedSchemas: parses stored schemas on demand, and caches the recent ones.
+ *
+ * Owner: one shard. Errors: `parse` and `of` throw SchemaError.
+ */
+export class ParsedSchemas {
+  readonly #state: RegistryState;
+  readonly #cached = new Map<StoredVersion, Schema>();
+  readonly #spellings = new WeakMap<StoredVersion, Spellings>();
+  #cachedLength = 0;
+
+  constructor(state: RegistryState) {
+    this.#state = state;
+  }
+
+  parse(content: SchemaContent): Schema {
+    return parseSchema(this.#sourceOf(content, new Map(), 0));
+  }
+
+  of(stored: StoredVersion): Schema {
+    const cached = this.#cached.get(stored);
+    if (cached !== undefined) return cached;
+    const schema = this.parse(stored);
+    this.#cached.set(stored, schema);
+    this.#cachedLength += weightOf(stored);
+    for (const oldest of this.#cached.keys()) {
+      if (this.#cachedLength <= CACHED_TEXT_MAX) break;
+      this.#cached.delete(oldest);
+      this.#cachedLength -= weightOf(oldest);
+    }
+    return schema;
+  }
+
+  /** The text as this registry would store it. Null if it does not parse, as may happen after a takeover. */
+  textOf(stored: StoredVersion): string | null {
+    return this.#spellingsOf(stored).text;
+  }
+
+  normalizedTextOf(stored: StoredVersion): string | null {
+    const spellings = this.#spellingsOf(stored);
+    if (spellings.normalized === undefined) spellings.normalized = this.#spelled(stored, (it) => it.normalizedText());
+    return spellings.normalized;
+  }
+
+  #spellingsOf(stored: StoredVersion): Spellings {
+    const spellings = this.#spellings.get(stored) ?? { text: this.#spelled(stored, ({ text }) => text) };
+    this.#spellings.set(stored, spellings);
+    return spellings;
+  }
+
+  #spelled(stored: StoredVersion, spell: (schema: Schema) => string): string | null {
+    try {
+      const text = spell(this.of(stored));
+      return text === stored.text ? stored.text : text; // an equal text is not kept twice
+    } catch (error) {
+      if (error instanceof SchemaError) return null;
+      throw error;
+    }
+  }
+
+  /** `seen` holds null for a version whose references are being resolved. */
+  #sourceOf(content: SchemaContent, seen: Map<StoredVersion, SchemaSource | null>, depth: number): SchemaSource {
+    if (depth > REFERENCE_DEPTH_MAX) throw new SchemaError(`references nest deeper than ${REFERENCE_DEPTH_MAX} levels`);
+    const references = content.references.map(({ name, subject, version }) => {
+      const stored = this.#state.version(subject, version);
+      if (stored === undefined) throw missingReference(subject, version);
+      if (stored.type !== content.type) {
+        throw new SchemaError(`the reference ${name} is ${stored.type}, not ${content.type}`);
+      }
+      if (!seen.has(stored)) {
+        if (seen.size >= REFERENCED_MAX) throw new SchemaError(`it references more than ${REFERENCED_MAX} schemas`);
+        seen.set(stored, null).set(stored, this.#sourceOf(stored, seen, depth + 1));
+      }
+      const source = seen.get(stored);
+      if (source == null) throw new SchemaError(`the references of subject '${subject}' form a cycle`);
+      return { name, source };
+    });
+    return { type: content.type, text: content.text, references };
+  }
+}
+
+export function missingReference(subject: string, version: number): SchemaError {
+  return new SchemaError(`the referenced version ${version} of subject '${subject}' does not exist: register it first`);
+}
+
+/** A parsed schema holds what it references, which is estimated here. */
+function weightOf({ references, text }: StoredVersion): number {
+  return 256 + text.length + 16 * 1024 * references.length;
+}

@@ -1,0 +1,210 @@
+import { SetMap } from "../../core/base/set_map.ts";
+import type { RecordContext, StateMachine, StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
+import { RESERVATION_SUBJECT } from "./id_reservation.ts";
+import { DEFAULT_LEVEL, DEFAULT_MODE, isInContext } from "./model.ts";
+import type { Change, Level, Mode, SubjectConfig, SubjectVersion } from "./model.ts";
+import { isTombstone, keyOf, readRecord, valueOf } from "./records.ts";
+
+export interface StoredVersion extends SubjectVersion {
+  /** Of the record in `_schemas`. */
+  readonly offset: number;
+}
+
+/** What the topic holds that this registry does not serve. */
+export interface SkippedRecords {
+  readonly unreadableOffsets: number[];
+  readonly contexts: Set<string>;
+}
+
+const NO_VERSIONS: readonly StoredVersion[] = [];
+const SKIPPED_MAX = 10;
+const decoder = new TextDecoder();
+
+/**
+ * RegistryState: the subjects, schemas and settings that a replay of `_schemas` gives. It parses no schema, so that
+ * loading stays fast.
+ *
+ * Invariant: `highestId` never decreases, and covers every id in the records replayed so far.
+ *
+ * Owner: one shard of the coordinator runtime. Errors: none; unreadable records are noted in `skipped`.
+ */
+export class RegistryState implements StateMachine {
+  readonly skipped: SkippedRecords = { unreadableOffsets: [], contexts: new Set() };
+  /** Each list is in ascending order and never empty. */
+  readonly #subjects = new Map<string, StoredVersion[]>();
+  readonly #byId = new SetMap<number, StoredVersion>();
+  readonly #byText = new SetMap<string, StoredVersion>();
+  readonly #referrers = new SetMap<string, StoredVersion>();
+  readonly #configs = new Map<string | null, SubjectConfig>();
+  readonly #modes = new Map<string | null, Mode>();
+  /** Other registries' spellings of a key. Without a tombstone for each, compaction would bring a value back. */
+  readonly #otherKeys = new SetMap<string, string>();
+  readonly #onLoaded: () => void;
+  #highestId = 0;
+  #reservedId = 0;
+
+  constructor(onLoaded: () => void = () => {}) {
+    this.#onLoaded = onLoaded;
+  }
+
+  get highestId(): number {
+    return this.#highestId;
+  }
+
+  /** The id of the placeholder in id_reservation.ts, or 0. */
+  get reservedId(): number {
+    return this.#reservedId;
+  }
+
+  subjects(): Iterable<string> {
+    return this.#subjects.keys();
+  }
+
+  /** In ascending order. The result is a copy. */
+  versions(subject: string, withDeleted: boolean): StoredVersion[] {
+    return (this.#subjects.get(subject) ?? NO_VERSIONS).filter(({ deleted }) => withDeleted || !deleted);
+  }
+
+  latest(subject: string, withDeleted: boolean): StoredVersion | undefined {
+    return this.#subjects.get(subject)?.findLast(({ deleted }) => withDeleted || !deleted);
+  }
+
+  /** Also finds a soft-deleted version. */
+  version(subject: string, version: number): StoredVersion | undefined {
+    const versions = this.#subjects.get(subject) ?? NO_VERSIONS;
+    const found = versions[placeOf(versions, version)];
+    return found?.version === version ? found : undefined;
+  }
+
+  withId(id: number): ReadonlySet<StoredVersion> {
+    return this.#byId.get(id);
+  }
+
+  withText(text: string): ReadonlySet<StoredVersion> {
+    return this.#byText.get(text);
+  }
+
+  referrersOf({ subject, version }: SubjectVersion): ReadonlySet<StoredVersion> {
+    return this.#referrers.get(`${version} ${subject}`);
+  }
+
+  ownConfig(subject: string | null): SubjectConfig | undefined {
+    return this.#configs.get(subject);
+  }
+
+  config(subject: string | null): SubjectConfig & { readonly compatibilityLevel: Level } {
+    return { compatibilityLevel: DEFAULT_LEVEL, ...this.#configs.get(null), ...this.#configs.get(subject) };
+  }
+
+  configs(): Iterable<readonly [string | null, SubjectConfig]> {
+    return this.#configs;
+  }
+
+  ownMode(subject: string | null): Mode | undefined {
+    return this.#modes.get(subject);
+  }
+
+  mode(subject: string | null): Mode {
+    const global = this.#modes.get(null) ?? DEFAULT_MODE;
+    return global === "READONLY_OVERRIDE" ? global : (this.#modes.get(subject) ?? global);
+  }
+
+  recordsOf(changes: readonly Change[]): StateRecord[] {
+    return changes.flatMap((change) => {
+      const [key, value] = [keyOf(change), valueOf(change)];
+      const keys = value === null ? [...this.#otherKeys.get(key), key] : [key];
+      return keys.map((each) => ({ key: Buffer.from(each), value: value === null ? null : Buffer.from(value) }));
+    });
+  }
+
+  replay({ key, value }: StateRecord, { offset }: Pick<RecordContext, "offset">): void {
+    const keyText = decoder.decode(key);
+    const read = readRecord(keyText, value && decoder.decode(value));
+    if (read.kind === "ignored") return;
+    if (read.kind === "unreadable") {
+      this.#highestId = Math.max(this.#highestId, read.id);
+      if (this.skipped.unreadableOffsets.length < SKIPPED_MAX) this.skipped.unreadableOffsets.push(offset);
+      return;
+    }
+    const ownKey = keyOf(read);
+    if (ownKey !== keyText) this.#otherKeys[isTombstone(read) ? "delete" : "add"](ownKey, keyText);
+    this.#apply(read, offset);
+  }
+
+  /** Like other registries, this one reads uncommitted records. */
+  endTransaction(): void {}
+
+  loaded(): void {
+    this.#onLoaded();
+  }
+
+  unloaded(): void {}
+
+  #apply(change: Change, offset: number): void {
+    switch (change.kind) {
+      case "version":
+        return this.#put({ ...change.value, offset });
+      case "removeVersion":
+        if (change.subject === RESERVATION_SUBJECT) this.#reservedId = 0;
+        return this.#remove(change.subject, change.version);
+      case "deleteSubject":
+        for (const stored of this.versions(change.subject, false)) {
+          if (stored.version <= change.version) this.#put({ ...stored, deleted: true });
+        }
+        return;
+      case "config":
+        return setOrDelete(this.#configs, change.subject, change.value);
+      case "mode":
+        return setOrDelete(this.#modes, change.subject, change.value);
+    }
+  }
+
+  #put(stored: StoredVersion): void {
+    const { id, subject, version } = stored;
+    // Also a context's ids are skipped: its messages must not resolve to a new schema.
+    this.#highestId = Math.max(this.#highestId, id);
+    if (subject === RESERVATION_SUBJECT) return void (this.#reservedId = id);
+    if (isInContext(subject)) {
+      if (this.skipped.contexts.size < SKIPPED_MAX) this.skipped.contexts.add(subject.split(":")[1]!);
+      return;
+    }
+    const versions = this.#subjects.get(subject) ?? [];
+    const at = placeOf(versions, version);
+    const isReplacing = versions[at]?.version === version;
+    if (isReplacing) this.#index("delete", versions[at]!);
+    versions.splice(at, Number(isReplacing), stored);
+    this.#subjects.set(subject, versions);
+    this.#index("add", stored);
+  }
+
+  #remove(subject: string, version: number): void {
+    const stored = this.version(subject, version);
+    if (stored === undefined) return;
+    const versions = this.#subjects.get(subject)!;
+    versions.splice(placeOf(versions, version), 1);
+    if (versions.length === 0) this.#subjects.delete(subject);
+    this.#index("delete", stored);
+  }
+
+  #index(action: "add" | "delete", stored: StoredVersion): void {
+    this.#byId[action](stored.id, stored);
+    this.#byText[action](stored.text, stored);
+    for (const { subject, version } of stored.references) this.#referrers[action](`${version} ${subject}`, stored);
+  }
+}
+
+/** The index of the first version that is not below `version`. */
+function placeOf(versions: readonly StoredVersion[], version: number): number {
+  let [low, high] = [0, versions.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (versions[middle]!.version < version) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function setOrDelete<Key, Value>(map: Map<Key, Value>, key: Key, value: Value | null): void {
+  if (value === null) map.delete(key);
+  else map.set(key, value);
+}
