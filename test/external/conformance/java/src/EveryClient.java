@@ -252,6 +252,9 @@ public final class EveryClient {
   }
 
   private static void rewind(KafkaConsumer<String, String> consumer) {
+    // The consumer's own OffsetFetch must be over first. The client (4.3.1) merges two equal requests, and never
+    // completes the second if the response is a retriable error, such as STALE_MEMBER_EPOCH during a rebalance.
+    consumer.assignment().forEach(consumer::position);
     Map<TopicPartition, OffsetAndMetadata> committed = consumer.committed(consumer.assignment());
     for (TopicPartition each : consumer.assignment()) {
       OffsetAndMetadata offset = committed.get(each);
