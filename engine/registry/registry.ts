@@ -1,3 +1,4 @@
+import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { authorizerSettings } from "../core/config/authorizer_settings.ts";
@@ -27,7 +28,7 @@ import type { Partition } from "../storage/partition/partition.ts";
 import { Permissions } from "./api/permissions.ts";
 import { IdValidation } from "./id_validation.ts";
 import { RegistryShard, errorResponse } from "./registry_shard.ts";
-import { SCHEMAS, takeOver } from "./schemas_topic.ts";
+import { SCHEMAS, requireBrokers, takeOver } from "./schemas_topic.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 import { RegistryState } from "./state/registry_state.ts";
 
@@ -72,7 +73,7 @@ export class Registry implements RegistryService {
     this.#validation = new IdValidation(clock, codecs, (request) => this.respond(request, null));
     this.#coordinator = this.#startCoordinator();
     this.#lifetime.onStop(store.problems.add(() => this.#problems()));
-    this.#lifetime.onStop(store.onImage(() => this.#lifetime.wake()));
+    this.#lifetime.onStop(store.onImage((image, { base }) => this.#follow(base, image)));
     this.#lifetime.onStop(() => this.#coordinator.stop());
   }
 
@@ -89,6 +90,7 @@ export class Registry implements RegistryService {
     const before = this.#claimProblem;
     this.#claimProblem ??= `${SCHEMAS_TOPIC} is being created or taken over`;
     try {
+      requireBrokers(store);
       await this.#coordinator.ensureTopic();
       if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) {
         await takeOver(store);
@@ -98,7 +100,9 @@ export class Registry implements RegistryService {
     } catch (error) {
       if (this.#lifetime.isStopped) return;
       if (!(error instanceof KafkaError)) throw error;
-      if (error.message !== before) logger.warn(`the schema registry cannot start yet: ${error.message}`);
+      // Brokers start one after the other.
+      const level = error.errorCode === ErrorCode.INVALID_REPLICATION_FACTOR ? "info" : "warn";
+      if (error.message !== before) logger[level](`the schema registry cannot start yet: ${error.message}`);
       this.#claimProblem = error.message;
       const waitMs = nextBackoffMs(backoffMs, 250, CLAIM_BACKOFF_MS_MAX);
       this.#lifetime.after(waitMs, () => void this.claimTopic(waitMs));
@@ -133,8 +137,7 @@ export class Registry implements RegistryService {
     this.#leader();
     const shard = this.#shards.get(await this.#coordinator.shardFor(KEY))!;
     if (!shard.isCurrent) {
-      this.#coordinator.stop();
-      if (!this.#lifetime.isStopped) this.#coordinator = this.#startCoordinator();
+      this.#reload();
       throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, `${SCHEMAS_TOPIC} is being loaded again`);
     }
     const rights = caller && this.#authorizer?.rightsOf(caller.principal, caller.host);
@@ -179,6 +182,17 @@ export class Registry implements RegistryService {
     } catch (error) {
       return unlessRepeatable(request)(error);
     }
+  }
+
+  #follow(before: MetadataImage, now: MetadataImage): void {
+    // Until the takeover, another registry may have written.
+    if (isRegistryTopic(now, SCHEMAS_TOPIC) && !isRegistryTopic(before, SCHEMAS_TOPIC)) this.#reload();
+    this.#lifetime.wake(); // waiting requests may have a leader now
+  }
+
+  #reload(): void {
+    this.#coordinator.stop();
+    if (!this.#lifetime.isStopped) this.#coordinator = this.#startCoordinator();
   }
 
   #startCoordinator(): Coordinator<RegistryState> {

@@ -40,6 +40,15 @@ export const SCHEMAS: InternalTopic = {
   writeTimeoutMs: () => WRITE_TIMEOUT_MS,
 };
 
+/** Throws KafkaError if the topic is missing and the cluster is too small to create it. */
+export function requireBrokers({ config, image, peers }: Store): void {
+  const wanted = SCHEMAS.replicationFactor(config);
+  const takesFewer = peers === null || config.flag("controller.quorum.auto.grow.enable");
+  if (takesFewer || image.brokers.size >= wanted || image.topic(SCHEMAS_TOPIC) !== undefined) return;
+  const text = `${SCHEMAS_TOPIC} needs ${wanted} brokers: start them, or lower offsets.topic.replication.factor`;
+  throw new KafkaError(ErrorCode.INVALID_REPLICATION_FACTOR, text);
+}
+
 /** Marks the existing topic as the registry's, after which no client can write to it. Rejects with KafkaError. */
 export async function takeOver(store: Store): Promise<void> {
   const topic = store.image.topic(SCHEMAS_TOPIC);

@@ -275,6 +275,24 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: ";",
     isOfSequenceOnly: true,
   },
+  "forgotten-schema-id": {
+    what: "a permanent delete and compaction erase the highest schema id, and the next leader assigns it again",
+    file: "engine/registry/state/plan_delete.ts",
+    right: "return isKept ? [] : [reservationAbove(highestId)];",
+    wrong: "return [];",
+  },
+  "uncommitted-schema": {
+    what: "the registry shows a schema that is not committed, whose id the next leader gives to another",
+    file: "engine/registry/registry_shard.ts",
+    right: "if (!shown.isCommitted) await",
+    wrong: "if (false) await",
+  },
+  "second-registry": {
+    what: "another registry can write to _schemas",
+    file: "engine/storage/partition/partition.ts",
+    right: 'source === "client" && this.log.config.schemaRegistryManaged',
+    wrong: "false",
+  },
 };
 
 /** Must be called before any engine module is imported. */

@@ -29,6 +29,7 @@ import { Invariants, checkFencing } from "./invariants.ts";
 import type { Machine } from "./machine.ts";
 import { moreClients } from "./more_clients.ts";
 import type { StoryClient } from "./more_clients.ts";
+import { RegistryUser } from "./registry_user.ts";
 import type { Controllers } from "./shapes.ts";
 import { SteadyCluster } from "./steady_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";
@@ -472,6 +473,7 @@ class Story {
       client("committer", (chance) => (chance.is(0.6) ? committer.commit() : committer.check())),
       ...this.#groups(),
       ...(this.#tier === null ? [] : [this.#tier.client]),
+      ...(this.#world.random("registry").below(3) === 0 ? [this.#registryUser()] : []),
       ...moreClients({
         nodes,
         caller,
@@ -482,6 +484,11 @@ class Story {
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
       }),
     ];
+  }
+
+  #registryUser(): StoryClient {
+    const user = new RegistryUser(this.#caller("registry"), this.#cluster.nodes);
+    return { name: "registry", act: (chance) => user.act(chance), check: () => user.check() };
   }
 
   /** One of the groups runs the consume-transform-produce loop. */

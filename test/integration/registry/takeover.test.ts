@@ -1,0 +1,156 @@
+/** `_schemas` is taken over from another registry, protected while it is ours, and handed back. */
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { openLog, startBroker } from "../../../engine/embed/index.ts";
+import type { EmbeddedBroker } from "../../../engine/embed/index.ts";
+import { millrace, printed } from "../../support/cli/harness.ts";
+import { until } from "../../support/programs/until.ts";
+import { Rest, avroRecord } from "../../support/registry/rest.ts";
+
+type Pair = readonly [key: string, value: string | null];
+
+let dir: string;
+let warnings: string[];
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "millrace-registry-"));
+  warnings = [];
+});
+afterEach(() => rmSync(dir, { recursive: true }));
+
+function start(): Promise<EmbeddedBroker> {
+  const warn = (text: string) => void warnings.push(text);
+  return startBroker({ dir, port: 0, registryPort: 0, logger: { debug() {}, info() {}, warn, error: warn } });
+}
+
+const at = ({ port }: EmbeddedBroker) => ["--bootstrap-server", `127.0.0.1:${port}`];
+const keyOf = (subject: string, version: number) => JSON.stringify({ keytype: "SCHEMA", subject, version, magic: 1 });
+const stored = (subject: string, version: number, id: number, schema: string, more = {}): Pair => [
+  keyOf(subject, version),
+  JSON.stringify({ subject, version, id, schema, deleted: false, ...more }),
+];
+
+async function append(records: readonly Pair[], policy = "compact"): Promise<void> {
+  await using log = await openLog({ dir, topic: "_schemas", config: { "cleanup.policy": policy } });
+  await log.append(records.map(([key, value]) => ({ key, value })));
+}
+
+/** Starts over with only what compaction and the removal of tombstones leave. */
+async function compact(): Promise<void> {
+  const latest = new Map<string, string | null>();
+  {
+    await using log = await openLog({ dir, topic: "_schemas" });
+    for await (const { key, value } of log.read({ from: 0 })) {
+      latest.delete(Buffer.from(key!).toString());
+      latest.set(Buffer.from(key!).toString(), value && Buffer.from(value).toString());
+    }
+  }
+  rmSync(dir, { recursive: true });
+  await append([...latest].filter(([, value]) => value !== null));
+}
+
+test("a schema that another registry formatted is found, and gets no second version", async () => {
+  const sorted = '{"fields": [{"default": 0, "name": "a", "type": "int"}], "name": "R", "type": "record"}';
+  await append([
+    ['{"keytype":"NOOP","magic":0}', null],
+    stored("s", 1, 7, sorted),
+    stored("gone", 1, 8, '"int"', { deleted: true }),
+    ['{"keytype":"CONFIG","subject":null,"magic":0}', '{"compatibilityLevel":"FULL"}'],
+  ]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect(await rest.ok("POST", "/subjects/s", { schema: avroRecord("R", "a") })).toMatchObject({
+    id: 7,
+    schema: sorted,
+  });
+  expect(await rest.register("s", avroRecord("R", "a"))).toBe(7);
+  expect(await rest.get("/schemas/ids/8")).toEqual({ schema: '"int"' });
+  expect([await rest.get("/subjects"), await rest.get("/config")]).toEqual([["s"], { compatibilityLevel: "FULL" }]);
+  expect(warnings).toEqual([]);
+});
+
+test("a permanent delete removes every spelling of a key, and its id is not used again", async () => {
+  const [, value] = stored("s", 1, 3, '"int"');
+  await append([
+    ['{"subject":"s","version":1,"magic":1,"keytype":"SCHEMA"}', value],
+    ['{"keytype":"SCHEMA","subject":"s","version":1,"magic":1,"seq":1,"node":0}', value],
+  ]);
+  {
+    await using broker = await start();
+    await new Rest(broker.registryUrl!).deletePermanently("/subjects/s/versions/1");
+  }
+  await compact();
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect([await rest.get("/subjects?deleted=true"), await rest.code("GET", "/schemas/ids/4")]).toEqual([[], 40403]);
+  expect(await rest.register("s", '"long"')).toBe(5);
+});
+
+test("an id that the other registry deleted is protected before anything is registered", async () => {
+  await append([stored("s", 1, 1, '"int"'), stored("s", 2, 2, '"long"'), [keyOf("s", 2), null]]);
+  {
+    await using broker = await start();
+    await new Rest(broker.registryUrl!).get("/subjects");
+  }
+  await compact();
+  await using broker = await start();
+  expect(await new Rest(broker.registryUrl!).register("t", '"float"')).toBeGreaterThan(2);
+});
+
+test("what cannot be honoured is reported, and its ids are not used", async () => {
+  await append([
+    stored("a", 1, 1, '"int"'),
+    stored("b", 1, 1, '"long"'),
+    stored(":.other:a", 1, 20, '"float"'),
+    stored("thrift", 1, 30, "struct", { schemaType: "THRIFT" }),
+    ["not json", "x"],
+    ['{"keytype":"CONFIG","subject":"a","magic":0}', '{"compatibilityGroup":"major"}'],
+  ]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect(await rest.get("/schemas/ids/1?subject=b")).toEqual({ schema: '"long"' });
+  expect(await rest.register("c", '"long"')).toBe(32); // 31 is reserved in place of 30
+  await until("the warnings", () => warnings.length === 4);
+  expect(warnings.map((text) => text.split(": ").at(-1))).toEqual(["3, 4", ".other", "compatibilityGroup", "1"]);
+});
+
+test("a topic with retention is not taken over until the operator has made it compacted", async () => {
+  await append([stored("s", 1, 1, '"int"')], "delete");
+  await using broker = await start();
+  expect(warnings).toEqual([expect.stringContaining("set cleanup.policy=compact")]);
+  await printed(["configs", ...at(broker), "--alter", "--topic", "_schemas", "--add-config", "cleanup.policy=compact"]);
+  expect(await new Rest(broker.registryUrl!).get("/subjects")).toEqual(["s"]);
+});
+
+test("while the topic is the registry's, nobody else can write to it, delete it or let it expire", async () => {
+  await using broker = await start();
+  const topic = ["--topic", "_schemas"];
+  const outcomes = await Promise.all([
+    millrace(["topics", ...at(broker), "--delete", ...topic]),
+    millrace(["topics", ...at(broker), "--alter", ...topic, "--partitions", "2"]),
+    millrace(["configs", ...at(broker), "--alter", ...topic, "--add-config", "cleanup.policy=delete"]),
+    millrace(["topics", ...at(broker), "--create", "--topic", "t", "--config", "schema.registry.managed=true"]),
+  ]);
+  expect(outcomes.map(({ code, error }) => code !== 0 && /schema.registry/.test(error))).toEqual([
+    true,
+    true,
+    true,
+    true,
+  ]);
+  await expect(append([stored("s", 1, 1, '"int"')])).rejects.toThrow("Only the built-in schema registry");
+});
+
+test("what another registry wrote while the topic was released is read before the next id is assigned", async () => {
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  const alter = ["configs", ...at(broker), "--alter", "--topic", "_schemas"];
+  expect(await rest.register("ours", '"int"')).toBe(1);
+  await printed([...alter, "--delete-config", "schema.registry.managed"]);
+  const waiting = rest.register("ours-again", '"float"');
+  await append([stored("theirs", 1, 2, '"long"')]);
+  await printed([...alter, "--add-config", "schema.registry.managed=true"]);
+  expect(await waiting).toBe(3);
+  expect(await rest.get("/schemas/ids/2")).toEqual({ schema: '"long"' });
+});

@@ -1,0 +1,122 @@
+/** A topic that validates schema ids. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { CompressionTypes } from "kafkajs";
+import type { Message, Producer } from "kafkajs";
+import { Client } from "../../../engine/cluster/client/client.ts";
+import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
+import { testBroker } from "../../../engine/embed/testing/index.ts";
+import type { TestBroker } from "../../../engine/embed/testing/index.ts";
+import { framed } from "../../../engine/registry/formats/framing.ts";
+import { makeBatch } from "../../support/log_harness.ts";
+import { until } from "../../support/programs/until.ts";
+import { Rest, avroRecord } from "../../support/registry/rest.ts";
+import { producerAt } from "../../support/testing/clients.ts";
+
+const VALUES = { "confluent.value.schema.validation": true };
+const STRATEGY = "confluent.value.subject.name.strategy";
+
+let cluster: TestBroker;
+let rest: Rest;
+let producer: Producer & AsyncDisposable;
+
+beforeAll(async () => {
+  cluster = await testBroker({
+    brokers: 2,
+    registry: true,
+    topics: {
+      values: { partitions: 2, config: VALUES },
+      ordered: { config: VALUES },
+      deleted: { config: VALUES },
+      keys: { config: { "confluent.key.schema.validation": true } },
+      records: { config: { ...VALUES, [STRATEGY]: "io.confluent.kafka.serializers.subject.RecordNameStrategy" } },
+      both: { config: { ...VALUES, [STRATEGY]: "TopicRecordNameStrategy" } },
+    },
+  });
+  rest = new Rest(cluster.registryUrl!);
+  producer = await producerAt(cluster.brokers, { retry: { retries: 0 } });
+});
+afterAll(async () => {
+  await producer.disconnect();
+  await cluster.close();
+});
+
+const withId = (id: number, payload = 0) => Buffer.from(framed(id, Uint8Array.of(payload)));
+const outcomeOf = (topic: string, messages: Message[], compression = CompressionTypes.None, by = producer) =>
+  by.send({ topic, messages, compression }).then(
+    () => "accepted",
+    (error: { type?: string }) => error.type,
+  );
+
+test("one bad record refuses its batch, on either broker and also when compressed", async () => {
+  const [id, foreign] = [await rest.register("values-value", '"int"'), await rest.register("other-value", '"long"')];
+  for (const partition of [0, 1]) {
+    for (const compression of [CompressionTypes.None, CompressionTypes.GZIP]) {
+      const send = (value: Buffer | string | null) =>
+        outcomeOf(
+          "values",
+          [
+            { partition, value: withId(id) },
+            { partition, value },
+          ],
+          compression,
+        );
+      for (const bad of ["text", "", withId(9_999), withId(foreign)]) expect(await send(bad)).toBe("INVALID_RECORD");
+      expect(await send(null)).toBe("accepted");
+    }
+  }
+  expect(await cluster.records("values")).toHaveLength(8);
+});
+
+test("keys are validated on their own", async () => {
+  const id = await rest.register("keys-key", '"int"');
+  expect(await outcomeOf("keys", [{ key: "text", value: withId(id) }])).toBe("INVALID_RECORD");
+  expect(await outcomeOf("keys", [{ key: withId(id), value: "text" }, { value: "no key" }])).toBe("accepted");
+});
+
+test("the record name strategies need the subject of the schema's name", async () => {
+  const value = withId(await rest.register("records-value", avroRecord("Paid")));
+  const outcomes = () => Promise.all(["records", "both"].map((topic) => outcomeOf(topic, [{ value }])));
+  expect(await outcomes()).toEqual(["INVALID_RECORD", "INVALID_RECORD"]);
+  await rest.register("Paid", avroRecord("Paid"));
+  expect(await outcomes()).toEqual(["accepted", "INVALID_RECORD"]);
+  await rest.register("both-Paid", avroRecord("Paid"));
+  expect(await outcomes()).toEqual(["accepted", "accepted"]);
+});
+
+test("a batch with a known id does not overtake one whose id is being looked up", async () => {
+  await cluster.moveLeader("ordered", 0, (cluster.leaderOf("_schemas") % 2) + 1);
+  const ids = [];
+  for (let at = 0; at < 10; at++) ids.push(await rest.register("ordered-value", avroRecord("O", `f${at}`)));
+  const port = Number(cluster.brokers[cluster.leaderOf("ordered") - 1]!.split(":")[1]);
+  const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
+  const send = (value: Uint8Array) => {
+    const topicData = [
+      { name: "ordered", partitionData: [{ index: 0, records: [makeBatch([{ key: null, value }])] }] },
+    ];
+    return client.call(
+      { request: produceRequest, response: produceResponse },
+      { acks: -1, timeoutMs: 60_000, topicData },
+      12,
+    );
+  };
+  await send(withId(ids[0]!));
+  const values = ids.flatMap((id, at) => [withId(id, at), withId(ids[0]!, at)]);
+  await Promise.all(values.map(send));
+  client.close();
+  const stored = await cluster.records("ordered", { encoding: "hex" });
+  expect(stored.slice(1).map(({ value }) => value)).toEqual(values.map((value) => value.toString("hex")));
+});
+
+test("a permanently deleted id stops being accepted", async () => {
+  const value = withId(await rest.register("deleted-value", avroRecord("D")));
+  expect(await outcomeOf("deleted", [{ value }])).toBe("accepted");
+  await rest.deletePermanently("/subjects/deleted-value");
+  await cluster.clock.advance(31_000);
+  await until("the refusal", async () => (await outcomeOf("deleted", [{ value }])) === "INVALID_RECORD");
+});
+
+test("without a registry the setting is not ignored", async () => {
+  await using broker = await testBroker({ topics: { t: { config: VALUES } } });
+  await using own = await producerAt(broker.brokers, { retry: { retries: 0 } });
+  expect(await outcomeOf("t", [{ value: withId(1) }], CompressionTypes.None, own)).toBe("INVALID_RECORD");
+});

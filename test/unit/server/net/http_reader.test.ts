@@ -1,0 +1,62 @@
+import { expect, test } from "bun:test";
+import { HttpReader } from "../../../../engine/server/net/http_reader.ts";
+import { Chance } from "../../../support/chance.ts";
+
+const LIMITS = { headBytesMax: 200, bodyBytesMax: 50 };
+const POST = "POST /a?b=c?d HTTP/1.1\r\n";
+const CHUNKED = `${POST}Transfer-Encoding: chunked\r\n\r\n`;
+const STREAM =
+  `GET / HTTP/1.1\r\nHost: x\r\n\r\n${POST}Content-Length: 4\r\nExpect: 100-continue\r\n\r\n\r\n\r\n` +
+  `${CHUNKED}3;ext\r\nabc\r\nA\r\n0123456789\r\n0\r\nTrailer: 1\r\n\r\nGET /last HTTP/1.0\r\n\r\n`;
+
+/** Describes what the reader makes of the text, given in pieces of these sizes. */
+function read(text: string, size: () => number = () => text.length): string[] {
+  const reader = new HttpReader(LIMITS);
+  const found: string[] = [];
+  for (let at = 0, length = 0; at < text.length; at += length) {
+    reader.push(Buffer.from(text.slice(at, at + (length = size())), "latin1"));
+    for (let step = reader.next(); step.kind !== "incomplete"; step = reader.next()) {
+      if (step.kind === "refused") return [...found, step.status];
+      if (step.kind === "headTooLarge") return [...found, step.kind];
+      if (step.kind === "continue") found.push(step.kind);
+      else found.push([step.head.path, step.head.query, step.head.isPersistent, Buffer.from(step.body)].join(" "));
+    }
+    expect(reader.heldBytes).toBeLessThanOrEqual(LIMITS.headBytesMax + LIMITS.bodyBytesMax);
+  }
+  return found;
+}
+
+test("pipelined requests are read alike, however their bytes arrive", () => {
+  const expected = ["/  true ", "continue", "/a b=c?d true \r\n\r\n", "/a b=c?d true abc0123456789", "/last  false "];
+  for (const size of [1, 2, 7, STREAM.length]) expect(read(STREAM, () => size)).toEqual(expected);
+});
+
+test.each([
+  [`${POST}Content-Length: 51\r\n\r\n`, "413"],
+  [`${POST}Content-Length: -1\r\n\r\n`, "413"],
+  [`${POST}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`, "413"],
+  [`${POST}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n`, "400"],
+  [`${POST}Transfer-Encoding: gzip\r\n\r\n`, "400"],
+  [`${CHUNKED}20\r\n${"x".repeat(32)}\r\n20\r\n`, "413"],
+  [`${CHUNKED}1\r\nxy\r\n`, "400"],
+  [`${CHUNKED}-1\r\n`, "400"],
+  [CHUNKED + "1".repeat(201), "headTooLarge"],
+  [`${POST}X: ${"y".repeat(200)}\r\n\r\n`, "headTooLarge"],
+])("%j is refused", (text, outcome) => {
+  expect(read(text)).toEqual([expect.stringContaining(outcome)]);
+});
+
+test("damaged streams throw nothing, and their outcome does not depend on the pieces", () => {
+  const chance = new Chance(1);
+  for (let round = 0; round < 2_000; round++) {
+    let text = STREAM;
+    for (let left = 1 + chance.below(3); left > 0; left--) {
+      const at = chance.below(text.length);
+      text =
+        text.slice(0, at) +
+        chance.one(["", "\r\n", "\n", "f", "9", ":", " ", "\xff"]) +
+        text.slice(at + chance.below(3));
+    }
+    expect(read(text, () => 1 + chance.below(20))).toEqual(read(text));
+  }
+});
