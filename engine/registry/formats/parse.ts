@@ -1,8 +1,10 @@
 /** Each format is loaded on first use, so a registry that holds only Avro never loads the Protobuf package. */
 import type * as Avro from "./avro/avro_schema.ts";
+import type * as Protobuf from "./protobuf/protobuf_schema.ts";
 import { type Schema, SchemaError, type SchemaSource } from "./schema.ts";
 
 let avro: typeof Avro | undefined;
+let protobuf: typeof Protobuf | undefined;
 
 /** Throws SchemaError. */
 export function parseSchema(source: SchemaSource): Schema {
@@ -10,6 +12,9 @@ export function parseSchema(source: SchemaSource): Schema {
     case "AVRO":
       avro ??= require("./avro/avro_schema.ts") as typeof Avro;
       return new avro.AvroSchema(source);
+    case "PROTOBUF":
+      protobuf ??= require("./protobuf/protobuf_schema.ts") as typeof Protobuf;
+      return new protobuf.ProtobufSchema(source);
     default:
       throw new SchemaError(`${source.type} schemas are not supported`);
   }
