@@ -19,8 +19,8 @@ export const PROBLEMS_MAX = 20;
 export const DIGITS_MAX = 1000;
 /** Characters of a full name. Every use of a short name repeats its namespace. */
 export const NAME_MAX = 1024;
-/** Instructions of a compiled regular expression. */
-export const REGEX_INSTRUCTIONS_MAX = 20_000;
+/** Characters of a regular expression with its repetitions written out. */
+export const REGEX_LENGTH_MAX = 10_000;
 
 type ErrorClass = typeof SchemaError | typeof DataError;
 

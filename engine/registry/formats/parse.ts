@@ -1,9 +1,11 @@
 /** Each format is loaded on first use, so a registry that holds only Avro never loads the Protobuf package. */
 import type * as Avro from "./avro/avro_schema.ts";
+import type * as Json from "./json/json_schema.ts";
 import type * as Protobuf from "./protobuf/protobuf_schema.ts";
-import { type Schema, SchemaError, type SchemaSource } from "./schema.ts";
+import type { Schema, SchemaSource } from "./schema.ts";
 
 let avro: typeof Avro | undefined;
+let json: typeof Json | undefined;
 let protobuf: typeof Protobuf | undefined;
 
 /** Throws SchemaError. */
@@ -15,7 +17,8 @@ export function parseSchema(source: SchemaSource): Schema {
     case "PROTOBUF":
       protobuf ??= require("./protobuf/protobuf_schema.ts") as typeof Protobuf;
       return new protobuf.ProtobufSchema(source);
-    default:
-      throw new SchemaError(`${source.type} schemas are not supported`);
+    case "JSON":
+      json ??= require("./json/json_schema.ts") as typeof Json;
+      return new json.JsonSchema(source);
   }
 }

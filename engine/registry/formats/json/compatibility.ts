@@ -1,0 +1,252 @@
+/** Whether a reader accepts everything that a writer allows, judged keyword by keyword as Confluent's registry does. */
+import { Budget, PROBLEMS_MAX } from "../limits.ts";
+import { problem } from "../problem.ts";
+import { tightenedBounds } from "./bound_changes.ts";
+import type { JsonType, Node } from "./node.ts";
+import { PatternMatcher } from "./patterns.ts";
+import { type Shape, shapeOf, type Term } from "./shapes.ts";
+
+interface Finding {
+  readonly type: string;
+  /** Relative to the pair of schemas that was compared. */
+  readonly path: string;
+  readonly explanation: string;
+}
+
+type Findings = readonly Finding[];
+
+const NONE: Findings = [];
+const ANYTHING: Node = {};
+
+export function jsonSchemaProblems(reader: Node, writer: Node): string[] {
+  return new Comparison().compare(reader, writer).map((each) => problem(each.type, `#${each.path}`, each.explanation));
+}
+
+class Comparison {
+  readonly #budget = Budget.forComparison();
+  readonly #patterns = new PatternMatcher(this.#budget);
+  /** A pair that is still being compared counts as compatible, which ends recursion. */
+  readonly #results = new Map<Shape, Map<Shape, Findings>>();
+  /** The pairs that count as compatible, in order. They are judged again if a pair that they may rely on fails. */
+  readonly #accepted: [results: Map<Shape, Findings>, writer: Shape][] = [];
+  readonly #reliedOn = new Set<Findings>();
+  #depth = 0;
+
+  compare(readerTerm: Term, writerTerm: Term): Findings {
+    this.#budget.spend(4, this.#depth);
+    const [reader, writer] = [shapeOf(readerTerm, this.#budget), shapeOf(writerTerm, this.#budget)];
+    if (reader.kind === "anything" || writer.kind === "nothing") return NONE;
+    const results = this.#results.get(reader) ?? new Map<Shape, Findings>();
+    const known = results.get(writer);
+    if (known !== undefined) {
+      this.#reliedOn.add(known);
+      return known;
+    }
+    const assumption: Findings = [];
+    const mark = this.#accepted.length;
+    this.#results.set(reader, results.set(writer, assumption));
+    this.#depth++;
+    const findings = this.#compareShapes(reader, writer).slice(0, PROBLEMS_MAX);
+    this.#depth--;
+    results.set(writer, findings);
+    if (findings.length === 0) this.#accepted.push([results, writer]);
+    else if (this.#reliedOn.has(assumption)) for (const [each, key] of this.#accepted.splice(mark)) each.delete(key);
+    return findings;
+  }
+
+  #reads(reader: Term, writer: Term): boolean {
+    return this.compare(reader, writer).length === 0;
+  }
+
+  #compareShapes(reader: Shape, writer: Shape): Findings {
+    if (writer.kind === "union") {
+      const inner = writer.terms.flatMap((term) => this.#at("", this.compare(reader, term)));
+      if (inner.length === 0) return NONE;
+      const isNarrowed = reader.kind !== "union" || reader.terms.length < writer.terms.length;
+      const summary = found("SUM_TYPE_NARROWED", "the reader lacks one of the writer's alternatives");
+      return isNarrowed ? [...summary, ...inner] : inner;
+    }
+    if (reader.kind === "intersection") {
+      const inner = reader.terms.flatMap((term) => this.#at("", this.compare(term, writer)));
+      if (inner.length === 0 || (writer.kind === "intersection" && writer.terms.length >= reader.terms.length))
+        return inner;
+      return [...found("PRODUCT_TYPE_EXTENDED", "the reader combines more conditions than the writer"), ...inner];
+    }
+    if (reader.kind === "union" || writer.kind === "intersection") return this.#compareCandidates(reader, writer);
+    if (reader.kind === "type" && writer.kind === "type") {
+      if (reader.type === writer.type || (reader.type === "number" && writer.type === "integer")) {
+        return this.#compareKeywords(reader.type, reader.node, writer.node);
+      }
+      if (reader.type === "integer" && writer.type === "number") {
+        return found("TYPE_NARROWED", "the reader allows only integers, the writer all numbers");
+      }
+    }
+    if (reader.kind === "enum" && writer.kind === "enum") return this.#compareValues(reader.values, writer.values);
+    if (reader.kind === "not" && writer.kind === "not") {
+      if (this.#reads(writer.negated, reader.negated)) return NONE;
+      return found("NOT_TYPE_EXTENDED", "the reader excludes more than the writer", "/not");
+    }
+    if (reader.kind === "conditional" && writer.kind === "conditional") return NONE;
+    return found("TYPE_CHANGED", `the reader expects ${labelOf(reader)}, but the writer allows ${labelOf(writer)}`);
+  }
+
+  /** It is enough that one alternative of the reader accepts the writer, or that it accepts one condition of the writer. */
+  #compareCandidates(reader: Shape, writer: Shape): Findings {
+    const pairs = [
+      ...(reader.kind === "union" ? reader.terms.map((term) => [term, writer] as const) : []),
+      ...(writer.kind === "intersection" ? writer.terms.map((term) => [reader, term] as const) : []),
+    ];
+    this.#budget.spend(pairs.length / 2);
+    let closest = NONE;
+    for (const [read, written] of pairs) {
+      const findings = this.compare(read, written);
+      if (findings.length === 0) return NONE;
+      const isOtherType = findings.some(({ type, path }) => type === "TYPE_CHANGED" && path === "");
+      if (closest === NONE && !isOtherType) closest = findings;
+    }
+    const explanation = `nothing in the reader matches the writer's ${labelOf(writer)}`;
+    return [...found("COMBINED_TYPE_SUBSCHEMAS_CHANGED", explanation), ...closest];
+  }
+
+  #compareValues(reader: ReadonlySet<string>, writer: ReadonlySet<string>): Findings {
+    this.#budget.spend(reader.size + writer.size);
+    const missing = [...writer].filter((value) => !reader.has(value));
+    if (missing.length === 0) return NONE;
+    const type = writer.size - missing.length === reader.size ? "ENUM_ARRAY_NARROWED" : "ENUM_ARRAY_CHANGED";
+    return found(type, `the reader lacks ${missing.slice(0, PROBLEMS_MAX).join(", ")}`, "/enum");
+  }
+
+  #compareKeywords(type: JsonType, reader: Node, writer: Node): Findings {
+    const findings = tightenedBounds(type, reader, writer, this.#budget).flatMap(([name, text]) => found(name, text));
+    if (type === "array") return findings.concat(this.#compareItems(reader, writer));
+    if (type === "object")
+      return findings.concat(this.#compareProperties(reader, writer), this.#compareDependencies(reader, writer));
+    if (type !== "string" || reader.pattern === undefined) return findings;
+    this.#budget.spendOnText(reader.pattern.source.length);
+    if (reader.pattern.source === writer.pattern?.source) return findings;
+    const change = writer.pattern === undefined ? "PATTERN_ADDED" : "PATTERN_CHANGED";
+    return findings.concat(found(change, `the reader requires the pattern ${reader.pattern.source}`));
+  }
+
+  #compareItems(reader: Node, writer: Node): Findings {
+    const [readRest, writtenRest] = [reader, writer].map((node) => node.items ?? node.additionalItems ?? ANYTHING) as [
+      Node,
+      Node,
+    ];
+    const [read, written] = [reader.prefixItems ?? [], writer.prefixItems ?? []];
+    const findings = Array.from({ length: Math.max(read.length, written.length) }, (_, index) =>
+      this.#at(`/items/${index}`, this.#compareMember("ITEM", read[index], written[index], readRest, writtenRest)),
+    ).flat();
+    const isList = reader.items !== undefined && read.length === 0;
+    const rest = isList ? this.compare(readRest, writtenRest) : this.#compareRest("ITEMS", readRest, writtenRest);
+    findings.push(...this.#at(isList ? "/items" : "/additionalItems", rest));
+    if (reader.uniqueItems && !writer.uniqueItems)
+      findings.push(...found("UNIQUE_ITEMS_ADDED", "only the reader requires unique items"));
+    return findings;
+  }
+
+  #compareProperties(reader: Node, writer: Node): Findings {
+    const findings: Finding[] = [];
+    for (const name of new Set([...(writer.properties?.keys() ?? []), ...(reader.properties?.keys() ?? [])])) {
+      const [read, written] = [reader.properties?.get(name), writer.properties?.get(name)];
+      const readRest = read ?? this.#undeclared(reader, name);
+      let inner = this.#compareMember("PROPERTY", read, written, readRest, written ?? this.#undeclared(writer, name));
+      if (read !== undefined && reader.required?.has(name) && !writer.required?.has(name) && !hasDefault(read)) {
+        const isUnopen = written === undefined && !this.#reads(this.#undeclared(writer, name), ANYTHING);
+        const type = isUnopen ? "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL" : "REQUIRED_ATTRIBUTE_ADDED";
+        inner = [...inner, ...found(type, "only the reader requires this property, and it has no default")];
+      }
+      findings.push(...this.#at(`/properties/${name}`, inner));
+    }
+    const written = new Map(writer.patternProperties?.map(([{ source }, node]) => [source, node]));
+    this.#budget.spend(written.size + (reader.patternProperties?.length ?? 0));
+    for (const [{ source }, node] of reader.patternProperties ?? []) {
+      if (written.has(source))
+        findings.push(...this.#at(`/patternProperties/${source}`, this.compare(node, written.get(source)!)));
+    }
+    const rest = this.#compareRest(
+      "PROPERTIES",
+      reader.additionalProperties ?? ANYTHING,
+      writer.additionalProperties ?? ANYTHING,
+    );
+    return findings.concat(this.#at("/additionalProperties", rest));
+  }
+
+  /** The schema for a property that `properties` does not list. */
+  #undeclared(node: Node, name: string): Node {
+    const match = node.patternProperties?.find(([pattern]) => this.#patterns.matches(pattern, name));
+    return match?.[1] ?? node.additionalProperties ?? ANYTHING;
+  }
+
+  /** A side that does not declare the property or item treats it by its content model, which is its `rest`. */
+  #compareMember(
+    member: "PROPERTY" | "ITEM",
+    read: Node | undefined,
+    written: Node | undefined,
+    readRest: Node,
+    writtenRest: Node,
+  ): Findings {
+    const findings = this.compare(read ?? readRest, written ?? writtenRest);
+    if (findings.length === 0 || (read !== undefined && written !== undefined)) return findings;
+    const { kind } = shapeOf(read === undefined ? readRest : writtenRest, this.#budget);
+    const noun = member.toLowerCase();
+    if (kind === "anything") {
+      const explanation = `the writer may have put any value into this ${noun}, which only the reader declares`;
+      return found(`${member}_ADDED_TO_OPEN_CONTENT_MODEL`, explanation);
+    }
+    if (kind === "nothing")
+      return found(`${member}_REMOVED_FROM_CLOSED_CONTENT_MODEL`, `the reader forbids this ${noun} of the writer`);
+    const type = `${member}_${read === undefined ? "REMOVED" : "ADDED"}_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL`;
+    return [
+      ...found(type, `one side declares this ${noun}, and the other's schema for additional ones differs`),
+      ...findings,
+    ];
+  }
+
+  #compareRest(members: "PROPERTIES" | "ITEMS", reader: Node, writer: Node): Findings {
+    const findings = this.compare(reader, writer);
+    if (findings.length === 0) return NONE;
+    const noun = `additional ${members.toLowerCase()}`;
+    if (reader.rejectsAll) return found(`ADDITIONAL_${members}_REMOVED`, `only the writer allows ${noun}`);
+    return [
+      ...found(`ADDITIONAL_${members}_NARROWED`, `the reader restricts ${noun} more than the writer`),
+      ...findings,
+    ];
+  }
+
+  #compareDependencies(reader: Node, writer: Node): Findings {
+    const findings: Finding[] = [];
+    for (const [name, needed] of reader.dependentRequired ?? []) {
+      this.#budget.spend(1 + needed.size);
+      const added = [...needed].find((each) => !writer.dependentRequired?.get(name)?.has(each));
+      if (added === undefined) continue;
+      const type = writer.dependentRequired?.has(name) ? "DEPENDENCY_ARRAY_EXTENDED" : "DEPENDENCY_ARRAY_ADDED";
+      findings.push(...found(type, `only the reader requires ${added} with this property`, `/dependencies/${name}`));
+    }
+    for (const [name, read] of reader.dependentSchemas ?? []) {
+      const written = writer.dependentSchemas?.get(name);
+      const inner = written
+        ? this.compare(read, written)
+        : found("DEPENDENCY_SCHEMA_ADDED", "only the reader has this dependency");
+      findings.push(...this.#at(`/dependencies/${name}`, inner));
+    }
+    return findings;
+  }
+
+  #at(prefix: string, findings: Findings): Findings {
+    this.#budget.spend(2 * findings.length);
+    return findings.map((finding) => ({ ...finding, path: prefix + finding.path }));
+  }
+}
+
+function found(type: string, explanation: string, path = ""): Findings {
+  return [{ type, path, explanation }];
+}
+
+function hasDefault(node: Node): boolean {
+  return node.hasDefault ?? node.ref?.hasDefault ?? false;
+}
+
+function labelOf(shape: Shape): string {
+  return shape.kind === "type" ? shape.type : shape.kind;
+}
