@@ -82,6 +82,10 @@ tieredStorage:
   # A secret with variables such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   secretName: ""
 
+registry:
+  # Every pod serves the schema registry on port 8081, with the tls and sasl values of the clients.
+  enabled: false
+
 zookeeper:
   # The controllers serve ZooKeeper's protocol on port 2181. The tls and sasl values do not cover it.
   enabled: false

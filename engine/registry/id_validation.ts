@@ -6,6 +6,7 @@ import { ErrorCode } from "../core/model/error_code.ts";
 import { RecordsError, readRecords } from "../core/model/records.ts";
 import type { StoredRecord } from "../core/model/records.ts";
 import { Turn } from "../io/async/turn.ts";
+import { ignore, within } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { BatchRefusal } from "../storage/log/append_result.ts";
@@ -16,6 +17,8 @@ type Side = "key" | "value";
 
 /** A permanently deleted id is accepted for about this long. */
 const FRESH_MS = 30_000;
+/** Waiting batches fill their disk's write queue, which other topics share, so the producer must retry instead. */
+const WAIT_MS_MAX = 1_000;
 const ACCEPTED_MAX = 10_000;
 const RECORDS_PER_LOOK = 256;
 
@@ -33,6 +36,8 @@ export class IdValidation {
   readonly #ask: (request: RegistryRequest) => Promise<RegistryResponse>;
   /** When each was last checked. */
   readonly #accepted = new Map<string, number>();
+  /** After a timeout, the batches behind it fail without waiting. */
+  #silentUntilMs = -Infinity;
 
   constructor(clock: Clock, codecs: Codecs, ask: (request: RegistryRequest) => Promise<RegistryResponse>) {
     this.#clock = clock;
@@ -89,16 +94,28 @@ export class IdValidation {
     const key = `${id} ${side} ${strategy} ${topic}`;
     const [checkedMs, nowMs] = [this.#accepted.get(key), this.#clock.monotonicMs()];
     if (checkedMs !== undefined && nowMs - checkedMs < FRESH_MS) return null;
-    const checked = this.#problemOf(id, topic, side, strategy).then((problem) => {
-      if (this.#accepted.size >= ACCEPTED_MAX) this.#accepted.clear();
-      if (problem === null) this.#accepted.set(key, nowMs);
-      else this.#accepted.delete(key);
-      return problem;
+    const lookUp = (): Promise<string | null> => this.#remember(key, this.#problemOf(id, topic, side, strategy));
+    if (checkedMs !== undefined) {
+      this.#accepted.set(key, nowMs);
+      lookUp().catch(ignore); // the id stays accepted while the registry is unavailable
+      return null;
+    }
+    const unavailable = (): never => {
+      throw new RegistryUnavailable(`schema id ${id} cannot be validated now: the schema registry does not respond`);
+    };
+    if (nowMs < this.#silentUntilMs) unavailable();
+    return within(this.#clock, WAIT_MS_MAX, lookUp(), () => {
+      this.#silentUntilMs = this.#clock.monotonicMs() + WAIT_MS_MAX;
+      return unavailable();
     });
-    if (checkedMs === undefined) return checked;
-    this.#accepted.set(key, nowMs);
-    checked.catch(() => {}); // the id stays accepted while the registry is unavailable
-    return null;
+  }
+
+  async #remember(key: string, checked: Promise<string | null>): Promise<string | null> {
+    const problem = await checked;
+    if (this.#accepted.size >= ACCEPTED_MAX) this.#accepted.clear();
+    if (problem === null) this.#accepted.set(key, this.#clock.monotonicMs());
+    else this.#accepted.delete(key);
+    return problem;
   }
 
   async #problemOf(id: number, topic: string, side: Side, strategy: SubjectStrategy): Promise<string | null> {

@@ -41,6 +41,8 @@ export interface RegistryParts {
 
 /** Longer than a failover with the default session timeout. */
 const RETRY_MS_MAX = 15_000;
+/** Only a claim that has just been made ends by itself; otherwise the client should see the reason soon. */
+const UNCLAIMED_MS_MAX = 2_000;
 const CLAIM_BACKOFF_MS_MAX = 5_000;
 const FORWARD = { request: registryForwardRequest, response: registryForwardResponse };
 /** Hashes to partition 0. */
@@ -111,18 +113,19 @@ export class Registry implements RegistryService {
 
   async respond(request: RegistryRequest, caller: RegistryCaller | null): Promise<RegistryResponse> {
     const { clock, logger, store } = this.#parts;
-    const deadline = clock.monotonicMs() + RETRY_MS_MAX;
+    const begunMs = clock.monotonicMs();
     for (let backoffMs = 0; ;) {
       try {
         const leader = this.#leader();
         if (leader === store.nodeId) return await this.respondAsLeader(request, caller);
-        return await this.#forward(leader, request, caller, deadline - clock.monotonicMs());
+        return await this.#forward(leader, request, caller, begunMs + RETRY_MS_MAX - clock.monotonicMs());
       } catch (error) {
         if (!(error instanceof KafkaError)) {
           logger.error(`a schema registry request failed: ${describeError(error)}`, { path: request.path });
           return errorResponse(new RegistryError(RegistryCode.STORE_ERROR, "The request failed: see the broker's log"));
         }
-        if (clock.monotonicMs() >= deadline || this.#lifetime.isStopped) {
+        const patienceMs = isRegistryTopic(store.image, SCHEMAS_TOPIC) ? RETRY_MS_MAX : UNCLAIMED_MS_MAX;
+        if (clock.monotonicMs() - begunMs >= patienceMs || this.#lifetime.isStopped) {
           return errorResponse(
             new RegistryError(RegistryCode.NO_LEADER, `The registry is unavailable: ${error.message}`),
           );
@@ -150,7 +153,8 @@ export class Registry implements RegistryService {
   #leader(): number {
     const { store } = this.#parts;
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) {
-      const released = `${SCHEMAS_TOPIC} was released: set ${REGISTRY_MANAGED_CONFIG}=true on it, or restart this node`;
+      const advice = `unless this node is still starting, restart it or set ${REGISTRY_MANAGED_CONFIG}=true`;
+      const released = `${SCHEMAS_TOPIC} is missing or released: ${advice}`;
       throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, this.#claimProblem ?? released);
     }
     const leader = store.peers === null ? store.nodeId : this.#coordinator.leaderFor(KEY);

@@ -69,8 +69,15 @@ export function openRegistryPort(
   const gate = broker.gates.get(registryListenerOf(listeners, options.listener));
   const logins = gate && new (loadLogins().Logins)({ gate, clock, logger, image: () => store.image });
   const names = [host, ...(options.names ?? []), ...Array.from(listeners.advertised.values(), (each) => each.host)];
+  let waitingBytes = 0;
   const respond = async (request: HttpRequest): Promise<HttpResponse> => {
+    const bytes = LIMITS.headBytesMax + request.body.length;
+    waitingBytes += bytes;
     try {
+      // A request that waits for a leader outlives a connection that its client has closed.
+      if (waitingBytes > LIMITS.heldBytesMax) {
+        throw new RegistryError(RegistryCode.TOO_MANY_REQUESTS, "Too many requests are waiting: retry in a moment");
+      }
       requireOwnSite(request, host, names);
       const principal = (await logins?.principalOf(request)) ?? ANONYMOUS;
       const { method, path, query, remoteAddress } = request;
@@ -79,6 +86,8 @@ export function openRegistryPort(
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
       return httpResponse(request, errorResponse(error));
+    } finally {
+      waitingBytes -= bytes;
     }
   };
   const tls = gate?.tls ?? null;

@@ -12,6 +12,8 @@ if ((id < CONTROLLERS)); then
   [[ -z ${ZOOKEEPER_PORT:-} ]] || set -- "$@" --zookeeper-port "0.0.0.0:$ZOOKEEPER_PORT"
 fi
 
+[[ -z ${SERVES_REGISTRY:-} ]] || set -- "$@" --registry-port 8081 --registry-listener CLIENT
+
 if [[ -n ${EXTERNAL_HOST:-} ]]; then
   port=9094
   [[ -z ${FIRST_NODE_PORT:-} ]] || port=$((FIRST_NODE_PORT + id))

@@ -29,6 +29,9 @@ spec:
   ports:
     - { name: kafka, port: 9092 }
     - { name: metrics, port: 9644 }
+    {{- if (.Values.registry).enabled }}
+    - { name: registry, port: 8081 }
+    {{- end }}
 {{- $external := .Values.external }}
 {{- if ne $external.type "None" }}
 {{- range $id := until (int .Values.replicas) }}

@@ -92,6 +92,9 @@ spec:
             {{- end }}
             {{- end }}
             {{- end }}
+            {{- if (.Values.registry).enabled }}
+            - { name: SERVES_REGISTRY, value: "true" }
+            {{- end }}
             {{- if .Values.zookeeper.enabled }}
             - { name: ZOOKEEPER_PORT, value: "2181" }
             {{- end }}

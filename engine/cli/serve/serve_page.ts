@@ -29,7 +29,7 @@ export const PAGE_FLAGS = {
     value: "PORT",
     help: `web UI port, HOST:PORT or off (default ${PAGE_PORT}, or a free port if taken)`,
   },
-  "page-name": { kind: "list", value: "NAME", help: "host name allowed for the web UI and /metrics" },
+  "page-name": { kind: "list", value: "NAME", help: "host name allowed for the web UI, the registry and /metrics" },
 } as const;
 
 export interface PagePlan {

@@ -148,9 +148,9 @@ test("what another registry wrote while the topic was released is read before th
   const alter = ["configs", ...at(broker), "--alter", "--topic", "_schemas"];
   expect(await rest.register("ours", '"int"')).toBe(1);
   await printed([...alter, "--delete-config", "schema.registry.managed"]);
-  const waiting = rest.register("ours-again", '"float"');
+  expect((await rest.call("GET", "/subjects")).body.message).toContain("released");
   await append([stored("theirs", 1, 2, '"long"')]);
   await printed([...alter, "--add-config", "schema.registry.managed=true"]);
-  expect(await waiting).toBe(3);
+  expect(await rest.register("ours-again", '"float"')).toBe(3);
   expect(await rest.get("/schemas/ids/2")).toEqual({ schema: '"long"' });
 });

@@ -7,6 +7,7 @@ import { produceRequest, produceResponse } from "../../../engine/core/wire/api/0
 import { testBroker } from "../../../engine/embed/testing/index.ts";
 import type { TestBroker } from "../../../engine/embed/testing/index.ts";
 import { framed } from "../../../engine/registry/formats/framing.ts";
+import { printed } from "../../support/cli/harness.ts";
 import { makeBatch } from "../../support/log_harness.ts";
 import { until } from "../../support/programs/until.ts";
 import { Rest, avroRecord } from "../../support/registry/rest.ts";
@@ -113,6 +114,22 @@ test("a permanently deleted id stops being accepted", async () => {
   await rest.deletePermanently("/subjects/deleted-value");
   await cluster.clock.advance(31_000);
   await until("the refusal", async () => (await outcomeOf("deleted", [{ value }])) === "INVALID_RECORD");
+});
+
+test("while the registry is unavailable, known ids pass and producers may retry the others", async () => {
+  await using broker = await testBroker({ registry: true, topics: { t: { config: VALUES } } });
+  await using own = await producerAt(broker.brokers, { retry: { retries: 0 } });
+  const send = (id: number) => outcomeOf("t", [{ value: withId(id) }], CompressionTypes.None, own);
+  const id = await new Rest(broker.registryUrl!).register("t-value", '"int"');
+  expect(await send(id)).toBe("accepted");
+  const release = ["--alter", "--topic", "_schemas", "--delete-config", "schema.registry.managed"];
+  await printed(["configs", "--bootstrap-server", broker.bootstrapServers, ...release]);
+  await broker.clock.advance(31_000);
+  expect(await send(id)).toBe("accepted");
+  await expect(own.send({ topic: "t", messages: [{ value: withId(id + 1) }] })).rejects.toThrow(
+    "fewer in-sync replicas",
+  );
+  expect(await broker.records("t")).toHaveLength(2);
 });
 
 test("without a registry the setting is not ignored", async () => {

@@ -94,6 +94,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
       tls: { secretName: "tls" },
       sasl: { secretName: "users", acls: true },
       external: { type: "NodePort" },
+      registry: { enabled: true },
       zookeeper: { enabled: true },
       tieredStorage: { url: "/store" },
       extraVolumes: [{ name: "store", hostPath: { path: store } }],
@@ -111,11 +112,13 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     expect(await podsField(".status.containerStatuses[0].restartCount")).toBe("0 0 0");
   });
 
-  test("racks, metrics and the ZooKeeper port, with no setting ignored", async () => {
+  test("racks, metrics, the schema registry and the ZooKeeper port, with no setting ignored", async () => {
     expect(await millrace("broker-api-versions")).toContain("rack: zone-a");
     const get = (path: string) => inPod("millrace-1", "curl", "--silent", "--fail", `millrace:9644${path}`);
     expect(await get("/metrics")).toContain("kafka_brokers 3");
-    expect(JSON.parse(await get("/health"))).toMatchObject({ problems: [] });
+    const curl = ["curl", "--silent", "--insecure", "--user", "app.1:made-up", "https://millrace:8081/config"];
+    expect(await inPod("millrace-1", ...curl)).toBe('{"compatibilityLevel":"BACKWARD"}');
+    await until("no problems", async () => (await get("/health")).includes('"problems":[]'));
     const srvr = () => inPod("millrace-1", "sh", "-c", "echo srvr | nc -w 5 millrace-2.millrace-nodes 2181");
     await until("a ZooKeeper quorum", async () => /Mode: (leader|follower)/.test(await srvr()));
   });

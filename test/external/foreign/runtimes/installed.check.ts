@@ -95,6 +95,10 @@ test("each runtime reads what the others have written, in every codec, with and 
   expect(await problemsIn(dir)).toBe("");
 });
 
+test.each(ALL.map((one) => [one.name, one] as const))("%s serves the schema registry", async (_, runtime) => {
+  expect((await program(runtime, ["registry.mjs"])).stdout).toBe("1 2 3 409 1 2 3 409\n");
+});
+
 describe.each([
   ["with", {}],
   ["without", PORTABLE],
