@@ -19,7 +19,7 @@ import type * as ZooKeeperNode from "./zookeeper_node.ts";
  * Starts a node in the roles that its configuration gives it. The command line, the library, the test kit and
  * the simulation all start and stop nodes here.
  *
- *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [registry], [znodes], [unfenced]
+ *   start   data directories -> [controller] -> [registration] -> store -> listeners -> [services], [unfenced]
  *   stop    [znodes] -> [leaderships handed over] -> [no more heartbeats] -> listeners -> store, [controller]
  *
  * Resolves when the node listens. Rejects with DataDirectoryError, KafkaError or UsageError, with one line

@@ -96,7 +96,7 @@ export class RegistryShard {
   async #change<Result>(plan: () => Plan<Result> | Promise<Plan<Result>>): Promise<Result> {
     const appended = this.#lastPlan.then(async () => {
       const { changes, result } = await plan();
-      if (!this.isCurrent) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "another writer has changed the topic"); // R2
+      if (!this.isCurrent) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "another writer has appended"); // R2
       return { result, committed: this.#append(changes) };
     });
     this.#lastPlan = appended.catch(ignore);

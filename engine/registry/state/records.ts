@@ -1,4 +1,4 @@
-/** The records of `_schemas`, in Confluent's format. Compaction compares keys as bytes, so their field order is fixed. */
+/** The records of `_schemas`, in Confluent's format. Compaction compares keys as bytes, so field order matters. */
 import { SCHEMA_TYPES } from "../formats/schema.ts";
 import { LEVELS, MODES, isObject, isPositiveInt, isReference } from "./model.ts";
 import type { Change, SubjectConfig, SubjectVersion } from "./model.ts";

@@ -100,7 +100,11 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("DescribeShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("AlterShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
   lazy("DeleteShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
-  { ...unadvertised("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
+];
+
+/** What Millrace's brokers serve to each other besides. No client is told of it. */
+export const OWN_SERVED_APIS: readonly ServedApi[] = [
+  { ...lazy("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
 ];
 
 /** `load` gives the module that exports the handler. */

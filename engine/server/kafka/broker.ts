@@ -15,7 +15,7 @@ import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Shares } from "../coordinators/share/shares.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { TransactionCoordinator } from "../coordinators/transaction/transaction_coordinator.ts";
-import { SERVED_APIS } from "./apis.ts";
+import { OWN_SERVED_APIS, SERVED_APIS } from "./apis.ts";
 import { ensureTopicFor } from "./automatic_topics.ts";
 import { FETCH_GATHER_BYTES_MAX, PROBLEMS_TOLD_MAX, STOP_ANSWERS_MS_MAX } from "../net/broker_limits.ts";
 import { accessTo } from "./access_to.ts";
@@ -133,7 +133,7 @@ export class Broker implements Services {
       settings,
       opened: settings.listeners,
       config: () => store.config,
-      router: new Router<Services>(this, this.apis),
+      router: new Router<Services>(this, [...this.apis, ...OWN_SERVED_APIS]),
       heldMs: (address) => this.#allQuotas?.connectionWaitMs(address) ?? 0,
       peers: peersOf(store),
       onSweep: (nowMs) => {
@@ -336,8 +336,8 @@ export class Broker implements Services {
 
   /** A broker without a registry port loads the registry too, when it must serve another's requests or validate ids. */
   get registry(): RegistryService | null {
-    const isWanted = this.#registry === null && this.#stopped === null && isRegistryTopic(this.store.image, SCHEMAS_TOPIC);
-    return isWanted ? this.openRegistry() : this.#registry;
+    if (this.#registry !== null || this.#stopped !== null) return this.#registry;
+    return isRegistryTopic(this.store.image, SCHEMAS_TOPIC) ? this.openRegistry() : null;
   }
 
   openRegistry(): RegistryService | null {

@@ -28,7 +28,12 @@ beforeAll(async () => {
       values: { partitions: 2, config: VALUES },
       ordered: { config: VALUES },
       deleted: { config: VALUES },
-      keys: { config: { "confluent.key.schema.validation": true } },
+      keys: {
+        config: {
+          "confluent.key.schema.validation": true,
+          "confluent.key.subject.name.strategy": "RecordNameStrategy",
+        },
+      },
       records: { config: { ...VALUES, [STRATEGY]: "io.confluent.kafka.serializers.subject.RecordNameStrategy" } },
       both: { config: { ...VALUES, [STRATEGY]: "TopicRecordNameStrategy" } },
     },
@@ -69,7 +74,7 @@ test("one bad record refuses its batch, on either broker and also when compresse
 });
 
 test("keys are validated on their own", async () => {
-  const id = await rest.register("keys-key", '"int"');
+  const id = await rest.register("Key", avroRecord("Key"));
   expect(await outcomeOf("keys", [{ key: "text", value: withId(id) }])).toBe("INVALID_RECORD");
   expect(await outcomeOf("keys", [{ key: withId(id), value: "text" }, { value: "no key" }])).toBe("accepted");
 });

@@ -61,8 +61,8 @@ describe("values", () => {
 });
 
 describe("topic configs", () => {
-  test("are Kafka 4.3's 34, and two of ours", () => {
-    expect(TOPIC_CONFIGS.size).toBe(36);
+  test("are Kafka 4.3's 34, two of ours, and five of the schema registry", () => {
+    expect(TOPIC_CONFIGS.size).toBe(41);
     expect([...TOPIC_CONFIGS.keys()]).toEqual([...TOPIC_CONFIGS.keys()].sort());
   });
 
