@@ -1,6 +1,7 @@
 import { DESCRIBE_GROUP, DESCRIBE_TOPIC, READ_GROUP, READ_TOPIC } from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf } from "../../cluster/client/coordinators.ts";
 import { commit } from "../client/group_commit.ts";
+import { lagOf } from "../client/group_lag.ts";
 import { byTopicPartition, committedOffsets, describeGroup, listGroups } from "../client/groups.ts";
 import type { DescribedGroup, ListedGroup, TopicPartition } from "../client/groups.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
@@ -86,9 +87,10 @@ async function positionsOf({ clock, cluster }: RequestContext, { groupId, type }
 }
 
 async function viewOf(context: RequestContext, group: DescribedGroup): Promise<GroupView> {
-  const assigned = group.members.flatMap(({ assignment, clientId }) =>
-    assignment.map((place) => ({ ...place, client: clientId })),
-  );
+  const assigned = group.members
+    .flatMap(({ assignment, clientId }) => assignment.map((place) => ({ ...place, client: clientId })))
+    // A Streams task has the same partition number in each of its topics, and the smaller ones may lack it.
+    .filter(({ partition, topic }) => context.image.topic(topic)?.partitions[partition] !== undefined);
   const byPlace = new Map<string, Position>();
   for (const one of [...(await positionsOf(context, group)), ...assigned]) {
     const key = keyOf(one.topic, one.partition);
@@ -96,12 +98,16 @@ async function viewOf(context: RequestContext, group: DescribedGroup): Promise<G
   }
   const positions = [...byPlace.values()].sort(byTopicPartition);
   const ends = await offsetsOf(context, positions, LATEST);
+  // A share group without a start offset begins where its config says, and its coordinator reports the lag.
+  const uncommitted = group.type === "share" ? [] : positions.filter(({ offset }) => offset === undefined);
+  const starts = await offsetsOf(context, uncommitted, EARLIEST);
+  const startOf = new Map(uncommitted.map((position, at) => [position, starts[at]]));
   const offsets = positions.map(({ client = null, lag, offset = null, partition, topic }, at): GroupOffset => {
     const end = ends[at];
-    const behind = end === null || offset === null ? null : Math.max(0, end - offset);
+    const behind = lagOf({ committed: offset, start: startOf.get(positions[at]) ?? null, end });
     return { topic, partition, committed: offset, end, lag: lag ?? behind, client };
   });
-  const lags = offsets.filter(({ committed }) => committed !== null).map(({ lag }) => lag);
+  const lags = offsets.filter(({ committed }) => committed !== null || group.type !== "share").map(({ lag }) => lag);
   const members = group.members.map(({ assignment, clientId, host, memberId }) => ({
     id: memberId,
     client: clientId,

@@ -225,6 +225,22 @@ test("a share group is listed and described: how far it is, who reads", async ()
 }, 180_000);
 
 describe("groups", () => {
+  test("an assigned partition without a commit has lag, except in the output of Kafka's script", async () => {
+    await topicWith("unread", 5);
+    await printed(["delete-records", ...world.at, "--topic", "unread", "--before-offset", "2"]);
+    const kafka = new Kafka({ brokers: [world.at[1]!], logLevel: logLevel.NOTHING });
+    const consumer = kafka.consumer({ groupId: "idlers", maxWaitTimeInMs: 100 });
+    await consumer.subscribe({ topic: "unread" });
+    await consumer.run({ autoCommit: false, eachBatch: async () => {} });
+    try {
+      expect(await describedOffsets("idlers")).toEqual(["-", "5", "3"]);
+      const script = ["kafka-script", "kafka-consumer-groups", ...world.at, "--describe", "--group", "idlers"];
+      expect(await printed(script)).toMatch(/unread +0 +- +5 +- /);
+    } finally {
+      await consumer.disconnect();
+    }
+  }, 60_000);
+
   test("lists with state and type, and describes the state", async () => {
     await topicWith("listed", 1);
     await consume("listed", "listed-group", "--from-beginning", "--exit-at-end");

@@ -6,7 +6,8 @@ import type {
   CommittedOffset, DescribedGroup, GroupMember, TopicPartition,
 } from "../../../tools/client/groups.ts";
 import { GROUP_KEY, coordinatorOf } from "../../../cluster/client/coordinators.ts";
-import { LATEST, listOffset } from "../../../tools/client/offsets.ts";
+import { lagOf } from "../../../tools/client/group_lag.ts";
+import { EARLIEST, LATEST, listOffset } from "../../../tools/client/offsets.ts";
 import { shareOffsets } from "../../../tools/client/share_groups.ts";
 import type { GroupWork } from "./group_work.ts";
 import { cellText, tableText } from "../../shell/table.ts";
@@ -105,7 +106,7 @@ async function shareView(
   return { text: tableText(["GROUP", "TOPIC", "PARTITION", "START-OFFSET", "LAG"], cells), rows };
 }
 
-async function offsetRows({ clock, cluster }: GroupWork, group: DescribedGroup): Promise<OffsetRow[]> {
+async function offsetRows({ clock, cluster, flags }: GroupWork, group: DescribedGroup): Promise<OffsetRow[]> {
   const committed = await committedOffsets(cluster, clock, group.groupId);
   const owners = new Map<string, GroupMember>();
   const places = new Map<string, TopicPartition & Partial<CommittedOffset>>();
@@ -118,18 +119,20 @@ async function offsetRows({ clock, cluster }: GroupWork, group: DescribedGroup):
   }
   const rows: OffsetRow[] = [];
   for (const place of [...places.values()].sort(byTopicPartition)) {
-    const end = await endOffset(cluster, place);
+    const end = await logOffset(cluster, place, LATEST);
     const owner = owners.get(keyOf(place));
     const current = place.offset ?? null;
     // A task reads a partition of each of its topics; the smaller ones may not have one.
     if (group.type === "streams" && end === null && current === null) continue;
+    // Kafka's script shows no lag without a commit.
+    const start = current === null && flags.script === null ? await logOffset(cluster, place, EARLIEST) : null;
     rows.push({
       group: group.groupId,
       topic: place.topic,
       partition: place.partition,
       currentOffset: current,
       logEndOffset: end,
-      lag: end === null || current === null ? null : end - current,
+      lag: end === null || current === null ? lagOf({ committed: current, start, end }) : end - current,
       consumerId: owner?.memberId ?? null,
       host: owner?.host ?? null,
       clientId: owner?.clientId ?? null,
@@ -140,12 +143,13 @@ async function offsetRows({ clock, cluster }: GroupWork, group: DescribedGroup):
 }
 
 /** Null: the topic is gone, or has no such partition any more. */
-async function endOffset(
+async function logOffset(
   cluster: GroupWork["cluster"],
   { partition, topic }: TopicPartition,
+  timestamp: number,
 ): Promise<number | null> {
   try {
-    return await listOffset(cluster, await cluster.topic(topic, false), partition, LATEST);
+    return await listOffset(cluster, await cluster.topic(topic, false), partition, timestamp);
   } catch (error) {
     const isGone =
       error instanceof KafkaError &&

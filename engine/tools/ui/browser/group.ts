@@ -5,7 +5,7 @@ import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { UNKNOWN, count } from "./format.ts";
 import { groupState } from "./groups.ts";
-import { bar, button, figures, heading, live, nameLink, pageOf, pagedTable, table } from "./parts.ts";
+import { bar, button, figures, heading, live, nameLink, notice, pageOf, pagedTable, table } from "./parts.ts";
 import { linkTo } from "./place.ts";
 import { resetDialog } from "./reset.ts";
 import { call } from "./server.ts";
@@ -37,6 +37,8 @@ function listsOf({ members, offsets }: GroupView, refresh: () => void): Child {
   const most = offsets.reduce((max, { lag }) => Math.max(max, lag ?? 0), 0);
   return [
     h("h2", {}, "Offsets"),
+    offsets.some(({ committed, lag }) => committed === null && (lag ?? 0) > 0) &&
+      notice("quiet", "Where the group has no commit yet, all messages of the partition count as lag."),
     pagedTable<GroupOffset>(
       [
         { title: "Topic", cell: ({ topic }) => nameLink("topics", topic) },
