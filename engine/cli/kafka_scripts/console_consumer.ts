@@ -22,7 +22,7 @@ const TICK_MS = 20;
 const DISCOVER_MS = 500;
 const TOPIC_WAIT_MS = 5_000;
 const TIMESTAMP_TYPE = "message.timestamp.type";
-const OWN_FLAGS = ["json", "print-key", "key-separator", "exit-at-end"];
+const OWN_FLAGS = ["json", "print-key", "key-separator", "exit-at-end", "registry"];
 
 type FormatOf = (timestampType: string) => RecordFormat;
 
@@ -123,7 +123,7 @@ class ConsoleConsumer implements Consumption {
       const print: RecordFormat = (record, partition, output) => {
         this.#count++;
         this.#lastRecordAt = this.#clock.monotonicMs();
-        format(record, partition, output);
+        return format(record, partition, output);
       };
       const flags = this.#flags.without("timeout-ms");
       await consumeTopic({ cluster, flags, terminal: this.#terminal, found, print, consumption: this });

@@ -15,7 +15,7 @@ const SEPARATORS = {
   "headers.key.separator": ":",
 };
 const PROPERTIES = ["parse.key", "parse.headers", "ignore.error", "null.marker", ...Object.keys(SEPARATORS)];
-const OWN_FLAGS = ["key-separator", "header", "from-json", "keep-partitions"];
+const OWN_FLAGS = ["key-separator", "header", "from-json", "keep-partitions", "registry"];
 const CARRIAGE_RETURN = 0x0d;
 
 export function consoleProducer(flags: Flags, terminal: Terminal): Promise<number> {

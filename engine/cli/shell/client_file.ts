@@ -57,7 +57,7 @@ export function clientFileOf(
 }
 
 /** Strips byte-order marks, including those inside concatenated files, and escapes librdkafka's literal values. */
-function inJavaSyntax(bytes: Buffer): Buffer {
+export function inJavaSyntax(bytes: Buffer): Buffer {
   const text = bytes
     .toString("latin1")
     .replace(/^\u00ef\u00bb\u00bf/gm, "")
@@ -83,7 +83,7 @@ function securityOf(plan: ClientPlan): ClientSecurity {
 }
 
 /** The CAs may also be a directory of files, as OpenSSL keeps them. */
-function readPem(name: string, path: string): string {
+export function readPem(name: string, path: string): string {
   let text: string;
   try {
     const isDirectory = name === "ssl.ca.location" && statSync(path).isDirectory();

@@ -54,8 +54,7 @@ function connect({ security, servers }: Connection): Promise<Cluster> {
 /** Where the flags lead, and how to get in there. Throws UsageError. */
 export function connectionOf(flags: Flags): Connection {
   const named = flags.text("bootstrap-server");
-  // The administrator's password goes to no other broker than the one that it was made for.
-  const path = flags.text("command-config") ?? (named === undefined ? securedSettings("client") : undefined);
+  const path = clientFilePath(flags);
   if (path !== undefined) {
     const { security, servers = DEFAULT_SERVER } = readClientFile(path, named, warn);
     return { security, servers };
@@ -65,6 +64,11 @@ export function connectionOf(flags: Flags): Connection {
   const protocol = protocolOfServers(servers) === "SSL" ? "SSL" : null;
   const security = readClientSecurity((name) => (name === "security.protocol" ? protocol : null));
   return { servers, security };
+}
+
+export function clientFilePath(flags: Flags): string | undefined {
+  // The administrator's password goes to no other broker than the one that it was made for.
+  return flags.text("command-config") ?? (flags.has("bootstrap-server") ? undefined : securedSettings("client"));
 }
 
 /** What `--command-config` says of the way to a broker. */

@@ -31,7 +31,7 @@ export async function askProvider(url: URL, { form, tls }: ProviderRequest): Pro
   try {
     for (let [at, redirects] = [url, 0]; ; redirects++) {
       const response = await requestOnce(at, request);
-      if (response.ok) return await boundedText(response);
+      if (response.ok) return await boundedText(response, RESPONSE_BYTES_MAX);
       const location = response.headers.get("location");
       const next = location === null || form !== undefined ? null : URL.parse(location, at.href);
       // As in Java, a redirect keeps the protocol: it never leaves TLS.
@@ -46,19 +46,19 @@ export async function askProvider(url: URL, { form, tls }: ProviderRequest): Pro
   }
 }
 
-async function boundedText({ body }: Response): Promise<string> {
+export async function boundedText({ body }: Response, bytesMax: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of (body ?? []) as AsyncIterable<Uint8Array>) {
     length += chunk.length;
-    if (length > RESPONSE_BYTES_MAX) throw new Error(`it is longer than ${RESPONSE_BYTES_MAX} bytes`);
+    if (length > bytesMax) throw new Error(`it is longer than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();
 }
 
 /** The stores are read for each request, so renewed files are picked up. */
-function tlsOptions({ keyPassword, keystore, truststore }: TlsSettings): object {
+export function tlsOptions({ keyPassword, keystore, truststore }: TlsSettings): object {
   const own = keystore && ownKeyOf(keystore, readStore(keystore, "ssl.keystore"), keyPassword);
   const ca = truststore && trustedCertificatesOf(truststore, readStore(truststore, "ssl.truststore"));
   return {

@@ -42,12 +42,14 @@ export class Site {
   readonly url: string;
   readonly token: string;
   readonly broker: string;
+  readonly registry: string;
   readonly #printed: string;
 
   constructor(printed: string, token?: string) {
     this.#printed = printed;
     this.url = /^page: ([^#\s]+)/m.exec(printed)?.[1] ?? "";
     this.token = token ?? /#token=(\S+)/.exec(printed)?.[1] ?? "";
+    this.registry = /^registry: (\S+)/m.exec(printed)?.[1] ?? "";
     this.broker = /^millrace ready on ([^,]+)/m.exec(printed)![1]!;
   }
 

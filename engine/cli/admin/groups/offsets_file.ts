@@ -1,7 +1,7 @@
 import { printable } from "../../../core/base/printable.ts";
 import { UsageError } from "../../../core/model/errors.ts";
-import { SEPARATORS, csvLine, csvRowAt, unguarded } from "../../shell/csv.ts";
-import type { CsvRow } from "../../shell/csv.ts";
+import { SEPARATORS, csvLine, csvRowAt, unguarded } from "../../../core/base/csv.ts";
+import type { CsvRow } from "../../../core/base/csv.ts";
 import { readTextFile } from "../../shell/text_file.ts";
 
 /** A line of the file that `groups --reset-offsets` exports and imports. */

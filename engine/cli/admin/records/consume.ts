@@ -12,9 +12,11 @@ import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, existingTopic, withCluster } from "../../shell/connection_flags.ts";
 import { GroupReading } from "./consume_group.ts";
 import { offsetRange, wantedRange } from "./consume_range.ts";
+import { decodingFormat } from "./decoding_format.ts";
 import { keySeparator } from "./key_separator.ts";
 import { RecordsOutput, jsonFormat, plainFormat } from "./records_output.ts";
 import type { RecordFormat } from "./records_output.ts";
+import { registryFlag, registryOf } from "./registry_flags.ts";
 import { Signals } from "../../shell/signals.ts";
 import { TIME_HELP } from "../../shell/time_flag.ts";
 
@@ -61,6 +63,7 @@ export const consumeCommand: Command = {
       value: "LEVEL",
       help: "read_uncommitted (default), or read_committed to skip aborted transactions",
     },
+    registry: registryFlag("decode Avro, Protobuf and JSON Schema with this registry"),
     json: {
       kind: "switch",
       help: "one object per record: topic, partition, offset, timestamp, key, value, headers",
@@ -84,7 +87,12 @@ Values are printed unchanged, each followed by a newline; a null value prints as
 are escaped only on a terminal. In JSON, data that is not UTF-8 appears as {"base64": "..."}, and
 \`millrace produce --from-json\` can import the output. Order is preserved within each partition.
 
+With --registry, keys and values that start with a schema id are printed as JSON. One that cannot be decoded
+is printed unchanged, with the reason on standard error. If the registry is unavailable, the command waits
+for it as for a broker, and commits nothing that it has not printed.
+
 Examples:
+  millrace consume --topic orders --from-beginning --registry http://localhost:8081
   millrace consume --topic events --from-beginning --exit-at-end
   millrace consume --topic events --offset 100 --max-messages 5 --json
   millrace consume --topic events --offset @1700000000000 --exit-at-end`,
@@ -115,10 +123,19 @@ async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Prom
   const left = flags.number("max-messages", flags.has("group") ? 1 : 0) ?? Number.POSITIVE_INFINITY;
   const name = flags.required("topic", "name the topic to read");
   wantedRange(flags);
+  const registry = registryOf(flags);
   const found = await topicToRead(cluster, name, flags, terminal);
   const stop = new AbortController();
   if (flags.has("group")) void new Signals(new SystemClock()).first.then(() => stop.abort());
-  const print = recordFormat(found.topic.name, flags);
+  const format = recordFormat(found.topic.name, flags);
+  const print = registry === null ? format : decodingFormat({
+    registry,
+    topic: found.topic.name,
+    terminal,
+    plain: flags.switch("json") ? null : format,
+    printsKeys: flags.switch("json") || separatorOf(flags) !== null,
+    shouldWait: () => !hasEnd(flags) && !flags.has("timeout-ms") && !stop.signal.aborted,
+  });
   await consumeTopic({ cluster, flags, terminal, found, print, consumption: { left, stopped: stop.signal } });
   return 0;
 }
@@ -145,7 +162,8 @@ export async function consumeTopic(reading: TopicReading): Promise<void> {
     try {
       for (const record of records) {
         if (consumption.left === 0) break;
-        print(record, partition, output);
+        const printing = print(record, partition, output);
+        if (printing instanceof Promise) await printing;
         consumption.left--;
         if (output.isFull) await output.flush();
       }
@@ -211,7 +229,16 @@ async function consumeAsMember(
     try {
       for (const record of records) {
         if (consumption.left === 0) break;
-        print(record, partition, output);
+        const printing = print(record, partition, output);
+        if (printing instanceof Promise) {
+          await printing.catch(async (error: unknown) => {
+            // The group resumes at the record that could not be printed.
+            if (!(error instanceof UsageError)) throw error;
+            await output.flush();
+            reading.done(partition, record.offset);
+            throw error;
+          });
+        }
         next = (record.offset + 1) as Offset;
         consumption.left--;
         if (!output.isFull) continue;
@@ -268,7 +295,10 @@ function isolation(flags: Flags): boolean {
 }
 
 function recordFormat(topic: string, flags: Flags): RecordFormat {
-  if (flags.switch("json")) return jsonFormat(topic);
+  return flags.switch("json") ? jsonFormat(topic) : plainFormat(separatorOf(flags));
+}
+
+function separatorOf(flags: Flags): string | null {
   const separator = keySeparator(flags, "print.key", ["formatter-property", "property"]);
-  return plainFormat(separator ?? (flags.switch("print-key") ? "\t" : null));
+  return separator ?? (flags.switch("print-key") ? "\t" : null);
 }

@@ -3,7 +3,7 @@ import type { RecordHeader } from "../../../core/model/records.ts";
 import type { Flags } from "../../shell/command.ts";
 import { headersOfFlags, refuseUtf16, separatorOfFlags } from "./lines_to_records.ts";
 import type { LineReader, LineRecord, ProduceTarget } from "./lines_to_records.ts";
-import { parseRecordJson } from "./record_json.ts";
+import { parseRecordJson } from "../../../tools/client/record_json.ts";
 
 /** Strips a byte-order mark, which is not valid JSON. */
 const fromUtf8 = new TextDecoder("utf-8", { fatal: true });
@@ -14,6 +14,7 @@ export class JsonToRecords implements LineReader {
   /** Numbers of the empty lines, ascending. */
   readonly #skipped: number[] = [];
   #oldestMs = Number.POSITIVE_INFINITY;
+  readonly #hasRegistry: boolean;
   count = 0;
 
   /** Throws UsageError. */
@@ -22,6 +23,7 @@ export class JsonToRecords implements LineReader {
       throw new UsageError("a key separator does not go with --from-json: the keys are in the JSON");
     }
     this.#headers = headersOfFlags(flags);
+    this.#hasRegistry = flags.has("registry");
   }
 
   recordOf(line: Uint8Array): LineRecord | null {
@@ -33,7 +35,7 @@ export class JsonToRecords implements LineReader {
       return null;
     }
     try {
-      const record = parseRecordJson(text);
+      const record = parseRecordJson(text, this.#hasRegistry);
       const { headers = [], timestamp = -1 } = record;
       if (timestamp >= 0) this.#oldestMs = Math.min(this.#oldestMs, timestamp);
       this.count++;

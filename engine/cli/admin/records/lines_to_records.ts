@@ -3,11 +3,13 @@ import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
 import { textEncodingOf } from "../../../core/model/text_encoding.ts";
 import type { Flags } from "../../shell/command.ts";
 import { keySeparator } from "./key_separator.ts";
-import { looksLikeRecordJson } from "./record_json.ts";
+import { looksLikeRecordJson } from "../../../tools/client/record_json.ts";
+import type { JsonRecord } from "../../../tools/client/record_json.ts";
 
 export interface LineRecord extends RecordInput {
   /** The partition that the line specifies. */
   readonly partition?: number | null;
+  readonly json?: JsonRecord["json"];
 }
 
 /** The topic that was written to. */
@@ -35,6 +37,8 @@ export class LinesToRecords implements LineReader {
   readonly #headers: readonly RecordHeader[];
   readonly #separator: string | null;
   readonly #mark: Buffer | null;
+  /** Encoding by a schema drops a byte-order mark and a carriage return. */
+  readonly #isEncoded: boolean;
   #withoutKey = 0;
   #withReturn = 0;
   #beginsWithMark = false;
@@ -44,6 +48,7 @@ export class LinesToRecords implements LineReader {
   /** Throws UsageError. */
   constructor(flags: Flags) {
     this.#headers = headersOfFlags(flags);
+    this.#isEncoded = flags.has("registry");
     this.#separator = separatorOfFlags(flags);
     if (this.#separator === "") throw new UsageError("--key-separator is empty: give at least one character");
     this.#mark = this.#separator === null ? null : Buffer.from(this.#separator);
@@ -80,7 +85,7 @@ export class LinesToRecords implements LineReader {
       const advice = "--from-json writes the keys, values, headers and timestamps in them";
       remarks.push(`lines as \`consume --json\` prints them were written whole, as values: ${advice}`);
     }
-    if (this.#beginsWithMark) {
+    if (this.#beginsWithMark && !this.#isEncoded) {
       remarks.push("the first line begins with a byte-order mark, now part of its record: save it without");
     }
     if (this.#withoutKey > 0) {
@@ -89,7 +94,7 @@ export class LinesToRecords implements LineReader {
       const share = isAll ? `all ${this.count}` : `${this.#withoutKey} of ${this.count}`;
       remarks.push(`lines without the separator ${separator}, written without a key: ${share}`);
     }
-    if (this.#withReturn > 0 && this.#withReturn === this.count) {
+    if (this.#withReturn > 0 && this.#withReturn === this.count && !this.#isEncoded) {
       const advice = "`tr -d '\\r'` removes them";
       remarks.push(`every line ends in a carriage return, now part of its record: ${advice}`);
     }

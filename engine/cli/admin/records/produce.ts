@@ -17,7 +17,9 @@ import { CONNECTION_FLAGS, missingTopic, withCluster } from "../../shell/connect
 import { JsonToRecords } from "./json_to_records.ts";
 import { LineSplitter } from "../../shell/lines.ts";
 import { LinesToRecords } from "./lines_to_records.ts";
-import type { LineReader } from "./lines_to_records.ts";
+import type { LineReader, LineRecord } from "./lines_to_records.ts";
+import { RecordEncoder } from "./record_encoder.ts";
+import { SUBJECT_FLAGS, registryFlag, registryOf } from "./registry_flags.ts";
 import { partitionChooser } from "../topics/partition_choice.ts";
 import type { PartitionChooser } from "../topics/partition_choice.ts";
 import { Progress } from "../../shell/progress.ts";
@@ -90,6 +92,8 @@ export const produceCommand: Command = {
     },
     "from-json": { kind: "switch", help: "read records in the format of `consume --json`" },
     "keep-partitions": { kind: "switch", help: "with --from-json: use the partition given in each line" },
+    registry: registryFlag("encode JSON by a schema of this registry"),
+    ...SUBJECT_FLAGS,
     json: { kind: "switch", help: "print the record count as JSON (for JSON input, see --from-json)" },
   },
   notes: `
@@ -102,7 +106,12 @@ the topic's max.message.bytes is such an error: earlier lines are written, and l
 With --from-json, each line has a key, value, headers and timestamp; only "value" is required. Records are
 partitioned by key, and keyless records from the same source partition stay together.
 
+With --registry, each value is JSON, and is encoded by the latest schema of the subject TOPIC-value. A line
+that does not match the schema stops the command. Keys are encoded only with --key-subject. Lines of
+\`consume --registry --json\` are encoded by the schema ids in them, unless a subject is named.
+
 Examples:
+  echo '{"id": 7}' | millrace produce --topic orders --registry http://localhost:8081
   echo hello | millrace produce --topic events
   millrace produce --topic events --compression zstd --key-separator : lines.txt
   millrace consume -t events --from-beginning -e --json | millrace produce -t copy --from-json`,
@@ -135,6 +144,8 @@ export async function produce(
     clock,
     onTrouble: (error: Error) => say(`${error.message}: trying again`),
   };
+  const registry = registryOf(flags);
+  const encoder = registry === null ? null : await RecordEncoder.open(records, registry, flags);
   const input = await openInput(positionals[0]);
   const topic = await createdTopic(cluster, name, clock);
   const configs = await topicConfigs(cluster, name, TOPIC_CONFIGS);
@@ -144,7 +155,7 @@ export async function produce(
   const choose = partitionChooser(topic, flags);
   const lines = new LineSplitter();
   const stop = stopOf({ clock, lines, records, sender, say });
-  const sending = { input, sender, progress, lines, records, choose, clock, stop };
+  const sending = { input, sender, progress, lines, records, encoder, choose, clock, stop };
   const { count, isWhole } = await send(sending);
   for (const remark of records.remarks({ name, configs, nowMs: clock.wallMs() })) say(remark);
   const isPart = !isWhole && input.bytes > 0;
@@ -184,6 +195,7 @@ interface Sending {
   readonly progress: Progress;
   readonly lines: LineSplitter;
   readonly records: LineReader;
+  readonly encoder: RecordEncoder | null;
   readonly choose: PartitionChooser;
   readonly clock: Clock;
   /** Resolves when no more input is wanted. */
@@ -195,12 +207,14 @@ interface Sending {
  * need not be sent again.
  */
 async function send(sending: Sending): Promise<{ count: number; isWhole: boolean }> {
-  const { input, sender, progress, lines, records, choose } = sending;
+  const { input, sender, progress, lines, records, encoder, choose } = sending;
   let [bytes, isWhole] = [0, false];
   const lastLine = (): number => records.lineOf(records.count - 1);
+  const addRecord = (record: LineRecord): Promise<void> | null => sender.add(choose(record, lastLine), record);
   const add = (line: Uint8Array): Promise<void> | null => {
     const record = records.recordOf(line);
-    return record === null ? null : sender.add(choose(record, lastLine), record);
+    if (record === null) return null;
+    return encoder === null ? addRecord(record) : encoder.encode(record).then((one) => addRecord(one) ?? undefined);
   };
   try {
     for await (const chunk of chunksInTime(sending)) {

@@ -1,6 +1,6 @@
 import type { StoredRecord } from "../../../core/model/records.ts";
 import type { Terminal } from "../../shell/command.ts";
-import { recordJson } from "./record_json.ts";
+import { recordJson } from "../../../tools/client/record_json.ts";
 
 /** Handed to standard output at once: enough for a system call to be worth it. */
 const PIECE_BYTES = 256 * 1024;
@@ -41,8 +41,8 @@ export class RecordsOutput {
   }
 }
 
-/** Puts one record into the output. */
-export type RecordFormat = (record: StoredRecord, partition: number, output: RecordsOutput) => void;
+/** Puts one record into the output. A format that has to wait for a schema returns a promise. */
+export type RecordFormat = (record: StoredRecord, partition: number, output: RecordsOutput) => void | Promise<void>;
 
 const utf8 = new TextEncoder();
 const NEWLINE = utf8.encode("\n");

@@ -1,5 +1,5 @@
 /** CSV as RFC 4180 and spreadsheets write it. */
-import { printable } from "../../core/base/printable.ts";
+import { printable } from "./printable.ts";
 
 export interface CsvRow {
   /** The cell values, unquoted. */

@@ -1,14 +1,29 @@
 /** A record as one line of JSON: what `consume --json` prints and `produce --from-json` reads. */
-import { didYouMean } from "../../../core/base/spelling.ts";
-import { UsageError } from "../../../core/model/errors.ts";
-import type { RecordHeader, RecordInput, StoredRecord } from "../../../core/model/records.ts";
+import { didYouMean } from "../../core/base/spelling.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
+import { jsonMembers } from "./json_members.ts";
+import type { Decodings, Part } from "./registry/record_codec.ts";
+import type { SchemaId } from "./registry/registry_client.ts";
+
+/** A key or value that has yet to be encoded by a schema. */
+export interface JsonPart {
+  readonly json: string;
+  /** The line had a string, whose content is `json`. */
+  readonly isText: boolean;
+  /** The schema that the line names. */
+  readonly schema: { readonly schemaId: SchemaId; readonly message: string | undefined } | null;
+}
 
 export interface JsonRecord extends RecordInput {
   /** The partition that the record was read from. */
   readonly partition: number | null;
+  /** Null for a part whose bytes are final. */
+  readonly json?: Readonly<Record<Part, JsonPart | null>>;
 }
 
 const FIELDS = ["topic", "partition", "offset", "timestamp", "key", "value", "headers"];
+const SCHEMA_FIELDS = ["keySchema", "valueSchema", "keyError", "valueError"];
 const NO_TIMESTAMP = -1;
 
 const utf8 = new TextEncoder();
@@ -28,12 +43,32 @@ export function recordJson(topic: string, partition: number, record: StoredRecor
   });
 }
 
+/** Like `recordJson`, but a part whose `keySchema` or `valueSchema` is not null is the decoded JSON itself. */
+export function decodedRecordJson(
+  topic: string,
+  partition: number,
+  record: StoredRecord,
+  decodings: Decodings,
+): string {
+  const { headers, offset, timestamp } = record;
+  const about: Record<string, unknown> = { headers: headers.map(({ key, value }) => [key, jsonBytes(value)]) };
+  const member = (part: Part): string => {
+    const decoding = decodings[part];
+    const isDecoded = decoding !== null && "json" in decoding;
+    about[`${part}Schema`] = isDecoded ? decoding.schema : null;
+    if (decoding !== null && !isDecoded) about[`${part}Error`] = decoding.problem;
+    return `"${part}":${isDecoded ? decoding.json : JSON.stringify(jsonBytes(record[part]))}`;
+  };
+  const head = JSON.stringify({ topic, partition, offset, timestamp }).slice(0, -1);
+  return `${head},${member("key")},${member("value")},${JSON.stringify(about).slice(1)}`;
+}
+
 function jsonBytes(bytes: Uint8Array | null): string | { base64: string } | null {
   if (bytes === null) return null;
   try {
     return fromUtf8.decode(bytes);
   } catch {
-    return { base64: bytes.toBase64() };
+    return { base64: Buffer.from(bytes).toString("base64") };
   }
 }
 
@@ -44,22 +79,54 @@ export function looksLikeRecordJson(line: Uint8Array): boolean {
 }
 
 /** Only `value` is required; `topic` and `offset` are not used. Throws UsageError. */
-export function parseRecordJson(text: string): JsonRecord {
+export function parseRecordJson(text: string, hasRegistry = false): JsonRecord {
   const fields = objectOf(text);
-  const unknown = Object.keys(fields).find((name) => !FIELDS.includes(name));
+  const unknown = Object.keys(fields).find((name) => !FIELDS.includes(name) && !SCHEMA_FIELDS.includes(name));
   if (unknown !== undefined) {
     const known = `the fields are ${FIELDS.join(", ")}${didYouMean(unknown, FIELDS)}`;
     throw new UsageError(`unknown field ${JSON.stringify(unknown.slice(0, 100))}: ${known}`);
   }
   if (!("value" in fields)) throw new UsageError('"value" is missing: for a tombstone, write "value":null');
   const timestamp = wholeOf("timestamp", fields["timestamp"], NO_TIMESTAMP);
+  const json = { key: jsonPartOf(text, fields, "key"), value: jsonPartOf(text, fields, "value") };
+  if (!hasRegistry && (json.key?.schema ?? json.value?.schema ?? null) !== null) {
+    throw new UsageError("the record was decoded by a schema: give --registry URL to encode it again");
+  }
+  const isEncodedLater = (part: Part): boolean => hasRegistry && json[part]?.isText === false;
   return {
+    ...(hasRegistry && { json }),
     partition: wholeOf("partition", fields["partition"], 0),
-    key: bytesOf('"key"', fields["key"] ?? null),
-    value: bytesOf('"value"', fields["value"]),
+    key: isEncodedLater("key") ? null : bytesOf('"key"', fields["key"] ?? null),
+    value: isEncodedLater("value") ? null : bytesOf('"value"', fields["value"]),
     headers: headersOf(fields["headers"] ?? []),
     ...(timestamp !== null && { timestamp }),
   };
+}
+
+function jsonPartOf(line: string, fields: Record<string, unknown>, part: Part): JsonPart | null {
+  const [given, named] = [fields[part], fields[`${part}Schema`]];
+  if (given === undefined || named === null) return null;
+  if (named === undefined) {
+    if (typeof given === "string") return { json: given, isText: true, schema: null };
+    if (given === null || base64Of(given) !== null) return null;
+  }
+  const schema = named === undefined ? null : schemaOf(`${part}Schema`, named);
+  return { json: jsonMembers(line).get(part)!, isText: false, schema };
+}
+
+function schemaOf(field: string, json: unknown): JsonPart["schema"] {
+  const { guid, id, message } = isObject(json) ? json : ({} as Record<string, unknown>);
+  if (message === undefined || typeof message === "string") {
+    if (typeof id === "number" && id >= 0 && (id | 0) === id) return { schemaId: { id }, message };
+    const isGuid = typeof guid === "string" && /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(guid);
+    if (isGuid) return { schemaId: { guid }, message };
+  }
+  throw new UsageError(`"${field}" must be null or name a schema, such as {"id":1}`);
+}
+
+function base64Of(json: unknown): string | null {
+  const base64 = isObject(json) && Object.keys(json).length === 1 ? json["base64"] : null;
+  return typeof base64 === "string" ? base64 : null;
 }
 
 function objectOf(text: string): Record<string, unknown> {
@@ -87,8 +154,8 @@ function wholeOf(name: string, json: unknown, min: number): number | null {
 function bytesOf(what: string, json: unknown): Uint8Array | null {
   if (json === null) return null;
   if (typeof json === "string") return utf8.encode(wellFormed(what, json));
-  const base64 = isObject(json) && Object.keys(json).length === 1 ? json["base64"] : null;
-  if (typeof base64 !== "string") {
+  const base64 = base64Of(json);
+  if (base64 === null) {
     throw new UsageError(`${what} must be a string, null or {"base64":"..."}: put JSON into a string`);
   }
   try {

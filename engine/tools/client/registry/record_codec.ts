@@ -1,0 +1,121 @@
+/** Converts the keys and values of records between their wire format and JSON. */
+import { UsageError } from "../../../core/model/errors.ts";
+import type { RecordInput } from "../../../core/model/records.ts";
+import { FRAME_BYTES, framed, schemaIdOf } from "../../../registry/formats/framing.ts";
+import { DataError, SchemaError } from "../../../registry/formats/schema.ts";
+import type { SchemaType } from "../../../registry/formats/schema.ts";
+import { jsonOnOneLine } from "../json_members.ts";
+import { messageIndexes, messageNameOf } from "./protobuf_indexes.ts";
+import type { RegisteredSchema, SchemaId } from "./registry_client.ts";
+import { RegistryError } from "./transport.ts";
+
+export const PARTS = ["key", "value"] as const;
+export type Part = (typeof PARTS)[number];
+
+/** What it takes to encode the JSON again. `message` is the name of a Protobuf message. */
+export type SchemaUsed = SchemaId & { readonly type: SchemaType; readonly message?: string };
+
+/** Null if the part names no schema. */
+export type Decoding = { readonly json: string; readonly schema: SchemaUsed } | { readonly problem: string } | null;
+export type Decodings = Readonly<Record<Part, Decoding>>;
+
+export interface Writer extends RegisteredSchema {
+  readonly message: string | undefined;
+}
+
+const GUID_MAGIC = 1;
+const GUID_HEADER_BYTES = 17;
+
+function headerName(part: Part): string {
+  return `__${part}_schema_id`;
+}
+
+/** A header takes precedence over the prefix, as in Confluent's deserializers. */
+export function framingOf(record: RecordInput, part: Part): { schemaId: SchemaId; payload: Uint8Array } | null {
+  const bytes = record[part] ?? null;
+  if (bytes === null) return null;
+  const header = record.headers?.findLast(({ key }) => key === headerName(part))?.value ?? null;
+  // In a header, the id is followed by Protobuf's message indexes.
+  const after = (length: number): Uint8Array =>
+    header === null ? bytes.subarray(length) : Buffer.concat([header.subarray(length), bytes]);
+  if (header?.[0] === GUID_MAGIC && header.length >= GUID_HEADER_BYTES) {
+    const hex = Buffer.from(header.subarray(1, GUID_HEADER_BYTES)).toString("hex");
+    return {
+      schemaId: { guid: hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-") },
+      payload: after(GUID_HEADER_BYTES),
+    };
+  }
+  const id = schemaIdOf(header ?? bytes);
+  return id === null ? null : { schemaId: { id }, payload: after(FRAME_BYTES) };
+}
+
+/** Rejects with RegistryError if the registry is unavailable or denies access: the part itself may be fine. */
+export async function decodePart(
+  record: RecordInput,
+  part: Part,
+  lookUp: (schemaId: SchemaId) => Promise<RegisteredSchema>,
+): Promise<Decoding> {
+  const framing = framingOf(record, part);
+  if (framing === null) return null;
+  const { payload, schemaId } = framing;
+  const name = "id" in schemaId ? schemaId.id : schemaId.guid;
+  try {
+    const { schema } = await lookUp(schemaId);
+    const json = jsonOnOneLine(schema.decode(payload));
+    const message = messageNameOf(schema, payload, json);
+    return { json, schema: { ...schemaId, type: schema.type, ...(message !== null && { message }) } };
+  } catch (error) {
+    if (error instanceof DataError || error instanceof SchemaError) {
+      return { problem: `it does not match schema ${name}: ${error.message}` };
+    }
+    if (!(error instanceof RegistryError)) throw error;
+    // Small 64-bit integers start like id 0, which registries do not assign.
+    if (name === 0 && error.fault !== "unavailable") return null;
+    if (error.fault === "missing" || error.fault === "invalid") return { problem: error.message };
+    throw error;
+  }
+}
+
+/** The record with JSON text in place of each part that was decoded. */
+export function withJson<Kind extends RecordInput>(record: Kind, decodings: Decodings): Kind {
+  const bytesOf = (part: Part): Uint8Array | null => {
+    const decoding = decodings[part];
+    return decoding !== null && "json" in decoding ? Buffer.from(decoding.json) : (record[part] ?? null);
+  };
+  return { ...record, key: bytesOf("key"), value: bytesOf("value") };
+}
+
+/** Throws UsageError if the schema has no such message. */
+export function writerOf(registered: RegisteredSchema, message: string | undefined): Writer {
+  if (message === undefined) return { ...registered, message };
+  if (registered.schema.type !== "PROTOBUF") throw new UsageError("only a Protobuf schema has messages to choose from");
+  const names = registered.schema.recordNames();
+  const matches = names.includes(message) ? [message] : names.filter((name) => name.endsWith(`.${message}`));
+  if (matches.length === 1) return { ...registered, message: matches[0] };
+  throw new UsageError(`${message} does not name one message of the schema: it has ${names.slice(0, 20).join(", ")}`);
+}
+
+/** Replaces the part, and any header that names its former schema. Throws UsageError, which names the field. */
+export function withEncoded<Kind extends RecordInput>(record: Kind, part: Part, json: string, writer: Writer): Kind {
+  const { schema, schemaId } = writer;
+  const payload = encoded(part, json, writer);
+  const { headers = [] } = withoutSchemaHeader(record, part);
+  if ("id" in schemaId) return { ...record, [part]: framed(schemaId.id, payload), headers };
+  const split = schema.type === "PROTOBUF" ? messageIndexes(payload).bytes : 0;
+  const guid = Buffer.from(schemaId.guid.replaceAll("-", ""), "hex");
+  const value = Buffer.concat([Uint8Array.of(GUID_MAGIC), guid, payload.subarray(0, split)]);
+  return { ...record, [part]: payload.subarray(split), headers: [...headers, { key: headerName(part), value }] };
+}
+
+export function withoutSchemaHeader(record: RecordInput, part: Part): RecordInput {
+  return { ...record, headers: (record.headers ?? []).filter(({ key }) => key !== headerName(part)) };
+}
+
+function encoded(part: Part, json: string, { message, schema }: Writer): Uint8Array {
+  try {
+    return schema.encode(json, message);
+  } catch (error) {
+    if (!(error instanceof DataError || error instanceof SchemaError)) throw error;
+    throw new UsageError(`the ${part} does not match its schema: ${error.message}`, { cause: error });
+  }
+}

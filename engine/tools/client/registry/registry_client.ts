@@ -1,0 +1,125 @@
+import type { Clock } from "../../../io/clock.ts";
+import type { Schema } from "../../../registry/formats/schema.ts";
+import { BoundedCache } from "./bounded_cache.ts";
+import { bodyOf, compatibilityOf, int32Of, listOf, storedSchemaOf, subjectVersionOf, textOf } from "./responses.ts";
+import type { StoredSchema, SubjectVersion } from "./responses.ts";
+import { ENTRY_LENGTH, ParsedSchemas, TEXT_LENGTH_MAX, resolveReferences } from "./schema_sources.ts";
+import { RegistryError } from "./transport.ts";
+import type { RegistryTransport } from "./transport.ts";
+
+/** How a record names its schema. */
+export type SchemaId = { readonly id: number } | { readonly guid: string };
+
+export interface RegisteredSchema {
+  readonly schemaId: SchemaId;
+  readonly schema: Schema;
+}
+
+/** A registry that was set up anew gives the same ids to other schemas, so even successes expire. */
+const FOUND_MS = 60_000;
+const FAILED_MS = 2_000;
+
+interface Found {
+  readonly schema: Schema;
+  readonly textLength: number;
+}
+
+interface Lookup {
+  readonly found: Found | null;
+  readonly result: Promise<RegisteredSchema>;
+  readonly expiresAt: number;
+}
+
+/**
+ * Reads from a schema registry. It caches what its transport was allowed to read, so users with different permissions
+ * need a client each.
+ *
+ * Errors: every method rejects with RegistryError.
+ */
+export class RegistryClient {
+  readonly #transport: RegistryTransport;
+  readonly #clock: Clock;
+  readonly #parsed: ParsedSchemas;
+  readonly #lookups = new BoundedCache<Lookup>(TEXT_LENGTH_MAX);
+
+  constructor(transport: RegistryTransport, clock: Clock, parsed = new ParsedSchemas()) {
+    this.#transport = transport;
+    this.#clock = clock;
+    this.#parsed = parsed;
+  }
+
+  async subjects(): Promise<string[]> {
+    return listOf(await this.#get("/subjects", "list of subjects"), textOf);
+  }
+
+  async versions(subject: string): Promise<number[]> {
+    return listOf(await this.#get(`/subjects/${segment(subject)}/versions`, `subject ${subject}`), int32Of);
+  }
+
+  /** A null version is the latest. */
+  async version(subject: string, version: number | null, query = ""): Promise<SubjectVersion> {
+    const what = version === null ? `subject ${subject}` : `version ${version} of subject ${subject}`;
+    const path = `/subjects/${segment(subject)}/versions/${version ?? "latest"}`;
+    return subjectVersionOf(await this.#get(path, what, query));
+  }
+
+  /** The subject's own level, or else the global one. */
+  async compatibility(subject: string): Promise<string> {
+    const what = `compatibility level of ${subject}`;
+    try {
+      return compatibilityOf(await this.#get(`/config/${segment(subject)}`, what, "defaultToGlobal=true"));
+    } catch (error) {
+      // Older registries ignore defaultToGlobal.
+      if (!(error instanceof RegistryError) || error.fault !== "missing") throw error;
+      return compatibilityOf(await this.#get("/config", what));
+    }
+  }
+
+  async schemaOfSubject(subject: string, version: number | null): Promise<RegisteredSchema> {
+    const stored = await this.version(subject, version);
+    return { schemaId: { id: stored.id }, schema: (await this.#parse(stored)).schema };
+  }
+
+  /** Concurrent calls share one request. An expired schema stays in use while the registry is unavailable. */
+  schemaById(schemaId: SchemaId): Promise<RegisteredSchema> {
+    const [kind, name] = "id" in schemaId ? ["ids", String(schemaId.id)] : ["guids", schemaId.guid];
+    const known = this.#lookups.get(name);
+    if (known !== undefined && this.#clock.monotonicMs() < known.expiresAt) return known.result;
+    const keep = (forMs: number, found: Found | null = null): void => {
+      const lookup = { result, found, expiresAt: this.#clock.monotonicMs() + forMs };
+      this.#lookups.set(name, lookup, (found?.textLength ?? 0) + ENTRY_LENGTH);
+    };
+    const result: Promise<RegisteredSchema> = this.#get(`/schemas/${kind}/${segment(name)}`, `schema ${name}`)
+      .then((json) => this.#parse(storedSchemaOf(json)))
+      .catch((error: unknown) => {
+        const expired = known?.found ?? null;
+        if (expired !== null && error instanceof RegistryError && error.fault === "unavailable") return expired;
+        throw error;
+      })
+      .then((found) => {
+        keep(FOUND_MS, found);
+        return { schemaId, schema: found.schema };
+      });
+    keep(Infinity);
+    result.catch(() => keep(FAILED_MS));
+    return result;
+  }
+
+  async #parse(stored: StoredSchema): Promise<Found> {
+    // Old records stay readable after the versions that their schema refers to were soft-deleted.
+    const resolved = await resolveReferences(stored, ({ subject, version }) =>
+      this.version(subject, version, "deleted=true"),
+    );
+    return { schema: this.#parsed.parse(resolved), textLength: resolved.textLength };
+  }
+
+  async #get(path: string, what: string, query = ""): Promise<unknown> {
+    return bodyOf(await this.#transport(path, query), what);
+  }
+}
+
+/** URLs resolve "." and ".." even when they are escaped, which would select another route. */
+function segment(name: string): string {
+  if (/^\.{0,2}$/.test(name)) throw new RegistryError("invalid", `"${name}" cannot be the name of a subject`);
+  return encodeURIComponent(name.toWellFormed());
+}

@@ -1,0 +1,162 @@
+/** `consume --registry` and `produce --registry`, with the built-in registry. */
+import { afterAll, beforeAll, expect, onTestFinished, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SECURED } from "../../support/broker/secured.ts";
+import { certificatePath } from "../../support/certificates.ts";
+import { MAIN, millrace, printed } from "../../support/cli/harness.ts";
+import { ORDER_BYTES, ORDER_JSON, ORDER_V1, ORDER_V2, REFUND_BYTES, USER_SCHEMA } from "../../support/page/schemas.ts";
+import { register, registerShop, withId } from "../../support/page/schemas.ts";
+import { QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
+import type { Site } from "../../support/page/site.ts";
+import { Program } from "../../support/programs/process.ts";
+
+setDefaultTimeout(WAIT_MS);
+const root = mkdtempSync(join(tmpdir(), "millrace-schemas-"));
+let site: Site;
+let ids: Record<"order" | "key" | "shop" | "user", number>;
+
+const args = (command: string, topic: string, ...flags: string[]) => [
+  command,
+  "-b",
+  site.broker,
+  "-t",
+  topic,
+  ...flags,
+];
+const reading = (topic: string, ...flags: string[]) => args("consume", topic, "--from-beginning", "-e", ...flags);
+const writing = (topic: string, ...flags: string[]) => args("produce", topic, "--registry", site.registry, ...flags);
+const dump = async (topic: string) => (await printed(reading(topic, "--json"))).replaceAll(`"topic":"${topic}"`, "");
+
+beforeAll(async () => {
+  ({ site } = await startSite(join(root, "data"), ["--port", "0", "--registry-port", "0", ...settings(QUICK_GROUPS)]));
+  ids = {
+    order: await register(site.registry, "orders-value", ORDER_V1),
+    key: await register(site.registry, "ids", '"int"'),
+    shop: await registerShop(site.registry, "shop"),
+    user: await register(site.registry, "users", USER_SCHEMA, { schemaType: "JSON" }),
+  };
+  await register(site.registry, "orders-value", ORDER_V2);
+});
+
+afterAll(async () => {
+  await Program.killAll();
+  rmSync(root, { recursive: true, force: true });
+});
+
+test("all formats are decoded, the rest is printed as it is, and the JSON reads back to the same bytes", async () => {
+  await site.create("mixed");
+  await site.write("mixed", [
+    [
+      { key: withId(ids.key, [14]), value: withId(ids.order, ORDER_BYTES), headers: { h: "1" } },
+      { value: withId(ids.shop, REFUND_BYTES) },
+      { key: "k", value: withId(ids.user, Buffer.from('{"name":"Ada"}')) },
+      { value: "plain" },
+      { key: "gone", value: null },
+      { value: withId(99, [65]) },
+      { value: withId(ids.order, [2]) },
+    ],
+  ]);
+  const { code, error, out } = await millrace(reading("mixed", "--registry", site.registry, "-K", " "));
+  expect([code, ...out.split("\n")]).toEqual([
+    0,
+    `7 ${ORDER_JSON}`,
+    'null {"reason":"late","amount":{"cents":5}}',
+    'k {"name":"Ada"}',
+    "null plain",
+    "gone null",
+    "null \0\0\0\0cA",
+    `null ${withId(ids.order, [2]).toString()}`,
+    "",
+  ]);
+  expect(error).toMatch(/offset 5 .* no schema 99\n.*offset 6 .* does not match schema/);
+  const lines = (await millrace(reading("mixed", "--registry", site.registry, "--json"))).out;
+  expect(lines).toContain(`"valueSchema":{"id":${ids.shop},"type":"PROTOBUF","message":"shop.Refund"}`);
+  await printed(writing("copy", "--from-json"), lines);
+  expect(await dump("copy")).toBe(await dump("mixed"));
+  expect((await millrace(args("produce", "copy", "--from-json"), lines)).error).toContain(
+    "line 1: the record was decoded",
+  );
+});
+
+test("produce encodes by the chosen subject, version and message", async () => {
+  await printed(
+    writing("orders", "--value-version", "1", "--key-subject", "ids", "-K", "|"),
+    `\ufeff7|${ORDER_JSON}\r\n`,
+  );
+  await printed(
+    writing("orders", "--value-subject", "shop", "--value-message", "Refund"),
+    '{"reason":"late","amount":{"cents":5}}',
+  );
+  await printed(writing("orders", "--from-json"), `{"key":"k","value":${ORDER_JSON}}\n{"value":null}`);
+  const values = [0, 1].map(
+    async (offset) => (await site.call("message", { topic: "orders", partition: 0, offset })).value,
+  );
+  expect(await Promise.all(values)).toEqual(
+    [withId(ids.order, ORDER_BYTES), withId(ids.shop, REFUND_BYTES)].map((bytes) => bytes.toString("base64")),
+  );
+  expect(await printed(reading("orders", "--registry", site.registry, "--print-key"))).toMatch(
+    /^7\t.*\n.*\nk\t\{"id":9007199254740993,"customer":"Ada","note":""\}\nnull\tnull\n$/,
+  );
+});
+
+test("produce names the line and field that do not match, and keeps the lines before", async () => {
+  const bad = await millrace(
+    writing("partial", "--value-subject", "orders-value"),
+    `${ORDER_JSON}\n{"id":1,"customer":2}\n${ORDER_JSON}\n`,
+  );
+  expect([bad.code, bad.error]).toEqual([
+    1,
+    expect.stringMatching(/line 2: the value .*customer.*1 record was acknowledged/),
+  ]);
+  expect((await millrace(writing("unmade"), "{}")).error).toContain("no subject unmade-value: register it");
+  expect(await site.refusal("topic", { topic: "unmade" })).toStartWith("404");
+  expect((await millrace(args("produce", "unmade", "--key-subject", "ids"))).error).toContain("needs --registry");
+});
+
+test("a group commits nothing that it could not print, and a follower waits for the registry", async () => {
+  let isUp = false;
+  const proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ url }) => (isUp ? fetch(site.registry + new URL(url).pathname) : new Response("", { status: 503 })),
+  });
+  onTestFinished(() => proxy.stop(true));
+  await site.create("grouped");
+  await site.write("grouped", [[{ value: "first" }, { value: withId(ids.order, ORDER_BYTES) }, { value: "last" }]]);
+  const flags = ["--registry", proxy.url.origin, "--group", "g"];
+  expect(await millrace(reading("grouped", ...flags))).toEqual({
+    code: 1,
+    out: "first\n",
+    error: expect.stringContaining("stopped before offset 1"),
+  });
+  expect((await site.call("group", { group: "g" })).offsets).toMatchObject([{ committed: 1 }]);
+  const follower = Program.start([process.execPath, MAIN, ...args("consume", "grouped", "-c", "2", ...flags)]);
+  await follower.waitFor(/waiting for it/, WAIT_MS);
+  isUp = true;
+  await follower.waitFor(/"Ada"\}\nlast\n/, WAIT_MS);
+});
+
+test("the login and a private CA come from the client's properties", async () => {
+  const { site: secured } = await startSite(join(root, "secured"), [
+    "--page-port",
+    "0",
+    "--registry-port",
+    "0",
+    ...settings(SECURED),
+  ]);
+  expect(secured.registry).toStartWith("https://");
+  await register(secured.registry.replace("//", "//alice:wonder%20land@"), "t-value", ORDER_V1);
+  const attempt = (...lines: string[]) => {
+    const file = join(root, "client.properties");
+    writeFileSync(file, [`schema.registry.url=${secured.registry}`, ...lines].join("\n"));
+    return millrace(["produce", "-b", secured.broker, "-t", "t", "--command-config", file, "--registry"], ORDER_JSON);
+  };
+  const trust = `schema.registry.ssl.ca.location=${certificatePath("authority")}`;
+  expect((await attempt("basic.auth.user.info=alice:wonder land")).error).toMatch(/certificate|signature/);
+  expect((await attempt(trust, "basic.auth.user.info=alice:guess")).error).toBe(
+    "millrace: the schema registry needs a valid user name and password\n",
+  );
+  expect(await attempt(trust, "basic.auth.user.info=alice:wonder land")).toMatchObject({ code: 0, error: "" });
+});
