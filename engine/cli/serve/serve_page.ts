@@ -8,12 +8,14 @@ import type { Listener, Net, TlsListening } from "../../io/net.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { parseAddress } from "../../core/config/member_config.ts";
+import type { RegistrySettings } from "../../tools/client/registry/registry_settings.ts";
 import { entranceOf } from "../../tools/ui/entrance.ts";
 import type { Entrance } from "../../tools/ui/entrance.ts";
 import type * as Pages from "../../tools/ui/page.ts";
 import { PAGE_LIMITS, processUse } from "../../tools/ui/page_host.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import type * as RegistryFiles from "../shell/registry_file.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 /** Avoids the ports commonly used for additional brokers, controllers and exporters. */
@@ -30,6 +32,8 @@ export const PAGE_FLAGS = {
     help: `web UI port, HOST:PORT or off (default ${PAGE_PORT}, or a free port if taken)`,
   },
   "page-name": { kind: "list", value: "NAME", help: "host name allowed for the web UI, the registry and /metrics" },
+  "page-registry": { kind: "text", value: "URL", help: "external schema registry for the web UI" },
+  "page-registry-config": { kind: "text", value: "FILE", help: "properties file with that registry's login and CA" },
 } as const;
 
 export interface PagePlan {
@@ -39,6 +43,7 @@ export interface PagePlan {
   readonly names: readonly string[];
   /** If null, a token is generated. */
   readonly token: string | null;
+  readonly externalRegistry: RegistrySettings | null;
 }
 
 export interface ServedPage {
@@ -50,14 +55,24 @@ export interface ServedPage {
 /** Returns null if the web UI is off. Throws UsageError, including when the requested port is unavailable. */
 export function planPage(flags: Flags, probe: Net): PagePlan | null {
   const text = flags.text("page-port");
-  if (text === "off") return null;
+  const externalRegistry = externalRegistryOf(flags);
+  if (text === "off") {
+    if (externalRegistry === null) return null;
+    throw new UsageError("--page-registry is for the web UI, which --page-port off disables: give one of them");
+  }
   const token = process.env[TOKEN_VARIABLE] || null;
   if (token !== null && !/^[!-~]{16,256}$/.test(token)) {
     throw new UsageError(`${TOKEN_VARIABLE}: give 16 to 256 characters of ASCII, without spaces`);
   }
   const names = flags.list("page-name");
   if (text === undefined) {
-    return { host: DEFAULT_HOST, ports: flags.port("port") === 0 ? [0] : [PAGE_PORT, 0], names, token };
+    return {
+      host: DEFAULT_HOST,
+      ports: flags.port("port") === 0 ? [0] : [PAGE_PORT, 0],
+      names,
+      token,
+      externalRegistry,
+    };
   }
   const { host, port } = parseAddress(text) ?? { host: DEFAULT_HOST, port: flags.port("page-port")! };
   try {
@@ -66,12 +81,19 @@ export function planPage(flags: Flags, probe: Net): PagePlan | null {
     if (!(error instanceof NetError)) throw error;
     throw new UsageError(`--page-port ${text}: ${error.message} (${error.code}): choose another`, { cause: error });
   }
-  return { host, ports: [port], names, token };
+  return { host, ports: [port], names, token, externalRegistry };
+}
+
+function externalRegistryOf(flags: Flags): RegistrySettings | null {
+  const [url, path] = [flags.text("page-registry"), flags.text("page-registry-config")];
+  if (url === undefined && path === undefined) return null;
+  const { registryOfFlag } = require("../shell/registry_file.ts") as typeof RegistryFiles;
+  return registryOfFlag("page-registry", url, path === undefined ? null : { flag: "page-registry-config", path });
 }
 
 /** Must run after all other ports are bound. Returns null if no port is available; the broker then has no web UI. */
 export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage | null {
-  const { host } = plan;
+  const { externalRegistry, host } = plan;
   const { listeners } = broker.store.config;
   const entrance = entranceNow(broker, host);
   const token = plan.token ?? printed?.token ?? broker.random.uuid();
@@ -82,7 +104,15 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
     const now = entranceNow(broker, host);
     if (page === null || !isSameEntrance(now, pageEntrance)) {
       page?.stop(); // its sessions and connections were admitted under the old settings
-      page = new Page({ broker, entrance: now, token, names, version: releaseVersion(), use: processUse });
+      page = new Page({
+        broker,
+        entrance: now,
+        token,
+        names,
+        version: releaseVersion(),
+        use: processUse,
+        externalRegistry,
+      });
       pageEntrance = now;
     }
     return page.respond(request);

@@ -1,20 +1,16 @@
 /** Write operations that each map to one Kafka request. */
 import { CREATE_IN_CLUSTER, CREATE_TOPIC, DELETE_GROUP } from "../../server/security/needs.ts";
-import { DELETE_IN_CLUSTER, DELETE_TOPIC, DESCRIBE_TOPIC, WRITE_TOPIC } from "../../server/security/needs.ts";
+import { DELETE_IN_CLUSTER, DELETE_TOPIC, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
 import { GROUP_KEY, coordinatorOf, refuseError } from "../../cluster/client/coordinators.ts";
 import { LATEST } from "../client/offsets.ts";
-import { partitionOfKey } from "../../cluster/client/partitioner.ts";
-import { plainBatch } from "../../core/model/records.ts";
-import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../core/wire/api/20_delete_topics.ts";
 import { deleteGroupsRequest, deleteGroupsResponse } from "../../core/wire/api/42_delete_groups.ts";
-import type { ApiResponse, ApiRequest } from "./browser/api.ts";
+import type { ApiRequest } from "./browser/api.ts";
 import { offsetsOf } from "./leaders.ts";
 import { sleep } from "../../io/async/wait.ts";
-import { scans } from "../../io/scans.ts";
 import { placesOf } from "./topics.ts";
-import { requirePermission, may, topicFor } from "./request_context.ts";
+import { requirePermission, may } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 
 const TIMEOUT_MS = 20_000;
@@ -67,23 +63,4 @@ export async function deleteGroup(context: RequestContext, { group }: ApiRequest
     results: [result],
   } = await client.call(call, { groupsNames: [group] });
   refuseError(result.errorCode, group);
-}
-
-export async function produce(context: RequestContext, params: ApiRequest<"produce">): Promise<ApiResponse<"produce">> {
-  const { id, name, partitions } = topicFor(context, WRITE_TOPIC, params.topic, params.partition);
-  const bytesOf = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text));
-  const [key, value] = [params.key, params.value].map(bytesOf);
-  const headers = params.headers.map((header) => ({ key: header.key, value: bytesOf(header.value) }));
-  const index =
-    params.partition ??
-    (key === null ? context.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
-  const records = plainBatch([{ key, value, headers }], context.clock.wallMs(), scans().crc32c);
-  const client = await context.cluster.broker(partitions[index].leader);
-  const { responses } = await client.call(
-    { request: produceRequest, response: produceResponse },
-    { acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ name, topicId: id, partitionData: [{ index, records }] }] },
-  );
-  const [result] = responses[0].partitionResponses;
-  refuseError(result.errorCode, name, result.errorMessage);
-  return { partition: index, offset: result.baseOffset };
 }

@@ -60,6 +60,11 @@ export class Link {
     return { host, port: port === 0 ? this.#own.port : port };
   }
 
+  /** The address from which this node's listener sees the web UI connect. */
+  get ownAddress(): string {
+    return this.#own.host === "localhost" ? "127.0.0.1" : this.#own.host;
+  }
+
   close(): void {
     const streams = this.#streams;
     this.#streams = new Set();

@@ -7,7 +7,7 @@ import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
-import { stateOf } from "./topics.ts";
+import { partitionCountOf, stateOf, visibleTopics } from "./topics.ts";
 import { requirePermission, may } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 
@@ -21,18 +21,19 @@ export function brokersOf({ image, nodeId, peers }: Store): { id: number; isInSe
   );
 }
 
-export function overview(context: RequestContext, { since }: ApiRequest<"overview">): Overview {
+export async function overview(context: RequestContext, { since }: ApiRequest<"overview">): Promise<Overview> {
   requirePermission(context, DESCRIBE_CLUSTER);
   const {
     broker: { store },
     image,
     pulse,
   } = context;
+  const topics = await visibleTopics(context, "", false);
   const brokers = brokersOf(store);
   const free = store.directories.map(({ dir, disk }) => (disk.fault === null ? disk.freeBytes(dir) : 0));
   return {
-    topics: image.topicCount,
-    partitions: image.partitionCount,
+    topics: topics.length,
+    partitions: partitionCountOf(topics),
     brokers: brokers.length,
     brokersInService: brokers.filter(({ isInService }) => isInService).length,
     upMs: pulse.use().upMs,

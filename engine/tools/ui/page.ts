@@ -9,6 +9,9 @@ import { CompressionError } from "../../core/model/compression.ts";
 import { KafkaError, UsageError, describeError } from "../../core/model/errors.ts";
 import { ANONYMOUS, USER } from "../../core/model/principal.ts";
 import { RecordsError } from "../../core/model/records.ts";
+import type { Principal } from "../../core/model/principal.ts";
+import type { RegistrySettings } from "../client/registry/registry_settings.ts";
+import { RegistryError } from "../client/registry/transport.ts";
 import type { Session } from "./browser/api.ts";
 import type { Entrance } from "./entrance.ts";
 import { PageFiles } from "./files.ts";
@@ -16,6 +19,7 @@ import { brokersOf } from "./nodes.ts";
 import { Pulse } from "./pulse.ts";
 import type { ProcessUse } from "./pulse.ts";
 import { Refusal } from "./refusal.ts";
+import { RegistryAccess } from "./registry_access.ts";
 import { parsed } from "./request_body.ts";
 import { LOGIN, ROUTES } from "./routes.ts";
 import type { Kind, Route } from "./routes.ts";
@@ -33,16 +37,19 @@ export interface PageOptions {
   readonly names: readonly string[];
   readonly version: string;
   readonly use: () => ProcessUse;
+  /** A schema registry to use instead of the built-in one. */
+  readonly externalRegistry?: RegistrySettings | null;
 }
 
 const API = "/api/";
 const BEAT_MS = 1_000;
 /** Sampling for the charts continues for this long after the last request. */
 const WATCHED_MS = 15 * 60_000;
-const CALLS_MAX = { look: 32, records: 4, change: 8, login: 4 } as const;
+const CALLS_MAX = { look: 32, records: 4, schemas: 8, change: 8, login: 4 } as const;
 const LOGIN_BYTES_MAX = 16 * 1024;
 /** The request fields logged for a change. Values are excluded because they may be secrets. */
-const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting"];
+const LOGGED_FIELDS = ["topic", "group", "kind", "name", "setting", "action", "type", "principal", "permission"];
+const REGISTRY_REFUSALS = { missing: "missing", invalid: "bad", denied: "forbidden", unavailable: "away" } as const;
 
 /**
  * Page: the HTTP handler of the web UI.
@@ -56,8 +63,9 @@ export class Page {
   readonly #files = new PageFiles();
   readonly #sessions: UserSessions;
   readonly #pulse: Pulse;
+  readonly #registries: RegistryAccess;
   readonly #authorizer: Authorizer | null;
-  readonly #calls = { look: 0, records: 0, change: 0, login: 0 };
+  readonly #calls = { look: 0, records: 0, schemas: 0, change: 0, login: 0 };
   readonly #cancelBeat: Cancel;
   #lastRequestAt = -Infinity;
 
@@ -67,6 +75,7 @@ export class Page {
     this.#options = options;
     this.#sessions = new UserSessions(broker, entrance, token);
     this.#pulse = new Pulse(broker, use);
+    this.#registries = new RegistryAccess(broker, options.externalRegistry ?? null);
     const settings = authorizerSettings(store.config);
     this.#authorizer = settings === null ? null : new Authorizer(settings, () => store.image, logger);
     this.#cancelBeat = clock.every(BEAT_MS, () => {
@@ -135,12 +144,14 @@ export class Page {
     this.#lastRequestAt = clock.monotonicMs();
     const cluster = await link.cluster();
     const rights = this.#permissionsOf(session, request);
-    const context = { broker, clock, cluster, image: store.image, link, pulse: this.#pulse, rights };
+    const peer = request.remoteAddress;
+    const registry = this.#registries.forRequest(principalOf(session), peer);
+    const context = { broker, clock, cluster, image: store.image, link, peer, pulse: this.#pulse, registry, rights };
     const result = await route.serve(context, params);
     if (route.kind === "change") {
       const about = Object.fromEntries(Object.entries(params).filter(([key]) => LOGGED_FIELDS.includes(key)));
       // The logger rate-limits by message text. Including the name keeps one kind of change from hiding another.
-      logger.info(`a change was made in the web UI (${name})`, { ...about, user, peer: request.remoteAddress });
+      logger.info(`a change was made in the web UI (${name})`, { ...about, user, peer });
     }
     return result;
   }
@@ -155,9 +166,8 @@ export class Page {
     }
   }
 
-  #permissionsOf({ user }: UserSession, { remoteAddress }: HttpRequest) {
-    const principal = user === null ? ANONYMOUS : { type: USER, name: user };
-    return this.#authorizer?.rightsOf(principal, remoteAddress) ?? null;
+  #permissionsOf(session: UserSession, { remoteAddress }: HttpRequest) {
+    return this.#authorizer?.rightsOf(principalOf(session), remoteAddress) ?? null;
   }
 
   #session(session: UserSession | null, request: HttpRequest): Session {
@@ -168,12 +178,19 @@ export class Page {
     } = this.#options;
     if (session === null) return { entry, mechanisms, user: null, mayChange: false, node: null };
     const seesCluster = may({ rights: this.#permissionsOf(session, request) }, DESCRIBE_CLUSTER);
-    const node = { id: store.nodeId, version, brokers: brokersOf(store).map(({ id }) => id), seesCluster };
+    const node = {
+      id: store.nodeId,
+      version,
+      brokers: brokersOf(store).map(({ id }) => id),
+      seesCluster,
+      hasRegistry: this.#registries.exists,
+    };
     return { entry, mechanisms, user: session.user, mayChange: session.mayChange, node };
   }
 
   #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
     if (error instanceof Refusal) return error;
+    if (error instanceof RegistryError) return new Refusal(REGISTRY_REFUSALS[error.fault], error.message);
     if (error instanceof KafkaError) return new Refusal(isWrongPassword(error) ? "stranger" : "bad", error.message);
     if (error instanceof ConnectionLost || error instanceof UsageError) return new Refusal("away", error.message);
     if (error instanceof RecordsError || error instanceof CompressionError) {
@@ -182,6 +199,10 @@ export class Page {
     this.#options.broker.logger.error(`the web UI failed: ${describeError(error)}`);
     return { status: "500 Internal Server Error", message: "the web UI failed: the broker's log says why" };
   }
+}
+
+function principalOf({ user }: UserSession): Principal {
+  return user === null ? ANONYMOUS : { type: USER, name: user };
 }
 
 function jsonResponse(status: string, value: unknown): HttpResponse {

@@ -11,6 +11,7 @@ import { Turn } from "../../io/async/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
 import type { ApiRequest, WholeMessage } from "./browser/api.ts";
+import { MessageDecoder } from "./message_decoder.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
@@ -87,24 +88,33 @@ export function sizeOf({ headers, key, value }: StoredRecord): number {
   return headers.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), own);
 }
 
-export async function wholeMessage(context: RequestContext, params: ApiRequest<"message">): Promise<WholeMessage> {
-  const topic = topicFor(context, READ_TOPIC, params.topic, params.partition);
-  const batches = await fetchBatches(context, { ...params, topic, bytesMax: 1, committed: false });
+/** Checks that the user may read it. */
+export async function recordAt(context: RequestContext, place: ApiRequest<"message">): Promise<StoredRecord> {
+  const { offset, partition } = place;
+  const topic = topicFor(context, READ_TOPIC, place.topic, partition);
+  const batches = await fetchBatches(context, { topic, partition, offset, bytesMax: 1, committed: false });
   const turn = new Turn(context.clock);
-  for (const record of (await batches.find(({ to }) => to > params.offset)?.open()) ?? []) {
+  for (const record of (await batches.find(({ to }) => to > offset)?.open()) ?? []) {
     if (turn.isOver) await turn.next();
-    if (record.offset !== params.offset) continue;
-    if (sizeOf(record) > SHOWN_BYTES_MAX) {
-      throw new Refusal("bad", "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`");
-    }
-    const coded = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("base64"));
-    return {
-      time: record.timestamp,
-      key: coded(record.key),
-      value: coded(record.value),
-      headers: record.headers.slice(0, HEADERS_MAX).map(({ key, value }) => ({ key, value: coded(value) })),
-      headerCount: record.headers.length,
-    };
+    if (record.offset === offset) return record;
   }
-  throw new Refusal("missing", `partition ${params.partition} has no message at offset ${params.offset}`);
+  throw new Refusal("missing", `partition ${partition} has no message at offset ${offset}`);
+}
+
+export async function wholeMessage(context: RequestContext, params: ApiRequest<"message">): Promise<WholeMessage> {
+  const record = await recordAt(context, params);
+  if (sizeOf(record) > SHOWN_BYTES_MAX) {
+    throw new Refusal("bad", "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`");
+  }
+  const coded = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("base64"));
+  const decoded = await new MessageDecoder(context).decode(record);
+  return {
+    time: record.timestamp,
+    key: coded(record.key),
+    value: coded(record.value),
+    headers: record.headers.slice(0, HEADERS_MAX).map(({ key, value }) => ({ key, value: coded(value) })),
+    headerCount: record.headers.length,
+    ...(decoded.key !== null && { keyDecoding: decoded.key }),
+    ...(decoded.value !== null && { valueDecoding: decoded.value }),
+  };
 }

@@ -7,6 +7,7 @@ import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts"
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Link } from "./link.ts";
 import type { Pulse } from "./pulse.ts";
+import type { UserRegistry } from "./registry_access.ts";
 import { Refusal } from "./refusal.ts";
 
 /** The context of one API request. */
@@ -17,6 +18,10 @@ export interface RequestContext {
   readonly link: Link;
   readonly cluster: Cluster;
   readonly pulse: Pulse;
+  /** The browser's address. */
+  readonly peer: string;
+  /** Null if there is no schema registry. */
+  readonly registry: UserRegistry | null;
   /**
    * The user's permissions at the browser's address, or null without an authorizer. The web UI checks ACLs itself,
    * because brokers see only this node's address and reads from `image` bypass them.

@@ -5,9 +5,14 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { CompressionError } from "../../core/model/compression.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
-import type { Found, MessageQuery, MessageRow, SearchRange } from "./browser/api.ts";
+import type { Part } from "../client/registry/record_codec.ts";
+import type { Excerpt, Found, MessageQuery, MessageRow, SearchRange } from "./browser/api.ts";
+import { RecordFields, parsePath } from "./field_paths.ts";
+import type { FieldPath } from "./field_paths.ts";
 import { offsetsOf } from "./leaders.ts";
 import { ROWS_MAX } from "./listing.ts";
+import { MessageDecoder } from "./message_decoder.ts";
+import type { DecodedRecord } from "./message_decoder.ts";
 import { Needle, PIECE_BYTES } from "./needle.ts";
 import { fetchBatches, sizeOf } from "./records.ts";
 import { placesOf } from "./topics.ts";
@@ -15,7 +20,7 @@ import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
 
 /** A call starts no new step after this time. The browser must request more, so an abandoned search stops. */
-const CALL_MS = 250;
+export const CALL_MS = 250;
 const FETCH_BYTES = 256 * 1024;
 /** Decompressed sizes. A backward step targets STEP_BYTES, and every step stops at STEP_BYTES_MAX. */
 const STEP_BYTES = 1024 * 1024;
@@ -42,7 +47,23 @@ interface Scan {
   readonly hits: StoredRecord[];
 }
 
+/** What a search has yet to read. */
+interface Scope {
+  readonly topic: TopicImage;
+  readonly ranges: SearchRange[];
+  readonly ends: Found["ends"];
+  readonly notes: string[];
+}
+
 export async function findMessages(context: RequestContext, query: MessageQuery): Promise<Found> {
+  const { ends, notes, ranges, topic } = await searchScope(context, query);
+  const search = new Search(context, topic, query);
+  for (const note of notes) search.note(note);
+  return { ...(await search.run(ranges)), ends };
+}
+
+/** Checks that the user may read the topic. */
+export async function searchScope(context: RequestContext, query: MessageQuery): Promise<Scope> {
   const topic = topicFor(context, READ_TOPIC, query.topic, query.partition);
   const places = placesOf(topic).filter(({ partition }) => (query.partition ?? partition) === partition);
   const starts = await offsetsOf(context, places, EARLIEST);
@@ -50,12 +71,12 @@ export async function findMessages(context: RequestContext, query: MessageQuery)
   const isByTime = query.start === "time" && query.rest === null;
   const timed = isByTime ? await offsetsOf(context, places, query.at) : starts;
   const rest = query.rest === null ? null : new Map(query.rest.map((one) => [one.partition, one]));
-  const search = new Search(context, topic, query);
+  const notes: string[] = [];
   const ends = topic.partitions.map((_, partition) => query.after?.[partition] ?? null);
-  const stretches = places.flatMap(({ partition }, at): SearchRange[] => {
+  const ranges = places.flatMap(({ partition }, at): SearchRange[] => {
     const [start, end, found] = [starts[at], latest[at], timed[at]];
     if (start === null || end === null || found === null) {
-      search.note(`partition ${partition} is skipped: no leader responds`);
+      notes.push(`partition ${partition} is skipped: no leader responds`);
       return [];
     }
     const from = ends[partition] ?? (query.start === "offset" ? query.at : found < 0 ? end : found);
@@ -64,7 +85,7 @@ export async function findMessages(context: RequestContext, query: MessageQuery)
     // Retention may have deleted records since the previous call.
     return one === undefined ? [] : [{ ...one, from: Math.max(one.from, start), to: Math.min(one.to, end) }];
   });
-  return { ...(await search.run(stretches)), ends };
+  return { topic, ranges, ends, notes };
 }
 
 /**
@@ -81,6 +102,8 @@ class Search {
   readonly #query: MessageQuery;
   readonly #isBackwards: boolean;
   readonly #needle: Needle;
+  readonly #columns: readonly FieldPath[];
+  readonly #decoder: MessageDecoder;
   readonly #turn: Turn;
   readonly #notes = new Set<string>();
 
@@ -90,6 +113,8 @@ class Search {
     this.#query = query;
     this.#isBackwards = query.start === "newest";
     this.#needle = new Needle(query.text);
+    this.#columns = (query.columns ?? []).map(parsePath);
+    this.#decoder = new MessageDecoder(context);
     this.#turn = new Turn(context.clock);
   }
 
@@ -109,6 +134,7 @@ class Search {
       else if (steps++ > 0 && call.isOver) break;
       else await (this.#isBackwards ? this.#stepBack(cursor) : this.#stepOn(cursor));
     }
+    if (this.#decoder.failure !== null) this.note(`some messages are not decoded: ${this.#decoder.failure}`);
     const rest = cursors.map((cursor) => this.#restOf(cursor)).filter(({ from, to }) => from < to);
     return { rows, rest, passed: lengthOf(stretches) - lengthOf(rest), notes: [...this.#notes] };
   }
@@ -162,9 +188,18 @@ class Search {
     const { partition } = cursor.unread;
     for (const hit of hits) {
       if (this.#turn.isOver) await this.#turn.next();
-      const [key, value] = [this.#needle.excerptOf(hit.key), this.#needle.excerptOf(hit.value)];
-      cursor.hits.push({ partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) });
+      const decoded = await this.#decoder.decode(hit);
+      const [key, value] = [this.#excerptOf(decoded, "key"), this.#excerptOf(decoded, "value")];
+      const fields = new RecordFields(decoded.readable);
+      const cells = this.#columns.map((path) => this.#needle.excerptOf(fields.at(path)));
+      const row = { partition, offset: hit.offset, time: hit.timestamp, key, value, bytes: sizeOf(hit) };
+      cursor.hits.push(cells.length === 0 ? row : { ...row, cells });
     }
+  }
+
+  #excerptOf(decoded: DecodedRecord, part: Part): Excerpt | null {
+    const [excerpt, decoding] = [this.#needle.excerptOf(decoded.readable[part]), decoded[part]];
+    return excerpt !== null && decoding !== null && "problem" in decoding ? { ...excerpt, ...decoding } : excerpt;
   }
 
   /** Also scans the first batch's in-range records before `start`, since the batch is decompressed anyway. */
@@ -205,8 +240,10 @@ class Search {
       scan.bytes += bytes;
       scan.firstTime ??= record.timestamp;
       scan.lastTime = record.timestamp;
-      const isHit =
-        this.#query.text === "" || (bytes <= PIECE_BYTES ? needle.isIn(record) : await needle.isInLarge(record, turn));
+      const isAll = this.#query.text === "";
+      const shown = isAll || !this.#decoder.hasRegistry ? record : (await this.#decoder.decode(record)).readable;
+      const isSmall = Math.max(bytes, shown === record ? 0 : sizeOf(shown)) <= PIECE_BYTES;
+      const isHit = isAll || (isSmall ? needle.isIn(shown) : await needle.isInLarge(shown, turn));
       if (isHit && scan.hits.push(record) > ROWS_MAX) scan.hits.shift();
       if (!this.#hasEnough(scan)) continue;
       scan.to = record.offset + 1;
@@ -219,6 +256,6 @@ class Search {
   }
 }
 
-function lengthOf(stretches: readonly SearchRange[]): number {
+export function lengthOf(stretches: readonly SearchRange[]): number {
   return stretches.reduce((sum, { from, to }) => sum + Math.max(0, to - from), 0);
 }

@@ -42,7 +42,7 @@ export function listOf<Value>(item: Shape<Value>, countMax: number): Shape<Value
   return (value, name) => list(value, name).map((each) => item(each, name));
 }
 
-export type Fields<Value> = { readonly [Name in keyof Value]: Shape<Value[Name]> };
+export type Fields<Value> = { readonly [Name in keyof Value]-?: Shape<Value[Name]> };
 
 const object = shape<Record<string, unknown>>("an object", (value) => value instanceof Object);
 

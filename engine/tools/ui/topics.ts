@@ -28,7 +28,7 @@ export async function listTopics(context: RequestContext, query: ApiRequest<"top
     by === undefined ? topic.partitions.length : figures.last(context, topic.id)!.value[by];
   const page = pageOf(sorted(all, query, figureOf), query.skip);
   await measure(context, page.rows);
-  return { ...page, rows: page.rows.map((topic) => rowOf(context, topic)) };
+  return { ...page, rows: page.rows.map((topic) => rowOf(context, topic)), partitions: partitionCountOf(all) };
 }
 
 export async function describeTopic(context: RequestContext, request: ApiRequest<"topic">): Promise<TopicRow> {
@@ -77,7 +77,15 @@ export function stateOf({ partitions }: TopicImage): TopicRow["state"] {
   return partitions.some(({ isr, replicas }) => isr.length < replicas.length) ? "under-replicated" : "healthy";
 }
 
-async function visibleTopics(context: RequestContext, filter: string, withInternal: boolean): Promise<TopicImage[]> {
+export function partitionCountOf(topics: readonly TopicImage[]): number {
+  return topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+}
+
+export async function visibleTopics(
+  context: RequestContext,
+  filter: string,
+  withInternal: boolean,
+): Promise<TopicImage[]> {
   const { clock, image } = context;
   const turn = new Turn(clock);
   const all = inOrder.get(image) ?? byName(image);

@@ -4,22 +4,17 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { TRUST, USERS } from "../../support/broker/secured.ts";
 import { addScramUser } from "../../support/page/scram_user.ts";
 import { Nodes, eventually } from "../../support/node/nodes.ts";
 import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
+import { DESK, driverOf } from "../../support/page/driver.ts";
 import { LAUNCHED, QUICK_GROUPS, Site, WAIT_MS, startSite } from "../../support/page/site.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { Program } from "../../support/programs/process.ts";
 
 setDefaultTimeout(WAIT_MS);
-const PICTURES = process.env["MILLRACE_SCREENSHOTS"];
-const [DESK, PHONE] = [
-  { width: 1280, height: 800 },
-  { width: 390, height: 800 },
-];
 const PATIENT = { "broker.session.timeout.ms": "120000", "replica.lag.time.max.ms": "120000" };
 const MARKUP = '<img src=x onerror="document.title=1"><script>document.title=1</script>';
 const ODD_GROUP = "정산/<b>فواتير</b>?#%";
@@ -42,36 +37,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   let site: Site;
   let browser: Browser;
   let page: Page;
-  const complaints: string[] = [];
-
-  const see = (text: string | RegExp, within = "body") =>
-    page.locator(within).getByText(text).filter({ visible: true }).first().waitFor();
-  const press = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
-  const field = (label: string) => page.getByLabel(label, { exact: true }).last();
-  const go = async (place: string) => {
-    const before = await page.$("h1");
-    await page.goto(`${site.url}#/${place}`);
-    await before?.waitForElementState("hidden");
-  };
-  const search = async (text: string, found: RegExp) => {
-    await field("Text").fill(text);
-    await press("Search");
-    await see(found);
-  };
-
-  /** Takes the screenshots and checks that the view fits a phone's width. */
-  async function look(name: string): Promise<void> {
-    const picture = (kind: string) => PICTURES && page.screenshot({ path: join(PICTURES, `${name}-${kind}.png`) });
-    await page.emulateMedia({ colorScheme: "dark" });
-    await picture("dark");
-    await page.emulateMedia({ colorScheme: "light" });
-    await picture("light");
-    await page.setViewportSize(PHONE);
-    await picture("phone");
-    const width = await page.evaluate<number>("document.documentElement.scrollWidth");
-    await page.setViewportSize(DESK);
-    expect(width, name).toBeLessThanOrEqual(PHONE.width);
-  }
+  const { complaints, field, go, look, press, search, see, watch } = driverOf(() => ({ page, site }));
 
   beforeAll(async () => {
     nodes = new Nodes(["broker,controller", "broker", "broker"], { ...QUICK_GROUPS, ...PATIENT });
@@ -97,12 +63,7 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
     ]);
     await site.commit(ODD_GROUP, "orders", [50, 40, 30, 45, 10, 50]);
     page = await browser.newPage({ viewport: DESK, timezoneId: "Asia/Seoul" });
-    page.setDefaultTimeout(WAIT_MS / 5);
-    page.on("pageerror", (error) => complaints.push(error.message));
-    page.on(
-      "console",
-      (line) => void (/status of 40[014]/.test(line.text()) || line.type() !== "error" || complaints.push(line.text())),
-    );
+    watch();
   });
 
   afterEach(() => expect(complaints.splice(0)).toEqual([]));
@@ -200,6 +161,8 @@ describe.skipIf(CHROMIUM === null)("the page in a browser", () => {
   });
 
   test("the overview tells what the cluster view tells", async () => {
+    await go("acls");
+    await see("This broker has no authorizer");
     await go("cluster");
     await see("node 1 is the only controller");
     await go("overview");

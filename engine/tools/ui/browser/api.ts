@@ -7,13 +7,25 @@ export interface Api {
   overview(request: { since: number }): Overview;
   cluster(request: Nothing): ClusterView;
   leaders(request: ListQuery): Listed<{ name: string; count: number; partitions: readonly Placement[] }>;
-  topics(request: ListQuery & { internal: boolean }): Listed<TopicRow>;
+  topics(request: ListQuery & { internal: boolean }): Listed<TopicRow> & { partitions: number };
   topic(request: { topic: string }): TopicRow;
   partitions(request: { topic: string; skip: number }): Listed<PartitionRow>;
   createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
   deleteTopic(request: { topic: string }): Nothing;
   messages(request: MessageQuery): Found;
   message(request: { topic: string; partition: number; offset: number }): WholeMessage;
+  fields(request: { topic: string }): TopicFields;
+  export(request: ExportQuery): Exported;
+  planPurge(request: { topic: string; partition: number | null }): PurgePlan;
+  purge(request: PurgePlan & { topic: string }): Nothing;
+  subjects(request: ListQuery): Listed<SubjectRow>;
+  /** A null version is the latest. */
+  subject(request: { subject: string; version: number | null }): SubjectView;
+  /** An empty type selects all. Each word of the filter must occur in the ACL. */
+  acls(request: { filter: string; type: string; skip: number }): Listed<AclRow> & { hasAuthorizer: boolean };
+  /** Warns if the user could not manage ACLs after the change. */
+  planAcls(request: AclChange): { warning: string | null };
+  changeAcls(request: AclChange & { acceptsLockout: boolean }): Nothing;
   produce(request: NewMessage): { partition: number; offset: number };
   groups(request: ListQuery & { topic: string | null }): Listed<GroupRow> & { unheard: readonly number[] };
   group(request: { group: string }): GroupView;
@@ -41,6 +53,7 @@ export interface Session {
     readonly version: string;
     readonly brokers: readonly number[];
     readonly seesCluster: boolean;
+    readonly hasRegistry: boolean;
   } | null;
 }
 
@@ -71,6 +84,7 @@ export interface Sample {
 }
 
 export interface Overview {
+  /** Counts what the list of topics shows: no internal topics, and none that the user may not see. */
   readonly topics: number;
   readonly partitions: number;
   readonly brokers: number;
@@ -155,6 +169,28 @@ export interface MessageQuery {
   readonly rest: readonly SearchRange[] | null;
   /** Pass `ends` from an earlier response to get only newer messages. */
   readonly after: readonly (number | null)[] | null;
+  /** Field paths, whose values become the `cells` of each row. */
+  readonly columns?: readonly string[] | null;
+}
+
+export interface TopicFields {
+  /** The field paths of the newest messages. Those whose values differ come first. */
+  readonly fields: readonly string[];
+  /** The columns for a user who has chosen none. */
+  readonly columns: readonly string[];
+}
+
+export interface ExportQuery extends Omit<MessageQuery, "after" | "columns"> {
+  /** "raw" and "decoded" are the lines of `consume --json`, without and with `--registry`. */
+  readonly format: "raw" | "decoded" | "csv";
+  readonly columns: readonly string[];
+}
+
+export interface Exported extends Pick<Found, "rest" | "passed" | "notes"> {
+  /** What the file starts with. */
+  readonly head: string;
+  readonly text: string;
+  readonly count: number;
 }
 
 export interface Found {
@@ -174,6 +210,7 @@ export interface MessageRow {
   readonly time: number;
   readonly key: Excerpt | null;
   readonly value: Excerpt | null;
+  readonly cells?: readonly (Excerpt | null)[];
   readonly bytes: number;
 }
 
@@ -182,7 +219,21 @@ export interface Excerpt {
   readonly isHex: boolean;
   /** What the search matched: [from, to) of `text`. */
   readonly hit?: { readonly from: number; readonly to: number };
+  /** Why bytes that name a schema are not decoded. */
+  readonly problem?: string;
 }
+
+export type Decoding =
+  | {
+      readonly json: string;
+      readonly schema: {
+        readonly type: string;
+        readonly id?: number;
+        readonly guid?: string;
+        readonly message?: string;
+      };
+    }
+  | { readonly problem: string };
 
 /** Bytes in base64. */
 export interface WholeMessage {
@@ -191,6 +242,8 @@ export interface WholeMessage {
   readonly value: string | null;
   readonly headers: readonly { readonly key: string; readonly value: string | null }[];
   readonly headerCount: number;
+  readonly keyDecoding?: Decoding;
+  readonly valueDecoding?: Decoding;
 }
 
 export interface NewMessage {
@@ -198,7 +251,80 @@ export interface NewMessage {
   readonly partition: number | null;
   readonly key: string | null;
   readonly value: string | null;
-  readonly headers: readonly { readonly key: string; readonly value: string | null }[];
+  readonly headers: readonly NewHeader[];
+  /** Without an encoding, the text is sent as UTF-8. */
+  readonly keyEncoding?: Encoding | null;
+  readonly valueEncoding?: Encoding | null;
+  readonly original?: Original | null;
+}
+
+export interface NewHeader {
+  readonly key: string;
+  readonly value: string | null;
+  readonly isBase64?: boolean | null;
+}
+
+export interface Encoding {
+  /** "original" encodes JSON by the schema of the original message. */
+  readonly kind: "base64" | "subject" | "original";
+  readonly subject: string;
+  readonly version: number | null;
+  /** A Protobuf message, or empty for the first. */
+  readonly message: string;
+}
+
+/** A message that is produced again. */
+export interface Original {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly time: number;
+  /** These parts are copied byte for byte. */
+  readonly keeps: readonly ("key" | "value" | "headers")[];
+}
+
+export interface PurgePlan {
+  readonly topicId: string;
+  readonly ranges: readonly PurgeRange[];
+}
+
+/** The offsets [start, end) are deleted. */
+export interface PurgeRange {
+  readonly partition: number;
+  readonly start: number;
+  readonly end: number;
+}
+
+export interface SubjectRow {
+  readonly name: string;
+  /** Null if the registry is slow or has just deleted the subject. */
+  readonly latest: Pick<SubjectView, "id" | "type" | "version"> | null;
+}
+
+export interface SubjectView {
+  readonly id: number;
+  readonly type: string;
+  readonly version: number;
+  readonly text: string;
+  readonly references: readonly { readonly name: string; readonly subject: string; readonly version: number }[];
+  readonly versions: readonly number[];
+  readonly compatibility: string | null;
+}
+
+/** The enums are Kafka's, in lower case. "subject" is an additional type. */
+export interface AclRow {
+  readonly type: string;
+  readonly name: string;
+  readonly pattern: string;
+  readonly principal: string;
+  readonly host: string;
+  readonly operation: string;
+  readonly permission: string;
+}
+
+export interface AclChange extends Omit<AclRow, "operation"> {
+  readonly action: "add" | "remove";
+  readonly operations: readonly string[];
 }
 
 export interface GroupFigures {

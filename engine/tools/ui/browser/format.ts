@@ -61,6 +61,10 @@ export function timeOfDay(ms: number): string {
   return moment(ms).slice(11).replace(/\.\d+/, "");
 }
 
+export function formatName(schemaType: string): string {
+  return { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema" }[schemaType] ?? schemaType;
+}
+
 export interface Token {
   readonly kind: "name" | "text" | "literal" | "plain";
   readonly text: string;

@@ -1,11 +1,10 @@
-import type { NewMessage } from "./api.ts";
+import type { NewHeader as Header } from "./api.ts";
 import { jsonWords } from "./format.ts";
 
-type Header = NewMessage["headers"][number];
-
-/** An object, or pairs as `consume --json` prints them. `s` is a string, `v` any other scalar. */
+/** An object, or pairs as `consume --json` prints them. `s` is a string, `v` any other value. */
 const FLAT = /^(?:\{(?:s:[sv],?)*\}|\[(?:\[s,[sv]\],?)*\])$/;
 
+const BINARY = "base64";
 const FORMS = 'name=value, {"name": "value"} or [["name", "value"]]';
 
 /** Parses lines of `name: value` or `name=value`, or JSON. Throws an Error that describes the expected syntax. */
@@ -31,16 +30,34 @@ function headerOfLine(line: string): Header {
 
 /** Works on tokens, so that a name may repeat and long numbers keep their digits. */
 function headersOfJson(text: string): Header[] {
-  const words = jsonWords(text);
-  if (words === null) throw new Error(`The headers are not valid JSON: write ${FORMS}.`);
+  const tokens = jsonWords(text);
+  if (tokens === null) throw new Error(`The headers are not valid JSON: write ${FORMS}.`);
+  const words = withBinaryWords(tokens);
   const isPunctuation = (word: string): boolean => /^[{}[\],:]/.test(word);
   const kindOf = (word: string): string =>
     isPunctuation(word) ? word.replace(/\s/g, "") : word.startsWith('"') ? "s" : "v";
   if (!FLAT.test(words.map(kindOf).join(""))) {
     throw new Error(`A header holds text, with nothing nested: write ${FORMS}.`);
   }
-  const scalars = words
-    .filter((word) => !isPunctuation(word))
-    .map((word) => (word.startsWith('"') || word === "null" ? (JSON.parse(word) as string | null) : word));
-  return scalars.flatMap((key, at) => (at % 2 === 0 ? [{ key: key!, value: scalars[at + 1] }] : []));
+  const scalars = words.filter((word) => !isPunctuation(word));
+  return scalars.flatMap((key, at) =>
+    at % 2 === 0 ? [{ key: JSON.parse(key) as string, ...valueOf(scalars[at + 1]) }] : [],
+  );
+}
+
+/** Replaces the five tokens of each nested `{"base64": "..."}` with one word. */
+function withBinaryWords(tokens: readonly string[]): string[] {
+  const words = [tokens[0]];
+  for (let at = 1; at < tokens.length; at++) {
+    const isBinary =
+      tokens.slice(at, at + 3).join("") === '{"base64":' && tokens[at + 3].startsWith('"') && tokens[at + 4] === "}";
+    words.push(isBinary ? BINARY + tokens[at + 3] : tokens[at]);
+    if (isBinary) at += 4;
+  }
+  return words;
+}
+
+function valueOf(word: string): Omit<Header, "key"> {
+  if (word.startsWith(BINARY)) return { value: JSON.parse(word.slice(BINARY.length)) as string, isBase64: true };
+  return { value: word.startsWith('"') || word === "null" ? (JSON.parse(word) as string | null) : word };
 }

@@ -1,4 +1,5 @@
 /** The shell of the web UI: routing, navigation, keyboard shortcuts and theme. */
+import { aclsView } from "./acls.ts";
 import type { Session } from "./api.ts";
 import { clusterView } from "./cluster.ts";
 import { changeDialog, openDialog } from "./dialogs.ts";
@@ -13,13 +14,16 @@ import { linkTo, path } from "./place.ts";
 import { call, events, keepToken, knownSession, renewSession } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingsView } from "./settings.ts";
+import { subjectView, subjectsView } from "./subjects.ts";
 import { topicView } from "./topic.ts";
 import { topicsView } from "./topics.ts";
 
 interface Section {
   readonly name: string;
+  readonly label?: string;
   readonly icon: string;
   readonly isOfCluster?: true;
+  readonly needsRegistry?: true;
   readonly open: (view: View, item?: string, tab?: string) => Child;
 }
 
@@ -38,10 +42,17 @@ const SECTIONS: readonly Section[] = [
   },
   { name: "cluster", icon: "M3 3h18v7H3zM3 14h18v7H3zM7 6.5h1M7 17.5h1", isOfCluster: true, open: clusterView },
   { name: "settings", icon: "M3 6h18M3 12h18M3 18h18M8 4v4M16 10v4M10 16v4", isOfCluster: true, open: settingsView },
+  { name: "acls", label: "ACLs", icon: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4", isOfCluster: true, open: aclsView },
+  {
+    name: "schemas",
+    icon: "M9 3C4 3 9 12 3 12c6 0 1 9 6 9M15 3c5 0 0 9 6 9-6 0-1 9-6 9",
+    needsRegistry: true,
+    open: (view, subject) => (subject === undefined ? subjectsView(view) : subjectView(view, subject)),
+  },
 ];
 
 const KEYS = [
-  ["1 … 5", "Go to a section"],
+  ["1 … 7", "Go to a section"],
   ["/", "Filter or search"],
   ["j, k", "Next row, previous row"],
   ["Enter", "Open"],
@@ -55,7 +66,11 @@ let leaving = new AbortController();
 let isSignedIn: boolean | null = null;
 
 function sectionsOf({ node }: Session): Section[] {
-  return node === null ? [] : SECTIONS.filter(({ isOfCluster }) => node.seesCluster || isOfCluster !== true);
+  if (node === null) return [];
+  return SECTIONS.filter(
+    ({ isOfCluster, needsRegistry }) =>
+      (node.seesCluster || isOfCluster !== true) && (node.hasRegistry || needsRegistry !== true),
+  );
 }
 
 function currentSection(session: Session): Section | undefined {
@@ -71,12 +86,12 @@ function drawSide(session: Session): void {
     keepToken("");
     await renewSession();
   };
-  const links = sectionsOf(session).map(({ icon, name }) =>
+  const links = sectionsOf(session).map(({ icon, label, name }) =>
     h(
       "a",
       { href: linkTo(name), ariaCurrent: name === currentSection(session)?.name ? "page" : null },
       svg("svg", { viewBox: "0 0 24 24", "aria-hidden": "true" }, svg("path", { d: icon })),
-      name,
+      label ?? name,
     ),
   );
   show(
@@ -148,7 +163,7 @@ function onKey(event: KeyboardEvent): void {
     rows[rows.findIndex((row) => row === document.activeElement) + (key === "j" ? 1 : -1)]?.focus();
   } else if (key === "/") main.querySelector<HTMLElement>("[type=search]")?.focus();
   else if (key === "?") showKeys();
-  else if (/^[1-5]$/.test(key)) side.querySelectorAll<HTMLElement>("nav a")[Number(key) - 1]?.click();
+  else if (/^[1-7]$/.test(key)) side.querySelectorAll<HTMLElement>("nav a")[Number(key) - 1]?.click();
   else return;
   event.preventDefault();
 }

@@ -1,9 +1,12 @@
 import type { Excerpt, Found, MessageQuery, MessageRow } from "./api.ts";
+import { PLAIN_COLUMNS, columnsDialog, columnsOf } from "./columns.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
+import { exportDialog } from "./export.ts";
 import { count, counted, moment, size } from "./format.ts";
 import { openMessage } from "./message.ts";
 import { button, failure, field, notice, select, table, timeField, timeInput, toggle } from "./parts.ts";
+import type { Column } from "./parts.ts";
 import { choose, chosen } from "./place.ts";
 import { call, rest } from "./server.ts";
 import type { View } from "./server.ts";
@@ -17,6 +20,8 @@ const STARTS = { newest: "Newest", live: "Live", oldest: "Oldest", offset: "Offs
 interface Walk {
   readonly query: MessageQuery;
   readonly notes: Set<string>;
+  /** Null until the remembered or suggested columns are known. */
+  columns: readonly string[] | null;
   rows: readonly MessageRow[];
   passed: number;
   last: Found | null;
@@ -37,7 +42,7 @@ export class Messages {
     view.signal.addEventListener("abort", () => this.#running.abort());
     this.search();
     const [partition, offset] = chosen("open").split("-").map(Number);
-    if (offset !== undefined) openMessage(topic, partition, offset);
+    if (offset !== undefined) openMessage(topic, partition, offset, () => this.search());
   }
 
   search(): void {
@@ -52,7 +57,7 @@ export class Messages {
       rest: null,
       after: null,
     };
-    void this.#go({ query, notes: new Set(), rows: [], passed: 0, last: null });
+    void this.#go({ query, notes: new Set(), columns: null, rows: [], passed: 0, last: null });
   }
 
   #form(): Child {
@@ -95,6 +100,8 @@ export class Messages {
     const running = (this.#running = new AbortController());
     let trouble: Child = null;
     try {
+      this.#draw(walk, true);
+      walk.columns ??= await columnsOf(this.#topic, running.signal);
       await (chosen("start") === "live" ? this.#follow(walk, running.signal) : this.#fill(walk, running.signal));
     } catch (error) {
       if (!running.signal.aborted) trouble = failure(error);
@@ -103,7 +110,7 @@ export class Messages {
   }
 
   async #step(walk: Walk, place: Partial<MessageQuery>, signal: AbortSignal): Promise<Found> {
-    const found = await call("messages", { ...walk.query, ...place }, signal);
+    const found = await call("messages", { ...walk.query, columns: fieldsOf(walk), ...place }, signal);
     walk.last = found;
     walk.passed += found.passed;
     for (const note of found.notes) walk.notes.add(note);
@@ -148,11 +155,17 @@ export class Messages {
     const hasMore = last === null || left > 0;
     const searched = text === "" || isLive ? "" : ` · ${count(passed)} of ${count(passed + left)} searched`;
     const open = ({ offset, partition }: MessageRow) =>
-      button(String(offset), () => openMessage(this.#topic, partition, offset), "bare name covers");
+      button(
+        String(offset),
+        () => openMessage(this.#topic, partition, offset, () => this.search()),
+        "bare name covers",
+      );
     const control = () =>
       isRunning
         ? button(isLive ? "Pause" : "Stop", () => this.#running.abort())
         : (isLive || hasMore) && button(isLive ? "Resume" : "More", () => this.#go(walk));
+    const columns = walk.columns ?? PLAIN_COLUMNS;
+    const listing = { query: walk.query, rows, columns, isSample: isLive };
     this.#results.ariaBusy = String(isRunning && !isLive);
     show(
       this.#results,
@@ -165,17 +178,26 @@ export class Messages {
       h(
         "div.row",
         {},
-        h("span.faint", { role: "status" }, counted(rows.length, "message") + searched),
+        h(
+          isRunning && !isLive ? "span.loading" : "span.faint",
+          { role: "status" },
+          counted(rows.length, "message") + searched,
+        ),
         h("progress", { max: passed + left || 1, value: passed, hidden: !isRunning || searched === "" }),
-        (isLive || text !== "") && control(),
+        h("span.grows", {}, (isLive || text !== "") && control()),
+        h(
+          "div.row",
+          {},
+          button("Columns", () => columnsDialog(this.#topic, columns, () => this.search())),
+          button("Export", () => exportDialog(listing, this.#view.node.hasRegistry)),
+        ),
       ),
       table<MessageRow>(
         [
           { title: "Offset", look: "offset", cell: open },
           { title: "Partition", look: "partition", cell: (row) => row.partition },
           { title: "Time", look: "time", cell: (row) => moment(row.time) },
-          { title: "Key", look: "key", cell: (row) => excerpt(row.key) },
-          { title: "Value", look: "value", cell: (row) => excerpt(row.value) },
+          ...contentColumns(walk),
           { title: "Size", look: "number wide", cell: (row) => size(row.bytes) },
         ],
         rows,
@@ -186,9 +208,36 @@ export class Messages {
   }
 }
 
+/** The columns that the broker has to extract. Every row has its key and value anyway. */
+function fieldsOf({ columns }: Walk): string[] {
+  return (columns ?? []).filter((path) => !PLAIN_COLUMNS.includes(path));
+}
+
+function contentColumns(walk: Walk): Column<MessageRow>[] {
+  const [paths, fields] = [walk.columns ?? PLAIN_COLUMNS, fieldsOf(walk)];
+  return paths.map((path, at) => {
+    const look = `${at === paths.length - 1 ? "value" : "key"}${fields.includes(path) ? " named" : ""}`;
+    if (path === "key") return { title: "Key", look, cell: (row) => excerpt(row.key) };
+    if (path === "value") return { title: "Value", look, cell: (row) => excerpt(row.value) };
+    const cell = (row: MessageRow): Child => {
+      const found = row.cells?.[fields.indexOf(path)] ?? null;
+      // Without it, a value that cannot be decoded would look like one that lacks the field.
+      const problem = (path.startsWith("key") ? row.key : path.startsWith("header") ? null : row.value)?.problem;
+      if (found === null && problem === undefined) return null;
+      return [h("small.faint", {}, `${path} `), found === null ? notDecoded(problem!) : excerpt(found)];
+    };
+    return { title: path, look, cell };
+  });
+}
+
+function notDecoded(problem: string): Child {
+  return h("span.badge.warn", { title: problem }, "not decoded");
+}
+
 function excerpt(part: Excerpt | null): Child {
   if (part === null) return h("i.faint", {}, "null");
-  const { hit, isHex, text } = part;
+  const { hit, isHex, problem, text } = part;
+  if (problem !== undefined) return [notDecoded(problem), " ", h("code.faint", {}, text)];
   if (isHex) return h("code.faint", {}, text);
   const marked =
     hit === undefined

@@ -39,7 +39,11 @@ export function failure(error: unknown): Child {
   return notice("bad", withCommands(error instanceof Error ? error.message : String(error)));
 }
 
-export function nameLink(kind: "topics" | "groups", name: string): Child {
+export function loading(): HTMLElement {
+  return h("p.loading", { role: "status" }, "Loading…");
+}
+
+export function nameLink(kind: "topics" | "groups" | "schemas", name: string): Child {
   return h("a.name", { href: linkTo(kind, name) }, h("bdi", {}, name));
 }
 
@@ -108,7 +112,8 @@ export interface Live {
 
 /** A part of a view that refreshes periodically. While refreshes fail, it shows its last content dimmed. */
 export function live({ signal }: View, draw: (refresh: () => void) => Promise<Child>, everyMs = REFRESH_MS): Live {
-  const [trouble, content] = [h("div"), h("div.stack.content")];
+  const [trouble, content, sign] = [h("div"), h("div.stack.content"), loading()];
+  const element = h("div.stack.live", {}, trouble, content);
   let newest = 0;
   const run = async () => {
     const own = ++newest;
@@ -120,15 +125,17 @@ export function live({ signal }: View, draw: (refresh: () => void) => Promise<Ch
       show(trouble, result.status === "rejected" && failure(result.reason));
       content.classList.toggle("stale", result.status === "rejected");
       content.ariaBusy = "false";
+      sign.remove();
       await rest(everyMs);
     }
   };
   const refresh = () => {
     content.ariaBusy = "true";
+    element.append(sign);
     void run();
   };
   refresh();
-  return { element: h("div.stack", {}, trouble, content), refresh };
+  return { element, refresh };
 }
 
 export interface Column<Row> {

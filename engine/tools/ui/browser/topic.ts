@@ -10,6 +10,7 @@ import { Messages } from "./messages.ts";
 import { bar, button, figures, heading, listQuery, live, pagedTable } from "./parts.ts";
 import { linkTo } from "./place.ts";
 import { produceDialog } from "./produce.ts";
+import { purgeDialog } from "./purge.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
 import { settingList } from "./settings.ts";
@@ -43,8 +44,9 @@ export function topicView(view: View, topic: string, tab = "messages"): Child {
       location.hash = linkTo("topics");
     });
   const produce = () => produceDialog(topic, () => messages?.search());
+  const purge = () => purgeDialog(topic, () => messages?.search());
   return [
-    heading(topic, "Topics", button("Delete", remove), button("Produce", produce, "primary")),
+    heading(topic, "Topics", button("Delete", remove), button("Purge", purge), button("Produce", produce, "primary")),
     top.element,
     h(
       "nav.tabs",

@@ -3,7 +3,7 @@ import { trends } from "./charts.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { count, rate, size } from "./format.ts";
+import { count, counted, rate, size } from "./format.ts";
 import { badge, button, field, filterBox, heading, listQuery, live } from "./parts.ts";
 import { nameLink, pagedTable, select, toggle } from "./parts.ts";
 import type { Column } from "./parts.ts";
@@ -29,7 +29,11 @@ export function topicsView(view: View): Child {
   ];
   const list = live(view, async (refresh) => {
     const page = await call("topics", { ...listQuery(), internal: chosen("internal") !== "" }, view.signal);
-    return pagedTable(columns, page, "No topics yet. Create one, or let a producer write to one.", refresh);
+    return [
+      pagedTable(columns, page, "No topics yet. Create one, or let a producer write to one.", refresh),
+      page.total > 0 &&
+        h("p.faint", {}, `${counted(page.total, "topic")} with ${counted(page.partitions, "partition")}`),
+    ];
   });
   return [
     heading("Topics", null, button("New topic", createDialog, "primary")),

@@ -59,6 +59,14 @@ test.each([
   expect(() => parseHeaders(typed)).toThrow(reason);
 });
 
+test("a binary header is written as in `consume --json`", () => {
+  expect(parseHeaders('[["a", {"base64": "/w=="}], ["b", "c"]]')).toEqual([
+    { key: "a", value: "/w==", isBase64: true },
+    { key: "b", value: "c" },
+  ]);
+  expect(parseHeaders('{"base64": "/w=="}')).toEqual([{ key: "base64", value: "/w==" }]);
+});
+
 test("the command line reads a time of the page as the same instant", () => {
   expect(moment(1_700_000_000_123)).toMatch(/\.123 (UTC|[+-]\d\d:\d\d)$/);
   expect(parseDateTime(moment(1_700_000_000_123))).toBe(1_700_000_000_123);

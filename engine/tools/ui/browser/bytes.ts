@@ -1,0 +1,18 @@
+import { h } from "./dom.ts";
+
+export function bytesOf(base64: string): Uint8Array<ArrayBuffer> {
+  const letters = atob(base64);
+  return new Uint8Array(letters.length).map((_, at) => letters.charCodeAt(at));
+}
+
+/** Returns null for binary data. */
+export function textOf(bytes: Uint8Array): string | null {
+  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  return /[\0-\x08\x0e-\x1a\ufffd]/.test(text) ? null : text;
+}
+
+export function download(parts: BlobPart[], name: string): void {
+  const href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  h("a", { href, download: name }).click();
+  URL.revokeObjectURL(href);
+}

@@ -1,0 +1,103 @@
+/** Exports the matches of a search, a piece for each call. Partitions follow one another, each in offset order. */
+import { csvLine } from "../../core/base/csv.ts";
+import { CompressionError } from "../../core/model/compression.ts";
+import { RecordsError } from "../../core/model/records.ts";
+import type { StoredRecord } from "../../core/model/records.ts";
+import { Turn } from "../../io/async/turn.ts";
+import { decodedRecordJson, recordJson } from "../client/record_json.ts";
+import { PARTS } from "../client/registry/record_codec.ts";
+import type { ApiRequest, Exported, SearchRange } from "./browser/api.ts";
+import { RecordFields, parsePath } from "./field_paths.ts";
+import type { FieldPath } from "./field_paths.ts";
+import { MessageDecoder } from "./message_decoder.ts";
+import type { DecodedRecord } from "./message_decoder.ts";
+import { Needle } from "./needle.ts";
+import { fetchBatches } from "./records.ts";
+import type { RequestContext } from "./request_context.ts";
+import { CALL_MS, lengthOf, searchScope } from "./search.ts";
+
+const FETCH_BYTES = 256 * 1024;
+/** A call ends with the record that brings its text to this length. */
+const TEXT_LENGTH = 1024 * 1024;
+const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+export async function exportMessages(context: RequestContext, query: ApiRequest<"export">): Promise<Exported> {
+  const { notes, ranges, topic } = await searchScope(context, { ...query, after: null });
+  const { committed, format, rowsMax } = query;
+  const paths = query.columns.map(parsePath);
+  const [needle, decoder] = [new Needle(query.text), new MessageDecoder(context)];
+  const [turn, call] = [new Turn(context.clock), new Turn(context.clock, CALL_MS)];
+  let [text, count] = ["", 0];
+  const isFull = (): boolean => count === rowsMax || text.length >= TEXT_LENGTH;
+
+  const add = async (partition: number, record: StoredRecord): Promise<void> => {
+    const decoded = format === "raw" && query.text === "" ? null : await decoder.decode(record);
+    if (query.text !== "" && !(await needle.isInLarge(decoded!.readable, turn))) return;
+    count++;
+    if (format === "raw") text += `${recordJson(topic.name, partition, record)}\n`;
+    else if (format === "csv") text += csvRow(partition, decoded!, paths);
+    else text += `${decodedRecordJson(topic.name, partition, record, decoded!)}\n`;
+  };
+
+  /** Returns the first offset that is still unread. */
+  const readSome = async ({ from, partition, to }: SearchRange): Promise<number> => {
+    const reading = { topic, partition, offset: from, bytesMax: FETCH_BYTES, committed };
+    const batches = (await fetchBatches(context, reading)).filter((batch) => batch.to > from);
+    for (const batch of batches) {
+      try {
+        for (const record of await batch.open()) {
+          if (turn.isOver) await turn.next();
+          if (record.offset >= to) return to;
+          if (record.offset >= from) await add(partition, record);
+          if (isFull()) return record.offset + 1;
+        }
+      } catch (error) {
+        if (!(error instanceof RecordsError || error instanceof CompressionError)) throw error;
+        notes.push(`partition ${partition}: the batch at ${batch.from} is left out: ${error.message}`);
+      }
+      if (batch.to >= to || call.isOver) return batch.to;
+    }
+    return batches.at(-1)?.to ?? to;
+  };
+
+  const rest = ranges.filter(({ from, to }) => from < to);
+  while (rest.length > 0) {
+    const from = await readSome(rest[0]);
+    if (from < rest[0].to) rest[0] = { ...rest[0], from };
+    else rest.shift();
+    if (isFull() || call.isOver) break;
+  }
+  if (decoder.failure !== null) notes.push(`some messages are not decoded: ${decoder.failure}`);
+  const head = format === "csv" ? csvLine(["partition", "offset", "time", ...query.columns, "headers", "note"]) : "";
+  return { head, text, count, rest, passed: lengthOf(ranges) - lengthOf(rest), notes };
+}
+
+function csvRow(partition: number, decoded: DecodedRecord, paths: readonly FieldPath[]): string {
+  const { headers, offset, timestamp } = decoded.readable;
+  const fields = new RecordFields(decoded.readable);
+  const problems = PARTS.flatMap((part) => {
+    const decoding = decoded[part];
+    return decoding !== null && "problem" in decoding ? [`the ${part} is not decoded: ${decoding.problem}`] : [];
+  });
+  const time = new Date(timestamp);
+  const cells = [
+    String(partition),
+    String(offset),
+    timestamp < 0 || Number.isNaN(time.getTime()) ? String(timestamp) : time.toISOString(),
+    ...paths.map((path) => cellOf(fields.at(path)) ?? ""),
+    headers.length === 0 ? "" : JSON.stringify(headers.map(({ key, value }) => [key, cellOf(value)])),
+    problems.join("; "),
+  ];
+  // A negative number is no formula, and a spreadsheet should calculate with it.
+  return `${cells.map((cell) => (/^(-\d+(\.\d+)?)?$/.test(cell) ? cell : csvLine([cell]).slice(0, -1))).join(",")}\n`;
+}
+
+function cellOf(bytes: Uint8Array | null): string | null {
+  if (bytes === null) return null;
+  try {
+    if (!bytes.includes(0)) return fromUtf8.decode(bytes);
+  } catch {
+    // Not UTF-8.
+  }
+  return `base64:${Buffer.from(bytes).toString("base64")}`;
+}

@@ -1,0 +1,75 @@
+import type { StoredRecord } from "../../core/model/records.ts";
+import { within } from "../../io/async/wait.ts";
+import { decodePart, withJson } from "../client/registry/record_codec.ts";
+import type { Decoding, Decodings, Part } from "../client/registry/record_codec.ts";
+import type { RegisteredSchema, SchemaId } from "../client/registry/registry_client.ts";
+import { RegistryError } from "../client/registry/transport.ts";
+import type { RequestContext } from "./request_context.ts";
+
+/** How long one request waits for schemas in total. After that it shows bytes. */
+const WAIT_MS_MAX = 3_000;
+/** Decoding blocks the broker's event loop. */
+const DECODED_BYTES_MAX = 2 * 1024 * 1024;
+const NOT_DECODED: Decodings = { key: null, value: null };
+const TOO_SLOW = "the schema registry did not respond in time";
+
+export interface DecodedRecord extends Decodings {
+  /** The record with JSON in place of the parts that were decoded. */
+  readonly readable: StoredRecord;
+}
+
+/** Decodes the records of one request, with the permissions of its user. It never fails because of the registry. */
+export class MessageDecoder {
+  /** Why the registry withheld a schema, if it did. A search then has seen only the bytes of some messages. */
+  failure: string | null = null;
+  readonly #context: RequestContext;
+  readonly #lookups = new Map<string | number, Promise<RegisteredSchema>>();
+  #waitMs = WAIT_MS_MAX;
+
+  constructor(context: RequestContext) {
+    this.#context = context;
+  }
+
+  get hasRegistry(): boolean {
+    return this.#context.registry !== null;
+  }
+
+  async decode(record: StoredRecord): Promise<DecodedRecord> {
+    if (!this.hasRegistry) return { ...NOT_DECODED, readable: record };
+    const decodings = { key: await this.#decodePart(record, "key"), value: await this.#decodePart(record, "value") };
+    return { ...decodings, readable: withJson(record, decodings) };
+  }
+
+  async #decodePart(record: StoredRecord, part: Part): Promise<Decoding> {
+    try {
+      return await decodePart(record, part, (schemaId) => {
+        if (record[part]!.length <= DECODED_BYTES_MAX) return this.#lookUp(schemaId);
+        throw new RegistryError("denied", "the web UI decodes up to 2 MiB: use `millrace consume --registry`");
+      });
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error;
+      this.failure ??= error.message;
+      return { problem: error.message };
+    }
+  }
+
+  #lookUp(schemaId: SchemaId): Promise<RegisteredSchema> {
+    const name = "id" in schemaId ? schemaId.id : schemaId.guid;
+    if (!this.#lookups.has(name)) this.#lookups.set(name, this.#fetch(schemaId));
+    return this.#lookups.get(name)!;
+  }
+
+  async #fetch(schemaId: SchemaId): Promise<RegisteredSchema> {
+    const { clock, registry } = this.#context;
+    const giveUp = (): never => {
+      throw new RegistryError("unavailable", TOO_SLOW);
+    };
+    if (this.#waitMs <= 0) giveUp();
+    const startMs = clock.monotonicMs();
+    try {
+      return await within(clock, Math.ceil(this.#waitMs), registry!.client.schemaById(schemaId), giveUp);
+    } finally {
+      this.#waitMs -= clock.monotonicMs() - startMs;
+    }
+  }
+}

@@ -1,0 +1,80 @@
+import { within } from "../../io/async/wait.ts";
+import { Permissions } from "../../registry/api/permissions.ts";
+import type { RegisteredSchema, RegistryClient } from "../client/registry/registry_client.ts";
+import { RegistryError } from "../client/registry/transport.ts";
+import type { ApiRequest, ApiResponse, SubjectRow, SubjectView } from "./browser/api.ts";
+import { pageOf, sorted } from "./listing.ts";
+import { Refusal } from "./refusal.ts";
+import type { RequestContext } from "./request_context.ts";
+
+const LOOKUPS_AT_ONCE = 8;
+/** After this time the list is shown without the remaining details. */
+const DETAILS_MS_MAX = 3_000;
+
+export async function listSubjects(
+  context: RequestContext,
+  query: ApiRequest<"subjects">,
+): Promise<ApiResponse<"subjects">> {
+  const wanted = query.filter.toLowerCase();
+  const all = (await clientOf(context).subjects())
+    .filter((name) => name.toLowerCase().includes(wanted) && maySee(context, name))
+    .sort();
+  const page = pageOf(
+    sorted(all, query, () => null),
+    query.skip,
+  );
+  const latest = new Map<string, SubjectRow["latest"]>();
+  const left = page.rows.toReversed();
+  const work = async (): Promise<void> => {
+    for (let name = left.pop(); name !== undefined; name = left.pop()) {
+      const found = await clientOf(context).version(name, null).catch(unknownDetail);
+      latest.set(name, found && { id: found.id, type: found.type, version: found.version });
+    }
+  };
+  await within(context.clock, DETAILS_MS_MAX, Promise.all(Array.from({ length: LOOKUPS_AT_ONCE }, work)));
+  left.length = 0;
+  return { ...page, rows: page.rows.map((name) => ({ name, latest: latest.get(name) ?? null })) };
+}
+
+export async function showSubject(context: RequestContext, request: ApiRequest<"subject">): Promise<SubjectView> {
+  const { subject, version } = request;
+  const client = clientToRead(context, subject);
+  const [found, versions, compatibility] = await Promise.all([
+    client.version(subject, version),
+    client.versions(subject),
+    client.compatibility(subject).catch(unknownDetail),
+  ]);
+  return { ...found, versions: versions.sort((one, other) => one - other), compatibility };
+}
+
+export function schemaOfSubject(
+  context: RequestContext,
+  subject: string,
+  version: number | null,
+): Promise<RegisteredSchema> {
+  return clientToRead(context, subject).schemaOfSubject(subject, version);
+}
+
+export function clientOf({ registry }: RequestContext): RegistryClient {
+  if (registry !== null) return registry.client;
+  throw new Refusal(
+    "missing",
+    "there is no schema registry: start the broker with `--registry-port` or `--page-registry`",
+  );
+}
+
+function clientToRead(context: RequestContext, subject: string): RegistryClient {
+  if (maySee(context, subject)) return clientOf(context);
+  const what = `${context.rights?.principal.name} is not authorized to describe the subject ${subject}`;
+  throw new Refusal("forbidden", `${what}: see \`millrace acls --subject\``);
+}
+
+/** The built-in registry checks for itself. */
+function maySee({ registry, rights }: RequestContext, subject: string): boolean {
+  return registry?.isExternal !== true || new Permissions(rights).may("Describe", subject);
+}
+
+function unknownDetail(error: unknown): null {
+  if (error instanceof RegistryError) return null;
+  throw error;
+}

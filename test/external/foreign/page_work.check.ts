@@ -1,0 +1,273 @@
+/**
+ * Drives Chromium through columns, folding, producing again, export, purges, ACLs and schemas.
+ * MILLRACE_SCREENSHOTS names a directory for light, dark and phone screenshots.
+ */
+import { afterAll, afterEach, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { printed } from "../../support/cli/harness.ts";
+import { eventually } from "../../support/node/nodes.ts";
+import { CHROMIUM, startChromium } from "../../support/page/chromium.ts";
+import { DESK, driverOf } from "../../support/page/driver.ts";
+import {
+  ORDER_BYTES,
+  ORDER_V1,
+  ORDER_V2,
+  REFUND_BYTES,
+  register,
+  registerShop,
+  withId,
+} from "../../support/page/schemas.ts";
+import { LAUNCHED, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
+import type { Site } from "../../support/page/site.ts";
+import { Program } from "../../support/programs/process.ts";
+
+setDefaultTimeout(WAIT_MS);
+const MARKUP = "<img src=x>";
+const TYPES = ["com.shop.order.paid", "com.shop.order.shipped", "com.shop.cart.left"];
+
+function event(n: number): { key: string; value: string; headers?: Record<string, string> } {
+  const data = `{"id":9007199254740993,"n":${n},"note":"${MARKUP}","items":[{"sku":"A-${n}"},{"sku":"B"}]}`;
+  const about = { specversion: "1.0", id: `e-${n}`, source: "/checkout", type: TYPES[n % 3], subject: `order/${n}` };
+  const headers = Object.fromEntries(Object.entries(about).map(([name, text]) => [`ce_${name}`, text]));
+  const key = `k${n}`;
+  return n % 2 === 0
+    ? { key, value: data, headers }
+    : { key, value: `${JSON.stringify(about).slice(0, -1)},"data":${data}}` };
+}
+
+if (CHROMIUM === null) console.log("skipped: page_work: no chromium here");
+
+describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
+  let root: string;
+  let site: Site;
+  let browser: Browser;
+  let page: Page;
+  const { complaints, field, go, look, press, search, see, watch } = driverOf(() => ({ page, site }));
+  const message = (topic: string, offset: number) => site.call("message", { topic, partition: 0, offset });
+  const saved = async (): Promise<string> => {
+    const [download] = await Promise.all([page.waitForEvent("download"), press("Save")]);
+    return readFileSync(await download.path(), "utf8");
+  };
+
+  beforeAll(async () => {
+    root = mkdtempSync(join(tmpdir(), "millrace-page-"));
+    const open = settings({
+      "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+      "allow.everyone.if.no.acl.found": "true",
+    });
+    [{ site }, browser] = await Promise.all([
+      startSite(root, ["--port", "0", "--registry-port", "0", ...open], LAUNCHED),
+      startChromium(),
+    ]);
+    for (const topic of ["events", "orders", "binary", "copies"]) await site.create(topic);
+    await site.write("events", [Array.from({ length: 120 }, (_, n) => event(n))]);
+    const order = await register(site.registry, "orders-value", ORDER_V1);
+    await register(site.registry, "orders-value", ORDER_V2);
+    const values = [
+      withId(order, ORDER_BYTES),
+      withId(await registerShop(site.registry, "shop"), REFUND_BYTES),
+      withId(99, [1]),
+    ];
+    await site.write("orders", [values.map((value) => ({ value }))]);
+    page = await browser.newPage({ viewport: DESK });
+    watch();
+    await page.goto(`${site.url}#token=${site.token}`);
+    await see("Lock changes");
+  });
+
+  afterEach(() => expect(complaints.splice(0)).toEqual([]));
+
+  afterAll(async () => {
+    await browser?.close();
+    await Program.killAll();
+    rmSync(root, { recursive: true, force: true });
+  });
+
+  test("a list says that it is loading", async () => {
+    const held = Promise.withResolvers<void>();
+    await page.route("**/api/topics", (route) => held.promise.then(() => route.continue()), { times: 1 });
+    await go("topics");
+    await see("Loading…");
+    await eventually(
+      () => page.evaluate<string>('getComputedStyle(document.querySelector(".loading")).opacity'),
+      (opacity) => opacity === "1",
+    );
+    await look("loading");
+    held.resolve();
+    await see("5 topics with 5 partitions");
+    expect(await page.getByText("Loading…").count()).toBe(0);
+  });
+
+  test("CloudEvents of both modes get columns, and a choice is remembered", async () => {
+    await go("topics/events");
+    await see(/^order\/119$/, "table");
+    await see(/^order\/118$/, "table");
+    await look("events");
+    await press("Columns");
+    await field("Columns, one per line").fill("nonsense");
+    await press("Apply");
+    await see("nonsense is not a field");
+    await field("Columns, one per line").fill("event.data.id\nevent.data.note");
+    await press("event.type");
+    await look("columns");
+    await press("Apply");
+    await see(/^9007199254740993$/, "table");
+    await page.reload();
+    await see(/^<img src=x>$/, "table");
+    expect(await page.locator("th").allTextContents()).toEqual([
+      "Offset",
+      "Partition",
+      "Time",
+      "event.data.id",
+      "event.data.note",
+      "event.type",
+      "Size",
+    ]);
+  });
+
+  test("JSON folds, and stays exact", async () => {
+    await go("topics/events?open=0-1");
+    await see("9007199254740993", "dialog");
+    expect(JSON.parse((await page.locator("pre.json").textContent())!)).toEqual(JSON.parse(event(1).value));
+    await press("Fold all");
+    await page.locator("dialog").getByText("9007199254740993").waitFor({ state: "hidden" });
+    await page.getByRole("button", { name: "Object", expanded: false }).click();
+    await see("9007199254740993", "dialog");
+    expect(await page.locator("dialog").getByText("A-1").isVisible()).toBe(false);
+    await look("folded");
+  });
+
+  test("an export is read back by produce", async () => {
+    await go("topics/events");
+    await search("shipped", /^40 messages/);
+    await press("Export");
+    await printed(["produce", "-b", site.broker, "-t", "imported", "--from-json"], await saved());
+    await see("Saved 40 messages as events.jsonl");
+    await look("export");
+    expect(await message("imported", 1)).toEqual(await message("events", 4));
+    await go("topics/events");
+    await see("50 messages");
+    await press("Export");
+    await field("Messages").selectOption("listed");
+    await field("Format").selectOption("csv");
+    const lines = (await saved()).split("\n");
+    expect([lines.length, lines[1]]).toEqual([52, expect.stringMatching(/^0,70,.*,9007199254740993,/)]);
+  });
+
+  test("an export ends at its limit, and says so", async () => {
+    await printed(["produce", "-b", site.broker, "-t", "many"], "line\n".repeat(100_001));
+    await go("topics/many");
+    await press("Export");
+    const lines = (await saved()).trimEnd().split("\n");
+    expect([lines.length, lines.at(-1)]).toEqual([100_000, expect.stringContaining('"offset":99999,')]);
+    await see("many-incomplete.jsonl");
+  });
+
+  test("a message is produced again byte for byte, and an edit changes only its part", async () => {
+    const bytes = Buffer.from([0xff, 0, 1]);
+    await site.write("binary", [[{ key: bytes, value: "\ufeffa\r\nb", headers: { raw: bytes, text: "t" } }]]);
+    const { time: _, ...original } = await message("binary", 0);
+    await go("topics/binary?open=0-0");
+    await press("Produce again");
+    await field("Topic").fill("copies");
+    await look("again");
+    await press("Send");
+    await see("of copies at offset 0");
+    expect(await message("copies", 0)).toMatchObject(original);
+    await press("0");
+    await press("Produce again");
+    await field("Headers").fill((await field("Headers").inputValue()).replace('"t"', '"u"'));
+    await press("Send");
+    await see("at offset 1");
+    expect(await message("binary", 1)).toMatchObject({
+      ...original,
+      headers: [original.headers[0], { value: btoa("u") }],
+    });
+  });
+
+  test("messages are decoded, edited and encoded by their schemas", async () => {
+    await go("topics/orders");
+    await see("Ada", "table");
+    await see("not decoded", "table");
+    await look("decoded");
+    await press("2");
+    await see("has no schema 99", "dialog");
+    await press("Close");
+    await press("1");
+    await see("Decoded from Protobuf shop.Refund");
+    await look("decoded-message");
+    await press("Produce again");
+    await field("Value").fill((await field("Value").inputValue()).replace("late", "lost"));
+    await press("Send");
+    await see("lost", "table");
+    await press("Produce");
+    await field("Value subject").waitFor();
+    await field("Value").fill('{"id": 1, "customer": 2}');
+    await press("Send");
+    await see(/does not match.*customer/, "dialog");
+    await look("encode");
+    await field("Value").fill('{"id": 1, "customer": "Inês"}');
+    await press("Send");
+    await see('"Inês"', "table");
+  });
+
+  test("subjects, references and differences", async () => {
+    await go("schemas");
+    await see("Protobuf", "table");
+    await look("subjects");
+    await page.getByRole("link", { name: "shop", exact: true }).click();
+    await see("money.proto", "table");
+    await look("subject");
+    await page.getByRole("link", { name: "shop/money" }).click();
+    await see("int32 cents");
+    await go("schemas/orders-value");
+    await see("BACKWARD");
+    await field("Compare with").selectOption("1");
+    await see('"note"', "ins");
+    expect(await page.locator("del").count()).toBe(0);
+    await look("differences");
+  });
+
+  test("a purge spares what arrives after its preview", async () => {
+    await go("topics/_schemas");
+    await press("Purge");
+    await see("is compacted");
+    await go("topics/events");
+    await press("Purge");
+    await see("This deletes 120 messages");
+    await site.write("events", [[event(120)]]);
+    await field("Type its name").fill("events");
+    await look("purge");
+    await press("Purge permanently");
+    await see(/^1 message$/);
+  });
+
+  test("ACLs are added, filtered and removed, with a warning before a lockout", async () => {
+    const add = async (type: string, name: string | null, operation: string) => {
+      await press("Add ACL");
+      await field("Principal").fill("bob");
+      await field("Resource").selectOption(type);
+      if (name !== null) await field("Name").fill(name);
+      await field(operation).check();
+      await press("Add");
+    };
+    await go("acls");
+    await add("subject", "shop", "write");
+    await see("shop", "table");
+    await add("group", MARKUP, "read");
+    await see(MARKUP, "table");
+    await look("acls");
+    await field("Resource type").selectOption("subject");
+    await page.getByText(MARKUP).waitFor({ state: "detached" });
+    await press("Remove");
+    await press("Remove");
+    await see("No ACLs.");
+    await add("cluster", null, "alter");
+    await see("can no longer manage ACLs");
+    await look("lockout");
+    expect((await site.call("acls", { filter: "", type: "cluster", skip: 0 })).total).toBe(0);
+  });
+});
