@@ -105,7 +105,7 @@ test("a script with an unset variable changes nothing", async () => {
 test("requests continue while the leader stops, and after a reset the registry is empty", async () => {
   const before = await rest.register("failover", avroRecord("F"));
   const stopped = cluster.stopBroker(cluster.leaderOf("_schemas"));
-  const ids = [];
+  const ids: number[] = [];
   for (let at = 0; at < 50; at++) ids.push(await rest.register(`failover${at}`, avroRecord(`F${at}`)));
   await stopped;
   expect(ids).toEqual(ids.map((_, at) => before + 1 + at));

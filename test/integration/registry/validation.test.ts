@@ -91,7 +91,7 @@ test("the record name strategies need the subject of the schema's name", async (
 
 test("a batch with a known id does not overtake one whose id is being looked up", async () => {
   await cluster.moveLeader("ordered", 0, (cluster.leaderOf("_schemas") % 2) + 1);
-  const ids = [];
+  const ids: number[] = [];
   for (let at = 0; at < 10; at++) ids.push(await rest.register("ordered-value", avroRecord("O", `f${at}`)));
   const port = Number(cluster.brokers[cluster.leaderOf("ordered") - 1]!.split(":")[1]);
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
