@@ -211,7 +211,12 @@ export class Registry implements RegistryService {
 
   #onLoaded(loaded: Shard<RegistryState>): void {
     const { clock, logger, store } = this.#parts;
-    const shard = new RegistryShard(loaded, store.partitions.find(SCHEMAS_TOPIC, loaded.index)!, clock);
+    const shard = new RegistryShard(
+      loaded,
+      store.partitions.find(SCHEMAS_TOPIC, loaded.index)!,
+      clock,
+      store.clusterId,
+    );
     this.#shards.set(loaded, shard);
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) return;
     shard.protectHighestId().catch(ignore); // the next load tries again

@@ -36,15 +36,17 @@ export class RegistryShard {
   readonly #shard: Shard<RegistryState>;
   readonly #partition: Partition;
   readonly #clock: Clock;
+  readonly #clusterId: string;
   readonly #schemas: ParsedSchemas;
   #endOffset: number;
   #lastPlan: Promise<unknown> = Promise.resolve();
 
   /** Must be called in the turn in which the load ends. */
-  constructor(shard: Shard<RegistryState>, partition: Partition, clock: Clock) {
+  constructor(shard: Shard<RegistryState>, partition: Partition, clock: Clock, clusterId: string) {
     this.#shard = shard;
     this.#partition = partition;
     this.#clock = clock;
+    this.#clusterId = clusterId;
     this.#schemas = new ParsedSchemas(shard.state);
     this.#endOffset = partition.log.logEndOffset;
   }
@@ -77,6 +79,7 @@ export class RegistryShard {
         query: new URLSearchParams(query),
         body,
         permissions,
+        clusterId: this.#clusterId,
         change: async (plan) => {
           const result = await this.#change(() => giveWay().then(plan));
           shown.isCommitted = true;

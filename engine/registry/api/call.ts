@@ -15,6 +15,7 @@ export interface ApiCall extends PlanContext {
   readonly query: URLSearchParams;
   readonly body: string;
   readonly permissions: Permissions;
+  readonly clusterId: string;
   /** Makes the plan while no other is made, and resolves when its changes are committed. */
   readonly change: <Result>(plan: () => Plan<Result> | Promise<Plan<Result>>) => Promise<Result>;
   /** Declares that the response depends only on the record at this offset, so it need not wait for later writes. */
@@ -65,14 +66,14 @@ export function versionNamed(text: string): number | "latest" {
   throw new RegistryError(RegistryCode.INVALID_VERSION, `The specified version '${text}' is not valid. ${allowed}`);
 }
 
-/** Applies `offset` and `limit`. A negative limit means none. */
+/** Applies `offset` and `limit`. A limit below 1 means none. */
 export function pageOf<Item>({ query }: ApiCall, items: readonly Item[]): Item[] {
   const [offset, limit] = [Number(query.get("offset") ?? 0), Number(query.get("limit") ?? -1)];
   if (!Number.isInteger(offset) || !Number.isInteger(limit)) {
     throw new RegistryError(RegistryCode.BAD_REQUEST, "offset and limit must be integers");
   }
   const start = Math.max(offset, 0);
-  return items.slice(start, limit < 0 ? undefined : start + limit);
+  return items.slice(start, limit <= 0 ? undefined : start + limit);
 }
 
 export function jsonBody({ body }: ApiCall): Readonly<Record<string, unknown>> {

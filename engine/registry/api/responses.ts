@@ -11,5 +11,10 @@ export function textFor({ query, schemas }: ApiCall, stored: StoredVersion): str
 
 export function versionResponse(stored: SubjectVersion, schema: string): object {
   const { deleted, id, subject, version } = stored;
-  return { subject, version, id, ...describedFields(stored), schema, deleted: deleted || undefined };
+  return { subject, version, id, ...schemaResponse(stored, schema), deleted: deleted || undefined };
+}
+
+/** Records omit the type for Avro, but Confluent's responses name it. */
+export function schemaResponse(stored: SubjectVersion, schema: string): object {
+  return { ...describedFields(stored), schemaType: stored.type, schema };
 }

@@ -1,3 +1,4 @@
+import { releaseVersion } from "../../io/system/version.ts";
 import { SCHEMA_TYPES } from "../formats/schema.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 import type { Handler } from "./call.ts";
@@ -31,6 +32,12 @@ const ROUTES = Object.entries<Methods>({
   "config/*": CONFIG,
   mode: MODE,
   "mode/*": MODE,
+  "v1/metadata/id": {
+    GET: ({ clusterId }) => ({
+      scope: { path: [], clusters: { "kafka-cluster": clusterId, "schema-registry-cluster": "schema-registry" } },
+    }),
+  },
+  "v1/metadata/version": { GET: () => ({ version: releaseVersion() }) },
   contexts: { GET: () => ["."] },
   "": { GET: () => ({}), POST: () => ({}) },
 }).map(([pattern, methods]) => ({ pattern: segmentsOf(pattern), methods }));

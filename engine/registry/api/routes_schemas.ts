@@ -2,11 +2,10 @@
 import { SchemaError } from "../formats/schema.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 import { resolveId } from "../state/lookup.ts";
-import { describedFields } from "../state/records.ts";
 import type { StoredVersion } from "../state/registry_state.ts";
 import { RawBody, flag, pageOf } from "./call.ts";
 import type { ApiCall } from "./call.ts";
-import { textFor, versionResponse } from "./responses.ts";
+import { schemaResponse, textFor, versionResponse } from "./responses.ts";
 import { visibleSubjects } from "./routes_subjects.ts";
 
 /** What the broker needs to validate a schema id. */
@@ -21,7 +20,7 @@ const LISTED_TEXT_MAX = 32 * 1024 * 1024;
 export function getById(call: ApiCall): object {
   const stored = storedById(call);
   const maxId = flag(call, "fetchMaxId") ? call.state.highestId : undefined;
-  return { ...describedFields(stored), schema: textFor(call, stored), maxId };
+  return { ...schemaResponse(stored, textFor(call, stored)), maxId };
 }
 
 export function getTextById(call: ApiCall): RawBody {

@@ -27,7 +27,9 @@ export async function putConfig(call: ApiCall): Promise<object> {
     const supported = 'a config has "compatibility" and the boolean "normalize"';
     throw new RegistryError(RegistryCode.UNPROCESSABLE, `${unknown ?? "normalize"} cannot be set so: ${supported}`);
   }
-  if (level === undefined && (compatibility !== null || normalize === null)) {
+  if (compatibility === null && normalize === null)
+    return { compatibility: call.state.config(subject).compatibilityLevel };
+  if (level === undefined && compatibility !== null) {
     throw new RegistryError(RegistryCode.INVALID_LEVEL, `Invalid compatibility level. Valid are ${LEVELS.join(", ")}`);
   }
   const given = { ...(level !== undefined && { compatibilityLevel: level }), ...(normalize !== null && { normalize }) };

@@ -30,14 +30,24 @@ export class ParsedSchemas {
     this.#state = state;
   }
 
+  /** Clients keep using a schema that another registry stored, even if it is not valid as a new one. */
   parse(content: SchemaContent): Schema {
-    return parseSchema(this.#sourceOf(content, new Map(), 0));
+    const source = this.#sourceOf(content, new Map(), 0);
+    try {
+      return parseSchema(source);
+    } catch (error) {
+      if (!(error instanceof SchemaError) || source.type !== "AVRO") throw error;
+      const schema = parseSchema({ ...source, isStored: true });
+      const [stored] = this.#state.withText(schema.text);
+      if (stored === undefined) throw error;
+      return schema;
+    }
   }
 
   of(stored: StoredVersion): Schema {
     const cached = this.#cached.get(stored);
     if (cached !== undefined) return cached;
-    const schema = this.parse(stored);
+    const schema = parseSchema({ ...this.#sourceOf(stored, new Map(), 0), isStored: true });
     this.#cached.set(stored, schema);
     this.#cachedLength += weightOf(stored);
     for (const oldest of this.#cached.keys()) {

@@ -26,7 +26,10 @@ describe("registration", () => {
     expect(ids.map((each) => new Set(each).size)).toEqual(names.map(() => 1));
     expect(new Set(ids.flat()).size).toBe(names.length);
     for (const node of nodes)
-      expect(await node.get(`/schemas/ids/${ids[7]![0]}`)).toEqual({ schema: avroRecord(names[7]!) });
+      expect(await node.get(`/schemas/ids/${ids[7]![0]}`)).toEqual({
+        schemaType: "AVRO",
+        schema: avroRecord(names[7]!),
+      });
   });
 
   test("one schema has one id in all subjects, however it is spelled", async () => {

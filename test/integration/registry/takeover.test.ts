@@ -66,9 +66,20 @@ test("a schema that another registry formatted is found, and gets no second vers
     schema: sorted,
   });
   expect(await rest.register("s", avroRecord("R", "a"))).toBe(7);
-  expect(await rest.get("/schemas/ids/8")).toEqual({ schema: '"int"' });
+  expect(await rest.get("/schemas/ids/8")).toEqual({ schemaType: "AVRO", schema: '"int"' });
   expect([await rest.get("/subjects"), await rest.get("/config")]).toEqual([["s"], { compatibilityLevel: "FULL" }]);
   expect(warnings).toEqual([]);
+});
+
+test("a stored schema with an invalid default stays usable, but no new one is accepted", async () => {
+  const withDefault = (name: string) =>
+    JSON.stringify({ type: "record", name, fields: [{ name: "a", type: "int", default: null }] });
+  await append([stored("s", 1, 7, withDefault("R"))]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect(await rest.register("s", withDefault("R"))).toBe(7);
+  expect(await rest.register("s", avroRecord("R", "a"))).toBe(8);
+  expect((await rest.call("POST", "/subjects/t/versions", { schema: withDefault("T") })).body.error_code).toBe(42201);
 });
 
 test("a permanent delete removes every spelling of a key, and its id is not used again", async () => {
@@ -110,7 +121,7 @@ test("what cannot be honoured is reported, and its ids are not used", async () =
   ]);
   await using broker = await start();
   const rest = new Rest(broker.registryUrl!);
-  expect(await rest.get("/schemas/ids/1?subject=b")).toEqual({ schema: '"long"' });
+  expect(await rest.get("/schemas/ids/1?subject=b")).toEqual({ schemaType: "AVRO", schema: '"long"' });
   expect(await rest.register("c", '"long"')).toBe(32); // 31 is reserved in place of 30
   await until("the warnings", () => warnings.length === 4);
   expect(warnings.map((text) => text.split(": ").at(-1))).toEqual(["3, 4", ".other", "compatibilityGroup", "1"]);
@@ -152,5 +163,5 @@ test("what another registry wrote while the topic was released is read before th
   await append([stored("theirs", 1, 2, '"long"')]);
   await printed([...alter, "--add-config", "schema.registry.managed=true"]);
   expect(await rest.register("ours-again", '"float"')).toBe(3);
-  expect(await rest.get("/schemas/ids/2")).toEqual({ schema: '"long"' });
+  expect(await rest.get("/schemas/ids/2")).toEqual({ schemaType: "AVRO", schema: '"long"' });
 });
