@@ -12,7 +12,7 @@ function jacksonString(text: string): string {
 function jacksonNumber(number: JsonNumber): string {
   if (number.isIntegerLiteral) return number.text === "-0" ? "0" : number.text;
   const { value } = number;
-  if (!Number.isFinite(value)) return number.text;
+  if (!Number.isFinite(value)) return `"${value}"`;
   if (value === 0) return Object.is(value, -0) ? "-0.0" : "0.0";
   const isPlain = Math.abs(value) >= 1e-3 && Math.abs(value) < 1e7;
   const [digits = "", exponent] = (isPlain ? String(value) : value.toExponential()).split("e");

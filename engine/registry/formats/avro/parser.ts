@@ -152,8 +152,10 @@ class AvroParser {
     const text = requiredText(json, "name", `a type of kind ${describe(json.get("type"))}`);
     const name = this.#name(text, optionalText(json, "namespace") ?? enclosing);
     if (PLAIN.has(name.full)) fail(`a type cannot have the name of the primitive type ${name.full}`);
-    for (const part of name.full.split(".")) this.#checkIdentifier(part, `the name ${name.full}`);
     const names = aliasesOf(json, name.full).map((alias) => this.#name(alias, name.namespace));
+    for (const { full } of [name, ...names]) {
+      for (const part of full.split(".")) this.#checkIdentifier(part, `the name ${full}`);
+    }
     const aliases = names.length === 0 ? NO_ALIASES : new Map(names.map((alias) => [alias.full, alias]));
     return { name, aliases, doc: optionalText(json, "doc"), attributes: attributesOf(json, keys) };
   }

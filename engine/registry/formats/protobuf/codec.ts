@@ -34,7 +34,7 @@ export class ProtobufCodec {
       const bytes = payload.subarray(reader.pos);
       const meter = new WireMeter(Budget.forData(), this.#registry);
       meter.measure(this.#registry.getMessage(name)!, bytes);
-      const { type, registry } = this.#typeFor(name, meter.hasUnknownAny);
+      const { type, registry } = this.#typeFor(name, meter.needsOpaqueAny);
       const message = fromBinary(type, bytes, { recursionLimit: DEPTH_MAX });
       return JSON.stringify(toJson(type, message, { registry, useProtoFieldName: true, alwaysEmitImplicit: true }));
     });
@@ -46,7 +46,7 @@ export class ProtobufCodec {
       const budget = Budget.forData();
       const meter = new JsonMeter(budget, this.#registry);
       const value = meter.convert(parseJson(json, budget), this.#registry.getMessage(name));
-      const { type, registry } = this.#typeFor(name, meter.hasUnknownAny);
+      const { type, registry } = this.#typeFor(name, meter.needsOpaqueAny);
       const writer = new BinaryWriter();
       // The first message has the short form of a single zero.
       for (const each of indexes.join() === "0" ? [0] : [indexes.length, ...indexes]) writer.sint32(each);
@@ -93,8 +93,8 @@ export class ProtobufCodec {
   }
 
   /** The JSON form of `Any` needs the packed type. Without it, every `Any` is shown as its two fields. */
-  #typeFor(name: string, hasUnknownAny: boolean): { type: DescMessage; registry: Registry } {
-    const registry = hasUnknownAny ? (this.#opaqueRegistry ??= withOpaqueAny(this.#files)) : this.#registry;
+  #typeFor(name: string, needsOpaqueAny: boolean): { type: DescMessage; registry: Registry } {
+    const registry = needsOpaqueAny ? (this.#opaqueRegistry ??= withOpaqueAny(this.#files)) : this.#registry;
     return { type: registry.getMessage(name)!, registry };
   }
 }

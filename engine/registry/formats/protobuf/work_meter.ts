@@ -36,8 +36,8 @@ function packedType(url: string, registry: Registry | undefined): DescMessage | 
 }
 
 export class WireMeter {
-  /** Whether an `Any` holds a type that the schema does not define. */
-  hasUnknownAny = false;
+  /** Whether an `Any` may hold a type that the schema does not define. */
+  needsOpaqueAny = false;
   readonly #budget: Budget;
   readonly #registry: Registry | undefined;
 
@@ -51,13 +51,18 @@ export class WireMeter {
     else this.#fields(message, new BinaryReader(bytes), depth);
   }
 
-  #fields(message: DescMessage, reader: BinaryReader, depth: number): void {
+  #fields(message: DescMessage, reader: BinaryReader, depth: number, groupNumber?: number): void {
     spendOnMessage(this.#budget, message, depth);
+    const seen = new Set<number>();
     while (reader.pos < reader.len) {
       this.#budget.spend(VALUE_STEPS);
       const [number, wireType] = reader.tag();
-      if (wireType === WireType.EndGroup) return;
+      if (wireType === WireType.EndGroup) {
+        if (number === groupNumber) return;
+        this.#budget.fail(`${message.typeName}: the data ends the group ${number}, which is not open`);
+      }
       const field = fieldOf(message, number, this.#registry);
+      if (field?.fieldKind === "message") this.#noteMerge(seen, number);
       if (field === undefined) {
         this.#budget.spend(MESSAGE_STEPS);
         this.#budget.spendOnText(reader.skip(wireType, number).length);
@@ -65,6 +70,12 @@ export class WireMeter {
         this.#field(field, wireType, reader, depth + 1);
       }
     }
+  }
+
+  /** Repeats of a message field are merged, which can give the bytes of one `Any` the type of another. */
+  #noteMerge(seen: Set<number>, number: number): void {
+    if (seen.has(number)) this.needsOpaqueAny = true;
+    seen.add(number);
   }
 
   #field(field: DescField, wireType: WireType, reader: BinaryReader, depth: number): void {
@@ -83,7 +94,7 @@ export class WireMeter {
     } else if (field.message === undefined) {
       this.#budget.spendOnText(reader.skip(wireType).length);
     } else if (isGroup) {
-      this.#fields(field.message, reader, depth);
+      this.#fields(field.message, reader, depth, field.number);
     } else {
       this.measure(field.message, reader.bytes(), depth);
     }
@@ -92,6 +103,7 @@ export class WireMeter {
   #mapEntry(field: DescField & { fieldKind: "map" }, reader: BinaryReader, depth: number): void {
     this.#budget.spend(MESSAGE_STEPS);
     if (field.message !== undefined) spendOnMessage(this.#budget, field.message, depth);
+    const seen = new Set<number>();
     const kinds = [
       ScalarType[field.mapKey]!,
       field.message ? "message" : field.enum ? "enum" : ScalarType[field.scalar!]!,
@@ -102,6 +114,7 @@ export class WireMeter {
       const kind = kinds[number - 1]?.toLowerCase();
       if (kind === undefined || wireType !== wireTypeOf(kind))
         this.#budget.fail(`${field.name}: a map entry is malformed`);
+      this.#noteMerge(seen, number);
       if (kind === "message") this.measure(field.message!, reader.bytes(), depth);
       else this.#budget.spendOnText(reader.skip(wireType).length);
     }
@@ -121,15 +134,16 @@ export class WireMeter {
     this.#budget.spend(MESSAGE_STEPS, depth);
     this.#budget.spendOnText(bytes.length);
     const type = packedType(url, this.#registry);
-    if (type !== undefined) this.measure(type, value, depth + 1);
-    else if (bytes.length > 0) this.hasUnknownAny = true;
+    // The library's JSON form would lose a URL with any other host.
+    if (type !== undefined && url === `type.googleapis.com/${type.typeName}`) this.measure(type, value, depth + 1);
+    else if (bytes.length > 0) this.needsOpaqueAny = true;
   }
 }
 
 /** Also converts to the library's JSON values. */
 export class JsonMeter {
   /** Whether an `Any` is given as `type_url` and `value`. */
-  hasUnknownAny = false;
+  needsOpaqueAny = false;
   readonly #budget: Budget;
   readonly #registry: Registry;
 
@@ -152,7 +166,7 @@ export class JsonMeter {
     const object = Object.create(null) as Record<string, JsonValue>;
     const url = json.get("@type");
     const isAny = message?.typeName === ANY && !isMap;
-    if (isAny && url === undefined && json.size > 0) this.hasUnknownAny = true;
+    if (isAny && url === undefined && json.size > 0) this.needsOpaqueAny = true;
     const owner = isAny && typeof url === "string" ? packedType(url, this.#registry) : message;
     if (isAny && owner !== undefined) spendOnMessage(this.#budget, owner, depth);
     for (const [key, value] of json) {

@@ -1,0 +1,10 @@
+<!-- Apache Avro, the reference for the registry's Avro parser, checker and codec. -->
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>millrace</groupId>
+  <artifactId>avro</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version></dependency>
+  </dependencies>
+</project>
