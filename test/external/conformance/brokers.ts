@@ -47,13 +47,16 @@ const COMMON_PROPERTIES: Readonly<Record<string, string>> = {
 export async function startBroker(
   choice: BrokerChoice,
   dir: string,
-  { brokerProperties, cluster, prepareMillrace }: Pick<Suite, "brokerProperties" | "cluster" | "prepareMillrace">,
+  suite: Pick<Suite, "brokerProperties" | "cluster" | "prepareMillrace" | "millraceFlags">,
 ): Promise<OwnedBroker> {
+  const { brokerProperties, cluster, prepareMillrace, millraceFlags } = suite;
   if (choice.kind === "address") return new GivenBroker(choice.host, choice.port);
   const all = { ...COMMON_PROPERTIES, ...brokerProperties, ...prepareMillrace?.(dir) };
   if (cluster !== undefined) return startCluster(choice.kind, cluster, dir, all);
   const dataDir = join(dir, "data");
-  const starter = choice.kind === "kafka" ? await kafkaStarter(dataDir, all) : millraceStarter(dir, dataDir, all);
+  const starter = choice.kind === "kafka"
+    ? await kafkaStarter(dataDir, all)
+    : millraceStarter(dir, dataDir, all, millraceFlags?.() ?? []);
   const title = choice.kind === "kafka" ? `Apache Kafka ${KAFKA_VERSION}` : `Millrace ${manifest.version}`;
   return StartedBroker.start(choice.kind, title, starter);
 }
@@ -62,12 +65,17 @@ type RunningBroker = Pick<Millrace, "port" | "log" | "hasExited" | "stop" | "kil
 /** Starts on the port given, or for null on one that is free. */
 type Starter = (port: number | null) => Promise<RunningBroker>;
 
-function millraceStarter(dir: string, dataDir: string, properties: Readonly<Record<string, string>>): Starter {
+function millraceStarter(
+  dir: string,
+  dataDir: string,
+  properties: Readonly<Record<string, string>>,
+  flags: readonly string[],
+): Starter {
   const file = join(dir, "server.properties");
   writeFileSync(file, formatProperties(Object.entries(properties)));
-  if ("listeners" in properties) return () => Millrace.start({ dataDir, args: ["--config", file], hasListeners: true });
-  return (port) =>
-    Millrace.start({ dataDir, args: ["--config", file, ...(port === null ? [] : ["--port", String(port)])] });
+  const args = ["--config", file, ...flags];
+  if ("listeners" in properties) return () => Millrace.start({ dataDir, args, hasListeners: true });
+  return (port) => Millrace.start({ dataDir, args: [...args, ...(port === null ? [] : ["--port", String(port)])] });
 }
 
 async function kafkaStarter(dataDir: string, properties: Readonly<Record<string, string>>): Promise<Starter> {

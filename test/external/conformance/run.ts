@@ -67,7 +67,7 @@ async function main(): Promise<number> {
   for (const suite of SUITES) {
     const wanted = selections.filter((selection) => selection.suite === suite.name);
     if (wanted.length === 0 || given.quick && hasNoQuickCase(suite)) continue;
-    if (suite.prepareMillrace !== undefined && given.broker.kind !== "millrace") {
+    if ((suite.prepareMillrace ?? suite.millraceFlags) !== undefined && given.broker.kind !== "millrace") {
       say(`skipped: ${suite.name}: it sets up a Millrace of its own`);
       continue;
     }

@@ -1,3 +1,4 @@
+import { axonops } from "./axonops/suite.ts";
 import { withoutKafkaNodes } from "./cluster.ts";
 import { franzGo, franzGoCluster } from "./franz_go/suite.ts";
 import { java, javaCluster } from "./java/suite.ts";
@@ -34,4 +35,5 @@ export const SUITES: readonly Suite[] = [
   kazoo,
   goZookeeper,
   curator,
+  axonops,
 ];
