@@ -9,7 +9,7 @@ export const TOTAL_TEXT_MAX = 2 * TEXT_MAX;
 export const REFERENCES_MAX = 500;
 /** Levels of nesting in a text, a message, or a walk through named types. */
 export const DEPTH_MAX = 256;
-/** A step is about the work of visiting one value. Counting steps gives every node the same verdict; a clock would not. */
+/** A step is about the work of visiting one value. Unlike a clock, a count gives every node the same verdict. */
 export const STEPS_MAX = 1_000_000;
 /** Characters or bytes that are copied or compared in one step. */
 export const CHARACTERS_PER_STEP = 16;

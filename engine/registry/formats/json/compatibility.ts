@@ -90,7 +90,7 @@ class Comparison {
     return found("TYPE_CHANGED", `the reader expects ${labelOf(reader)}, but the writer allows ${labelOf(writer)}`);
   }
 
-  /** It is enough that one alternative of the reader accepts the writer, or that it accepts one condition of the writer. */
+  /** One alternative of the reader must accept the writer, or the reader must accept one of its conditions. */
   #compareCandidates(reader: Shape, writer: Shape): Findings {
     const pairs = [
       ...(reader.kind === "union" ? reader.terms.map((term) => [term, writer] as const) : []),

@@ -1,4 +1,4 @@
-/** Validates a value. The libraries for this cannot be given a step budget or a linear-time regular expression engine. */
+/** Validates a value. The libraries for this take neither a step budget nor linear-time regular expressions. */
 import { describe, type Json, JsonNumber, type JsonObject, kindOf } from "../json_text.ts";
 import { type Budget, excerpt } from "../limits.ts";
 import { DataError } from "../schema.ts";

@@ -189,7 +189,7 @@ class ProtoPrinter {
     return this.#options(kind, options, scope).map((option) => `option ${option};`);
   }
 
-  /** A round trip through the binary form gives options the spelling that they have when they come from a descriptor. */
+  /** A round trip through the binary form spells options as they are spelled when they come from a descriptor. */
   #options(kind: OptionsKind, options: readonly Option[], scope: string): Lines {
     let shown = options;
     if (this.#normalizer !== undefined && options.length > 0) {

@@ -1,4 +1,4 @@
-/** The rules of `protoc` that matter for reading data. Like Confluent's registry, it ignores those for generated code. */
+/** The rules of `protoc` that matter for reading data. Those that concern only generated code are ignored. */
 import type { Budget } from "../limits.ts";
 import { SchemaError } from "../schema.ts";
 import { defaultOf } from "./field_defaults.ts";

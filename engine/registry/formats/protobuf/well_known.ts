@@ -79,6 +79,9 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   timeofday: message("TimeOfDay", "int32 hours, int32 minutes, int32 seconds, int32 nanos"),
 };
 
+const CONFLUENT_DECIMAL = `syntax = "proto3"; package confluent.type;
+  message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`;
+
 export const WELL_KNOWN_TEXTS: ReadonlyMap<string, string> = new Map([
   ...Object.entries(GOOGLE_TYPES).map(
     ([name, body]) => [`google/type/${name}.proto`, `syntax = "proto3"; package google.type; ${body}`] as const,
@@ -95,10 +98,6 @@ export const WELL_KNOWN_TEXTS: ReadonlyMap<string, string> = new Map([
   ],
   // Confluent's Java library uses the first path, and its other clients the second.
   ...["confluent/type/decimal.proto", "confluent/types/decimal.proto"].map(
-    (path) =>
-      [
-        path,
-        `syntax = "proto3"; package confluent.type; ${message("Decimal", "bytes value, uint32 precision, int32 scale")}`,
-      ] as const,
+    (path) => [path, CONFLUENT_DECIMAL] as const,
   ),
 ]);
