@@ -1,3 +1,4 @@
+import { DEPTH_MAX, REFERENCES_MAX } from "../formats/limits.ts";
 import { parseSchema } from "../formats/parse.ts";
 import { SchemaError } from "../formats/schema.ts";
 import type { Schema, SchemaSource } from "../formats/schema.ts";
@@ -6,8 +7,6 @@ import type { RegistryState, StoredVersion } from "./registry_state.ts";
 
 /** The parsed form takes several times the memory of the text. */
 const CACHED_TEXT_MAX = 4 * 1024 * 1024;
-const REFERENCE_DEPTH_MAX = 100;
-const REFERENCED_MAX = 1_000;
 
 /** The texts by which a stored version is recognized, whichever registry formatted it. */
 interface Spellings {
@@ -87,7 +86,7 @@ export class ParsedSchemas {
 
   /** `seen` holds null for a version whose references are being resolved. */
   #sourceOf(content: SchemaContent, seen: Map<StoredVersion, SchemaSource | null>, depth: number): SchemaSource {
-    if (depth > REFERENCE_DEPTH_MAX) throw new SchemaError(`references nest deeper than ${REFERENCE_DEPTH_MAX} levels`);
+    if (depth > DEPTH_MAX) throw new SchemaError(`references nest deeper than ${DEPTH_MAX} levels`);
     const references = content.references.map(({ name, subject, version }) => {
       const stored = this.#state.version(subject, version);
       if (stored === undefined) throw missingReference(subject, version);
@@ -95,7 +94,7 @@ export class ParsedSchemas {
         throw new SchemaError(`the reference ${name} is ${stored.type}, not ${content.type}`);
       }
       if (!seen.has(stored)) {
-        if (seen.size >= REFERENCED_MAX) throw new SchemaError(`it references more than ${REFERENCED_MAX} schemas`);
+        if (seen.size >= REFERENCES_MAX) throw new SchemaError(`it references more than ${REFERENCES_MAX} schemas`);
         seen.set(stored, null).set(stored, this.#sourceOf(stored, seen, depth + 1));
       }
       const source = seen.get(stored);

@@ -3,7 +3,7 @@ import { within } from "../../io/async/wait.ts";
 import { decodePart, withJson } from "../client/registry/record_codec.ts";
 import type { Decoding, Decodings, Part } from "../client/registry/record_codec.ts";
 import type { RegisteredSchema, SchemaId } from "../client/registry/registry_client.ts";
-import { RegistryError } from "../client/registry/transport.ts";
+import { RegistryClientError } from "../client/registry/transport.ts";
 import type { RequestContext } from "./request_context.ts";
 
 /** How long one request waits for schemas in total. After that it shows bytes. */
@@ -44,10 +44,10 @@ export class MessageDecoder {
     try {
       return await decodePart(record, part, (schemaId) => {
         if (record[part]!.length <= DECODED_BYTES_MAX) return this.#lookUp(schemaId);
-        throw new RegistryError("denied", "the web UI decodes up to 2 MiB: use `millrace consume --registry`");
+        throw new RegistryClientError("denied", "the web UI decodes up to 2 MiB: use `millrace consume --registry`");
       });
     } catch (error) {
-      if (!(error instanceof RegistryError)) throw error;
+      if (!(error instanceof RegistryClientError)) throw error;
       this.failure ??= error.message;
       return { problem: error.message };
     }
@@ -62,7 +62,7 @@ export class MessageDecoder {
   async #fetch(schemaId: SchemaId): Promise<RegisteredSchema> {
     const { clock, registry } = this.#context;
     const giveUp = (): never => {
-      throw new RegistryError("unavailable", TOO_SLOW);
+      throw new RegistryClientError("unavailable", TOO_SLOW);
     };
     if (this.#waitMs <= 0) giveUp();
     const startMs = clock.monotonicMs();

@@ -11,7 +11,7 @@ import { ANONYMOUS, USER } from "../../core/model/principal.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { Principal } from "../../core/model/principal.ts";
 import type { RegistrySettings } from "../client/registry/registry_settings.ts";
-import { RegistryError } from "../client/registry/transport.ts";
+import { RegistryClientError } from "../client/registry/transport.ts";
 import type { Session } from "./browser/api.ts";
 import type { Entrance } from "./entrance.ts";
 import { PageFiles } from "./files.ts";
@@ -190,7 +190,7 @@ export class Page {
 
   #refusalOf(error: unknown): Pick<Refusal, "message" | "status"> {
     if (error instanceof Refusal) return error;
-    if (error instanceof RegistryError) return new Refusal(REGISTRY_REFUSALS[error.fault], error.message);
+    if (error instanceof RegistryClientError) return new Refusal(REGISTRY_REFUSALS[error.fault], error.message);
     if (error instanceof KafkaError) return new Refusal(isWrongPassword(error) ? "stranger" : "bad", error.message);
     if (error instanceof ConnectionLost || error instanceof UsageError) return new Refusal("away", error.message);
     if (error instanceof RecordsError || error instanceof CompressionError) {

@@ -4,8 +4,8 @@ import type { Broker } from "../../server/kafka/broker.ts";
 import { httpTransport } from "../client/registry/http_transport.ts";
 import { RegistryClient } from "../client/registry/registry_client.ts";
 import type { RegistrySettings } from "../client/registry/registry_settings.ts";
-import { ParsedSchemas } from "../client/registry/schema_sources.ts";
-import { RegistryError } from "../client/registry/transport.ts";
+import { SchemaCache } from "../client/registry/schema_sources.ts";
+import { RegistryClientError } from "../client/registry/transport.ts";
 import type { RegistryTransport } from "../client/registry/transport.ts";
 
 const RESPONSE_MS_MAX = 10_000;
@@ -19,7 +19,7 @@ export interface UserRegistry {
 /** The schema registry of the web UI: the external one if there is one, or else the broker's own. */
 export class RegistryAccess {
   readonly #broker: Broker;
-  readonly #parsed = new ParsedSchemas();
+  readonly #parsed = new SchemaCache();
   readonly #external: RegistryClient | null;
 
   constructor(broker: Broker, external: RegistrySettings | null) {
@@ -42,7 +42,7 @@ export class RegistryAccess {
         RESPONSE_MS_MAX,
         registry.respond({ method: "GET", path, query, body: "" }, { principal, host }),
         () => {
-          throw new RegistryError("unavailable", "the schema registry does not respond");
+          throw new RegistryClientError("unavailable", "the schema registry does not respond");
         },
       );
     return { client: new RegistryClient(transport, clock, this.#parsed), isExternal: false };

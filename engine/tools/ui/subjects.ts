@@ -1,7 +1,7 @@
 import { within } from "../../io/async/wait.ts";
 import { Permissions } from "../../registry/api/permissions.ts";
 import type { RegisteredSchema, RegistryClient } from "../client/registry/registry_client.ts";
-import { RegistryError } from "../client/registry/transport.ts";
+import { RegistryClientError } from "../client/registry/transport.ts";
 import type { ApiRequest, ApiResponse, SubjectRow, SubjectView } from "./browser/api.ts";
 import { pageOf, sorted } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
@@ -75,6 +75,6 @@ function maySee({ registry, rights }: RequestContext, subject: string): boolean 
 }
 
 function unknownDetail(error: unknown): null {
-  if (error instanceof RegistryError) return null;
+  if (error instanceof RegistryClientError) return null;
   throw error;
 }

@@ -78,6 +78,9 @@ test("a stored schema with an invalid default stays usable, but no new one is ac
   await using broker = await start();
   const rest = new Rest(broker.registryUrl!);
   expect(await rest.register("s", withDefault("R"))).toBe(7);
+  const decoding = [...at(broker), "--topic", "t", "--registry", rest.url];
+  await printed(["produce", ...decoding, "--value-subject", "s"], '{"a": 1}\n');
+  expect(await printed(["consume", ...decoding, "--from-beginning", "--exit-at-end"])).toBe('{"a":1}\n');
   expect(await rest.register("s", avroRecord("R", "a"))).toBe(8);
   expect((await rest.call("POST", "/subjects/t/versions", { schema: withDefault("T") })).body.error_code).toBe(42201);
 });

@@ -2,7 +2,7 @@
 
 export interface Reply {
   readonly status: number;
-  // oxlint-disable-next-line typescript/no-explicit-any -- each route has its own shape, which the tests assert
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- each route has its own shape, which the tests assert
   readonly body: any;
 }
 

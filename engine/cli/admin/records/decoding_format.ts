@@ -7,7 +7,7 @@ import { decodedRecordJson } from "../../../tools/client/record_json.ts";
 import { decodePart, withJson } from "../../../tools/client/registry/record_codec.ts";
 import type { Decoding, Part } from "../../../tools/client/registry/record_codec.ts";
 import type { RegistryClient } from "../../../tools/client/registry/registry_client.ts";
-import { RegistryError } from "../../../tools/client/registry/transport.ts";
+import { RegistryClientError } from "../../../tools/client/registry/transport.ts";
 import type { Terminal } from "../../shell/command.ts";
 import type { RecordFormat } from "./records_output.ts";
 
@@ -44,7 +44,7 @@ export function decodingFormat(options: DecodingOptions): RecordFormat {
           }
           return decoding;
         } catch (error) {
-          if (!(error instanceof RegistryError)) throw error;
+          if (!(error instanceof RegistryClientError)) throw error;
           if (error.fault !== "unavailable" || !shouldWait()) {
             throw new UsageError(`stopped before ${place}: ${error.message}`, { cause: error });
           }

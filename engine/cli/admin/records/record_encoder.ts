@@ -4,7 +4,7 @@ import type { JsonPart } from "../../../tools/client/record_json.ts";
 import { PARTS, withEncoded, writerOf } from "../../../tools/client/registry/record_codec.ts";
 import type { Part, Writer } from "../../../tools/client/registry/record_codec.ts";
 import type { RegistryClient } from "../../../tools/client/registry/registry_client.ts";
-import { RegistryError } from "../../../tools/client/registry/transport.ts";
+import { RegistryClientError } from "../../../tools/client/registry/transport.ts";
 import type { Flags } from "../../shell/command.ts";
 import type { LineReader, LineRecord } from "./lines_to_records.ts";
 
@@ -78,7 +78,7 @@ export class RecordEncoder {
     const subject = flags.text(`${part}-subject`) ?? `${flags.text("topic")}-${part}`;
     const version = flags.text(`${part}-version`) === "latest" ? null : (flags.number(`${part}-version`, 1) ?? null);
     const registered = await this.#registry.schemaOfSubject(subject, version).catch((error: unknown) => {
-      if (!(error instanceof RegistryError) || error.fault !== "missing") throw error;
+      if (!(error instanceof RegistryClientError) || error.fault !== "missing") throw error;
       throw new UsageError(`${error.message}: register it, or name another with --${part}-subject`, { cause: error });
     });
     const writer = writerOf(registered, flags.text(`${part}-message`));

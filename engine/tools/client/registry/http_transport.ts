@@ -1,7 +1,7 @@
 import type { Clock } from "../../../io/clock.ts";
 import { getText } from "../../../io/runtime/web.ts";
 import type { RegistrySettings } from "./registry_settings.ts";
-import { RegistryError } from "./transport.ts";
+import { RegistryClientError } from "./transport.ts";
 import type { RegistryTransport } from "./transport.ts";
 
 const RESPONSE_MS_MAX = 10_000;
@@ -32,6 +32,6 @@ export function httpTransport({ authorization, tls, urls }: RegistrySettings, cl
         control.abort(); // ends the download of a body that is too long
       }
     }
-    throw new RegistryError("unavailable", `the schema registry is unavailable (${failures.join("; ")})`);
+    throw new RegistryClientError("unavailable", `the schema registry is unavailable (${failures.join("; ")})`);
   };
 }

@@ -7,7 +7,7 @@ import type { SchemaType } from "../../../registry/formats/schema.ts";
 import { jsonOnOneLine } from "../json_members.ts";
 import { messageIndexes, messageNameOf } from "./protobuf_indexes.ts";
 import type { RegisteredSchema, SchemaId } from "./registry_client.ts";
-import { RegistryError } from "./transport.ts";
+import { RegistryClientError } from "./transport.ts";
 
 export const PARTS = ["key", "value"] as const;
 export type Part = (typeof PARTS)[number];
@@ -49,7 +49,7 @@ export function framingOf(record: RecordInput, part: Part): { schemaId: SchemaId
   return id === null ? null : { schemaId: { id }, payload: after(FRAME_BYTES) };
 }
 
-/** Rejects with RegistryError if the registry is unavailable or denies access: the part itself may be fine. */
+/** Rejects with RegistryClientError if the registry is unavailable or denies access: the part itself may be fine. */
 export async function decodePart(
   record: RecordInput,
   part: Part,
@@ -68,7 +68,7 @@ export async function decodePart(
     if (error instanceof DataError || error instanceof SchemaError) {
       return { problem: `it does not match schema ${name}: ${error.message}` };
     }
-    if (!(error instanceof RegistryError)) throw error;
+    if (!(error instanceof RegistryClientError)) throw error;
     // Small 64-bit integers start like id 0, which registries do not assign.
     if (name === 0 && error.fault !== "unavailable") return null;
     if (error.fault === "missing" || error.fault === "invalid") return { problem: error.message };

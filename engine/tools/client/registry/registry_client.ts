@@ -3,8 +3,8 @@ import type { Schema } from "../../../registry/formats/schema.ts";
 import { BoundedCache } from "./bounded_cache.ts";
 import { bodyOf, compatibilityOf, int32Of, listOf, storedSchemaOf, subjectVersionOf, textOf } from "./responses.ts";
 import type { StoredSchema, SubjectVersion } from "./responses.ts";
-import { ENTRY_LENGTH, ParsedSchemas, TEXT_LENGTH_MAX, resolveReferences } from "./schema_sources.ts";
-import { RegistryError } from "./transport.ts";
+import { ENTRY_LENGTH, SchemaCache, TEXT_LENGTH_MAX, resolveReferences } from "./schema_sources.ts";
+import { RegistryClientError } from "./transport.ts";
 import type { RegistryTransport } from "./transport.ts";
 
 /** How a record names its schema. */
@@ -34,15 +34,15 @@ interface Lookup {
  * Reads from a schema registry. It caches what its transport was allowed to read, so users with different permissions
  * need a client each.
  *
- * Errors: every method rejects with RegistryError.
+ * Errors: every method rejects with RegistryClientError.
  */
 export class RegistryClient {
   readonly #transport: RegistryTransport;
   readonly #clock: Clock;
-  readonly #parsed: ParsedSchemas;
+  readonly #parsed: SchemaCache;
   readonly #lookups = new BoundedCache<Lookup>(TEXT_LENGTH_MAX);
 
-  constructor(transport: RegistryTransport, clock: Clock, parsed = new ParsedSchemas()) {
+  constructor(transport: RegistryTransport, clock: Clock, parsed = new SchemaCache()) {
     this.#transport = transport;
     this.#clock = clock;
     this.#parsed = parsed;
@@ -70,7 +70,7 @@ export class RegistryClient {
       return compatibilityOf(await this.#get(`/config/${segment(subject)}`, what, "defaultToGlobal=true"));
     } catch (error) {
       // Older registries ignore defaultToGlobal.
-      if (!(error instanceof RegistryError) || error.fault !== "missing") throw error;
+      if (!(error instanceof RegistryClientError) || error.fault !== "missing") throw error;
       return compatibilityOf(await this.#get("/config", what));
     }
   }
@@ -93,7 +93,7 @@ export class RegistryClient {
       .then((json) => this.#parse(storedSchemaOf(json)))
       .catch((error: unknown) => {
         const expired = known?.found ?? null;
-        if (expired !== null && error instanceof RegistryError && error.fault === "unavailable") return expired;
+        if (expired !== null && error instanceof RegistryClientError && error.fault === "unavailable") return expired;
         throw error;
       })
       .then((found) => {
@@ -120,6 +120,6 @@ export class RegistryClient {
 
 /** URLs resolve "." and ".." even when they are escaped, which would select another route. */
 function segment(name: string): string {
-  if (/^\.{0,2}$/.test(name)) throw new RegistryError("invalid", `"${name}" cannot be the name of a subject`);
+  if (/^\.{0,2}$/.test(name)) throw new RegistryClientError("invalid", `"${name}" cannot be the name of a subject`);
   return encodeURIComponent(name.toWellFormed());
 }

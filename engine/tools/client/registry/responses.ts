@@ -1,7 +1,7 @@
-/** Validates what a schema registry sends. Every function throws RegistryError. */
+/** Validates what a schema registry sends. Every function throws RegistryClientError. */
 import { SCHEMA_TYPES } from "../../../registry/formats/schema.ts";
 import type { SchemaType } from "../../../registry/formats/schema.ts";
-import { RegistryError } from "./transport.ts";
+import { RegistryClientError } from "./transport.ts";
 import type { RegistryResponse } from "./transport.ts";
 
 export interface SchemaReference {
@@ -29,22 +29,26 @@ export function bodyOf({ body, status }: RegistryResponse, what: string): unknow
   if (status === 200) return json;
   const { error_code: code, message } = fieldsOf(json);
   const said = typeof message === "string" ? `: ${message.slice(0, QUOTED_LENGTH_MAX)}` : "";
-  if (status === 401) throw new RegistryError("denied", "the schema registry needs a valid user name and password");
-  if (status === 403) throw new RegistryError("denied", `the schema registry denies access to ${what}${said}`);
+  if (status === 401)
+    throw new RegistryClientError("denied", "the schema registry needs a valid user name and password");
+  if (status === 403) throw new RegistryClientError("denied", `the schema registry denies access to ${what}${said}`);
   // A 404 without the registry's own code comes from a wrong URL, and says nothing about the schema.
   if (status === 404 && typeof code === "number" && code >= 40400) {
-    throw new RegistryError("missing", `the schema registry has no ${what}`);
+    throw new RegistryClientError("missing", `the schema registry has no ${what}`);
   }
-  if (status === 422) throw new RegistryError("invalid", `the schema registry refuses ${what}${said}`);
+  if (status === 422) throw new RegistryClientError("invalid", `the schema registry refuses ${what}${said}`);
   const advice = status < 500 ? "; check its URL" : "";
-  throw new RegistryError("unavailable", `the schema registry returned status ${status} for ${what}${said}${advice}`);
+  throw new RegistryClientError(
+    "unavailable",
+    `the schema registry returned status ${status} for ${what}${said}${advice}`,
+  );
 }
 
 export function storedSchemaOf(json: unknown): StoredSchema {
   const { references, schema, schemaType } = fieldsOf(json);
   const type = SCHEMA_TYPES.find((each) => each === (schemaType ?? "AVRO"));
   const text = textOf(schema);
-  if (type === undefined) throw new RegistryError("invalid", "the schema is not Avro, Protobuf or JSON Schema");
+  if (type === undefined) throw new RegistryClientError("invalid", "the schema is not Avro, Protobuf or JSON Schema");
   return { type, text, references: listOf(references ?? [], referenceOf) };
 }
 
@@ -76,7 +80,7 @@ export function int32Of(json: unknown): number {
 }
 
 function malformed(): never {
-  throw new RegistryError("unavailable", "the response is not that of a schema registry: check its URL");
+  throw new RegistryClientError("unavailable", "the response is not that of a schema registry: check its URL");
 }
 
 function fieldsOf(json: unknown): Record<string, unknown> {

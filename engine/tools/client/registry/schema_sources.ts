@@ -1,14 +1,13 @@
 /** Resolves a schema's references, and parses the result. */
 import { sha256 } from "../../../io/crypto/sha256.ts";
+import { DEPTH_MAX, REFERENCES_MAX } from "../../../registry/formats/limits.ts";
 import type * as Parsing from "../../../registry/formats/parse.ts";
 import { SchemaError } from "../../../registry/formats/schema.ts";
 import type { Schema, SchemaSource } from "../../../registry/formats/schema.ts";
 import { BoundedCache } from "./bounded_cache.ts";
 import type { SchemaReference, StoredSchema } from "./responses.ts";
-import { RegistryError } from "./transport.ts";
+import { RegistryClientError } from "./transport.ts";
 
-const REFERENCES_MAX = 1_000;
-const DEPTH_MAX = 100;
 /** The text of one schema with its references, and of all schemas in a cache. */
 export const TEXT_LENGTH_MAX = 16 * 1024 * 1024;
 /** What a cache charges for an entry besides its text. */
@@ -24,7 +23,7 @@ export interface ResolvedSchema extends Hashed {
   readonly textLength: number;
 }
 
-/** Fetches each reference once. Throws RegistryError. */
+/** Fetches each reference once. Throws RegistryClientError. */
 export async function resolveReferences(
   root: StoredSchema,
   lookUp: (reference: SchemaReference) => Promise<StoredSchema>,
@@ -36,12 +35,12 @@ export async function resolveReferences(
     textLength += text.length;
     if (depth > DEPTH_MAX || known.size > REFERENCES_MAX || textLength > TEXT_LENGTH_MAX) {
       const limits = `${REFERENCES_MAX} schemas, ${DEPTH_MAX} levels or ${TEXT_LENGTH_MAX} characters`;
-      throw new RegistryError("invalid", `the schema's references exceed ${limits}`);
+      throw new RegistryClientError("invalid", `the schema's references exceed ${limits}`);
     }
     const resolved: (Hashed & { readonly name: string })[] = [];
     for (const reference of references) {
       const key = `version ${reference.version} of ${reference.subject}`;
-      if (known.get(key) === null) throw new RegistryError("invalid", `${key} refers to itself`);
+      if (known.get(key) === null) throw new RegistryClientError("invalid", `${key} refers to itself`);
       if (!known.has(key)) known.set(key, null).set(key, await resolve(await lookUp(reference), depth + 1));
       resolved.push({ ...known.get(key)!, name: reference.name });
     }
@@ -54,21 +53,22 @@ export async function resolveReferences(
 }
 
 /** Parsed schemas by content. Users can share it, because only a caller who has a schema's text finds its entry. */
-export class ParsedSchemas {
+export class SchemaCache {
   readonly #cache = new BoundedCache<Schema | SchemaError>(TEXT_LENGTH_MAX);
 
-  /** Throws RegistryError. */
+  /** Throws RegistryClientError. */
   parse({ hash, source, textLength }: ResolvedSchema): Schema {
     const result = this.#cache.get(hash) ?? parsedOrError(source);
     this.#cache.set(hash, result, textLength + ENTRY_LENGTH);
-    if (result instanceof SchemaError) throw new RegistryError("invalid", `the schema is invalid: ${result.message}`);
+    if (result instanceof SchemaError)
+      throw new RegistryClientError("invalid", `the schema is invalid: ${result.message}`);
     return result;
   }
 }
 
 function parsedOrError(source: SchemaSource): Schema | SchemaError {
   try {
-    return (require("../../../registry/formats/parse.ts") as typeof Parsing).parseSchema(source);
+    return (require("../../../registry/formats/parse.ts") as typeof Parsing).parseSchema({ ...source, isStored: true });
   } catch (error) {
     if (error instanceof SchemaError) return error;
     throw error;

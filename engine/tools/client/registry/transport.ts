@@ -5,14 +5,14 @@ export interface RegistryResponse {
   readonly body: string;
 }
 
-/** Sends a GET to a schema registry. `path` is percent-encoded, and `query` has no "?". Throws RegistryError. */
+/** Sends a GET to a schema registry. `path` is percent-encoded, and `query` has no "?". Throws RegistryClientError. */
 export type RegistryTransport = (path: string, query: string) => Promise<RegistryResponse>;
 
 /** "missing" and "invalid" concern one schema. After "denied" or "unavailable", nothing is known about it. */
 export type RegistryFault = "missing" | "invalid" | "denied" | "unavailable";
 
 /** Its message contains no secret. */
-export class RegistryError extends UsageError {
+export class RegistryClientError extends UsageError {
   readonly fault: RegistryFault;
 
   constructor(fault: RegistryFault, message: string) {

@@ -13,8 +13,8 @@ const STREAM =
 function read(text: string, size: () => number = () => text.length): string[] {
   const reader = new HttpReader(LIMITS);
   const found: string[] = [];
-  for (let at = 0, length = 0; at < text.length; at += length) {
-    reader.push(Buffer.from(text.slice(at, at + (length = size())), "latin1"));
+  for (let at = 0; at < text.length;) {
+    reader.push(Buffer.from(text.slice(at, (at += size())), "latin1"));
     for (let step = reader.next(); step.kind !== "incomplete"; step = reader.next()) {
       if (step.kind === "refused") return [...found, step.status];
       if (step.kind === "headTooLarge") return [...found, step.kind];
