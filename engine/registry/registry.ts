@@ -2,7 +2,6 @@ import type { MetadataImage } from "../cluster/metadata/image.ts";
 import { isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { authorizerSettings } from "../core/config/authorizer_settings.ts";
-import { REGISTRY_MANAGED_CONFIG } from "../core/config/registry_configs.ts";
 import type { Codecs } from "../core/model/compression.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError, describeError } from "../core/model/errors.ts";
@@ -27,8 +26,9 @@ import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { Permissions } from "./api/permissions.ts";
 import { IdValidation } from "./id_validation.ts";
+import { Pacer } from "./pacer.ts";
 import { RegistryShard, errorResponse } from "./registry_shard.ts";
-import { SCHEMAS, requireBrokers, takeOver } from "./schemas_topic.ts";
+import { SCHEMAS, requireBrokers, takeOver, topicProblem } from "./schemas_topic.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 import { RegistryState } from "./state/registry_state.ts";
 
@@ -60,16 +60,19 @@ export class Registry implements RegistryService {
   readonly #parts: RegistryParts;
   readonly #lifetime: Lifetime;
   readonly #authorizer: Authorizer | null;
+  readonly #pacer: Pacer;
   readonly #validation: IdValidation;
   readonly #shards = new WeakMap<Shard<RegistryState>, RegistryShard>();
   #coordinator: Coordinator<RegistryState>;
   /** Why this node has not yet been able to claim the topic. Null once it has, or if it is not to. */
   #claimProblem: string | null = null;
+  #hasPort = false;
   #warnings: readonly string[] = [];
 
   constructor(parts: RegistryParts) {
     const { clock, codecs, logger, store } = (this.#parts = parts);
     this.#lifetime = new Lifetime(clock);
+    this.#pacer = new Pacer(clock, this.#lifetime);
     const settings = authorizerSettings(store.config);
     this.#authorizer = settings && new Authorizer(settings, () => store.image, logger);
     this.#validation = new IdValidation(clock, codecs, (request) => this.respond(request, null));
@@ -90,6 +93,7 @@ export class Registry implements RegistryService {
   async claimTopic(backoffMs = 0): Promise<void> {
     const { logger, store } = this.#parts;
     const before = this.#claimProblem;
+    this.#hasPort = true;
     this.#claimProblem ??= `${SCHEMAS_TOPIC} is being created or taken over`;
     try {
       requireBrokers(store);
@@ -124,7 +128,7 @@ export class Registry implements RegistryService {
           logger.error(`a schema registry request failed: ${describeError(error)}`, { path: request.path });
           return errorResponse(new RegistryError(RegistryCode.STORE_ERROR, "The request failed: see the broker's log"));
         }
-        const patienceMs = isRegistryTopic(store.image, SCHEMAS_TOPIC) ? RETRY_MS_MAX : UNCLAIMED_MS_MAX;
+        const patienceMs = this.#whyUnusable() === null ? RETRY_MS_MAX : UNCLAIMED_MS_MAX;
         if (clock.monotonicMs() - begunMs >= patienceMs || this.#lifetime.isStopped) {
           return errorResponse(
             new RegistryError(RegistryCode.NO_LEADER, `The registry is unavailable: ${error.message}`),
@@ -149,14 +153,17 @@ export class Registry implements RegistryService {
     return response;
   }
 
+  #whyUnusable(): string | null {
+    return this.#claimProblem !== null && !isRegistryTopic(this.#parts.store.image, SCHEMAS_TOPIC)
+      ? this.#claimProblem
+      : topicProblem(this.#parts.store);
+  }
+
   /** Throws KafkaError if no broker can serve now. */
   #leader(): number {
     const { store } = this.#parts;
-    if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) {
-      const advice = `unless this node is still starting, restart it or set ${REGISTRY_MANAGED_CONFIG}=true`;
-      const released = `${SCHEMAS_TOPIC} is missing or released: ${advice}`;
-      throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, this.#claimProblem ?? released);
-    }
+    const reason = this.#whyUnusable();
+    if (reason !== null) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, reason);
     const leader = store.peers === null ? store.nodeId : this.#coordinator.leaderFor(KEY);
     if (leader >= 0) return leader;
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `${SCHEMAS_TOPIC} has no leader: start its brokers`);
@@ -189,8 +196,10 @@ export class Registry implements RegistryService {
   }
 
   #follow(before: MetadataImage, now: MetadataImage): void {
-    // Until the takeover, another registry may have written.
-    if (isRegistryTopic(now, SCHEMAS_TOPIC) && !isRegistryTopic(before, SCHEMAS_TOPIC)) this.#reload();
+    const [wasOurs, isOurs] = [isRegistryTopic(before, SCHEMAS_TOPIC), isRegistryTopic(now, SCHEMAS_TOPIC)];
+    if (isOurs && !wasOurs) this.#reload(); // until the takeover, another registry may have written
+    if (wasOurs && !isOurs && this.#hasPort)
+      this.#parts.logger.warn(`the schema registry stops: ${this.#whyUnusable()}`);
     this.#lifetime.wake(); // waiting requests may have a leader now
   }
 
@@ -211,12 +220,8 @@ export class Registry implements RegistryService {
 
   #onLoaded(loaded: Shard<RegistryState>): void {
     const { clock, logger, store } = this.#parts;
-    const shard = new RegistryShard(
-      loaded,
-      store.partitions.find(SCHEMAS_TOPIC, loaded.index)!,
-      clock,
-      store.clusterId,
-    );
+    const partition = store.partitions.find(SCHEMAS_TOPIC, loaded.index)!;
+    const shard = new RegistryShard(loaded, { partition, clock, pacer: this.#pacer, clusterId: store.clusterId });
     this.#shards.set(loaded, shard);
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) return;
     shard.protectHighestId().catch(ignore); // the next load tries again
@@ -230,7 +235,8 @@ export class Registry implements RegistryService {
 
   *#problems(): Generator<Problem, void, undefined> {
     const topic = SCHEMAS_TOPIC;
-    if (this.#claimProblem !== null) yield { kind: "coordinator_not_loaded", reason: this.#claimProblem, topic };
+    const unusable = this.#hasPort ? this.#whyUnusable() : null;
+    if (unusable !== null) yield { kind: "coordinator_not_loaded", reason: unusable, topic };
     for (const reason of this.#warnings) yield { kind: "config_not_in_force", reason, topic };
   }
 

@@ -1,6 +1,5 @@
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
-import { Turn } from "../io/async/turn.ts";
 import { ignore } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Shard } from "../server/coordinators/runtime/shard.ts";
@@ -12,12 +11,21 @@ import type { ApiCall } from "./api/call.ts";
 import type { Permissions } from "./api/permissions.ts";
 import { routeOf } from "./api/routes.ts";
 import { SchemaError } from "./formats/schema.ts";
+import type { Pacer } from "./pacer.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 import type { Plan } from "./state/model.ts";
 import { ParsedSchemas } from "./state/parsed_schemas.ts";
+import type { PlanContext } from "./state/plan_context.ts";
 import { keepHighestId } from "./state/plan_delete.ts";
 import type { RegistryState } from "./state/registry_state.ts";
 import { takeoverWarnings } from "./state/takeover_warnings.ts";
+
+export interface ShardParts {
+  readonly partition: Partition;
+  readonly clock: Clock;
+  readonly pacer: Pacer;
+  readonly clusterId: string;
+}
 
 /** For waiting behind other changes, parsing and checking. */
 const WORK_MS_MAX = 10_000;
@@ -34,26 +42,22 @@ const WORK_MS_MAX = 10_000;
  */
 export class RegistryShard {
   readonly #shard: Shard<RegistryState>;
-  readonly #partition: Partition;
-  readonly #clock: Clock;
-  readonly #clusterId: string;
+  readonly #parts: ShardParts;
   readonly #schemas: ParsedSchemas;
   #endOffset: number;
   #lastPlan: Promise<unknown> = Promise.resolve();
 
   /** Must be called in the turn in which the load ends. */
-  constructor(shard: Shard<RegistryState>, partition: Partition, clock: Clock, clusterId: string) {
+  constructor(shard: Shard<RegistryState>, parts: ShardParts) {
     this.#shard = shard;
-    this.#partition = partition;
-    this.#clock = clock;
-    this.#clusterId = clusterId;
+    this.#parts = parts;
     this.#schemas = new ParsedSchemas(shard.state);
-    this.#endOffset = partition.log.logEndOffset;
+    this.#endOffset = parts.partition.log.logEndOffset;
   }
 
   /** False after another writer has appended, as it can while the topic is not the registry's. */
   get isCurrent(): boolean {
-    return this.#endOffset === this.#partition.log.logEndOffset;
+    return this.#endOffset === this.#parts.partition.log.logEndOffset;
   }
 
   /** Another registry may have deleted its highest id, which the next compaction would erase. */
@@ -62,32 +66,32 @@ export class RegistryShard {
   }
 
   warnings(): Promise<string[]> {
-    return takeoverWarnings({ state: this.#shard.state, schemas: this.#schemas, giveWay: this.#giveWay(Infinity) });
+    return takeoverWarnings(this.#context(Infinity));
   }
 
   async respond({ body, method, path, query }: RegistryRequest, permissions: Permissions): Promise<RegistryResponse> {
-    const giveWay = this.#giveWay(WORK_MS_MAX);
+    const context = this.#context(WORK_MS_MAX);
     const shown = { isCommitted: false };
     let response: RegistryResponse;
     try {
       const { args, handler } = routeOf(method, path);
       const call: ApiCall = {
-        state: this.#shard.state,
-        schemas: this.#schemas,
-        giveWay,
+        state: context.state,
+        schemas: context.schemas,
+        paced: context.paced,
         args,
         query: new URLSearchParams(query),
         body,
         permissions,
-        clusterId: this.#clusterId,
+        clusterId: this.#parts.clusterId,
         change: async (plan) => {
-          const result = await this.#change(() => giveWay().then(plan));
+          const result = await this.#change(async () => context.paced(plan));
           shown.isCommitted = true;
           return result;
         },
-        dependsOnlyOn: (offset) => void (shown.isCommitted = offset < this.#partition.highWatermark),
+        dependsOnlyOn: (offset) => void (shown.isCommitted = offset < this.#parts.partition.highWatermark),
       };
-      const result = await handler(call);
+      const result = await context.paced(() => handler(call));
       response = { status: 200, body: result instanceof RawBody ? result.text : JSON.stringify(result) };
     } catch (error) {
       response = errorResponse(registryErrorOf(error));
@@ -114,21 +118,21 @@ export class RegistryShard {
     for (const run of recordRuns(this.#shard.state.recordsOf(changes))) {
       writes.push(this.#shard.write(run));
       if (this.isCurrent) break;
-      this.#endOffset = this.#partition.log.logEndOffset;
+      this.#endOffset = this.#parts.partition.log.logEndOffset;
     }
     return writes.length === 0 ? this.#shard.write([]) : Promise.all(writes);
   }
 
-  #giveWay(msMax: number): () => Promise<void> {
-    const turn = new Turn(this.#clock);
-    const deadline = this.#clock.monotonicMs() + msMax;
-    return async () => {
-      if (!turn.isOver) return;
-      await turn.next();
-      if (this.#clock.monotonicMs() < deadline) return;
-      const advice = "retry when the registry is less busy, or use a level that is not transitive";
-      throw new RegistryError(RegistryCode.TIMEOUT, `The request took more than ${msMax / 1000} s: ${advice}`);
-    };
+  #context(msMax: number): PlanContext {
+    const { clock, pacer } = this.#parts;
+    const deadline = clock.monotonicMs() + msMax;
+    const paced: PlanContext["paced"] = (step) =>
+      pacer.run(() => {
+        if (clock.monotonicMs() < deadline) return step();
+        const advice = "retry when the registry is less busy, or use a level that is not transitive";
+        throw new RegistryError(RegistryCode.TIMEOUT, `The request took more than ${msMax / 1000} s: ${advice}`);
+      });
+    return { state: this.#shard.state, schemas: this.#schemas, paced };
   }
 }
 

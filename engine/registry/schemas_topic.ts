@@ -1,10 +1,10 @@
 /** The topic `_schemas`: how it is created, or taken over from another registry. */
 import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
+import { SCHEMAS_CONFIGS, isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
 import { incrementalAlterConfigs } from "../cluster/store/metadata_changes.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { REGISTRY_MANAGED_CONFIG } from "../core/config/registry_configs.ts";
-import { FLUSH_MODE_CONFIG } from "../core/config/topic_config.ts";
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
 import { SCHEMAS_TOPIC } from "../core/model/topic_name.ts";
@@ -19,13 +19,7 @@ const WRITE_TIMEOUT_MS = 5_000;
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
 const SET = 0;
 
-/** An id that a power cut or an unclean election took from the log would be assigned again. */
-const REQUIRED_CONFIGS = [
-  { name: REGISTRY_MANAGED_CONFIG, value: "true" },
-  { name: "cleanup.policy", value: "compact" },
-  { name: FLUSH_MODE_CONFIG, value: "commit" },
-  { name: "unclean.leader.election.enable", value: "false" },
-];
+const REQUIRED_CONFIGS = Array.from(SCHEMAS_CONFIGS, ([name, value]) => ({ name, value }));
 
 export const SCHEMAS: InternalTopic = {
   name: SCHEMAS_TOPIC,
@@ -49,6 +43,17 @@ export function requireBrokers({ config, image, peers }: Store): void {
   throw new KafkaError(ErrorCode.INVALID_REPLICATION_FACTOR, text);
 }
 
+/** Why the registry must not serve from the topic, or null. */
+export function topicProblem({ image, lost }: Store): string | null {
+  if (!isRegistryTopic(image, SCHEMAS_TOPIC)) {
+    const advice = `unless this node is still starting, restart it or set ${REGISTRY_MANAGED_CONFIG}=true`;
+    return `${SCHEMAS_TOPIC} is missing or released: ${advice}`;
+  }
+  if (lost?.isLost(SCHEMAS_TOPIC, 0) !== true) return null;
+  const advice = "put it back, restore a backup, or see docs/registry.md#ids";
+  return `the directory ${SCHEMAS_TOPIC}-0 was removed, so new schemas would get the ids of old ones: ${advice}`;
+}
+
 /** Marks the existing topic as the registry's, after which no client can write to it. Rejects with KafkaError. */
 export async function takeOver(store: Store): Promise<void> {
   const topic = store.image.topic(SCHEMAS_TOPIC);
@@ -59,7 +64,7 @@ export async function takeOver(store: Store): Promise<void> {
     const advice = "check that it has them all, then set cleanup.policy=compact with `millrace configs`";
     throw new KafkaError(
       ErrorCode.INVALID_CONFIG,
-      `retention may have deleted schemas from ${SCHEMAS_TOPIC}: ${advice}`,
+      `the cleanup.policy of ${SCHEMAS_TOPIC} lets retention delete schemas: ${advice}`,
     );
   }
   const configs = REQUIRED_CONFIGS.map((config) => ({ ...config, configOperation: SET }));

@@ -24,6 +24,7 @@ export const SCHEMAS_CONFIGS = {
   "schema.registry.managed": "true",
   "cleanup.policy": "compact",
   "flush.mode": "commit",
+  "unclean.leader.election.enable": "false",
   "min.insync.replicas": "2",
   "internal.segment.bytes": "1000",
   "segment.ms": "500",

@@ -56,11 +56,16 @@ export class LostPartitions {
     return Array.from(this.#lost.values(), (lost) => lossText(this.#node.dir, lost));
   }
 
-  /** Throws DataDirectoryError if the partition is empty only because its records were lost. */
+  /** Whether the partition is empty only because its records were lost. */
+  isLost(topic: string, partition: number): boolean {
+    const lost = this.#lost.size === 0 ? undefined : this.#lost.get(partitionDirectoryName(topic, partition));
+    return lost !== undefined && this.#isStillLost(lost);
+  }
+
+  /** Throws DataDirectoryError if it is lost. */
   refuse(topic: string, partition: number): void {
-    const lost = this.#lost.get(partitionDirectoryName(topic, partition));
-    if (lost === undefined || !this.#isStillLost(lost)) return;
-    throw new DataDirectoryError("DAMAGED", lossText(this.#node.dir, lost));
+    if (this.isLost(topic, partition))
+      throw new DataDirectoryError("DAMAGED", lossText(this.#node.dir, { topic, partition }));
   }
 
   /** For a log that was opened empty, because its directory was removed after the start. */

@@ -61,8 +61,7 @@ export async function lookUp(call: ApiCall): Promise<object> {
   const subject = describedSubject(call);
   const body = jsonBody(call);
   const versions = versionsOf(call, subject, flag(call, "deleted"));
-  const stored =
-    body["schema"] === "" ? undefined : await findAmong(call, versions, candidateIn(call, body, subject), true);
+  const stored = body["schema"] === "" ? undefined : await findAmong(call, versions, candidateIn(call, body, subject));
   if (stored === undefined) throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, "Schema not found");
   return versionResponse(stored, textFor(call, stored));
 }

@@ -20,6 +20,8 @@ export interface Schema {
   readonly text: string;
   /** The form for `normalize=true`. Schemas that differ only in meaningless order or spelling share it. */
   normalizedText(): string;
+  /** Like `normalizedText`, but also the same for what another registry makes of the schema. Only for comparisons. */
+  comparableText(): string;
   /** The form for `format=serialized`: a base64 descriptor for Protobuf, otherwise `text`. */
   serializedText(): string;
   /** The names for the record name strategies: an Avro full name, all Protobuf messages, or a JSON Schema title. */

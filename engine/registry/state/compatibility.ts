@@ -13,8 +13,7 @@ export async function incompatibilities(
 ): Promise<string[]> {
   if (level === "NONE") return [];
   for (const stored of level.endsWith("_TRANSITIVE") ? earlier.toReversed() : earlier.slice(-1)) {
-    await context.giveWay();
-    const problems = problemsWith(context, schema, stored, level);
+    const problems = await context.paced(() => problemsWith(context, schema, stored, level));
     if (problems.length > 0)
       return [...problems, `{oldSchemaVersion: ${stored.version}}`, `{compatibility: '${level}'}`];
   }

@@ -9,7 +9,6 @@ import type { StoredVersion } from "./registry_state.ts";
 /** A client's schema, with the text that would be stored. */
 export interface Candidate extends SchemaContent {
   readonly schema: Schema;
-  readonly isNormalized: boolean;
 }
 
 /** Throws SchemaError. The reference version -1 stands for the latest. */
@@ -20,18 +19,17 @@ export function candidateOf({ schemas, state }: PlanContext, given: SchemaConten
     return { name, subject, version: found.version };
   });
   const schema = schemas.parse({ ...given, references });
-  return { ...given, references, schema, isNormalized, text: isNormalized ? schema.normalizedText() : schema.text };
+  return { ...given, references, schema, text: isNormalized ? schema.normalizedText() : schema.text };
 }
 
 /**
- * Returns the latest of `versions` that is the candidate. With `ignoresOrder`, one with the same normalized text will
- * do if none matches better. A candidate without a data contract matches any.
+ * Returns the latest of `versions` that is the candidate. Other registries reorder what they store, so one that differs
+ * only in meaningless order will do if none matches exactly. A candidate without a data contract matches any.
  */
 export async function findAmong(
-  { giveWay, schemas }: PlanContext,
+  { paced, schemas }: PlanContext,
   versions: readonly StoredVersion[],
   candidate: Candidate,
-  ignoresOrder: boolean,
 ): Promise<StoredVersion | undefined> {
   const hasContract = candidate.metadata !== undefined || candidate.ruleSet !== undefined;
   const fits = (stored: StoredVersion): boolean =>
@@ -39,17 +37,10 @@ export async function findAmong(
     hasSameReferences(stored, candidate) &&
     (!hasContract || hasSameContract(stored, candidate));
   const exact = versions.findLast((stored) => stored.text === candidate.text && fits(stored));
-  if (exact !== undefined) return exact;
-  let normalized: string | undefined;
+  if (exact !== undefined || versions.length === 0) return exact;
+  const text = await paced(() => candidate.schema.comparableText());
   for (const stored of versions.toReversed()) {
-    await giveWay();
-    const text = schemas.textOf(stored);
-    // Another registry may have reordered what it formatted.
-    const isLoose = ignoresOrder || text !== stored.text;
-    const isSame =
-      text === candidate.text ||
-      (isLoose && schemas.normalizedTextOf(stored) === (normalized ??= candidate.schema.normalizedText()));
-    if (isSame && fits(stored)) return stored;
+    if (await paced(() => fits(stored) && schemas.comparableTextOf(stored) === text)) return stored;
   }
   return undefined;
 }

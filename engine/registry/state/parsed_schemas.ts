@@ -8,12 +8,6 @@ import type { RegistryState, StoredVersion } from "./registry_state.ts";
 /** The parsed form takes several times the memory of the text. */
 const CACHED_TEXT_MAX = 4 * 1024 * 1024;
 
-/** The texts by which a stored version is recognized, whichever registry formatted it. */
-interface Spellings {
-  readonly text: string | null;
-  normalized?: string | null;
-}
-
 /**
  * ParsedSchemas: parses stored schemas on demand, and caches the recent ones.
  *
@@ -22,7 +16,7 @@ interface Spellings {
 export class ParsedSchemas {
   readonly #state: RegistryState;
   readonly #cached = new Map<StoredVersion, Schema>();
-  readonly #spellings = new WeakMap<StoredVersion, Spellings>();
+  readonly #comparableTexts = new WeakMap<StoredVersion, string>();
   #cachedLength = 0;
 
   constructor(state: RegistryState) {
@@ -57,31 +51,18 @@ export class ParsedSchemas {
     return schema;
   }
 
-  /** The text as this registry would store it. Null if it does not parse, as may happen after a takeover. */
-  textOf(stored: StoredVersion): string | null {
-    return this.#spellingsOf(stored).text;
-  }
-
-  normalizedTextOf(stored: StoredVersion): string | null {
-    const spellings = this.#spellingsOf(stored);
-    if (spellings.normalized === undefined) spellings.normalized = this.#spelled(stored, (it) => it.normalizedText());
-    return spellings.normalized;
-  }
-
-  #spellingsOf(stored: StoredVersion): Spellings {
-    const spellings = this.#spellings.get(stored) ?? { text: this.#spelled(stored, ({ text }) => text) };
-    this.#spellings.set(stored, spellings);
-    return spellings;
-  }
-
-  #spelled(stored: StoredVersion, spell: (schema: Schema) => string): string | null {
+  /** For a schema that does not parse, as may happen after a takeover, this is its stored text. */
+  comparableTextOf(stored: StoredVersion): string {
+    let text = this.#comparableTexts.get(stored);
+    if (text !== undefined) return text;
     try {
-      const text = spell(this.of(stored));
-      return text === stored.text ? stored.text : text; // an equal text is not kept twice
+      text = this.of(stored).comparableText();
     } catch (error) {
-      if (error instanceof SchemaError) return null;
-      throw error;
+      if (!(error instanceof SchemaError)) throw error;
     }
+    if (text === undefined || text === stored.text) text = stored.text; // an equal text is not kept twice
+    this.#comparableTexts.set(stored, text);
+    return text;
   }
 
   /** `seen` holds null for a version whose references are being resolved. */

@@ -5,6 +5,6 @@ import type { RegistryState } from "./registry_state.ts";
 export interface PlanContext {
   readonly state: RegistryState;
   readonly schemas: ParsedSchemas;
-  /** Yields to the event loop if this request has held it for long. Rejects when the request's time is up. */
-  readonly giveWay: () => Promise<void>;
+  /** Runs a step that parses or compares, once other work has had its turn. Rejects when the request's time is up. */
+  readonly paced: <Result>(step: () => Result) => Promise<Result>;
 }

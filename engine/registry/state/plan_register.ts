@@ -24,7 +24,7 @@ export async function planRegistration(context: PlanContext, wanted: Registratio
   const { candidate, id, subject } = wanted;
   const live = state.versions(subject, false);
   const asked = live.filter((each) => (id ?? each.id) === each.id && (wanted.version ?? each.version) === each.version);
-  const present = await findAmong(context, asked, candidate, candidate.isNormalized);
+  const present = await findAmong(context, asked, candidate);
   if (present !== undefined) return { changes: [], result: present };
   requireWritable(state, subject);
   if (state.mode(subject) === "IMPORT") return planImport(context, wanted);
@@ -53,7 +53,7 @@ async function planImport(context: PlanContext, wanted: Registration): Promise<P
   const { candidate, id, subject } = wanted;
   if (id === null) throw notPermitted(`Subject ${subject} is in import mode: give an id, or PUT /mode with READWRITE`);
   const holders = [...state.withId(id)];
-  const same = await findAmong(context, holders, candidate, true);
+  const same = await findAmong(context, holders, candidate);
   if (holders.length > 0 && same === undefined) {
     throw notPermitted(`Overwrite new schema with id ${id} is not permitted: that id belongs to another schema`);
   }

@@ -1,5 +1,4 @@
 import type { PlanContext } from "./plan_context.ts";
-import type { StoredVersion } from "./registry_state.ts";
 
 const APPLIED_SETTINGS = ["compatibilityLevel", "normalize"];
 const NAMED_MAX = 10;
@@ -26,16 +25,17 @@ export async function takeoverWarnings(context: PlanContext): Promise<string[]> 
   });
 }
 
-async function ambiguousIds({ giveWay, schemas, state }: PlanContext): Promise<Set<number>> {
+async function ambiguousIds({ paced, schemas, state }: PlanContext): Promise<Set<number>> {
   const ids = new Set<number>();
-  const differ = (one: StoredVersion, other: StoredVersion): boolean =>
-    one.text !== other.text && (schemas.normalizedTextOf(one) ?? one.text) !== schemas.normalizedTextOf(other);
   for (const subject of [...state.subjects()]) {
-    await giveWay();
-    for (const stored of state.versions(subject, true)) {
-      const [first = stored] = state.withId(stored.id);
-      if (differ(first, stored)) ids.add(stored.id);
-    }
+    await paced(() => {
+      for (const stored of state.versions(subject, true)) {
+        const [first = stored] = state.withId(stored.id);
+        const isSame =
+          first.text === stored.text || schemas.comparableTextOf(first) === schemas.comparableTextOf(stored);
+        if (!isSame) ids.add(stored.id);
+      }
+    });
   }
   return ids;
 }

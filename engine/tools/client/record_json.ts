@@ -12,7 +12,11 @@ export interface JsonPart {
   /** The line had a string, whose content is `json`. */
   readonly isText: boolean;
   /** The schema that the line names. */
-  readonly schema: { readonly schemaId: SchemaId; readonly message: string | undefined } | null;
+  readonly schema: {
+    readonly schemaId: SchemaId;
+    readonly message: string | undefined;
+    readonly hash: string | undefined;
+  } | null;
 }
 
 export interface JsonRecord extends RecordInput {
@@ -115,11 +119,11 @@ function jsonPartOf(line: string, fields: Record<string, unknown>, part: Part): 
 }
 
 function schemaOf(field: string, json: unknown): JsonPart["schema"] {
-  const { guid, id, message } = isObject(json) ? json : ({} as Record<string, unknown>);
-  if (message === undefined || typeof message === "string") {
-    if (typeof id === "number" && id >= 0 && (id | 0) === id) return { schemaId: { id }, message };
+  const { guid, hash, id, message } = isObject(json) ? json : ({} as Record<string, unknown>);
+  if ((message === undefined || typeof message === "string") && (hash === undefined || typeof hash === "string")) {
+    if (typeof id === "number" && id >= 0 && (id | 0) === id) return { schemaId: { id }, message, hash };
     const isGuid = typeof guid === "string" && /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(guid);
-    if (isGuid) return { schemaId: { guid }, message };
+    if (isGuid) return { schemaId: { guid }, message, hash };
   }
   throw new UsageError(`"${field}" must be null or name a schema, such as {"id":1}`);
 }

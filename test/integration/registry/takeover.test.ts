@@ -1,6 +1,6 @@
 /** `_schemas` is taken over from another registry, protected while it is ours, and handed back. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openLog, startBroker } from "../../../engine/embed/index.ts";
@@ -8,6 +8,7 @@ import type { EmbeddedBroker } from "../../../engine/embed/index.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 import { until } from "../../support/programs/until.ts";
 import { Rest, avroRecord } from "../../support/registry/rest.ts";
+import { adminAt } from "../../support/testing/clients.ts";
 
 type Pair = readonly [key: string, value: string | null];
 
@@ -85,6 +86,58 @@ test("a stored schema with an invalid default stays usable, but no new one is ac
   expect((await rest.call("POST", "/subjects/t/versions", { schema: withDefault("T") })).body.error_code).toBe(42201);
 });
 
+test("clients of schemas that Karapace has reordered or spelled out keep their ids", async () => {
+  const proto = (body: string) => `syntax = "proto3";\npackage p;\n\nmessage M {\n  ${body}\n}\n`;
+  const [json, protobuf] = [{ schemaType: "JSON" }, { schemaType: "PROTOBUF" }];
+  await append([
+    stored("json", 1, 1, '{"properties":{"a":{"type":"string"},"b":{}},"type":"object"}', json),
+    stored("json", 2, 2, '{"properties":{"b":{}},"type":"object"}', json),
+    stored(
+      "map",
+      1,
+      3,
+      proto("repeated .p.M.TagsEntry tags = 1; message TagsEntry { string key = 1; int64 value = 2; }"),
+      protobuf,
+    ),
+  ]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect(await rest.register("json", '{"type":"object","properties":{"b":{},"a":{"type":"string"}}}', json)).toBe(1);
+  expect(await rest.register("map", proto("map<string, int64> tags = 1;"), protobuf)).toBe(3);
+  expect(await rest.register("map", proto("map<string, int64> tags = 1; bool more = 2;"), protobuf)).toBe(4);
+  expect(
+    await rest.code("POST", "/subjects/map/versions", { schema: proto("map<string, bytes> tags = 1;"), ...protobuf }),
+  ).toBe(409);
+});
+
+test("after its directory was removed, the registry assigns no id until it is back", async () => {
+  {
+    await using broker = await start();
+    await new Rest(broker.registryUrl!).register("s", '"int"');
+  }
+  const [folder, aside] = [join(dir, "_schemas-0"), `${dir}-aside`];
+  renameSync(folder, aside);
+  for (let round = 0; round < 2; round++) {
+    await using broker = await start();
+    const { body } = await new Rest(broker.registryUrl!).call("POST", "/subjects/t/versions", { schema: '"long"' });
+    expect(body.message).toContain("_schemas-0 was removed");
+  }
+  rmSync(folder, { recursive: true, force: true });
+  renameSync(aside, folder);
+  await using broker = await start();
+  expect(await new Rest(broker.registryUrl!).register("t", '"long"')).toBe(2);
+}, 60_000);
+
+test("AlterConfigs, which replaces all configs of a topic, leaves those that protect it", async () => {
+  await using broker = await start();
+  await using admin = await adminAt([`127.0.0.1:${broker.port}`]);
+  const resources = [{ type: 2, name: "_schemas", configEntries: [{ name: "retention.ms", value: "1" }] }];
+  await admin.alterConfigs({ resources, validateOnly: false });
+  expect(await printed(["topics", ...at(broker), "--describe", "--topic", "_schemas"])).toContain(
+    "cleanup.policy=compact,flush.mode=commit,retention.ms=1,schema.registry.managed=true,unclean.leader.election.enable=false",
+  );
+});
+
 test("a permanent delete removes every spelling of a key, and its id is not used again", async () => {
   const [, value] = stored("s", 1, 3, '"int"');
   await append([
@@ -144,15 +197,14 @@ test("while the topic is the registry's, nobody else can write to it, delete it 
   const outcomes = await Promise.all([
     millrace(["topics", ...at(broker), "--delete", ...topic]),
     millrace(["topics", ...at(broker), "--alter", ...topic, "--partitions", "2"]),
-    millrace(["configs", ...at(broker), "--alter", ...topic, "--add-config", "cleanup.policy=delete"]),
+    ...["cleanup.policy=delete", "flush.mode=os", "unclean.leader.election.enable=true"].map((config) =>
+      millrace(["configs", ...at(broker), "--alter", ...topic, "--add-config", config]),
+    ),
     millrace(["topics", ...at(broker), "--create", "--topic", "t", "--config", "schema.registry.managed=true"]),
   ]);
-  expect(outcomes.map(({ code, error }) => code !== 0 && /schema.registry/.test(error))).toEqual([
-    true,
-    true,
-    true,
-    true,
-  ]);
+  expect(outcomes.map(({ code, error }) => code !== 0 && /schema.registry/.test(error))).toEqual(
+    outcomes.map(() => true),
+  );
   await expect(append([stored("s", 1, 1, '"int"')])).rejects.toThrow("Only the built-in schema registry");
 });
 

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, setDefaultTimeout, test } 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { testBroker } from "../../../engine/embed/testing/index.ts";
 import { SECURED } from "../../support/broker/secured.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { MAIN, millrace, printed } from "../../support/cli/harness.ts";
@@ -11,6 +12,7 @@ import { register, registerShop, withId } from "../../support/page/schemas.ts";
 import { QUICK_GROUPS, WAIT_MS, settings, startSite } from "../../support/page/site.ts";
 import type { Site } from "../../support/page/site.ts";
 import { Program } from "../../support/programs/process.ts";
+import { Rest, avroRecord } from "../../support/registry/rest.ts";
 
 setDefaultTimeout(WAIT_MS);
 const root = mkdtempSync(join(tmpdir(), "millrace-schemas-"));
@@ -72,7 +74,7 @@ test("all formats are decoded, the rest is printed as it is, and the JSON reads 
   ]);
   expect(error).toMatch(/offset 5 .* no schema 99\n.*offset 6 .* does not match schema/);
   const lines = (await millrace(reading("mixed", "--registry", site.registry, "--json"))).out;
-  expect(lines).toContain(`"valueSchema":{"id":${ids.shop},"type":"PROTOBUF","message":"shop.Refund"}`);
+  expect(lines).toContain(`"valueSchema":{"id":${ids.shop},"type":"PROTOBUF","message":"shop.Refund","hash":"`);
   await printed(writing("copy", "--from-json"), lines);
   expect(await dump("copy")).toBe(await dump("mixed"));
   expect((await millrace(args("produce", "copy", "--from-json"), lines)).error).toContain(
@@ -160,3 +162,30 @@ test("the login and a private CA come from the client's properties", async () =>
   );
   expect(await attempt(trust, "basic.auth.user.info=alice:wonder land")).toMatchObject({ code: 0, error: "" });
 });
+
+test("a copy to another registry finds each line's schema there, and never takes another with its id", async () => {
+  await using from = await testBroker({ registry: true });
+  await using to = await testBroker({ registry: true });
+  const on = (broker: typeof from) => [
+    "-b",
+    broker.bootstrapServers,
+    "--topic",
+    "t",
+    "--registry",
+    broker.registryUrl!,
+  ];
+  const read = (broker: typeof from) =>
+    printed(["consume", ...on(broker), "--from-beginning", "--exit-at-end", "--json"]);
+  const versions = [avroRecord("T", "old"), avroRecord("T", "new")];
+  for (const schema of versions) {
+    await new Rest(from.registryUrl!).register("t-value", schema);
+    await printed(["produce", ...on(from)], "{}\n");
+  }
+  const [lines, target] = [await read(from), new Rest(to.registryUrl!)];
+  await target.register("other-value", avroRecord("Other", "old"));
+  expect((await millrace(["produce", ...on(to), "--from-json"], lines)).error).toContain("register it under t-value");
+  for (const schema of versions) await target.register("t-value", schema);
+  for (const flags of [[], ["--value-subject", "t-value"]])
+    await printed(["produce", ...on(to), "--from-json", ...flags], lines);
+  expect((await read(to)).match(/(?<="valueSchema":\{"id":)\d+/g)).toEqual(["2", "3", "2", "3"]);
+}, 300_000);

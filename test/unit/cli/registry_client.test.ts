@@ -67,7 +67,7 @@ test("a GUID in a header is read, and written back", async () => {
   const record = { value: Uint8Array.from(ORDER_BYTES), headers: [{ key: "__value_schema_id", value: header }] };
   expect(await decodePart(record, "value", (id) => client.schemaById(id))).toEqual({
     json: ORDER_JSON,
-    schema: { guid, type: "AVRO" },
+    schema: { guid, type: "AVRO", hash: expect.stringMatching(/^[\da-f]{16}$/) },
   });
   expect(withEncoded(record, "value", ORDER_JSON, writerOf(await client.schemaById({ guid }), undefined))).toEqual(
     record,

@@ -1,9 +1,9 @@
 /** How `millrace produce --registry` encodes JSON. */
 import { UsageError } from "../../../core/model/errors.ts";
 import type { JsonPart } from "../../../tools/client/record_json.ts";
-import { PARTS, withEncoded, writerOf } from "../../../tools/client/registry/record_codec.ts";
+import { PARTS, hashOf, withEncoded, writerOf } from "../../../tools/client/registry/record_codec.ts";
 import type { Part, Writer } from "../../../tools/client/registry/record_codec.ts";
-import type { RegistryClient } from "../../../tools/client/registry/registry_client.ts";
+import type { RegisteredSchema, RegistryClient, SchemaId } from "../../../tools/client/registry/registry_client.ts";
 import { RegistryClientError } from "../../../tools/client/registry/transport.ts";
 import type { Flags } from "../../shell/command.ts";
 import type { LineReader, LineRecord } from "./lines_to_records.ts";
@@ -17,6 +17,8 @@ export class RecordEncoder {
   readonly #registry: RegistryClient;
   readonly #flags: Flags;
   readonly #writers = new Map<Part, Writer>();
+  /** By part and hash. Null: the subject has no such version. */
+  readonly #versions = new Map<string, RegisteredSchema | null>();
 
   private constructor(lines: LineReader, registry: RegistryClient, flags: Flags) {
     this.#lines = lines;
@@ -61,10 +63,42 @@ export class RecordEncoder {
 
   async #writerFor(part: Part, { schema }: JsonPart): Promise<Writer> {
     if (schema === null) return this.#subjectWriter(part);
-    if (!this.#isNamed(part)) return writerOf(await this.#registry.schemaById(schema.schemaId), schema.message);
+    const { hash, message, schemaId } = schema;
+    if (!this.#isNamed(part)) return writerOf(await this.#schemaOfLine(part, schemaId, hash), message);
+    const same = hash === undefined || this.#flags.has(`${part}-version`) ? null : await this.#versionWith(part, hash);
+    if (same !== null) return writerOf(same, this.#flags.text(`${part}-message`) ?? message);
     const writer = await this.#subjectWriter(part);
     const keepsMessage = writer.message === undefined && writer.schema.type === "PROTOBUF";
-    return keepsMessage ? writerOf(writer, schema.message) : writer;
+    return keepsMessage ? writerOf(writer, message) : writer;
+  }
+
+  /** The line may come from another registry, in which its id stands for another schema. */
+  async #schemaOfLine(part: Part, schemaId: SchemaId, hash: string | undefined): Promise<RegisteredSchema> {
+    if (hash === undefined) return this.#registry.schemaById(schemaId);
+    const known = this.#versions.get(`${part} ${hash}`);
+    const found = known ?? (await this.#registry.schemaById(schemaId).catch(nullIfMissing));
+    const same = found !== null && hashOf(found.schema) === hash ? found : await this.#versionWith(part, hash);
+    if (same !== null) return same;
+    const advice = `register it under ${this.#subjectOf(part)}, or name a subject with --${part}-subject`;
+    throw new UsageError(`this registry does not have the schema that the ${part} was decoded by: ${advice}`);
+  }
+
+  async #versionWith(part: Part, hash: string): Promise<RegisteredSchema | null> {
+    const [key, subject] = [`${part} ${hash}`, this.#subjectOf(part)];
+    if (this.#versions.has(key)) return this.#versions.get(key)!;
+    let same: RegisteredSchema | null = null;
+    for (const version of ((await this.#registry.versions(subject).catch(nullIfMissing)) ?? []).toReversed()) {
+      const registered = await this.#registry.schemaOfSubject(subject, version);
+      if (hashOf(registered.schema) !== hash) continue;
+      same = registered;
+      break;
+    }
+    this.#versions.set(key, same);
+    return same;
+  }
+
+  #subjectOf(part: Part): string {
+    return this.#flags.text(`${part}-subject`) ?? `${this.#flags.text("topic")}-${part}`;
   }
 
   #isNamed(part: Part): boolean {
@@ -75,7 +109,7 @@ export class RecordEncoder {
     const known = this.#writers.get(part);
     if (known !== undefined) return known;
     const flags = this.#flags;
-    const subject = flags.text(`${part}-subject`) ?? `${flags.text("topic")}-${part}`;
+    const subject = this.#subjectOf(part);
     const version = flags.text(`${part}-version`) === "latest" ? null : (flags.number(`${part}-version`, 1) ?? null);
     const registered = await this.#registry.schemaOfSubject(subject, version).catch((error: unknown) => {
       if (!(error instanceof RegistryClientError) || error.fault !== "missing") throw error;
@@ -85,4 +119,9 @@ export class RecordEncoder {
     this.#writers.set(part, writer);
     return writer;
   }
+}
+
+function nullIfMissing(error: unknown): null {
+  if (error instanceof RegistryClientError && error.fault === "missing") return null;
+  throw error;
 }

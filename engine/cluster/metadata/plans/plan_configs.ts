@@ -16,7 +16,7 @@ import { groupConfigsRefusal } from "../configs/group_configs.ts";
 import type { MetadataImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
 import { internalConfigRefusal } from "../internal_topics.ts";
-import { registryConfigRefusal } from "../registry_topic.ts";
+import { SCHEMAS_CONFIGS, isRegistryTopic, registryConfigRefusal } from "../registry_topic.ts";
 import type { Outcome, Plan, PlanContext } from "./plan.ts";
 import { DONE, Refusal, attempt, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -81,8 +81,12 @@ export function planAlterConfigs(
     checkNulls(resource.configs.filter(({ value }) => value === null).map((config) => config.name));
     const changes = new Map<string, string | null>();
     for (const { name, value } of resource.configs) changes.set(name, value);
+    // A tool that sets one config through this call must not release the registry's topic.
+    const isOfRegistry = target.resourceType === ConfigResourceType.TOPIC &&
+      isRegistryTopic(context.image, target.resourceName);
     for (const name of target.values.keys()) {
-      if (!changes.has(name) && !isOfOneTopic(name)) changes.set(name, null);
+      const isKept = isOfOneTopic(name) || (isOfRegistry && SCHEMAS_CONFIGS.has(name));
+      if (!changes.has(name) && !isKept) changes.set(name, null);
     }
     return changes;
   });
@@ -258,7 +262,7 @@ function planTopicChanges(
     const text = `The topic '${target.resourceName}' does not exist.`;
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text);
   }
-  const harm = registryConfigRefusal(topic.name, config.logConfig(after), topic.partitions.length);
+  const harm = registryConfigRefusal(topic.name, after, topic.partitions.length);
   if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const records: MetadataRecord[] = [];
   for (const [name, value] of changes) {

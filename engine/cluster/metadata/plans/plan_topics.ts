@@ -5,7 +5,6 @@ import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import {
   METADATA_TOPIC_NAME, REMOTE_METADATA_TOPIC, collisionKey, isInternalTopic, topicNameInvalidReason,
 } from "../../../core/model/topic_name.ts";
-import { REGISTRY_MANAGED_CONFIG } from "../../../core/config/registry_configs.ts";
 import { registryConfigRefusal } from "../registry_topic.ts";
 import type { DescribedConfig } from "../configs/describe_configs.ts";
 import { describeTopicValues } from "../configs/describe_configs.ts";
@@ -88,9 +87,7 @@ function planTopic(context: PlanContext, topic: TopicRequest, namesSoFar: Readon
   const partitions = topic.assignments.length > 0
     ? assignedPartitions(context, topic)
     : placedPartitions(context, topic);
-  const harm = configs.has(REGISTRY_MANAGED_CONFIG)
-    ? registryConfigRefusal(topic.name, context.config.logConfig(configs), partitions.length)
-    : null;
+  const harm = registryConfigRefusal(topic.name, configs, partitions.length);
   if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const { image } = context;
   const recovery = recoveryOf(context, topic, configs);

@@ -21,6 +21,10 @@ export class AvroSchema implements Schema {
     return (this.#normalized ??= printAvro(this.#parsed, true));
   }
 
+  comparableText(): string {
+    return this.normalizedText();
+  }
+
   serializedText(): string {
     return this.text;
   }

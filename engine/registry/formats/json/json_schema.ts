@@ -27,6 +27,10 @@ export class JsonSchema implements Schema {
     return (this.#normalized ??= printJson(this.#json, Budget.forSchema(), { ...STYLE, sortsKeys: true }));
   }
 
+  comparableText(): string {
+    return this.normalizedText();
+  }
+
   serializedText(): string {
     return this.text;
   }

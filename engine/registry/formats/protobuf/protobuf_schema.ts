@@ -10,6 +10,7 @@ import { type LinkedProto, linkProto, optionCodec } from "./linker.ts";
 import { printProto } from "./printer.ts";
 import { symbolsOf } from "./symbols.ts";
 import { DescriptorBuilder } from "./to_descriptor.ts";
+import { unmarkedMapEntries } from "./unmarked_maps.ts";
 import { GOOGLE_FILES } from "./well_known.ts";
 
 /** The text does not say what its file is called. Confluent's registry uses this name. */
@@ -19,12 +20,15 @@ const INVALID = "invalid Protobuf schema";
 export class ProtobufSchema implements Schema {
   readonly type = "PROTOBUF";
   readonly text: string;
+  readonly #source: SchemaSource;
   readonly #linked: LinkedProto;
+  #comparable: ProtobufSchema | undefined;
   #normalized: string | undefined;
   #serialized: string | undefined;
   #codec: ProtobufCodec | undefined;
 
   constructor(source: SchemaSource) {
+    this.#source = source;
     this.#linked = linkProto(source, Budget.forSchema());
     this.text = printProto(this.#linked.root, this.#linked.symbols, Budget.forSchema());
   }
@@ -35,6 +39,10 @@ export class ProtobufSchema implements Schema {
     return (this.#normalized ??= translatingErrors(SchemaError, INVALID, () =>
       printProto(root, symbols, budget, optionCodec(symbols, budget)),
     ));
+  }
+
+  comparableText(): string {
+    return this.#withMaps().normalizedText();
   }
 
   serializedText(): string {
@@ -51,7 +59,7 @@ export class ProtobufSchema implements Schema {
 
   problemsReading(writer: Schema): readonly string[] {
     if (!(writer instanceof ProtobufSchema)) throw new SchemaError(`cannot compare PROTOBUF with ${writer.type}`);
-    return protobufProblems(this.#linked, writer.#linked);
+    return protobufProblems(this.#withMaps().#linked, writer.#withMaps().#linked);
   }
 
   decode(payload: Uint8Array): string {
@@ -60,6 +68,15 @@ export class ProtobufSchema implements Schema {
 
   encode(json: string, recordName?: string): Uint8Array {
     return this.#getCodec().encode(json, recordName);
+  }
+
+  /** A copy is marked, because clients that read the schema from the registry must get it as it was stored. */
+  #withMaps(): ProtobufSchema {
+    if (this.#comparable === undefined) {
+      this.#comparable = unmarkedMapEntries(this.#linked).length === 0 ? this : new ProtobufSchema(this.#source);
+      for (const entry of unmarkedMapEntries(this.#comparable.#linked)) entry.isMapEntry = true;
+    }
+    return this.#comparable;
   }
 
   #getCodec(): ProtobufCodec {

@@ -1,9 +1,10 @@
 /** Converts the keys and values of records between their wire format and JSON. */
 import { UsageError } from "../../../core/model/errors.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
+import { sha256 } from "../../../io/crypto/sha256.ts";
 import { FRAME_BYTES, framed, schemaIdOf } from "../../../registry/formats/framing.ts";
 import { DataError, SchemaError } from "../../../registry/formats/schema.ts";
-import type { SchemaType } from "../../../registry/formats/schema.ts";
+import type { Schema, SchemaType } from "../../../registry/formats/schema.ts";
 import { jsonOnOneLine } from "../json_members.ts";
 import { messageIndexes, messageNameOf } from "./protobuf_indexes.ts";
 import type { RegisteredSchema, SchemaId } from "./registry_client.ts";
@@ -13,7 +14,7 @@ export const PARTS = ["key", "value"] as const;
 export type Part = (typeof PARTS)[number];
 
 /** What it takes to encode the JSON again. `message` is the name of a Protobuf message. */
-export type SchemaUsed = SchemaId & { readonly type: SchemaType; readonly message?: string };
+export type SchemaUsed = SchemaId & { readonly type: SchemaType; readonly message?: string; readonly hash: string };
 
 /** Null if the part names no schema. */
 export type Decoding = { readonly json: string; readonly schema: SchemaUsed } | { readonly problem: string } | null;
@@ -25,6 +26,24 @@ export interface Writer extends RegisteredSchema {
 
 const GUID_MAGIC = 1;
 const GUID_HEADER_BYTES = 17;
+
+const hashes = new WeakMap<Schema, string>();
+
+/** Identifies a schema in any registry, which its id does not. */
+export function hashOf(schema: Schema): string {
+  if (!hashes.has(schema)) hashes.set(schema, sha256(orderFreeText(schema)).slice(0, 16));
+  return hashes.get(schema)!;
+}
+
+/** A schema may be too large to normalize, and still decode. */
+function orderFreeText(schema: Schema): string {
+  try {
+    return schema.normalizedText();
+  } catch (error) {
+    if (error instanceof SchemaError) return schema.text;
+    throw error;
+  }
+}
 
 function headerName(part: Part): string {
   return `__${part}_schema_id`;
@@ -63,7 +82,10 @@ export async function decodePart(
     const { schema } = await lookUp(schemaId);
     const json = jsonOnOneLine(schema.decode(payload));
     const message = messageNameOf(schema, payload, json);
-    return { json, schema: { ...schemaId, type: schema.type, ...(message !== null && { message }) } };
+    return {
+      json,
+      schema: { ...schemaId, type: schema.type, ...(message !== null && { message }), hash: hashOf(schema) },
+    };
   } catch (error) {
     if (error instanceof DataError || error instanceof SchemaError) {
       return { problem: `it does not match schema ${name}: ${error.message}` };

@@ -23,6 +23,9 @@ export interface SubjectVersion extends StoredSchema {
 
 const QUOTED_LENGTH_MAX = 300;
 
+const LOGIN_ADVICE =
+  "set basic.auth.user.info=USER:PASSWORD or basic.auth.credentials.source=SASL_INHERIT in the properties file";
+
 /** `what` names the requested item in messages. */
 export function bodyOf({ body, status }: RegistryResponse, what: string): unknown {
   const json = parsedOrUndefined(body);
@@ -30,7 +33,10 @@ export function bodyOf({ body, status }: RegistryResponse, what: string): unknow
   const { error_code: code, message } = fieldsOf(json);
   const said = typeof message === "string" ? `: ${message.slice(0, QUOTED_LENGTH_MAX)}` : "";
   if (status === 401)
-    throw new RegistryClientError("denied", "the schema registry needs a valid user name and password");
+    throw new RegistryClientError(
+      "denied",
+      `the schema registry needs a valid user name and password: ${LOGIN_ADVICE}`,
+    );
   if (status === 403) throw new RegistryClientError("denied", `the schema registry denies access to ${what}${said}`);
   // A 404 without the registry's own code comes from a wrong URL, and says nothing about the schema.
   if (status === 404 && typeof code === "number" && code >= 40400) {
