@@ -39,5 +39,6 @@ export function registryConfigRefusal(
   if (partitions !== 1) return `The schema registry needs ${topic} to have one partition, not ${partitions}.`;
   const missing = [...SCHEMAS_CONFIGS].filter(([name, value]) => plain(own.get(name)) !== value);
   if (missing.length === 0) return null;
-  return `The schema registry needs ${missing.map((pair) => pair.join("=")).join(" and ")} on ${topic}, or it could lose schemas.`;
+  const needed = missing.map((pair) => pair.join("=")).join(" and ");
+  return `The schema registry needs ${needed} on ${topic}, or it could lose schemas.`;
 }

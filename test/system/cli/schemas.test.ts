@@ -158,7 +158,8 @@ test("the login and a private CA come from the client's properties", async () =>
   const trust = `schema.registry.ssl.ca.location=${certificatePath("authority")}`;
   expect((await attempt("basic.auth.user.info=alice:wonder land")).error).toMatch(/certificate|signature/);
   expect((await attempt(trust, "basic.auth.user.info=alice:guess")).error).toBe(
-    "millrace: the schema registry needs a valid user name and password\n",
+    "millrace: the schema registry needs a valid user name and password: " +
+      "set basic.auth.user.info=USER:PASSWORD or basic.auth.credentials.source=SASL_INHERIT in the properties file\n",
   );
   expect(await attempt(trust, "basic.auth.user.info=alice:wonder land")).toMatchObject({ code: 0, error: "" });
 });

@@ -32,7 +32,7 @@ test("a streams group is listed, described, reset and deleted", async () => {
   expect(await groups("--list", "--type", "streams")).toMatch(/^GROUP +TYPE\nflow +[Ss]treams\n$/);
   const rows = (await groups("--describe", "--group", "flow")).split("\n").filter((line) => line.startsWith("flow"));
   const cells = rows.map((line) => line.split(/ +/).slice(1, 6).join(" "));
-  expect(cells).toEqual(["large 0 - 0 -", "large 1 - 0 -", "large 2 - 0 -", "small 0 1 2 1"]);
+  expect(cells).toEqual(["large 0 - 0 0", "large 1 - 0 0", "large 2 - 0 0", "small 0 1 2 1"]);
   expect(await groups("--describe", "--group", "flow", "--state")).toMatch(/ Stable +2 +2 +1\n/);
   expect(await groups("--describe", "--group", "flow", "--members")).toMatch(/flow +m1 .*streamer/);
 

@@ -15,7 +15,7 @@ export interface EncodedOptions {
   readonly target: Option[];
 }
 
-export const OPTIONS_SCHEMAS = {
+export const OPTIONS_SCHEMAS: { readonly [Kind in OptionsKind]: (typeof wkt)[`${Kind}OptionsSchema`] } = {
   File: wkt.FileOptionsSchema,
   Message: wkt.MessageOptionsSchema,
   Field: wkt.FieldOptionsSchema,
@@ -24,7 +24,7 @@ export const OPTIONS_SCHEMAS = {
   EnumValue: wkt.EnumValueOptionsSchema,
   Service: wkt.ServiceOptionsSchema,
   Method: wkt.MethodOptionsSchema,
-} satisfies Record<OptionsKind, DescMessage>;
+};
 
 export function fromDescriptor(proto: wkt.FileDescriptorProto): { file: ProtoFile; options: EncodedOptions[] } {
   const converter = new Converter(syntaxOf(proto));
