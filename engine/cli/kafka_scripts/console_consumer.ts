@@ -22,7 +22,7 @@ const TICK_MS = 20;
 const DISCOVER_MS = 500;
 const TOPIC_WAIT_MS = 5_000;
 const TIMESTAMP_TYPE = "message.timestamp.type";
-const OWN_FLAGS = ["json", "print-key", "key-separator", "exit-at-end", "registry"];
+const OWN_FLAGS = ["json", "print-key", "key-separator", "exit-at-end", "registry", "decode-keys"];
 
 type FormatOf = (timestampType: string) => RecordFormat;
 

@@ -28,8 +28,11 @@ export interface Schema {
   recordNames(): readonly string[];
   /** Why this schema cannot read all data of `writer`, which has the same type. Empty if it can. */
   problemsReading(writer: Schema): readonly string[];
-  /** Converts the bytes after the schema id to JSON text, with exact 64-bit integers. Throws DataError. */
-  decode(payload: Uint8Array): string;
+  /**
+   * Converts the bytes after the schema id to JSON text, with exact 64-bit integers. `onUnknownField` hears of each
+   * Protobuf field that the JSON leaves out, as MESSAGE.NUMBER. Throws DataError.
+   */
+  decode(payload: Uint8Array, onUnknownField?: (name: string) => void): string;
   /** The inverse of `decode`. `recordName` selects a Protobuf message other than the first. Throws DataError. */
   encode(json: string, recordName?: string): Uint8Array;
 }

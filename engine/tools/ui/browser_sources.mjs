@@ -23,6 +23,7 @@ import part_input from "./browser/part_input.ts" with { type: "text" };
 import parts from "./browser/parts.ts" with { type: "text" };
 import place from "./browser/place.ts" with { type: "text" };
 import produce from "./browser/produce.ts" with { type: "text" };
+import produce_target from "./browser/produce_target.ts" with { type: "text" };
 import purge from "./browser/purge.ts" with { type: "text" };
 import reset from "./browser/reset.ts" with { type: "text" };
 import server from "./browser/server.ts" with { type: "text" };
@@ -58,6 +59,7 @@ export const SCRIPTS = {
   parts,
   place,
   produce,
+  produce_target,
   purge,
   reset,
   server,

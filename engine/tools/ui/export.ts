@@ -5,7 +5,7 @@ import { RecordsError } from "../../core/model/records.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { decodedRecordJson, recordJson } from "../client/record_json.ts";
-import { PARTS } from "../client/registry/record_codec.ts";
+import { PARTS, lossOf } from "../client/registry/record_codec.ts";
 import type { ApiRequest, Exported, SearchRange } from "./browser/api.ts";
 import { RecordFields, parsePath } from "./field_paths.ts";
 import type { FieldPath } from "./field_paths.ts";
@@ -19,21 +19,23 @@ import { CALL_MS, lengthOf, searchScope } from "./search.ts";
 const FETCH_BYTES = 256 * 1024;
 /** A call ends with the record that brings its text to this length. */
 const TEXT_LENGTH = 1024 * 1024;
+const LOSS_NOTE = "some messages have Protobuf fields that are not in their schema: only exact bytes keep them";
 const fromUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export async function exportMessages(context: RequestContext, query: ApiRequest<"export">): Promise<Exported> {
   const { notes, ranges, topic } = await searchScope(context, { ...query, after: null });
   const { committed, format, rowsMax } = query;
   const paths = query.columns.map(parsePath);
-  const [needle, decoder] = [new Needle(query.text), new MessageDecoder(context)];
+  const [needle, decoder] = [new Needle(query.text), new MessageDecoder(context, query)];
   const [turn, call] = [new Turn(context.clock), new Turn(context.clock, CALL_MS)];
-  let [text, count] = ["", 0];
+  let [text, count, isLossy] = ["", 0, false];
   const isFull = (): boolean => count === rowsMax || text.length >= TEXT_LENGTH;
 
   const add = async (partition: number, record: StoredRecord): Promise<void> => {
     const decoded = format === "raw" && query.text === "" ? null : await decoder.decode(record);
     if (query.text !== "" && !(await needle.isInLarge(decoded!.readable, turn))) return;
     count++;
+    isLossy ||= format !== "raw" && PARTS.some((part) => lossOf(decoded![part]) !== null);
     if (format === "raw") text += `${recordJson(topic.name, partition, record)}\n`;
     else if (format === "csv") text += csvRow(partition, decoded!, paths);
     else text += `${decodedRecordJson(topic.name, partition, record, decoded!)}\n`;
@@ -68,6 +70,7 @@ export async function exportMessages(context: RequestContext, query: ApiRequest<
     if (isFull() || call.isOver) break;
   }
   if (decoder.failure !== null) notes.push(`some messages are not decoded: ${decoder.failure}`);
+  if (isLossy) notes.push(LOSS_NOTE);
   const head = format === "csv" ? csvLine(["partition", "offset", "time", ...query.columns, "headers", "note"]) : "";
   return { head, text, count, rest, passed: lengthOf(ranges) - lengthOf(rest), notes };
 }
@@ -77,7 +80,9 @@ function csvRow(partition: number, decoded: DecodedRecord, paths: readonly Field
   const fields = new RecordFields(decoded.readable);
   const problems = PARTS.flatMap((part) => {
     const decoding = decoded[part];
-    return decoding !== null && "problem" in decoding ? [`the ${part} is not decoded: ${decoding.problem}`] : [];
+    if (decoding !== null && "problem" in decoding) return [`the ${part} is not decoded: ${decoding.problem}`];
+    const loss = lossOf(decoding);
+    return loss === null ? [] : [`in the ${part}, ${loss}`];
   });
   const time = new Date(timestamp);
   const cells = [

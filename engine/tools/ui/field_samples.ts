@@ -27,7 +27,7 @@ export async function suggestFields(context: RequestContext, request: ApiRequest
   const places = placesOf(topic).slice(0, PARTITIONS_CHECKED);
   const [starts, ends] = await Promise.all([offsetsOf(context, places, EARLIEST), offsetsOf(context, places, LATEST)]);
   const filled = places.filter((_, at) => (starts[at] ?? Infinity) < (ends[at] ?? 0)).slice(0, PARTITIONS_SAMPLED);
-  const [decoder, turn] = [new MessageDecoder(context), new Turn(context.clock)];
+  const [decoder, turn] = [new MessageDecoder(context, request), new Turn(context.clock)];
   /** The beginnings of each field's values. */
   const values = new Map<string, Set<string>>();
   let [events, others] = [0, 0];

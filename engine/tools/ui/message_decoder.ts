@@ -1,17 +1,26 @@
 import type { StoredRecord } from "../../core/model/records.ts";
 import { within } from "../../io/async/wait.ts";
-import { decodePart, withJson } from "../client/registry/record_codec.ts";
+import { decodePart, isKeyAmbiguous, withJson } from "../client/registry/record_codec.ts";
 import type { Decoding, Decodings, Part } from "../client/registry/record_codec.ts";
-import type { RegisteredSchema, SchemaId } from "../client/registry/registry_client.ts";
+import type { RegisteredSchema, RegistryClient, SchemaId } from "../client/registry/registry_client.ts";
 import { RegistryClientError } from "../client/registry/transport.ts";
 import type { RequestContext } from "./request_context.ts";
 
 /** How long one request waits for schemas in total. After that it shows bytes. */
 const WAIT_MS_MAX = 3_000;
+/** After one request has waited in vain, those of the next SLOW_MS wait only briefly. */
+const SLOW_MS = 10_000;
+const SLOW_WAIT_MS_MAX = 100;
 /** Decoding blocks the broker's event loop. */
 const DECODED_BYTES_MAX = 2 * 1024 * 1024;
 const NOT_DECODED: Decodings = { key: null, value: null };
 const TOO_SLOW = "the schema registry did not respond in time";
+
+export interface DecodingScope {
+  readonly topic: string;
+  /** Whether to decode keys even without the subject TOPIC-key. */
+  readonly decodesKeys?: boolean | null;
+}
 
 export interface DecodedRecord extends Decodings {
   /** The record with JSON in place of the parts that were decoded. */
@@ -24,10 +33,16 @@ export class MessageDecoder {
   failure: string | null = null;
   readonly #context: RequestContext;
   readonly #lookups = new Map<string | number, Promise<RegisteredSchema>>();
-  #waitMs = WAIT_MS_MAX;
+  readonly #scope: DecodingScope;
+  readonly #isKnownSlow: boolean;
+  #hasKeySubject: Promise<boolean> | undefined;
+  #waitMs: number;
 
-  constructor(context: RequestContext) {
+  constructor(context: RequestContext, scope: DecodingScope) {
     this.#context = context;
+    this.#scope = scope;
+    this.#isKnownSlow = context.clock.monotonicMs() < (context.registry?.slow.untilMs ?? -Infinity);
+    this.#waitMs = this.#isKnownSlow ? SLOW_WAIT_MS_MAX : WAIT_MS_MAX;
   }
 
   get hasRegistry(): boolean {
@@ -36,8 +51,29 @@ export class MessageDecoder {
 
   async decode(record: StoredRecord): Promise<DecodedRecord> {
     if (!this.hasRegistry) return { ...NOT_DECODED, readable: record };
-    const decodings = { key: await this.#decodePart(record, "key"), value: await this.#decodePart(record, "value") };
+    const isKeyPlain = isKeyAmbiguous(record) && !(await this.#decodesKeys());
+    const decodings = {
+      key: isKeyPlain ? null : await this.#decodePart(record, "key"),
+      value: await this.#decodePart(record, "value"),
+    };
     return { ...decodings, readable: withJson(record, decodings) };
+  }
+
+  /** Sends another request to the registry within the same time limit. Returns null if it fails. */
+  async ask<Answer>(request: (client: RegistryClient) => Promise<Answer>): Promise<Answer | null> {
+    try {
+      return await this.#inTime(request);
+    } catch (error) {
+      if (!(error instanceof RegistryClientError)) throw error;
+      this.failure ??= error.message;
+      return null;
+    }
+  }
+
+  #decodesKeys(): boolean | Promise<boolean> {
+    const { decodesKeys, topic } = this.#scope;
+    if (decodesKeys === true) return true;
+    return (this.#hasKeySubject ??= this.ask((client) => client.hasKeySubject(topic)).then(Boolean));
   }
 
   async #decodePart(record: StoredRecord, part: Part): Promise<Decoding> {
@@ -55,19 +91,24 @@ export class MessageDecoder {
 
   #lookUp(schemaId: SchemaId): Promise<RegisteredSchema> {
     const name = "id" in schemaId ? schemaId.id : schemaId.guid;
-    if (!this.#lookups.has(name)) this.#lookups.set(name, this.#fetch(schemaId));
+    if (!this.#lookups.has(name))
+      this.#lookups.set(
+        name,
+        this.#inTime((client) => client.schemaById(schemaId)),
+      );
     return this.#lookups.get(name)!;
   }
 
-  async #fetch(schemaId: SchemaId): Promise<RegisteredSchema> {
+  async #inTime<Answer>(request: (client: RegistryClient) => Promise<Answer>): Promise<Answer> {
     const { clock, registry } = this.#context;
     const giveUp = (): never => {
+      if (!this.#isKnownSlow) registry!.slow.untilMs = clock.monotonicMs() + SLOW_MS;
       throw new RegistryClientError("unavailable", TOO_SLOW);
     };
     if (this.#waitMs <= 0) giveUp();
     const startMs = clock.monotonicMs();
     try {
-      return await within(clock, Math.ceil(this.#waitMs), registry!.client.schemaById(schemaId), giveUp);
+      return await within(clock, Math.ceil(this.#waitMs), request(registry!.client), giveUp);
     } finally {
       this.#waitMs -= clock.monotonicMs() - startMs;
     }

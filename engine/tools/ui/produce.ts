@@ -4,6 +4,7 @@ import { plainBatch } from "../../core/model/records.ts";
 import type { RecordInput, StoredRecord } from "../../core/model/records.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { produceRequest, produceResponse } from "../../core/wire/api/00_produce.ts";
+import { crc32 } from "../../io/crypto/crc32.ts";
 import { scans } from "../../io/scans.ts";
 import { WRITE_TOPIC } from "../../server/security/needs.ts";
 import { PARTS, framingOf, withEncoded, withoutSchemaHeader, writerOf } from "../client/registry/record_codec.ts";
@@ -24,7 +25,8 @@ export async function produce(context: RequestContext, params: NewMessage): Prom
   const { key = null } = record;
   const index =
     params.partition ??
-    (key === null ? context.broker.random.below(partitions.length) : partitionOfKey(key, partitions.length));
+    keyedPartition(key, params, partitions.length) ??
+    context.broker.random.below(partitions.length);
   const records = plainBatch([record], context.clock.wallMs(), scans().crc32c);
   const client = await context.cluster.broker(partitions[index].leader);
   const { responses } = await client.call(
@@ -34,6 +36,13 @@ export async function produce(context: RequestContext, params: NewMessage): Prom
   const [result] = responses[0].partitionResponses;
   refuseError(result.errorCode, name, result.errorMessage);
   return { partition: index, offset: result.baseOffset };
+}
+
+/** Returns null if any partition will do, as it does for an empty key in librdkafka. */
+function keyedPartition(key: Uint8Array | null, { partitioner }: NewMessage, count: number): number | null {
+  if (key === null) return null;
+  if (partitioner !== "crc32") return partitionOfKey(key, count);
+  return key.length === 0 ? null : (crc32(key, 0, key.length) >>> 0) % count;
 }
 
 async function recordOf(context: RequestContext, params: NewMessage): Promise<RecordInput> {

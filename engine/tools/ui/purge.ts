@@ -1,7 +1,8 @@
 import { findErrorMessage } from "../../cluster/client/error_message.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
+import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../core/wire/api/21_delete_records.ts";
 import { DELETE_TOPIC } from "../../server/security/needs.ts";
 import { EARLIEST, LATEST } from "../client/offsets.ts";
@@ -68,7 +69,14 @@ function purgeable(context: RequestContext, name: string, partition: number | nu
   if (isInternalTopic(name) || name === REMOTE_METADATA_TOPIC) {
     throw new Refusal("bad", `${name} holds the cluster's own state and cannot be purged`);
   }
-  if (context.broker.store.logConfigOf(topic).cleanupPolicy.includes("delete")) return topic;
-  const advice = "produce tombstones for its keys, or set `cleanup.policy=compact,delete` first";
+  const isCompacted = !context.broker.store.logConfigOf(topic).cleanupPolicy.includes("delete");
+  // An external registry keeps its schemas under the same name.
+  if (isRegistryTopic(context.image, name) || (name === SCHEMAS_TOPIC && isCompacted)) {
+    throw new Refusal("bad", `${name} holds the schema registry's schemas and cannot be purged`);
+  }
+  if (!isCompacted) return topic;
+  const advice =
+    "open a message and produce it again as a tombstone, which keeps its partition, " +
+    "or set `cleanup.policy=compact,delete` first";
   throw new Refusal("bad", `${name} is compacted, so it cannot be purged: ${advice}`);
 }

@@ -10,11 +10,13 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { Turn } from "../../io/async/turn.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { scans } from "../../io/scans.ts";
-import type { ApiRequest, WholeMessage } from "./browser/api.ts";
+import type { Decoding, Part } from "../client/registry/record_codec.ts";
+import type { ApiRequest, Decoding as ShownDecoding, WholeMessage } from "./browser/api.ts";
 import { MessageDecoder } from "./message_decoder.ts";
 import { Refusal } from "./refusal.ts";
 import { topicFor } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { originOf } from "./subjects.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
 /** This reader runs inside a broker, so its memory limit is lower than that of a standalone tool. */
@@ -107,14 +109,21 @@ export async function wholeMessage(context: RequestContext, params: ApiRequest<"
     throw new Refusal("bad", "the web UI opens messages of up to 8 MiB: read this one with `millrace consume`");
   }
   const coded = (bytes: Uint8Array | null) => (bytes === null ? null : Buffer.from(bytes).toString("base64"));
-  const decoded = await new MessageDecoder(context).decode(record);
+  const decoder = new MessageDecoder(context, params);
+  const decoded = await decoder.decode(record);
+  const shown = async (part: Part, decoding: NonNullable<Decoding>): Promise<ShownDecoding> => {
+    if (!("json" in decoding && "id" in decoding.schema)) return decoding;
+    const { id } = decoding.schema;
+    const origin = await decoder.ask(() => originOf(context, id, `${params.topic}-${part}`));
+    return { ...decoding, ...origin };
+  };
   return {
     time: record.timestamp,
     key: coded(record.key),
     value: coded(record.value),
     headers: record.headers.slice(0, HEADERS_MAX).map(({ key, value }) => ({ key, value: coded(value) })),
     headerCount: record.headers.length,
-    ...(decoded.key !== null && { keyDecoding: decoded.key }),
-    ...(decoded.value !== null && { valueDecoding: decoded.value }),
+    ...(decoded.key !== null && { keyDecoding: await shown("key", decoded.key) }),
+    ...(decoded.value !== null && { valueDecoding: await shown("value", decoded.value) }),
   };
 }

@@ -14,12 +14,15 @@ export interface UserRegistry {
   readonly client: RegistryClient;
   /** An external registry sees one login for all users, so the web UI applies the subject ACLs itself. */
   readonly isExternal: boolean;
+  /** Until when the registry counts as slow. All requests share it, because one view takes several. */
+  readonly slow: { untilMs: number };
 }
 
 /** The schema registry of the web UI: the external one if there is one, or else the broker's own. */
 export class RegistryAccess {
   readonly #broker: Broker;
   readonly #parsed = new SchemaCache();
+  readonly #slow = { untilMs: -Infinity };
   readonly #external: RegistryClient | null;
 
   constructor(broker: Broker, external: RegistrySettings | null) {
@@ -33,7 +36,7 @@ export class RegistryAccess {
 
   /** Each request gets its own client of the built-in registry, so no cached response outlives an ACL. */
   forRequest(principal: Principal, host: string): UserRegistry | null {
-    if (this.#external !== null) return { client: this.#external, isExternal: true };
+    if (this.#external !== null) return { client: this.#external, isExternal: true, slow: this.#slow };
     const { clock, registry } = this.#broker;
     if (registry === null) return null;
     const transport: RegistryTransport = (path, query) =>
@@ -45,6 +48,6 @@ export class RegistryAccess {
           throw new RegistryClientError("unavailable", "the schema registry does not respond");
         },
       );
-    return { client: new RegistryClient(transport, clock, this.#parsed), isExternal: false };
+    return { client: new RegistryClient(transport, clock, this.#parsed), isExternal: false, slow: this.#slow };
   }
 }

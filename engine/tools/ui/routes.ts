@@ -24,7 +24,7 @@ import { findMessages } from "./search.ts";
 import { changeSetting, listSettings } from "./settings.ts";
 import { listOf, oneOf, orNull, record, text, truth, whole } from "./shapes.ts";
 import type { Fields } from "./shapes.ts";
-import { listSubjects, showSubject } from "./subjects.ts";
+import { checkSubjects, listSubjects, showSubject } from "./subjects.ts";
 import { describeTopic, listLeaders, listPartitions, listTopics } from "./topics.ts";
 import type { RequestContext } from "./request_context.ts";
 
@@ -59,6 +59,7 @@ const time = orNull(whole(-(2 ** 63), 2 ** 63));
 const stretch = record<SearchRange>({ partition, from: count, to: count, time, step: whole(1) });
 const move = record<Move>({ topic, partition, from: whole(0, 2 ** 63), to: count, end: count });
 const columns = listOf(text(PATH_BYTES_MAX), COLUMNS_MAX);
+const decodesKeys = orNull(truth);
 const search = {
   topic,
   partition: orNull(partition),
@@ -66,6 +67,7 @@ const search = {
   at: count,
   text: text(256),
   committed: truth,
+  decodesKeys,
   rest: orNull(listOf(stretch, PARTITIONS_MAX)),
 };
 const version = orNull(whole(1, 2 ** 31 - 1));
@@ -130,7 +132,8 @@ export const ROUTES: Routes = {
     serve: exportMessages,
     fields: { ...search, rowsMax: whole(1), format: oneOf("raw", "decoded", "csv"), columns },
   },
-  fields: { kind: "records", serve: suggestFields, fields: { topic } },
+  fields: { kind: "records", serve: suggestFields, fields: { topic, decodesKeys } },
+  topicSubjects: { kind: "schemas", serve: checkSubjects, fields: { topic } },
   subjects: { kind: "schemas", serve: listSubjects, fields: { ...list, sort: oneOf("name") } },
   subject: { kind: "schemas", serve: showSubject, fields: { subject: name, version } },
   acls: { kind: "look", serve: listAcls, fields: { filter: name, type: word, skip: count } },
@@ -146,13 +149,14 @@ export const ROUTES: Routes = {
       ranges: listOf(record<PurgeRange>({ partition, start: count, end: count }), PARTITIONS_MAX),
     },
   },
-  message: { kind: "records", serve: wholeMessage, fields: { topic, partition, offset: count } },
+  message: { kind: "records", serve: wholeMessage, fields: { topic, partition, offset: count, decodesKeys } },
   produce: {
     kind: "change",
     serve: produce,
     fields: {
       topic,
       partition: orNull(partition),
+      partitioner: orNull(oneOf("murmur2", "crc32")),
       key: orNull(content),
       value: orNull(content),
       headers: listOf(record<NewHeader>({ key: name, value: orNull(content), isBase64: orNull(truth) }), 1_000),

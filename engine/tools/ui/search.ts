@@ -114,7 +114,7 @@ class Search {
     this.#isBackwards = query.start === "newest";
     this.#needle = new Needle(query.text);
     this.#columns = (query.columns ?? []).map(parsePath);
-    this.#decoder = new MessageDecoder(context);
+    this.#decoder = new MessageDecoder(context, query);
     this.#turn = new Turn(context.clock);
   }
 

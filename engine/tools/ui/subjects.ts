@@ -2,7 +2,7 @@ import { within } from "../../io/async/wait.ts";
 import { Permissions } from "../../registry/api/permissions.ts";
 import type { RegisteredSchema, RegistryClient } from "../client/registry/registry_client.ts";
 import { RegistryClientError } from "../client/registry/transport.ts";
-import type { ApiRequest, ApiResponse, SubjectRow, SubjectView } from "./browser/api.ts";
+import type { ApiRequest, ApiResponse, SchemaOrigin, SubjectCheck, SubjectRow, SubjectView } from "./browser/api.ts";
 import { pageOf, sorted } from "./listing.ts";
 import { Refusal } from "./refusal.ts";
 import type { RequestContext } from "./request_context.ts";
@@ -45,6 +45,34 @@ export async function showSubject(context: RequestContext, request: ApiRequest<"
     client.compatibility(subject).catch(unknownDetail),
   ]);
   return { ...found, versions: versions.sort((one, other) => one - other), compatibility };
+}
+
+export async function checkSubjects(
+  context: RequestContext,
+  { topic }: ApiRequest<"topicSubjects">,
+): Promise<ApiResponse<"topicSubjects">> {
+  const [key, value] = await Promise.all([
+    checkSubject(context, `${topic}-key`),
+    checkSubject(context, `${topic}-value`),
+  ]);
+  return { key, value };
+}
+
+async function checkSubject(context: RequestContext, subject: string): Promise<SubjectCheck> {
+  try {
+    return { exists: await clientToRead(context, subject).hasSubject(subject) };
+  } catch (error) {
+    if (error instanceof RegistryClientError || error instanceof Refusal) return { problem: error.message };
+    throw error;
+  }
+}
+
+/** `expected` is the subject that the schema would have by its topic's name. */
+export async function originOf(context: RequestContext, id: number, expected: string): Promise<SchemaOrigin> {
+  const registrations = (await clientOf(context).registrations(id)).filter(({ subject }) => maySee(context, subject));
+  if (registrations.some(({ subject }) => subject === expected)) return { registrations };
+  const check = await checkSubject(context, expected);
+  return { registrations, ...("exists" in check && check.exists && { foreignTo: expected }) };
 }
 
 export function schemaOfSubject(

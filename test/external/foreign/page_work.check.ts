@@ -214,6 +214,126 @@ describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
     await see('"Inês"', "table");
   });
 
+  test("Send waits for the topic's subjects, and needs a format if they cannot be checked", async () => {
+    await site.create("typed");
+    await register(site.registry, "typed-value", ORDER_V1);
+    const held = Promise.withResolvers<void>();
+    await page.route(/api\/(topicS|s)ubjects/, (route) => held.promise.then(() => route.continue()), { times: 1 });
+    await go("topics/typed");
+    await press("Produce");
+    await field("Value").fill('{"id": 1, "customer": "Bo"}');
+    await press("Send");
+    await see("Loading the topic's subjects");
+    held.resolve();
+    await see("at offset 0");
+    expect((await message("typed", 0)).valueDecoding).toMatchObject({ json: '{"id":1,"customer":"Bo"}' });
+    const down = { problem: "the registry is down" };
+    await page.route("**/api/topicSubjects", (route) => route.fulfill({ json: { key: down, value: down } }), {
+      times: 1,
+    });
+    await press("Produce");
+    await see("typed-value could not be checked: the registry is down");
+    await field("Value").fill("plain");
+    await press("Send");
+    await see("Choose the value format");
+    await look("unchecked");
+    await field("Value format").selectOption("text");
+    await press("Send");
+    await see("at offset 1");
+  });
+
+  test("the original's partition is kept for the same key among as many partitions", async () => {
+    for (const topic of ["wide", "wide2"]) await site.create(topic, 3);
+    await site.write("wide", [[{ partition: 2, key: "k", value: "v" }]]);
+    const partitionIs = (wanted: string) =>
+      eventually(
+        () => field("Partition").inputValue(),
+        (text) => text === wanted,
+      );
+    await go("topics/wide?open=2-0");
+    await press("Produce again");
+    await field("Key").fill("other");
+    expect(await field("Partition").inputValue()).toBe("");
+    await see("a tombstone deletes nothing");
+    await field("Key").fill("k");
+    await field("Topic").fill("wide2");
+    await partitionIs("2");
+    await field("Topic").fill("copies");
+    await partitionIs("");
+    await field("Topic").fill("wide2");
+    await press("Send");
+    await see("partition 2 of wide2");
+  });
+
+  test("an edit keeps line breaks, and a change of format converts the content", async () => {
+    await site.create("lines");
+    await site.write("lines", [[{ key: "a\r\nb", value: "c\r\nd" }, { value: "e\r\nf\n" }]]);
+    await go("topics/lines?open=0-0");
+    await press("Produce again");
+    await field("Key").fill("a\nB");
+    await field("Value format").selectOption("base64");
+    expect(await field("Value").inputValue()).toBe(btoa("c\r\nd"));
+    await field("Value format").selectOption("text");
+    await field("Value").fill("c\nD");
+    await press("Send");
+    await see("at offset 2");
+    expect(await message("lines", 2)).toMatchObject({ key: btoa("a\r\nB"), value: btoa("c\r\nD") });
+    await press("1");
+    await press("Produce again");
+    await field("Value format").selectOption("text");
+    await see("Clear it to change the format");
+    expect(await field("Value").inputValue()).toBe(btoa("e\r\nf\n"));
+    await press("Close");
+  });
+
+  test("another topic's schema and fields that a schema lacks are pointed out", async () => {
+    await site.create("refunds");
+    await register(site.registry, "refunds-value", ORDER_V1);
+    const id = await registerShop(site.registry, "shop");
+    const headers = { __value_schema_id: withId(id, [2, 2]) };
+    await site.write("refunds", [[{ value: Buffer.from([...REFUND_BYTES.slice(2), 0x18, 1]), headers }]]);
+    await go("topics/refunds?open=0-0");
+    await see("version 1 of shop");
+    await see("not a version of the topic's subject refunds-value");
+    await press("Produce again");
+    await field("Topic").fill("orders");
+    await see("is not a version of orders-value");
+    await field("Value").fill('{"reason": "x"}');
+    await see("drops the fields that are not in the schema: shop.Refund.3");
+    await look("warnings");
+    await field("Topic").fill("refunds");
+    await see("is not a version of refunds-value");
+    await press("Send");
+    await see("at offset 1");
+    expect(await message("refunds", 1)).toMatchObject({
+      value: btoa("\n\x01x"),
+      headers: [{ value: headers.__value_schema_id.toString("base64") }],
+    });
+  });
+
+  test("an export says what it includes and what it leaves out", async () => {
+    await site.create("lossy");
+    await site.write("lossy", [
+      [{ value: withId(await registerShop(site.registry, "shop"), [...REFUND_BYTES, 0x18, 1]) }],
+    ]);
+    await go("topics/lossy");
+    await press("Export");
+    await see("aborted and open transactions are included");
+    await see("--keep-partitions");
+    await field("Format").selectOption("decoded");
+    expect(await saved()).toContain('"unknownFields":["shop.Refund.3"]');
+    await see("lossy-decoded-incomplete.jsonl");
+  });
+
+  test("a difference that is too large to compare says so", async () => {
+    const symbols = Array.from({ length: 4_100 }, (_, n) => `S${n}`);
+    for (const all of [symbols, ["First", ...symbols, "Last"]]) {
+      await register(site.registry, "large", { type: "enum", name: "Large", symbols: all });
+    }
+    await go("schemas/large?from=1");
+    await see("too large to compare line by line");
+  });
+
   test("subjects, references and differences", async () => {
     await go("schemas");
     await see("Protobuf", "table");
@@ -234,7 +354,7 @@ describe.skipIf(CHROMIUM === null)("daily work in a browser", () => {
   test("a purge spares what arrives after its preview", async () => {
     await go("topics/_schemas");
     await press("Purge");
-    await see("is compacted");
+    await see("holds the schema registry's schemas");
     await go("topics/events");
     await press("Purge");
     await see("This deletes 120 messages");

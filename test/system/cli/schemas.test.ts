@@ -49,6 +49,7 @@ afterAll(async () => {
 
 test("all formats are decoded, the rest is printed as it is, and the JSON reads back to the same bytes", async () => {
   await site.create("mixed");
+  await register(site.registry, "mixed-key", '"int"');
   await site.write("mixed", [
     [
       { key: withId(ids.key, [14]), value: withId(ids.order, ORDER_BYTES), headers: { h: "1" } },
@@ -82,6 +83,44 @@ test("all formats are decoded, the rest is printed as it is, and the JSON reads 
   );
 });
 
+test("a key that may be a 64-bit integer is decoded only on evidence", async () => {
+  const long = withId(ids.key, [0x81, 0x81, 1]);
+  const headed = { key: Buffer.of(14), value: "v", headers: { __key_schema_id: withId(ids.key, []) } };
+  await site.create("longs");
+  await site.write("longs", [[{ key: long, value: "v" }, { key: withId(400, [1, 2, 3]), value: "v" }, headed]]);
+  const keys = async (...flags: string[]) => {
+    const { error, out } = await millrace(reading("longs", "--registry", site.registry, "--json", ...flags));
+    return [
+      error,
+      ...out
+        .trim()
+        .split("\n")
+        .map((line) => (JSON.parse(line) as { key: unknown }).key),
+    ];
+  };
+  expect(await keys()).toEqual(["", { base64: long.toString("base64") }, expect.anything(), 7]);
+  expect((await keys("--decode-keys"))[1]).toBe(-8257);
+  expect((await millrace(reading("longs", "--decode-keys"))).error).toContain("needs --registry");
+});
+
+test("a copy keeps an id in its header, and lost Protobuf fields are marked", async () => {
+  await site.create("headed");
+  await site.write("headed", [
+    [
+      { value: Buffer.from(ORDER_BYTES), headers: { __value_schema_id: withId(ids.order, []), after: "1" } },
+      { value: Buffer.from(REFUND_BYTES.slice(2)), headers: { __value_schema_id: withId(ids.shop, [2, 2]) } },
+    ],
+  ]);
+  const decoded = () => millrace(reading("headed", "--registry", site.registry, "--json"));
+  await printed(writing("headed-copy", "--from-json"), (await decoded()).out);
+  expect(await dump("headed-copy")).toBe(await dump("headed"));
+  await site.write("headed", [[{ value: withId(ids.shop, [...REFUND_BYTES, 0x18, 1]) }]]);
+  const { error, out } = await decoded();
+  expect(out.match(/"unknownFields":.*\]/g)).toEqual(['"unknownFields":["shop.Refund.3"]']);
+  expect(error).toMatch(/offset 2 .*left out \(shop.Refund.3\)/);
+  await printed(writing("headed-copy", "--from-json"), out);
+});
+
 test("produce encodes by the chosen subject, version and message", async () => {
   await printed(
     writing("orders", "--value-version", "1", "--key-subject", "ids", "-K", "|"),
@@ -98,7 +137,7 @@ test("produce encodes by the chosen subject, version and message", async () => {
   expect(await Promise.all(values)).toEqual(
     [withId(ids.order, ORDER_BYTES), withId(ids.shop, REFUND_BYTES)].map((bytes) => bytes.toString("base64")),
   );
-  expect(await printed(reading("orders", "--registry", site.registry, "--print-key"))).toMatch(
+  expect(await printed(reading("orders", "--registry", site.registry, "--print-key", "--decode-keys"))).toMatch(
     /^7\t.*\n.*\nk\t\{"id":9007199254740993,"customer":"Ada","note":""\}\nnull\tnull\n$/,
   );
 });

@@ -1,10 +1,11 @@
 /** The web UI's calls for columns, export, producing again, purges, ACLs and schemas, with and without permissions. */
 import { afterAll, beforeAll, describe, expect, onTestFinished, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AclChange, ExportQuery, Exported, NewMessage } from "../../../engine/tools/ui/browser/api.ts";
 import { SECURED } from "../../support/broker/secured.ts";
+import { certificatePath } from "../../support/certificates.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { ORDER_BYTES, ORDER_JSON, ORDER_V1, register, withId } from "../../support/page/schemas.ts";
@@ -122,6 +123,14 @@ test("producing again copies bytes, and needs to read the original", async () =>
   );
 });
 
+test("a key is placed by Java's partitioner or by librdkafka's", async () => {
+  await alice.create("keyed", 7);
+  const place = async (partitioner: "crc32" | null) =>
+    (await alice.call("produce", { ...EMPTY, topic: "keyed", key: "foobar", partitioner })).partition;
+  // The hashes of "foobar" are -790332482 and 0x9ef61f95.
+  expect([await place(null), await place("crc32")]).toEqual([(-790332482 & 0x7fff_ffff) % 7, 0x9ef61f95 % 7]);
+});
+
 test("a purge deletes only what was shown", async () => {
   await alice.create("full", 2);
   const fill = () => alice.write("full", [[0, 1].map((partition) => ({ partition, value: "v" }))]);
@@ -138,7 +147,9 @@ test("a purge deletes only what was shown", async () => {
   await alice.create("full", 2);
   await fill();
   expect(await alice.refusal("purge", plan)).toStartWith("409");
-  expect(await alice.refusal("planPurge", { topic: "_schemas", partition: null })).toContain("is compacted");
+  expect(await alice.refusal("planPurge", { topic: "_schemas", partition: null })).toMatch(
+    /registry's schemas and cannot be purged"/,
+  );
 });
 
 test("only administrators see and change ACLs, and a lockout needs consent", async () => {
@@ -173,6 +184,28 @@ describe("schemas", () => {
     await alice.call("produce", { ...typed, value: ORDER_JSON });
     expect((await alice.call("message", first("typed"))).value).toBe(withId(orderId, ORDER_BYTES).toString("base64"));
     expect(await alice.refusal("produce", { ...typed, value: '{"id":1}' })).toMatch(/^400.*customer/);
+  });
+
+  test("keys are decoded only on evidence", async () => {
+    const keys = [withId(await register(registry, "numbers", '"int"'), [0x81, 0x81, 1]), withId(400, [1, 2, 3])];
+    await alice.create("longs");
+    await alice.write("longs", [keys.map((key) => ({ key, value: "v" }))]);
+    const shown = async (decodesKeys: boolean) =>
+      (await alice.walk("longs", { start: "oldest", decodesKeys })).map(({ key }) => key);
+    expect(await shown(false)).toEqual(keys.map(() => ({ isHex: true, text: expect.any(String) })));
+    expect(await exported("longs", { format: "decoded" })).not.toMatch(/-8257|keyError/);
+    expect((await shown(true))[0]?.text).toBe("-8257");
+    await register(registry, "longs-key", '"int"');
+    expect((await shown(false))[0]?.text).toBe("-8257");
+  });
+
+  test("--page-registry-config supplies the login and the CA of an external registry", async () => {
+    const file = join(root, "registry.properties");
+    const trust = `schema.registry.ssl.ca.location=${certificatePath("authority")}`;
+    writeFileSync(file, `${trust}\nbasic.auth.user.info=alice:wonder land\n`);
+    const flags = ["--page-registry", new URL(registry).origin, "--page-registry-config", file];
+    const { site } = await startSite(join(root, "configured"), ["--port", "0", ...flags]);
+    expect((await site.call("subject", { subject: "shop.Order", version: null })).id).toBe(orderId);
   });
 
   test("a schema that one user has loaded stays hidden from another", async () => {

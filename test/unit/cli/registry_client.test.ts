@@ -94,6 +94,13 @@ test.each<[string, () => Response, string]>([
   });
 });
 
+test("a dropped connection is reported without advice for programmers", async () => {
+  const server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: (socket) => void socket.end() } });
+  onTestFinished(() => server.stop(true));
+  const client = new RegistryClient(httpTransport(settingsOf(`http://127.0.0.1:${server.port}`), clock), clock);
+  await expect(client.subjects()).rejects.toThrow(/^the schema registry is unavailable (?!.*verbose)/);
+});
+
 test("the next URL is tried, with its path and the login", async () => {
   const stopped = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
   const gone = stopped.url.host;

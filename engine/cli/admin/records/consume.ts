@@ -64,6 +64,7 @@ export const consumeCommand: Command = {
       help: "read_uncommitted (default), or read_committed to skip aborted transactions",
     },
     registry: registryFlag("decode Avro, Protobuf and JSON Schema with this registry"),
+    "decode-keys": { kind: "switch", help: "with --registry: decode keys even if there is no subject TOPIC-key" },
     json: {
       kind: "switch",
       help: "one object per record: topic, partition, offset, timestamp, key, value, headers",
@@ -87,9 +88,10 @@ Values are printed unchanged, each followed by a newline; a null value prints as
 are escaped only on a terminal. In JSON, data that is not UTF-8 appears as {"base64": "..."}, and
 \`millrace produce --from-json\` can import the output. Order is preserved within each partition.
 
-With --registry, keys and values that start with a schema id are printed as JSON. One that cannot be decoded
-is printed unchanged, with the reason on standard error. If the registry is unavailable, the command waits
-for it as for a broker, and commits nothing that it has not printed.
+With --registry, values that have a schema id are printed as JSON. So are keys, if the subject TOPIC-key
+exists, their id is in a header, or --decode-keys is given. One that cannot be decoded is printed unchanged,
+with the reason on standard error. If the registry is unavailable, the command waits for it as for a broker,
+and commits nothing that it has not printed.
 
 Examples:
   millrace consume --topic orders --from-beginning --registry http://localhost:8081
@@ -134,6 +136,7 @@ async function consume(cluster: Cluster, flags: Flags, terminal: Terminal): Prom
     terminal,
     plain: flags.switch("json") ? null : format,
     printsKeys: flags.switch("json") || separatorOf(flags) !== null,
+    decodesKeys: flags.switch("decode-keys"),
     shouldWait: () => !hasEnd(flags) && !flags.has("timeout-ms") && !stop.signal.aborted,
   });
   await consumeTopic({ cluster, flags, terminal, found, print, consumption: { left, stopped: stop.signal } });

@@ -4,7 +4,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { pause } from "../../../io/clock.ts";
 import { decodedRecordJson } from "../../../tools/client/record_json.ts";
-import { decodePart, withJson } from "../../../tools/client/registry/record_codec.ts";
+import { decodePart, isKeyAmbiguous, lossOf, withJson } from "../../../tools/client/registry/record_codec.ts";
 import type { Decoding, Part } from "../../../tools/client/registry/record_codec.ts";
 import type { RegistryClient } from "../../../tools/client/registry/registry_client.ts";
 import { RegistryClientError } from "../../../tools/client/registry/transport.ts";
@@ -21,14 +21,17 @@ export interface DecodingOptions {
   /** Null selects JSON output. */
   readonly plain: RecordFormat | null;
   readonly printsKeys: boolean;
+  /** Whether to decode keys even without the subject TOPIC-key. */
+  readonly decodesKeys: boolean;
   /** Whether to wait for a registry that is unavailable. */
   readonly shouldWait: () => boolean;
 }
 
 /** The format rejects, and prints nothing of the record, if the registry cannot say what its schema is. */
 export function decodingFormat(options: DecodingOptions): RecordFormat {
-  const { plain, printsKeys, registry, shouldWait, terminal, topic } = options;
+  const { decodesKeys, plain, printsKeys, registry, shouldWait, terminal, topic } = options;
   let warnings = 0;
+  const lossyParts = new Set<Part>();
   const warn = (text: string): void => {
     if (++warnings <= WARNINGS_MAX) terminal.error(`millrace: ${printable(text)}\n`);
     if (warnings === WARNINGS_MAX) terminal.error("millrace: no more of these warnings: --json gives every reason\n");
@@ -38,9 +41,16 @@ export function decodingFormat(options: DecodingOptions): RecordFormat {
     const decode = async (part: Part): Promise<Decoding> => {
       for (let attempt = 0; ; attempt++) {
         try {
+          const needsSubject = part === "key" && !decodesKeys && isKeyAmbiguous(record);
+          if (needsSubject && !(await registry.hasKeySubject(topic))) return null;
           const decoding = await decodePart(record, part, (schemaId) => registry.schemaById(schemaId));
           if (decoding !== null && "problem" in decoding) {
             warn(`the ${part} at ${place} is printed as bytes: ${decoding.problem}`);
+          }
+          const loss = lossOf(decoding);
+          if (loss !== null && !lossyParts.has(part)) {
+            lossyParts.add(part);
+            warn(`in the ${part} at ${place}, ${loss}: --json marks every such record`);
           }
           return decoding;
         } catch (error) {

@@ -23,7 +23,7 @@ export const SUBJECT_FLAGS: Record<string, Flag> = {
 /** Returns null without `--registry`. Throws UsageError. */
 export function registryOf(flags: Flags): RegistryClient | null {
   if (!flags.has("registry")) {
-    const stray = Object.keys(SUBJECT_FLAGS).find((name) => flags.has(name));
+    const stray = [...Object.keys(SUBJECT_FLAGS), "decode-keys"].find((name) => flags.has(name));
     if (stray !== undefined) throw new UsageError(`--${stray} needs --registry URL`);
     return null;
   }

@@ -27,12 +27,12 @@ export class ProtobufCodec {
     this.#registry = registryOf(files);
   }
 
-  decode(payload: Uint8Array): string {
+  decode(payload: Uint8Array, onUnknownField?: (name: string) => void): string {
     return translatingErrors(DataError, "invalid Protobuf message", () => {
       const reader = new BinaryReader(payload);
       const name = this.#readIndexes(reader);
       const bytes = payload.subarray(reader.pos);
-      const meter = new WireMeter(Budget.forData(), this.#registry);
+      const meter = new WireMeter(Budget.forData(), this.#registry, onUnknownField);
       meter.measure(this.#registry.getMessage(name)!, bytes);
       const { type, registry } = this.#typeFor(name, meter.needsOpaqueAny);
       const message = fromBinary(type, bytes, { recursionLimit: DEPTH_MAX });

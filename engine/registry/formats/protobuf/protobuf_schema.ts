@@ -62,8 +62,8 @@ export class ProtobufSchema implements Schema {
     return protobufProblems(this.#withMaps().#linked, writer.#withMaps().#linked);
   }
 
-  decode(payload: Uint8Array): string {
-    return this.#getCodec().decode(payload);
+  decode(payload: Uint8Array, onUnknownField?: (name: string) => void): string {
+    return this.#getCodec().decode(payload, onUnknownField);
   }
 
   encode(json: string, recordName?: string): Uint8Array {

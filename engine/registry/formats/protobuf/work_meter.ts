@@ -40,8 +40,10 @@ export class WireMeter {
   needsOpaqueAny = false;
   readonly #budget: Budget;
   readonly #registry: Registry | undefined;
+  readonly #onUnknownField: ((name: string) => void) | undefined;
 
-  constructor(budget: Budget, registry?: Registry) {
+  constructor(budget: Budget, registry?: Registry, onUnknownField?: (name: string) => void) {
+    this.#onUnknownField = onUnknownField;
     this.#budget = budget;
     this.#registry = registry;
   }
@@ -64,6 +66,7 @@ export class WireMeter {
       const field = fieldOf(message, number, this.#registry);
       if (field?.fieldKind === "message") this.#noteMerge(seen, number);
       if (field === undefined) {
+        this.#onUnknownField?.(`${message.typeName}.${number}`);
         this.#budget.spend(MESSAGE_STEPS);
         this.#budget.spendOnText(reader.skip(wireType, number).length);
       } else {

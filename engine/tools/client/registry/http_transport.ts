@@ -25,7 +25,7 @@ export function httpTransport({ authorization, tls, urls }: RegistrySettings, cl
         preferred = response.status < 500 ? at : (at + 1) % urls.length;
         return response;
       } catch (error) {
-        const reason = control.signal.aborted ? `no response in ${RESPONSE_MS_MAX} ms` : (error as Error).message;
+        const reason = control.signal.aborted ? `no response in ${RESPONSE_MS_MAX} ms` : reasonOf(error as Error);
         failures.push(`${urls[at]}: ${reason}`);
       } finally {
         cancel();
@@ -34,4 +34,9 @@ export function httpTransport({ authorization, tls, urls }: RegistrySettings, cl
     }
     throw new RegistryClientError("unavailable", `the schema registry is unavailable (${failures.join("; ")})`);
   };
+}
+
+/** Bun appends advice that is meant for the programmer who calls `fetch`. */
+function reasonOf({ message }: Error): string {
+  return message.replace(/\.?\s*For more information, pass `verbose: true`.*/s, "");
 }

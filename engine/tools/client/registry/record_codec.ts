@@ -1,6 +1,6 @@
 /** Converts the keys and values of records between their wire format and JSON. */
 import { UsageError } from "../../../core/model/errors.ts";
-import type { RecordInput } from "../../../core/model/records.ts";
+import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
 import { sha256 } from "../../../io/crypto/sha256.ts";
 import { FRAME_BYTES, framed, schemaIdOf } from "../../../registry/formats/framing.ts";
 import { DataError, SchemaError } from "../../../registry/formats/schema.ts";
@@ -13,8 +13,15 @@ import { RegistryClientError } from "./transport.ts";
 export const PARTS = ["key", "value"] as const;
 export type Part = (typeof PARTS)[number];
 
-/** What it takes to encode the JSON again. `message` is the name of a Protobuf message. */
-export type SchemaUsed = SchemaId & { readonly type: SchemaType; readonly message?: string; readonly hash: string };
+/** What it takes to encode the JSON again. */
+export type SchemaUsed = SchemaId & {
+  readonly type: SchemaType;
+  /** The name of a Protobuf message. */
+  readonly message?: string;
+  readonly hash: string;
+  /** Protobuf fields that the schema lacks, and so does the JSON. */
+  readonly unknownFields?: readonly string[];
+};
 
 /** Null if the part names no schema. */
 export type Decoding = { readonly json: string; readonly schema: SchemaUsed } | { readonly problem: string } | null;
@@ -26,6 +33,7 @@ export interface Writer extends RegisteredSchema {
 
 const GUID_MAGIC = 1;
 const GUID_HEADER_BYTES = 17;
+const UNKNOWN_FIELDS_NAMED = 10;
 
 const hashes = new WeakMap<Schema, string>();
 
@@ -49,23 +57,38 @@ function headerName(part: Part): string {
   return `__${part}_schema_id`;
 }
 
+function schemaHeaderOf({ headers }: RecordInput, part: Part): RecordHeader | undefined {
+  return headers?.findLast(({ key }) => key === headerName(part));
+}
+
+function idInHeader(header: Uint8Array): SchemaId | null {
+  if (header[0] === GUID_MAGIC && header.length >= GUID_HEADER_BYTES) {
+    const hex = Buffer.from(header.subarray(1, GUID_HEADER_BYTES)).toString("hex");
+    return { guid: hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-") };
+  }
+  const id = schemaIdOf(header);
+  return id === null ? null : { id };
+}
+
 /** A header takes precedence over the prefix, as in Confluent's deserializers. */
 export function framingOf(record: RecordInput, part: Part): { schemaId: SchemaId; payload: Uint8Array } | null {
   const bytes = record[part] ?? null;
   if (bytes === null) return null;
-  const header = record.headers?.findLast(({ key }) => key === headerName(part))?.value ?? null;
-  // In a header, the id is followed by Protobuf's message indexes.
-  const after = (length: number): Uint8Array =>
-    header === null ? bytes.subarray(length) : Buffer.concat([header.subarray(length), bytes]);
-  if (header?.[0] === GUID_MAGIC && header.length >= GUID_HEADER_BYTES) {
-    const hex = Buffer.from(header.subarray(1, GUID_HEADER_BYTES)).toString("hex");
-    return {
-      schemaId: { guid: hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-") },
-      payload: after(GUID_HEADER_BYTES),
-    };
+  const header = schemaHeaderOf(record, part)?.value ?? null;
+  if (header === null) {
+    const id = schemaIdOf(bytes);
+    return id === null ? null : { schemaId: { id }, payload: bytes.subarray(FRAME_BYTES) };
   }
-  const id = schemaIdOf(header ?? bytes);
-  return id === null ? null : { schemaId: { id }, payload: after(FRAME_BYTES) };
+  const schemaId = idInHeader(header);
+  if (schemaId === null) return null;
+  // In a header, the id is followed by Protobuf's message indexes.
+  const indexes = header.subarray("id" in schemaId ? FRAME_BYTES : GUID_HEADER_BYTES);
+  return { schemaId, payload: Buffer.concat([indexes, bytes]) };
+}
+
+/** A 64-bit integer also starts like a schema id, so such a key is decoded only on other evidence. */
+export function isKeyAmbiguous(record: RecordInput): boolean {
+  return (schemaHeaderOf(record, "key")?.value ?? null) === null && framingOf(record, "key") !== null;
 }
 
 /** Rejects with RegistryClientError if the registry is unavailable or denies access: the part itself may be fine. */
@@ -80,11 +103,19 @@ export async function decodePart(
   const name = "id" in schemaId ? schemaId.id : schemaId.guid;
   try {
     const { schema } = await lookUp(schemaId);
-    const json = jsonOnOneLine(schema.decode(payload));
+    const unknown = new Set<string>();
+    const note = (field: string): void => void (unknown.size < UNKNOWN_FIELDS_NAMED && unknown.add(field));
+    const json = jsonOnOneLine(schema.decode(payload, note));
     const message = messageNameOf(schema, payload, json);
     return {
       json,
-      schema: { ...schemaId, type: schema.type, ...(message !== null && { message }), hash: hashOf(schema) },
+      schema: {
+        ...schemaId,
+        type: schema.type,
+        ...(message !== null && { message }),
+        hash: hashOf(schema),
+        ...(unknown.size > 0 && { unknownFields: [...unknown] }),
+      },
     };
   } catch (error) {
     if (error instanceof DataError || error instanceof SchemaError) {
@@ -96,6 +127,12 @@ export async function decodePart(
     if (error.fault === "missing" || error.fault === "invalid") return { problem: error.message };
     throw error;
   }
+}
+
+/** Says what the JSON leaves out, if anything. */
+export function lossOf(decoding: Decoding): string | null {
+  const fields = decoding !== null && "json" in decoding ? decoding.schema.unknownFields : undefined;
+  return fields === undefined ? null : `fields that are not in the schema are left out (${fields.join(", ")})`;
 }
 
 /** The record with JSON text in place of each part that was decoded. */
@@ -117,16 +154,22 @@ export function writerOf(registered: RegisteredSchema, message: string | undefin
   throw new UsageError(`${message} does not name one message of the schema: it has ${names.slice(0, 20).join(", ")}`);
 }
 
-/** Replaces the part, and any header that names its former schema. Throws UsageError, which names the field. */
+/** Replaces the part. Its id goes into a header if the record has it there. Throws UsageError, which names the field. */
 export function withEncoded<Kind extends RecordInput>(record: Kind, part: Part, json: string, writer: Writer): Kind {
   const { schema, schemaId } = writer;
   const payload = encoded(part, json, writer);
-  const { headers = [] } = withoutSchemaHeader(record, part);
-  if ("id" in schemaId) return { ...record, [part]: framed(schemaId.id, payload), headers };
-  const split = schema.type === "PROTOBUF" ? messageIndexes(payload).bytes : 0;
-  const guid = Buffer.from(schemaId.guid.replaceAll("-", ""), "hex");
-  const value = Buffer.concat([Uint8Array.of(GUID_MAGIC), guid, payload.subarray(0, split)]);
-  return { ...record, [part]: payload.subarray(split), headers: [...headers, { key: headerName(part), value }] };
+  const former = schemaHeaderOf(record, part);
+  if ("id" in schemaId && idInHeader(former?.value ?? new Uint8Array()) === null) {
+    return { ...record, [part]: framed(schemaId.id, payload), headers: withoutSchemaHeader(record, part).headers };
+  }
+  const indexes = payload.subarray(0, schema.type === "PROTOBUF" ? messageIndexes(payload).bytes : 0);
+  const value =
+    "id" in schemaId
+      ? framed(schemaId.id, indexes)
+      : Buffer.concat([Uint8Array.of(GUID_MAGIC), Buffer.from(schemaId.guid.replaceAll("-", ""), "hex"), indexes]);
+  const [header, old] = [{ key: headerName(part), value }, record.headers ?? []];
+  const headers = former === undefined ? [...old, header] : old.map((each) => (each === former ? header : each));
+  return { ...record, [part]: payload.subarray(indexes.length), headers };
 }
 
 export function withoutSchemaHeader(record: RecordInput, part: Part): RecordInput {

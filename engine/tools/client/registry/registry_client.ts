@@ -1,8 +1,17 @@
 import type { Clock } from "../../../io/clock.ts";
 import type { Schema } from "../../../registry/formats/schema.ts";
 import { BoundedCache } from "./bounded_cache.ts";
-import { bodyOf, compatibilityOf, int32Of, listOf, storedSchemaOf, subjectVersionOf, textOf } from "./responses.ts";
-import type { StoredSchema, SubjectVersion } from "./responses.ts";
+import {
+  bodyOf,
+  compatibilityOf,
+  int32Of,
+  listOf,
+  registrationOf,
+  storedSchemaOf,
+  subjectVersionOf,
+  textOf,
+} from "./responses.ts";
+import type { Registration, StoredSchema, SubjectVersion } from "./responses.ts";
 import { ENTRY_LENGTH, SchemaCache, TEXT_LENGTH_MAX, resolveReferences } from "./schema_sources.ts";
 import { RegistryClientError } from "./transport.ts";
 import type { RegistryTransport } from "./transport.ts";
@@ -30,6 +39,11 @@ interface Lookup {
   readonly expiresAt: number;
 }
 
+interface SubjectCheck {
+  readonly exists: Promise<boolean>;
+  expiresAt: number;
+}
+
 /**
  * Reads from a schema registry. It caches what its transport was allowed to read, so users with different permissions
  * need a client each.
@@ -41,6 +55,7 @@ export class RegistryClient {
   readonly #clock: Clock;
   readonly #parsed: SchemaCache;
   readonly #lookups = new BoundedCache<Lookup>(TEXT_LENGTH_MAX);
+  readonly #keySubjects = new BoundedCache<SubjectCheck>(TEXT_LENGTH_MAX);
 
   constructor(transport: RegistryTransport, clock: Clock, parsed = new SchemaCache()) {
     this.#transport = transport;
@@ -54,6 +69,42 @@ export class RegistryClient {
 
   async versions(subject: string): Promise<number[]> {
     return listOf(await this.#get(`/subjects/${segment(subject)}/versions`, `subject ${subject}`), int32Of);
+  }
+
+  async hasSubject(subject: string, query = ""): Promise<boolean> {
+    try {
+      listOf(await this.#get(`/subjects/${segment(subject)}/versions`, `subject ${subject}`, query), int32Of);
+      return true;
+    } catch (error) {
+      if (error instanceof RegistryClientError && error.fault === "missing") return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Whether TOPIC-key exists, even soft-deleted, and may be read. It is cached, because a reader asks for each record.
+   * The last answer stays in use while the registry is unavailable.
+   */
+  hasKeySubject(topic: string): Promise<boolean> {
+    const known = this.#keySubjects.get(topic);
+    if (known !== undefined && this.#clock.monotonicMs() < known.expiresAt) return known.exists;
+    const exists = this.hasSubject(`${topic}-key`, "deleted=true").catch(async (error: unknown) => {
+      if (error instanceof RegistryClientError && error.fault !== "unavailable") return false;
+      const expired = await known?.exists.catch(() => undefined);
+      if (expired === undefined) throw error;
+      return expired;
+    });
+    const check: SubjectCheck = { exists, expiresAt: Infinity };
+    const keep = (isFound: unknown): void => {
+      check.expiresAt = this.#clock.monotonicMs() + (isFound === true ? FOUND_MS : FAILED_MS);
+    };
+    exists.then(keep, keep);
+    this.#keySubjects.set(topic, check, ENTRY_LENGTH);
+    return exists;
+  }
+
+  async registrations(id: number): Promise<Registration[]> {
+    return listOf(await this.#get(`/schemas/ids/${id}/versions`, `schema ${id}`, "deleted=true"), registrationOf);
   }
 
   /** A null version is the latest. */

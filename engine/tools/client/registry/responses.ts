@@ -4,10 +4,13 @@ import type { SchemaType } from "../../../registry/formats/schema.ts";
 import { RegistryClientError } from "./transport.ts";
 import type { RegistryResponse } from "./transport.ts";
 
-export interface SchemaReference {
-  readonly name: string;
+export interface Registration {
   readonly subject: string;
   readonly version: number;
+}
+
+export interface SchemaReference extends Registration {
+  readonly name: string;
 }
 
 export interface StoredSchema {
@@ -61,6 +64,11 @@ export function storedSchemaOf(json: unknown): StoredSchema {
 export function subjectVersionOf(json: unknown): SubjectVersion {
   const { id, version } = fieldsOf(json);
   return { ...storedSchemaOf(json), id: int32Of(id), version: int32Of(version) };
+}
+
+export function registrationOf(json: unknown): Registration {
+  const { subject, version } = fieldsOf(json);
+  return { subject: textOf(subject), version: int32Of(version) };
 }
 
 export function compatibilityOf(json: unknown): string {

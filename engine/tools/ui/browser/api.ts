@@ -13,12 +13,14 @@ export interface Api {
   createTopic(request: { topic: string; partitions: number; replicas: number; policy: string }): Nothing;
   deleteTopic(request: { topic: string }): Nothing;
   messages(request: MessageQuery): Found;
-  message(request: { topic: string; partition: number; offset: number }): WholeMessage;
-  fields(request: { topic: string }): TopicFields;
+  message(request: { topic: string; partition: number; offset: number } & KeyChoice): WholeMessage;
+  fields(request: { topic: string } & KeyChoice): TopicFields;
   export(request: ExportQuery): Exported;
   planPurge(request: { topic: string; partition: number | null }): PurgePlan;
   purge(request: PurgePlan & { topic: string }): Nothing;
   subjects(request: ListQuery): Listed<SubjectRow>;
+  /** Whether TOPIC-key and TOPIC-value exist. */
+  topicSubjects(request: { topic: string }): { key: SubjectCheck; value: SubjectCheck };
   /** A null version is the latest. */
   subject(request: { subject: string; version: number | null }): SubjectView;
   /** An empty type selects all. Each word of the filter must occur in the ACL. */
@@ -156,7 +158,12 @@ export interface SearchRange {
   readonly step: number;
 }
 
-export interface MessageQuery {
+export interface KeyChoice {
+  /** Whether to decode keys even without the subject TOPIC-key. */
+  readonly decodesKeys?: boolean | null;
+}
+
+export interface MessageQuery extends KeyChoice {
   readonly topic: string;
   readonly partition: number | null;
   /** "newest" reads backwards, the others forwards. */
@@ -223,17 +230,28 @@ export interface Excerpt {
   readonly problem?: string;
 }
 
-export type Decoding =
-  | {
-      readonly json: string;
-      readonly schema: {
-        readonly type: string;
-        readonly id?: number;
-        readonly guid?: string;
-        readonly message?: string;
-      };
-    }
-  | { readonly problem: string };
+export type SubjectCheck = { readonly exists: boolean } | { readonly problem: string };
+
+export interface SchemaOrigin {
+  /** The versions that have the schema. Absent if the registry did not say. */
+  readonly registrations?: readonly { readonly subject: string; readonly version: number }[];
+  /** The topic's own subject, if that exists and does not have the schema. */
+  readonly foreignTo?: string;
+}
+
+export interface Decoded extends SchemaOrigin {
+  readonly json: string;
+  readonly schema: {
+    readonly type: string;
+    readonly id?: number;
+    readonly guid?: string;
+    readonly message?: string;
+    /** Protobuf fields that the schema lacks, and so does the JSON. */
+    readonly unknownFields?: readonly string[];
+  };
+}
+
+export type Decoding = Decoded | { readonly problem: string };
 
 /** Bytes in base64. */
 export interface WholeMessage {
@@ -249,6 +267,8 @@ export interface WholeMessage {
 export interface NewMessage {
   readonly topic: string;
   readonly partition: number | null;
+  /** Places a key if there is no partition: as Java does, which is the default, or as librdkafka does. */
+  readonly partitioner?: "murmur2" | "crc32" | null;
   readonly key: string | null;
   readonly value: string | null;
   readonly headers: readonly NewHeader[];

@@ -5,6 +5,10 @@ export function bytesOf(base64: string): Uint8Array<ArrayBuffer> {
   return new Uint8Array(letters.length).map((_, at) => letters.charCodeAt(at));
 }
 
+export function base64Of(text: string): string {
+  return btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+}
+
 /** Returns null for binary data. */
 export function textOf(bytes: Uint8Array): string | null {
   const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);

@@ -3,6 +3,7 @@ import type { TopicFields } from "./api.ts";
 import { form, openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import { button, failure, field, loading } from "./parts.ts";
+import { decodesKeys } from "./place.ts";
 import { call } from "./server.ts";
 
 export const PLAIN_COLUMNS = ["key", "value"];
@@ -14,7 +15,7 @@ export async function columnsOf(topic: string, signal: AbortSignal): Promise<rea
   const remembered = localStorage.getItem(storageKey(topic));
   if (remembered !== null) return remembered.split("\n");
   // The search that follows reports any error.
-  return call("fields", { topic }, signal).then(
+  return call("fields", { topic, decodesKeys: decodesKeys() }, signal).then(
     ({ columns }) => columns,
     () => PLAIN_COLUMNS,
   );
@@ -37,7 +38,7 @@ export function columnsDialog(topic: string, current: readonly string[], changed
   const draw = (): void => {
     if (found !== null) show(suggestions, [...PLAIN_COLUMNS, ...found.fields].map(choice));
   };
-  call("fields", { topic }).then(
+  call("fields", { topic, decodesKeys: decodesKeys() }).then(
     (result) => {
       found = result;
       draw();

@@ -3,7 +3,7 @@ import { download } from "./bytes.ts";
 import { form, openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import { count, counted, size } from "./format.ts";
-import { button, failure, field, notice, select } from "./parts.ts";
+import { button, failure, field, notice, select, withCommands } from "./parts.ts";
 import { call } from "./server.ts";
 
 /** The browser holds the file until it is saved. */
@@ -12,6 +12,10 @@ const BYTES_MAX = 256 * 1024 * 1024;
 const NOTES_MAX = 5;
 /** Without it, Excel reads a CSV file in the system's code page. */
 const BYTE_ORDER_MARK = "\ufeff";
+const IMPORT_HINT =
+  "`millrace produce --from-json` reads JSON lines back, and with `--keep-partitions` into the same partitions.";
+const ABORTED_HINT =
+  "Messages of aborted and open transactions are included, unmarked. Search with “Committed only” to leave them out.";
 
 export interface Listing {
   readonly query: MessageQuery;
@@ -67,7 +71,8 @@ export function exportDialog({ columns, isSample, query, rows }: Listing, hasReg
     }
     if (!dialog.open || !dialog.isConnected) return;
     const isWhole = state.left === 0 && state.notes.size === 0;
-    const name = `${query.topic}${isWhole ? "" : "-incomplete"}.${request.format === "csv" ? "csv" : "jsonl"}`;
+    const kind = request.format === "decoded" ? "-decoded" : "";
+    const name = `${query.topic}${kind}${isWhole ? "" : "-incomplete"}.${request.format === "csv" ? "csv" : "jsonl"}`;
     download(state.pieces, name);
     const advice = "Narrow the search, or use millrace consume --json, which has no limit.";
     show(
@@ -85,7 +90,8 @@ export function exportDialog({ columns, isSample, query, rows }: Listing, hasReg
       [
         field("Messages", scope),
         field("Format", format),
-        h("p.faint", {}, limits, " ", h("code", {}, "millrace produce --from-json"), " reads JSON lines back."),
+        h("p.faint", {}, limits, " ", withCommands(IMPORT_HINT)),
+        !query.committed && notice("quiet", ABORTED_HINT),
         status,
       ],
       h("button.primary", {}, "Save"),

@@ -6,8 +6,17 @@ export interface DiffLine {
 /** The size of the comparison table. Beyond it, the whole changed region counts as replaced. */
 const CELLS_MAX = 16_000_000;
 
-/** A shortest list of changes that turns `before` into `after`. A comma at the end of a line is no change. */
-export function lineDiff(before: readonly string[], after: readonly string[]): DiffLine[] {
+/** The lines between the common head and tail. A comma at the end of a line is no change. */
+interface Region {
+  readonly head: number;
+  readonly tail: number;
+  readonly rows: number;
+  readonly columns: number;
+  readonly isSame: (row: number, column: number) => boolean;
+  readonly isCompared: boolean;
+}
+
+function changedRegion(before: readonly string[], after: readonly string[]): Region {
   const [old, fresh] = [before, after].map((lines) => lines.map((line) => line.replace(/,$/, "")));
   const shortest = Math.min(old.length, fresh.length);
   let [head, tail] = [0, 0];
@@ -15,7 +24,17 @@ export function lineDiff(before: readonly string[], after: readonly string[]): D
   while (head + tail < shortest && old.at(-1 - tail) === fresh.at(-1 - tail)) tail++;
   const [rows, columns] = [old.length - head - tail, fresh.length - head - tail];
   const isSame = (row: number, column: number): boolean => old[head + row] === fresh[head + column];
-  const isCompared = rows * columns <= CELLS_MAX;
+  return { head, tail, rows, columns, isSame, isCompared: rows * columns <= CELLS_MAX };
+}
+
+/** Whether `lineDiff` may list unchanged lines as replaced. */
+export function isDiffCoarse(before: readonly string[], after: readonly string[]): boolean {
+  return !changedRegion(before, after).isCompared;
+}
+
+/** A shortest list of changes that turns `before` into `after`. */
+export function lineDiff(before: readonly string[], after: readonly string[]): DiffLine[] {
+  const { columns, head, isCompared, isSame, rows, tail } = changedRegion(before, after);
   const table = new Uint16Array(isCompared ? rows * columns : 0);
   /** The number of common lines from this pair on. */
   const common = (row: number, column: number): number =>

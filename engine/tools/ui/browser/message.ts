@@ -6,12 +6,13 @@ import type { Child } from "./dom.ts";
 import { count, formatName, hexDump, indentedJson, moment, size } from "./format.ts";
 import { foldAll, foldingJson } from "./json_view.ts";
 import { button, failure, loading, notice, table, withCommands } from "./parts.ts";
-import { choose } from "./place.ts";
+import { choose, decodesKeys } from "./place.ts";
 import { produceDialog } from "./produce.ts";
 import { call } from "./server.ts";
 
 /** A browser takes seconds to lay out a megabyte: more is shown on request. */
 const FIRST_LENGTH = 32 * 1024;
+const SUBJECTS_NAMED = 3;
 
 export function openMessage(topic: string, partition: number, offset: number, produced: () => void): void {
   const content = h("div.stack", { tabIndex: -1, autofocus: true }, loading());
@@ -23,7 +24,7 @@ export function openMessage(topic: string, partition: number, offset: number, pr
     dialog.close();
     produceDialog(topic, produced, { ...message, partition, offset });
   };
-  call("message", { topic, partition, offset }).then(
+  call("message", { topic, partition, offset, decodesKeys: decodesKeys() }).then(
     (message) =>
       show(
         content,
@@ -104,7 +105,17 @@ function payload(title: string, coded: string | null, decoding: Decoding | undef
 
 function decodingNote(decoding: Decoding): Child {
   if ("problem" in decoding) return notice("warn", "Not decoded: ", withCommands(decoding.problem));
-  const { guid, id, message, type } = decoding.schema;
+  const { foreignTo, registrations = [], schema } = decoding;
+  const { guid, id, message, type, unknownFields } = schema;
   const name = message === undefined ? "" : ` ${message}`;
-  return h("p.faint", {}, `Decoded from ${formatName(type)}${name} with schema ${id ?? guid}`);
+  const versions = registrations
+    .slice(0, SUBJECTS_NAMED)
+    .map(({ subject, version }) => `, version ${version} of ${subject}`);
+  const more = registrations.length > SUBJECTS_NAMED && ` and ${count(registrations.length - SUBJECTS_NAMED)} more`;
+  return [
+    h("p.faint", {}, `Decoded from ${formatName(type)}${name} with schema ${id ?? guid}${versions.join("")}`, more),
+    foreignTo !== undefined && notice("warn", `This schema is not a version of the topic's subject ${foreignTo}.`),
+    unknownFields !== undefined &&
+      notice("warn", `Fields that are not in the schema are not shown: ${unknownFields.join(", ")}.`),
+  ];
 }

@@ -7,7 +7,7 @@ import { count, counted, moment, size } from "./format.ts";
 import { openMessage } from "./message.ts";
 import { button, failure, field, notice, select, table, timeField, timeInput, toggle } from "./parts.ts";
 import type { Column } from "./parts.ts";
-import { choose, chosen } from "./place.ts";
+import { choose, chosen, decodesKeys } from "./place.ts";
 import { call, rest } from "./server.ts";
 import type { View } from "./server.ts";
 
@@ -53,6 +53,7 @@ export class Messages {
       at: Number(chosen("at")),
       text: chosen("text"),
       committed: chosen("committed") !== "",
+      decodesKeys: decodesKeys(),
       rowsMax: PAGE_ROWS,
       rest: null,
       after: null,
@@ -91,6 +92,7 @@ export class Messages {
       field("Partition", partition),
       field("Text", text),
       toggle("Committed only", "committed", onsubmit),
+      this.#view.node.hasRegistry && toggle("Decode keys", "keys", onsubmit),
       h("button", {}, "Search"),
     );
   }

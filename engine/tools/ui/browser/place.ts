@@ -19,6 +19,10 @@ export function chosen(name: string): string {
   return query().get(name) ?? "";
 }
 
+export function decodesKeys(): boolean {
+  return chosen("keys") !== "";
+}
+
 /** Updates the URL without rendering the view or adding a history entry. */
 export function choose(values: Readonly<Record<string, string>>): void {
   const pairs = Object.entries({ ...Object.fromEntries(query()), ...values }).filter(([, text]) => text !== "");

@@ -6,7 +6,8 @@ import type { Child } from "./dom.ts";
 import { parseHeaders } from "./headers_text.ts";
 import { PartInput } from "./part_input.ts";
 import { failure, field, table } from "./parts.ts";
-import { call, knownSession } from "./server.ts";
+import { ProduceTarget } from "./produce_target.ts";
+import { call } from "./server.ts";
 
 /** A message to produce again. */
 export interface Source extends WholeMessage {
@@ -21,14 +22,7 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
     `${topic}-value`,
     source && { base64: source.value, decoding: source.valueDecoding },
   );
-  const partition = h("input", {
-    type: "number",
-    min: "0",
-    placeholder: "by key",
-    value: String(source?.partition ?? ""),
-  });
-  // The original's partition means nothing in another topic.
-  const target = h("input", { required: true, value: topic, oninput: () => void (partition.value = "") });
+  const target = new ProduceTarget(topic, source?.partition ?? null, { key, value });
   const preview = h("div.preview");
   const headers = h("textarea", {
     rows: 2,
@@ -40,14 +34,10 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
     oninput: () => show(preview, previewOf(headers.value)),
   });
   const [typedHeaders, wasNull] = [headers.value, source?.value === null];
-  const isNull = h("input", {
-    type: "checkbox",
-    checked: wasNull,
-    onchange: () => void (value.input.disabled = isNull.checked),
-  });
-  value.input.disabled = wasNull;
-  if (source === null) void suggestSubjects(topic, [key, value]);
+  const isNull = h("input", { type: "checkbox", checked: wasNull, onchange: () => value.setNull(isNull.checked) });
+  value.setNull(wasNull);
   const send = async (): Promise<string> => {
+    const place = await target.place();
     const isEdited = {
       key: key.isEdited,
       value: value.isEdited || isNull.checked !== wasNull,
@@ -57,46 +47,32 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
       (part) => source !== null && !isEdited[part],
     );
     const written = await call("produce", {
-      topic: target.value,
-      partition: partition.value === "" ? null : Number(partition.value),
-      key: keeps.includes("key") ? null : key.input.value || null,
-      value: keeps.includes("value") || isNull.checked ? null : value.input.value,
+      ...place,
+      key: keeps.includes("key") ? null : key.text || null,
+      value: keeps.includes("value") || isNull.checked ? null : value.text,
       headers: keeps.includes("headers") ? [] : parseHeaders(headers.value),
       keyEncoding: key.encoding,
       valueEncoding: value.encoding,
       original: source && { topic, partition: source.partition, offset: source.offset, time: source.time, keeps },
     });
     done();
-    const place = target.value === topic ? "" : ` of ${target.value}`;
-    return `Written to partition ${written.partition}${place} at offset ${written.offset}.`;
+    const other = place.topic === topic ? "" : ` of ${place.topic}`;
+    return `Written to partition ${written.partition}${other} at offset ${written.offset}.`;
   };
   changeDialog(
     source === null ? `Produce to ${topic}` : `Produce offset ${source.offset} again`,
     [
       source !== null && h("p.faint", {}, "What you do not edit is copied byte for byte. The timestamp is new."),
-      source !== null && h("div.row.even", {}, field("Topic", target), field("Partition", partition)),
       key.content,
       value.content,
-      h(
-        "div.row.even.query",
-        {},
-        h("label.toggle", {}, isNull, "Tombstone"),
-        source === null && field("Partition", partition),
-      ),
+      h("label.toggle", {}, isNull, "Tombstone"),
+      target.content,
       field("Headers", headers),
       preview,
     ],
     h("button.primary", {}, "Send"),
     send,
   );
-}
-
-/** Plain text in a topic that has a schema would break its consumers. */
-async function suggestSubjects(topic: string, parts: readonly PartInput[]): Promise<void> {
-  if (knownSession()?.node?.hasRegistry !== true) return;
-  const query = { filter: `${topic}-`, sort: "name", descending: false, skip: 0 };
-  const page = await call("subjects", query).catch(() => null);
-  for (const part of parts) part.suggest(page?.rows.map(({ name }) => name) ?? []);
 }
 
 function headersText(headers: WholeMessage["headers"]): string {

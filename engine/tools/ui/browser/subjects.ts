@@ -2,11 +2,11 @@ import type { SubjectRow, SubjectView } from "./api.ts";
 import { download } from "./bytes.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
-import { UNKNOWN, counted, formatName, indentedJson } from "./format.ts";
+import { UNKNOWN, count, counted, formatName, indentedJson } from "./format.ts";
 import { foldingJson } from "./json_view.ts";
-import { lineDiff } from "./line_diff.ts";
+import { isDiffCoarse, lineDiff } from "./line_diff.ts";
 import { button, failure, field, figures, filterBox, heading, listQuery, live, loading } from "./parts.ts";
-import { nameLink, pagedTable, select, table } from "./parts.ts";
+import { nameLink, notice, pagedTable, select, table } from "./parts.ts";
 import { choose, chosen, linkTo } from "./place.ts";
 import { call } from "./server.ts";
 import type { View } from "./server.ts";
@@ -115,7 +115,8 @@ function linesOf({ references, text }: SubjectView): string[] {
 }
 
 function differences(before: SubjectView, after: SubjectView): Child {
-  const lines = lineDiff(linesOf(before), linesOf(after));
+  const [old, fresh] = [linesOf(before), linesOf(after)];
+  const lines = lineDiff(old, fresh);
   const total = (wanted: string): number => lines.filter(({ kind }) => kind === wanted).length;
   const isShown = lines.map((_, at) =>
     lines.slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1).some(({ kind }) => kind !== "same"),
@@ -124,9 +125,14 @@ function differences(before: SubjectView, after: SubjectView): Child {
     if (isShown[at]) return h(({ same: "span", removed: "del", added: "ins" } as const)[kind], {}, SIGNS[kind] + text);
     return (at === 0 || isShown[at - 1]) && h("span.faint", {}, "  …");
   });
-  const change = `${counted(total("added"), "line")} added, ${total("removed")} removed`;
+  const change = `${counted(total("added"), "line")} added, ${count(total("removed"))} removed`;
   return [
     h("p.faint", { role: "status" }, `From version ${before.version} to ${after.version}: ${change}.`),
+    isDiffCoarse(old, fresh) &&
+      notice(
+        "warn",
+        "The changed region is too large to compare line by line, so unchanged lines in it count as replaced.",
+      ),
     isShown.includes(true) && h("pre.card.schema.diff", { tabIndex: 0 }, body),
   ];
 }
