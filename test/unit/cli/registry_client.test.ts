@@ -74,6 +74,18 @@ test("a GUID in a header is read, and written back", async () => {
   );
 });
 
+test.each<[string, number[], string[] | undefined]>([
+  ["known fields", [0x08, 1, 0x12, 2, 0, 1], undefined],
+  ["a nested unknown field", [0x1a, 2, 0x48, 1], ["M.9"]],
+  ["an unknown value of a closed enum", [0x08, 7], ["M.1"]],
+])("Protobuf with %s says what its JSON leaves out", async (_, bytes, lost) => {
+  const fields = "optional E one = 1; repeated E many = 2 [packed = true]; optional M inner = 3;";
+  const schema = `syntax = "proto2"; message M { ${fields} } enum E { A = 0; B = 1; }`;
+  const { client } = scripted(() => ({ schema, schemaType: "PROTOBUF" }));
+  const decoding = await decodePart({ value: withId(1, [0, ...bytes]) }, "value", (id) => client.schemaById(id));
+  expect(decoding !== null && "json" in decoding ? decoding.schema.unknownFields : decoding).toEqual(lost);
+});
+
 test("an unknown id is a problem of the record, but a small 64-bit key is not", async () => {
   const { client } = scripted(() => undefined);
   const decode = (key: Buffer) => decodePart({ key, value: null }, "key", (id) => client.schemaById(id));

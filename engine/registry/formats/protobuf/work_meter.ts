@@ -94,6 +94,10 @@ export class WireMeter {
       this.#budget.fail(`${field.name}: the data has wire type ${wireType}, but the field needs ${expected}`);
     } else if (field.fieldKind === "map") {
       this.#mapEntry(field, new BinaryReader(reader.bytes()), depth);
+    } else if (field.fieldKind === "enum" && !field.enum.open) {
+      // A value that a closed enum lacks counts as an unknown field.
+      const isKnown = field.enum.value[reader.int32()] !== undefined;
+      if (!isKnown) this.#onUnknownField?.(`${field.parent?.typeName}.${field.number}`);
     } else if (field.message === undefined) {
       this.#budget.spendOnText(reader.skip(wireType).length);
     } else if (isGroup) {

@@ -154,7 +154,7 @@ export function writerOf(registered: RegisteredSchema, message: string | undefin
   throw new UsageError(`${message} does not name one message of the schema: it has ${names.slice(0, 20).join(", ")}`);
 }
 
-/** Replaces the part. Its id goes into a header if the record has it there. Throws UsageError, which names the field. */
+/** Replaces the part. An id that the record has in a header stays there. Throws UsageError, which names the field. */
 export function withEncoded<Kind extends RecordInput>(record: Kind, part: Part, json: string, writer: Writer): Kind {
   const { schema, schemaId } = writer;
   const payload = encoded(part, json, writer);

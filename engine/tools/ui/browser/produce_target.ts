@@ -8,7 +8,7 @@ import { call, knownSession } from "./server.ts";
 const TYPING_MS = 300;
 const PARTITIONER_HINT =
   "Use the partitioner of the topic's producers. Otherwise the key goes to another partition, " +
-  "where a tombstone deletes nothing. Most Python, Go and JavaScript clients of Confluent use librdkafka's.";
+  "where a tombstone deletes nothing. Many Python, Go and JavaScript clients are built on librdkafka.";
 
 type Parts = Readonly<Record<"key" | "value", PartInput>>;
 
