@@ -8,7 +8,7 @@ import { clientFilePath } from "../../shell/connection_flags.ts";
 import { registryOfFlag } from "../../shell/registry_file.ts";
 
 export function registryFlag(purpose: string): Flag {
-  return { kind: "optional", value: "URL", help: `${purpose} (default URL: schema.registry.url in --command-config)` };
+  return { kind: "optional", value: "URL", help: `${purpose} (default: schema.registry.url)` };
 }
 
 export const SUBJECT_FLAGS: Record<string, Flag> = {
