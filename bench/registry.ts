@@ -2,7 +2,7 @@
  * Compares the schema registry with Karapace, which stores its topic in a Millrace broker of its own, so both fsync each
  * registration. The source of the table in docs/registry.md.
  *
- *   MILLRACE_KARAPACE_PYTHON=PATH bun bench/registry.ts [--rounds 5] [--json]
+ *   MILLRACE_KARAPACE_PYTHON=PATH bun bench/registry.ts [--rounds 3] [--json]
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -36,7 +36,7 @@ const FEW = 1_000;
 const SLICE_MS = 2_000;
 const FIELDS = Array.from({ length: 10 }, (_, at) => `field${at}`);
 
-const { values } = parseArgs({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
+const { values } = parseArgs({ options: { rounds: { type: "string", default: "3" }, json: { type: "boolean" } } });
 const rounds = Number(values.rounds);
 const root = mkdtempSync(join(tmpdir(), "millrace-bench-registry-"));
 const entry = bundledEntry();
