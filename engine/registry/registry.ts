@@ -169,7 +169,7 @@ export class Registry implements RegistryService {
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `${SCHEMAS_TOPIC} has no leader: start its brokers`);
   }
 
-  async #forward(
+  #forward(
     leader: number,
     request: RegistryRequest,
     caller: RegistryCaller | null,
@@ -180,19 +180,15 @@ export class Registry implements RegistryService {
     // Responses come in order, and a lookup should not wait for a commit.
     const lane = request.method === "GET" ? "registry reads" : "registry writes";
     const sent = this.#parts.store.peers!.call(leader, FORWARD, value, lane, 0);
-    try {
-      const { body, errorCode, errorMessage, status } = await this.#lifetime.within(
-        Math.max(waitMs, 1_000),
-        sent,
-        () => {
-          throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `broker ${leader} does not respond`);
-        },
-      );
+    const giveUp = (): never => {
+      throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `broker ${leader} does not respond`);
+    };
+    return this.#lifetime.within(Math.max(waitMs, 1_000), sent, giveUp).then((response) => {
+      const { body, errorCode, errorMessage, status } = response;
       if (errorCode === ErrorCode.NONE) return { status, body: new TextDecoder().decode(body) };
-      return Promise.reject(new KafkaError(errorCode as ErrorCode, `broker ${leader}: ${errorMessage}`));
-    } catch (error) {
-      return unlessRepeatable(request)(error);
-    }
+      // The leader returns a code only if the request may be repeated.
+      throw new KafkaError(errorCode as ErrorCode, `broker ${leader}: ${errorMessage}`);
+    }, unlessRepeatable(request));
   }
 
   #follow(before: MetadataImage, now: MetadataImage): void {
