@@ -163,7 +163,8 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     expect(Math.min(...Object.values(grown))).toBeGreaterThan(4);
     await load.goesOn();
     await mustUpgrade("--set=replicas=3");
-    expect(await replicasByNode()).toEqual({ 0: 15, 1: 15, 2: 15 });
+    // Ten partitions of orders, five of the offsets topic, and _schemas.
+    expect(await replicasByNode()).toEqual({ 0: 16, 1: 16, 2: 16 });
     await until("the removed pods are gone", async () => (await podsField(".metadata.uid")) === before);
     await load.goesOn();
   });
