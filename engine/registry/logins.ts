@@ -1,10 +1,14 @@
+import { logIn } from "../cluster/client/sasl_login.ts";
+import type { Credentials, DeriveKey } from "../cluster/client/sasl_login.ts";
 import type { MetadataImage } from "../cluster/metadata/image.ts";
+import type { MechanismName } from "../core/config/listener_security.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { KafkaError } from "../core/model/errors.ts";
 import { ANONYMOUS, USER } from "../core/model/principal.ts";
 import type { Principal } from "../core/model/principal.ts";
 import { ignore, sleep } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
-import { secretBytes } from "../io/crypto/hmac.ts";
-import { SCRAM_HASHES, clientKeyOf, maskedKey, saltedPasswordOffLoop, storedKeyOf } from "../io/crypto/scram_keys.ts";
+import { saltedPasswordOffLoop } from "../io/crypto/scram_keys.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Gate, Mechanism, SaslRules } from "../server/kafka/guard.ts";
 import type { HttpRequest } from "../server/net/http.ts";
@@ -83,47 +87,52 @@ export class Logins {
   }
 
   async #verify(header: string, { failureDelayMs, mechanisms }: SaslRules): Promise<Login | null> {
-    const [, scheme = "", credentials = ""] = /^(\w+) +([!-~]+)$/.exec(header) ?? [];
     for (const mechanism of mechanisms.values()) {
-      const step = await this.#exchange(mechanism, scheme.toLowerCase(), credentials);
-      if (step?.kind === "done") return step;
+      const credentials = credentialsIn(header, mechanism.name);
+      const login = credentials && (await this.#exchange(mechanism, credentials));
+      if (login !== null) return login;
     }
     await sleep(this.#parts.clock, failureDelayMs);
     this.#cached.delete(header);
     return null;
   }
 
-  /** Returns null if the mechanism does not take such credentials. */
-  async #exchange(mechanism: Mechanism, scheme: string, credentials: string): Promise<SaslStep | null> {
-    if (mechanism.name === "OAUTHBEARER") {
-      if (scheme !== "bearer") return null;
-      return mechanism.begin().take(Buffer.from(`n,,\x01auth=Bearer ${credentials}\x01\x01`));
+  /** Plays the client's part against the listener's mechanism. Resolves to null if that refuses. */
+  async #exchange(mechanism: Mechanism, credentials: Credentials): Promise<Login | null> {
+    const exchange = mechanism.begin();
+    let login: Login | null = null;
+    const send = async (token: Uint8Array): Promise<Uint8Array> => {
+      const step = await exchange.take(token);
+      if (step.kind === "failed") throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, step.reason);
+      if (step.kind === "done") login = step;
+      return step.token;
+    };
+    try {
+      await logIn(credentials, send, this.#derive);
+      return login;
+    } catch (error) {
+      if (error instanceof KafkaError) return null;
+      throw error;
     }
-    const [, user, password] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(credentials, "base64").toString()) ?? [];
-    if (scheme !== "basic" || user === undefined || password === undefined) return null;
-    if (mechanism.name === "PLAIN") return mechanism.begin().take(Buffer.from(`\0${user}\0${password}`));
-    return this.#scram(mechanism, user, password);
   }
 
-  /** Plays the client's part. Keys are derived one at a time, so that wrong passwords cannot take every core. */
-  async #scram(mechanism: Mechanism, user: string, password: string): Promise<SaslStep> {
-    const hash = SCRAM_HASHES.get(mechanism.name)!;
-    const exchange = mechanism.begin();
-    const name = user.replaceAll("=", "=3D").replaceAll(",", "=2C");
-    const first = `n=${name},r=${Buffer.from(secretBytes(16)).toString("hex")}`;
-    const step = await exchange.take(Buffer.from(`n,,${first}`));
-    if (step.kind !== "goesOn") return step;
-    const challenge = Buffer.from(step.token).toString();
-    const [nonce, salt, iterations] = challenge.split(",").map((field) => field.slice("r=".length));
-    const derived = this.#lastDerivation.then(() =>
-      saltedPasswordOffLoop(hash, password, Buffer.from(salt!, "base64"), Number(iterations)),
-    );
+  /** Keys are derived one at a time, so that wrong passwords cannot take every core. */
+  readonly #derive: DeriveKey = (...inputs) => {
+    const derived = this.#lastDerivation.then(() => saltedPasswordOffLoop(...inputs));
     this.#lastDerivation = derived.then(ignore, ignore);
-    const clientKey = clientKeyOf(hash, await derived);
-    const final = `c=biws,r=${nonce}`;
-    const proof = maskedKey(hash, storedKeyOf(hash, clientKey), `${first},${challenge},${final}`, clientKey);
-    return exchange.take(Buffer.from(`${final},p=${Buffer.from(proof).toString("base64")}`));
+    return derived;
+  };
+}
+
+/** Returns null if the Authorization header has no credentials for this mechanism. */
+function credentialsIn(header: string, mechanism: string): Credentials | null {
+  const [, scheme = "", text = ""] = /^(\w+) +([!-~]+)$/.exec(header) ?? [];
+  if (mechanism === "OAUTHBEARER") {
+    return scheme.toLowerCase() === "bearer" ? { mechanism, token: () => Promise.resolve(text) } : null;
   }
+  const [, user, password] = /^([^:\0]+):([^\0]+)$/.exec(Buffer.from(text, "base64").toString()) ?? [];
+  if (scheme.toLowerCase() !== "basic" || user === undefined || password === undefined) return null;
+  return { mechanism: mechanism as MechanismName, user, password };
 }
 
 function unauthenticated(message: string): RegistryError {

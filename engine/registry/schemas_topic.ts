@@ -1,4 +1,5 @@
 /** The topic `_schemas`: how it is created, or taken over from another registry. */
+import { AlterOperation } from "../cluster/metadata/plans/plan_configs.ts";
 import { ownTopicConfigs } from "../cluster/metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../cluster/metadata/image.ts";
 import { SCHEMAS_CONFIGS, isRegistryTopic } from "../cluster/metadata/registry_topic.ts";
@@ -17,7 +18,6 @@ import type { InternalTopic } from "../server/coordinators/runtime/internal_topi
 const WRITE_TIMEOUT_MS = 5_000;
 /** A schema is stored as a JSON string, whose escapes can double its size. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
-const SET = 0;
 
 const REQUIRED_CONFIGS = Array.from(SCHEMAS_CONFIGS, ([name, value]) => ({ name, value }));
 
@@ -67,7 +67,7 @@ export async function takeOver(store: Store): Promise<void> {
       `the cleanup.policy of ${SCHEMAS_TOPIC} lets retention delete schemas: ${advice}`,
     );
   }
-  const configs = REQUIRED_CONFIGS.map((config) => ({ ...config, configOperation: SET }));
+  const configs = REQUIRED_CONFIGS.map((config) => ({ ...config, configOperation: AlterOperation.SET }));
   const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: SCHEMAS_TOPIC, configs }];
   const call = { request: incrementalAlterConfigsRequest, response: incrementalAlterConfigsResponse };
   const [result] =

@@ -1,3 +1,4 @@
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { readTextFile } from "./text_file.ts";
 
@@ -22,9 +23,9 @@ export class JsonFile {
     } catch (error) {
       throw error instanceof UsageError ? error : this.error((error as Error).message);
     }
-    const { [list]: items, version = 1 } = isObject(value) ? value : {};
+    const { [list]: items, version = 1 } = isJsonObject(value) ? value : {};
     if (version !== 1) throw this.error(`version ${JSON.stringify(version)} is not known: write version 1`);
-    if (!Array.isArray(items) || !items.every(isObject)) throw this.error(`write it as ${example}`);
+    if (!Array.isArray(items) || !items.every(isJsonObject)) throw this.error(`write it as ${example}`);
     if (items.length === 0) throw this.error(`"${list}" is empty: write it as ${example}`);
     return items;
   }
@@ -42,8 +43,4 @@ export function isWhole(value: unknown): value is number {
 export function repeated<Item>(items: readonly Item[]): Item[] {
   const seen = new Set<Item>();
   return items.filter((item) => seen.size === seen.add(item).size);
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

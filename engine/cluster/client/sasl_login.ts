@@ -33,8 +33,15 @@ interface TokenCredentials {
 /** Sends one SASL token and returns the response. Rejects if the server refuses it. */
 type SendToken = (token: Uint8Array) => Promise<Uint8Array>;
 
+/** Computes SCRAM's salted password. */
+export type DeriveKey = (...inputs: Parameters<typeof saltedPassword>) => Uint8Array | Promise<Uint8Array>;
+
 /** Throws when the server cannot prove that it knows the password, too. */
-export async function logIn(credentials: Credentials, send: SendToken): Promise<void> {
+export async function logIn(
+  credentials: Credentials,
+  send: SendToken,
+  derive: DeriveKey = saltedPassword,
+): Promise<void> {
   if (credentials.mechanism === "OAUTHBEARER") return sendToken(await credentials.token(), send);
   const { isToken = false, mechanism, password, user } = credentials;
   if (mechanism === "PLAIN") {
@@ -53,7 +60,7 @@ export async function logIn(credentials: Credentials, send: SendToken): Promise<
     first.iterations >= SCRAM_ITERATIONS_MIN &&
     first.iterations <= ITERATIONS_MAX;
   if (!isGood) throw loginFailed("the broker's SASL response is not a valid SCRAM message");
-  const salted = saltedPassword(hash, password, first.salt, first.iterations);
+  const salted = await derive(hash, password, first.salt, first.iterations);
   const clientKey = clientKeyOf(hash, salted);
   const withoutProof = `c=biws,r=${first.nonce}`;
   const exchange = `${bare},${serverFirst.toString()},${withoutProof}`;

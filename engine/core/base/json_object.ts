@@ -7,3 +7,8 @@ export function parseJsonObject(bytes: Uint8Array): Record<string, unknown> | nu
     return null;
   }
 }
+
+/** False for arrays and null. */
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

@@ -1,10 +1,11 @@
 /** One request to the REST API, and the validation of its parameters. All functions throw RegistryError. */
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { SCHEMA_TYPES } from "../formats/schema.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 import { RESERVATION_SUBJECT } from "../state/id_reservation.ts";
 import { candidateOf } from "../state/lookup.ts";
 import type { Candidate } from "../state/lookup.ts";
-import { isInContext, isObject, isPositiveInt, isReference } from "../state/model.ts";
+import { isInContext, isPositiveInt, isReference } from "../state/model.ts";
 import type { Plan } from "../state/model.ts";
 import type { PlanContext } from "../state/plan_context.ts";
 import type { Permissions } from "./permissions.ts";
@@ -84,7 +85,7 @@ export function jsonBody({ body }: ApiCall): Readonly<Record<string, unknown>> {
     const code = body.trim() === "" ? RegistryCode.UNPROCESSABLE : RegistryCode.BAD_REQUEST;
     throw new RegistryError(code, `The request body must be a JSON object: ${(error as Error).message}`);
   }
-  if (isObject(value)) return value;
+  if (isJsonObject(value)) return value;
   throw new RegistryError(RegistryCode.UNPROCESSABLE, "The request body must be a JSON object");
 }
 
@@ -118,7 +119,7 @@ export function candidateIn(call: ApiCall, body: Readonly<Record<string, unknown
 /** Clients send an unset contract as null, or as an object with only empty fields. */
 function contractIn(body: Readonly<Record<string, unknown>>, name: string): object | undefined {
   const value = body[name] ?? {};
-  if (!isObject(value) || !isShallow(value, CONTRACT_DEPTH_MAX)) {
+  if (!isJsonObject(value) || !isShallow(value, CONTRACT_DEPTH_MAX)) {
     throw invalid(`${name} must be an object that nests at most ${CONTRACT_DEPTH_MAX} levels`);
   }
   const isEmpty = (field: unknown): boolean => typeof field === "object" && Object.keys(field ?? {}).length === 0;

@@ -1,4 +1,5 @@
 /** What the registry stores. */
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { isSameData } from "../../core/base/same_data.ts";
 import type { SchemaType } from "../formats/schema.ts";
 
@@ -88,17 +89,13 @@ export function isInContext(subject: string): boolean {
   return subject.startsWith(":.");
 }
 
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 export function isPositiveInt(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= 1 && (value as number) <= NUMBER_MAX;
 }
 
 export function isReference(value: unknown): value is Reference {
   return (
-    isObject(value) &&
+    isJsonObject(value) &&
     typeof value["name"] === "string" &&
     typeof value["subject"] === "string" &&
     Number.isInteger(value["version"])

@@ -1,3 +1,4 @@
+import { BoundedCache } from "../../core/base/bounded_cache.ts";
 import { DEPTH_MAX, REFERENCES_MAX } from "../formats/limits.ts";
 import { parseSchema } from "../formats/parse.ts";
 import { SchemaError } from "../formats/schema.ts";
@@ -15,9 +16,8 @@ const CACHED_TEXT_MAX = 4 * 1024 * 1024;
  */
 export class ParsedSchemas {
   readonly #state: RegistryState;
-  readonly #cached = new Map<StoredVersion, Schema>();
+  readonly #cached = new BoundedCache<Schema, StoredVersion>(CACHED_TEXT_MAX);
   readonly #comparableTexts = new WeakMap<StoredVersion, string>();
-  #cachedLength = 0;
 
   constructor(state: RegistryState) {
     this.#state = state;
@@ -41,13 +41,7 @@ export class ParsedSchemas {
     const cached = this.#cached.get(stored);
     if (cached !== undefined) return cached;
     const schema = parseSchema({ ...this.#sourceOf(stored, new Map(), 0), isStored: true });
-    this.#cached.set(stored, schema);
-    this.#cachedLength += weightOf(stored);
-    for (const oldest of this.#cached.keys()) {
-      if (this.#cachedLength <= CACHED_TEXT_MAX) break;
-      this.#cached.delete(oldest);
-      this.#cachedLength -= weightOf(oldest);
-    }
+    this.#cached.set(stored, schema, weightOf(stored));
     return schema;
   }
 

@@ -1,6 +1,7 @@
 /** The records of `_schemas`, in Confluent's format. Compaction compares keys as bytes, so field order matters. */
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { SCHEMA_TYPES } from "../formats/schema.ts";
-import { LEVELS, MODES, isObject, isPositiveInt, isReference } from "./model.ts";
+import { LEVELS, MODES, isPositiveInt, isReference } from "./model.ts";
 import type { Change, SubjectConfig, SubjectVersion } from "./model.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -103,8 +104,8 @@ function readVersion(subject: string, version: number, value: Fields): ReadRecor
       type,
       text,
       references,
-      metadata: isObject(metadata) ? metadata : undefined,
-      ruleSet: isObject(ruleSet) ? ruleSet : undefined,
+      metadata: isJsonObject(metadata) ? metadata : undefined,
+      ruleSet: isJsonObject(ruleSet) ? ruleSet : undefined,
       deleted: deleted === true,
     },
   };
@@ -126,7 +127,7 @@ function readMode(subject: string | null, value: Fields | null): ReadRecord {
 function parsedObject(text: string): Fields | null {
   try {
     const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : null;
+    return isJsonObject(value) ? value : null;
   } catch {
     return null;
   }

@@ -1,4 +1,5 @@
 /** A record as one line of JSON: what `consume --json` prints and `produce --from-json` reads. */
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { didYouMean } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
@@ -119,7 +120,7 @@ function jsonPartOf(line: string, fields: Record<string, unknown>, part: Part): 
 }
 
 function schemaOf(field: string, json: unknown): JsonPart["schema"] {
-  const { guid, hash, id, message } = isObject(json) ? json : ({} as Record<string, unknown>);
+  const { guid, hash, id, message } = isJsonObject(json) ? json : ({} as Record<string, unknown>);
   if ((message === undefined || typeof message === "string") && (hash === undefined || typeof hash === "string")) {
     if (typeof id === "number" && id >= 0 && (id | 0) === id) return { schemaId: { id }, message, hash };
     const isGuid = typeof guid === "string" && /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(guid);
@@ -129,7 +130,7 @@ function schemaOf(field: string, json: unknown): JsonPart["schema"] {
 }
 
 function base64Of(json: unknown): string | null {
-  const base64 = isObject(json) && Object.keys(json).length === 1 ? json["base64"] : null;
+  const base64 = isJsonObject(json) && Object.keys(json).length === 1 ? json["base64"] : null;
   return typeof base64 === "string" ? base64 : null;
 }
 
@@ -141,12 +142,8 @@ function objectOf(text: string): Record<string, unknown> {
   } catch (error) {
     throw new UsageError(`it is not JSON: ${advice}`, { cause: error });
   }
-  if (!isObject(json)) throw new UsageError(`it is not a JSON object: ${advice}`);
+  if (!isJsonObject(json)) throw new UsageError(`it is not a JSON object: ${advice}`);
   return json;
-}
-
-function isObject(json: unknown): json is Record<string, unknown> {
-  return typeof json === "object" && json !== null && !Array.isArray(json);
 }
 
 function wholeOf(name: string, json: unknown, min: number): number | null {
@@ -178,7 +175,7 @@ function wellFormed(what: string, text: string): string {
 function headersOf(json: unknown): RecordHeader[] {
   const isPair = (item: unknown): item is [string, unknown] =>
     Array.isArray(item) && item.length === 2 && typeof item[0] === "string";
-  const pairs: unknown = isObject(json) ? Object.entries(json) : json;
+  const pairs: unknown = isJsonObject(json) ? Object.entries(json) : json;
   if (!Array.isArray(pairs) || !pairs.every(isPair)) {
     throw new UsageError('"headers" must be a list of pairs, such as [["name","value"]]');
   }

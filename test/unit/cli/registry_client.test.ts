@@ -1,7 +1,7 @@
 /** The client of a schema registry, against scripted responses. */
 import { expect, onTestFinished, test } from "bun:test";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import { BoundedCache } from "../../../engine/tools/client/registry/bounded_cache.ts";
+import { BoundedCache } from "../../../engine/core/base/bounded_cache.ts";
 import { httpTransport } from "../../../engine/tools/client/registry/http_transport.ts";
 import { decodePart, withEncoded, writerOf } from "../../../engine/tools/client/registry/record_codec.ts";
 import { RegistryClient } from "../../../engine/tools/client/registry/registry_client.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../io/clock.ts";
 import type { Schema } from "../../../registry/formats/schema.ts";
-import { BoundedCache } from "./bounded_cache.ts";
+import { BoundedCache } from "../../../core/base/bounded_cache.ts";
 import {
   bodyOf,
   compatibilityOf,

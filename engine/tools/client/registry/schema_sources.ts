@@ -4,7 +4,7 @@ import { DEPTH_MAX, REFERENCES_MAX } from "../../../registry/formats/limits.ts";
 import type * as Parsing from "../../../registry/formats/parse.ts";
 import { SchemaError } from "../../../registry/formats/schema.ts";
 import type { Schema, SchemaSource } from "../../../registry/formats/schema.ts";
-import { BoundedCache } from "./bounded_cache.ts";
+import { BoundedCache } from "../../../core/base/bounded_cache.ts";
 import type { SchemaReference, StoredSchema } from "./responses.ts";
 import { RegistryClientError } from "./transport.ts";
 

@@ -1,6 +1,6 @@
 /** A map that drops its oldest entries when their weights add up to more than a limit. */
-export class BoundedCache<Value> {
-  readonly #entries = new Map<string, { readonly value: Value; readonly weight: number }>();
+export class BoundedCache<Value, Key = string> {
+  readonly #entries = new Map<Key, { readonly value: Value; readonly weight: number }>();
   readonly #weightMax: number;
   #weight = 0;
 
@@ -8,11 +8,11 @@ export class BoundedCache<Value> {
     this.#weightMax = weightMax;
   }
 
-  get(key: string): Value | undefined {
+  get(key: Key): Value | undefined {
     return this.#entries.get(key)?.value;
   }
 
-  set(key: string, value: Value, weight: number): void {
+  set(key: Key, value: Value, weight: number): void {
     this.#delete(key);
     for (const oldest of this.#entries.keys()) {
       if (this.#weight + weight <= this.#weightMax) break;
@@ -22,7 +22,7 @@ export class BoundedCache<Value> {
     this.#weight += weight;
   }
 
-  #delete(key: string): void {
+  #delete(key: Key): void {
     this.#weight -= this.#entries.get(key)?.weight ?? 0;
     this.#entries.delete(key);
   }
