@@ -13,8 +13,16 @@ const COMPOSE_VERSION = "5.5.1";
 const COMPOSE_FOLDER = `docker-compose-${COMPOSE_VERSION}`;
 const HEALTH_CHECK_PAUSE_MS = 300;
 
-/** Podman keeps its network namespaces and DNS servers in /run, whatever its configuration says. */
-const SET_UP = "mount -t tmpfs none /run && ip link set lo up && echo made && while :; do sleep 3600 & wait; done";
+const SET_UP = [
+  // Podman keeps its network namespaces and DNS servers in /run, whatever its configuration says.
+  "mount -t tmpfs none /run",
+  "ip link set lo up",
+  // Netavark 1.4 lets a bridge take the lowest MAC address of its ports. Unless the kernel announces each change, a
+  // running container loses its gateway, and so its name server, until its ARP entry expires.
+  "echo 1 > /proc/sys/net/ipv4/conf/all/arp_notify",
+  "echo made",
+  "while :; do sleep 3600 & wait; done",
+].join(" && ");
 
 export function whyNoContainers(): string | null {
   return whyNoImage() ?? whyNoPrograms(["nsenter", "setpriv", "ip", "iptables"]);
