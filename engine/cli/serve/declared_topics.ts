@@ -9,6 +9,8 @@ import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Logger } from "../../io/logger.ts";
 
 const RETRY_MS = 250;
+/** The controller logs every refusal, so a request that needs more brokers is not repeated sooner unless they change. */
+const SAME_BROKERS_RETRY_MS = 10_000;
 /** The other nodes of a new cluster get this long to register, so that partitions are spread over all of them. */
 const SPREAD_WAIT_MS = 10_000;
 const WAIT_MS_MAX = 600_000;
@@ -58,6 +60,7 @@ export async function createDeclaredTopics(
     if (missing.length === 0) return;
     const waitedMs = store.clock.monotonicMs() - startMs;
     if (waitedMs >= SPREAD_WAIT_MS || hasAllBrokers(store)) {
+      const brokers = unfencedBrokers(store);
       const refusals = await refusalsOf(store, missing);
       const mayWait = store.controller !== null && waitedMs < WAIT_MS_MAX;
       const final = refusals.filter(({ isTransient }) => !(isTransient && mayWait));
@@ -67,22 +70,36 @@ export async function createDeclaredTopics(
       missing = missing.filter(({ name }) => waiting.some((refusal) => refusal.name === name));
       if (!hasToldOfWait) logger.info("declared topics wait for the cluster", { reason: waiting[0]!.reason });
       hasToldOfWait = true;
+      if (waiting.every(({ needsBrokers }) => needsBrokers)) await waitForOtherBrokers(store, brokers, lifetime);
     }
     await lifetime.sleep(RETRY_MS);
   }
 }
 
+async function waitForOtherBrokers(store: Store, count: number, lifetime: Lifetime): Promise<void> {
+  const untilMs = store.clock.monotonicMs() + SAME_BROKERS_RETRY_MS;
+  while (!lifetime.isStopped && unfencedBrokers(store) === count && store.clock.monotonicMs() < untilMs) {
+    await lifetime.sleep(RETRY_MS);
+  }
+}
+
+function unfencedBrokers({ image }: Store): number {
+  return [...image.brokers.values()].filter(({ fenced }) => !fenced).length;
+}
+
 /** Only combined nodes know how many brokers to expect: one for each controller. */
-function hasAllBrokers({ config, controller, image }: Store): boolean {
+function hasAllBrokers(store: Store): boolean {
+  const { config, controller } = store;
   if (controller === null || config.list("process.roles").length !== 2) return true;
   const { servers, voters } = quorumPlace(config);
-  return [...image.brokers.values()].filter(({ fenced }) => !fenced).length >= (voters.size || servers.length);
+  return unfencedBrokers(store) >= (voters.size || servers.length);
 }
 
 interface Refusal {
   readonly name: string;
   readonly reason: string | null;
   readonly isTransient: boolean;
+  readonly needsBrokers: boolean;
 }
 
 async function refusalsOf(store: Store, topics: readonly TopicRequest[]): Promise<Refusal[]> {
@@ -93,9 +110,10 @@ async function refusalsOf(store: Store, topics: readonly TopicRequest[]): Promis
         name,
         reason: errorMessage,
         isTransient: TRANSIENT.has(errorCode),
+        needsBrokers: errorCode === ErrorCode.INVALID_REPLICATION_FACTOR,
       }));
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
-    return topics.map(({ name }) => ({ name, reason: error.message, isTransient: true }));
+    return topics.map(({ name }) => ({ name, reason: error.message, isTransient: true, needsBrokers: false }));
   }
 }
