@@ -53,7 +53,12 @@ fi
 volume=/var/lib/millrace
 reinstall="uninstall the release, which keeps the volumes, and install it with"
 stored_id=$(sed -n 's/^cluster[.]id=//p' $volume/data/meta.properties 2>/dev/null || true)
-if [[ -n $(find $volume/data -mindepth 2 \( -name '*.log' -o -name '*.checkpoint' \) -size +0 -print -quit 2>/dev/null) ]]; then
+data_file=
+if [[ -e $volume/data ]]; then
+  data_file=$(find $volume/data -mindepth 2 \( -name '*.log' -o -name '*.checkpoint' \) -size +0 -print -quit) ||
+    [[ -n $data_file ]] || fail "$volume/data cannot be read: check the disk, and the user and group in podSecurityContext"
+fi
+if [[ -n $data_file ]]; then
   [[ ${stored_id:-$CLUSTER_ID} == "$CLUSTER_ID" ]] || fail "this volume has data of another cluster: $reinstall clusterId=$stored_id"
   [[ ! -e $volume/controllers || $(<$volume/controllers) == "$CONTROLLERS" ]] ||
     fail "this volume has data of another number of controllers: $reinstall controllers=$(<$volume/controllers)"

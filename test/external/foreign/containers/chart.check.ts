@@ -1,5 +1,7 @@
 /** Lints and renders the Helm chart, for the values that the check in a real Kubernetes does not run. */
 import { beforeAll, describe, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { helmProgram, whyNoHelm } from "../../../support/kubernetes/programs.ts";
 import { mustRun, run } from "../../../support/programs/process.ts";
@@ -86,4 +88,24 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
   ])("refuses %s", async (value, advice) => {
     expect(await template(value)).toMatchObject({ code: 1, stderr: expect.stringContaining(advice) });
   });
+});
+
+test("a pod does not take a volume that it cannot search for an unused one", async () => {
+  const root = mkdtempSync(join(tmpdir(), "millrace-pod-"));
+  try {
+    for (const folder of ["etc/config", "run", "var/lib/data"]) mkdirSync(join(root, folder), { recursive: true });
+    for (const name of ["server.properties", "maintenance"]) writeFileSync(join(root, "etc/config", name), "");
+    writeFileSync(join(root, "etc/config/replicas"), "1");
+    writeFileSync(join(root, "var/lib/data/meta.properties"), "cluster.id=other\n");
+    const scripts = ["common.sh", "start.sh"].map((name) => readFileSync(join(CHART, "scripts", name), "utf8"));
+    const moved = scripts.join("").replaceAll(/(\/etc|\/run|\/var\/lib)\/millrace/g, `${root}$1`);
+    const names = { POD_NAME: "n-0", NODES_DOMAIN: "test", BOOTSTRAP: "127.0.0.1:9092" };
+    const env = { ...names, PROTOCOL: "PLAINTEXT", CONTROLLERS: "1", CLUSTER_ID: "ours" };
+    // Permissions would not stop root, so a function stands in for the failure.
+    const { code, stderr } = await run(["bash", "-c", `find() { return 1; }; exec() { :; }\n${moved}`], { env });
+    expect([code, stderr]).toEqual([1, expect.stringContaining("cannot be read")]);
+    expect(readdirSync(join(root, "var/lib"))).toEqual(["data"]);
+  } finally {
+    rmSync(root, { recursive: true });
+  }
 });
