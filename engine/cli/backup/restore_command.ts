@@ -1,5 +1,5 @@
 import { endOfLog, nameOf } from "../../tools/backup/manifest.ts";
-import { hasTieredTopics, requirePlaces, restore } from "../../tools/backup/restore.ts";
+import { hasTieredTopics, requirePlaces, restore, rewindsRegistry } from "../../tools/backup/restore.ts";
 import { isoTime, planRestore } from "../../tools/backup/restore_plan.ts";
 import type { RestorePlan, RestorePoint } from "../../tools/backup/restore_plan.ts";
 import { counted } from "../shell/units.ts";
@@ -59,7 +59,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     if (restored) await restore(tools, plan, places);
     const znodes = plan.manifest.znodes !== undefined && { hasZnodes: true };
     const tiered = hasTieredTopics(plan) && { hasTieredTopics: true };
-    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered };
+    const registry = rewindsRegistry(plan) && { rewindsRegistry: true };
+    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered, ...registry };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
   if (flags.switch("json")) {
@@ -78,6 +79,7 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
     terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
     if (restored && outcome.hasTieredTopics === true) terminal.out(`${READ_ONLY_NOTE}\n`);
+    if (outcome.rewindsRegistry === true) terminal.out(`${REGISTRY_NOTE}\n`);
   }
   if (restored || isDry) return 0;
   throw new UsageError("nothing was restored: take an earlier --backup, or accept the warnings with --force");
@@ -86,6 +88,10 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
 const READ_ONLY_NOTE =
   "Unless it rejoins its running cluster, the node only reads from the tiered store. " +
   "If the original is gone for good, start it once with --take-over.";
+
+const REGISTRY_NOTE =
+  "The schema registry will give the ids of schemas registered after that time to other schemas. " +
+  "If messages or clients still have such ids, skip them before clients connect: see docs/registry.md#ids.";
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;

@@ -220,3 +220,14 @@ test("what another registry wrote while the topic was released is read before th
   expect(await rest.register("ours-again", '"float"')).toBe(3);
   expect(await rest.get("/schemas/ids/2")).toEqual({ schemaType: "AVRO", schema: '"long"' });
 });
+
+test("a restore warns that ids can be assigned again, but only if the backup has the registry's topic", async () => {
+  const restored = async (name: string): Promise<string> => {
+    await printed(["backup", join(dir, name), join(dir, `${name}-backups`)]);
+    return printed(["restore", join(dir, `${name}-backups`), join(dir, `${name}-restored`)]);
+  };
+  await (await startBroker({ dir: join(dir, "without"), port: 0 })).close();
+  await (await startBroker({ dir: join(dir, "with"), port: 0, registryPort: 0 })).close();
+  expect(await restored("without")).not.toContain("schema");
+  expect(await restored("with")).toContain("docs/registry.md#ids");
+});
