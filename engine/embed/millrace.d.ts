@@ -435,7 +435,7 @@ export interface StartBrokerOptions extends DirectoryOptions {
     readonly host?: string;
     /** Port to listen on (default 9092); 0 picks a free one. */
     readonly port?: number;
-    /** Also serve a schema registry, on this port of the same address; 0 picks a free one. */
+    /** Also serve a schema registry, on this port of the most secure listener's host; 0 picks a free one. */
     readonly registryPort?: number;
 }
 

@@ -1,7 +1,6 @@
 import type { BrokerAddress } from "../server/kafka/broker.ts";
 import { chosenListener, partAdvertised } from "../core/config/chosen_listener.ts";
 import { PORT_MAX } from "../core/config/listener.ts";
-import type { ListenerSettings } from "../core/config/listener.ts";
 import { UsageError } from "../core/model/errors.ts";
 import { prepareRuntime } from "../io/runtime/prepare.ts";
 import { systemPlatform } from "../io/runtime/system_platform.ts";
@@ -18,7 +17,7 @@ export interface StartBrokerOptions extends DirectoryOptions {
   readonly host?: string;
   /** Port to listen on (default 9092); 0 picks a free one. */
   readonly port?: number;
-  /** Also serve a schema registry, on this port of the same address; 0 picks a free one. */
+  /** Also serve a schema registry, on this port of the most secure listener's host; 0 picks a free one. */
   readonly registryPort?: number;
 }
 
@@ -58,7 +57,7 @@ export async function startBroker(options: StartBrokerOptions): Promise<Embedded
     dirs: [options.dir],
     logger,
     listeners: config.listeners,
-    registry: registryOf(options, config.listeners),
+    registry: registryOf(options),
     openStore: () => openStore(options, config, { clock, codecs, random, logger }),
   }));
   const { addresses } = node.broker!;
@@ -70,9 +69,9 @@ export async function startBroker(options: StartBrokerOptions): Promise<Embedded
   return { host, port, addresses, clusterId: node.clusterId, registryUrl, close, [Symbol.asyncDispose]: close };
 }
 
-function registryOf({ registryPort: port }: StartBrokerOptions, { listeners }: ListenerSettings) {
+function registryOf({ registryPort: port }: StartBrokerOptions): { port: number } | undefined {
   if (port === undefined) return undefined;
-  if (Number.isInteger(port) && port >= 0 && port <= PORT_MAX) return { host: listeners[0]!.host, port };
+  if (Number.isInteger(port) && port >= 0 && port <= PORT_MAX) return { port };
   throw new UsageError(`registryPort ${String(port)}: give a port, from 0 to ${PORT_MAX}`);
 }
 

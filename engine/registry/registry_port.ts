@@ -1,6 +1,7 @@
 /** The registry's HTTP port. It has the TLS and authentication of one of the broker's listeners. */
 import { formatHostAndPort, isLoopback } from "../core/config/listener.ts";
 import type { ListenerSettings } from "../core/config/listener.ts";
+import type { HostAndPort } from "../core/config/member_config.ts";
 import { UsageError } from "../core/model/errors.ts";
 import { ANONYMOUS } from "../core/model/principal.ts";
 import { NetError, isAnyHost } from "../io/net.ts";
@@ -14,7 +15,8 @@ import { errorResponse } from "./registry_shard.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 
 export interface RegistryPortOptions {
-  readonly host: string;
+  /** Absent: the host of `listener`. */
+  readonly host?: string;
   readonly port: number;
   /** The listener whose TLS and users apply. Absent: the most secure one. */
   readonly listener?: string | undefined;
@@ -65,8 +67,9 @@ export function openRegistryPort(
   options: RegistryPortOptions,
 ): RegistryPort {
   const { clock, logger, store } = broker;
-  const { host } = options;
-  const gate = broker.gates.get(registryListenerOf(listeners, options.listener));
+  const followed = registryListenerOf(listeners, options.listener);
+  const host = options.host ?? listeners.listeners.find(({ name }) => name === followed)!.host;
+  const gate = broker.gates.get(followed);
   const logins = gate && new (loadLogins().Logins)({ gate, clock, logger, image: () => store.image });
   const names = [host, ...(options.names ?? []), ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let waitingBytes = 0;
@@ -94,7 +97,7 @@ export function openRegistryPort(
   // The port shares the process's descriptors with Kafka clients and segment files.
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.ceil(net.connectionsMax / 4));
   const http = { ...LIMITS, host, port: options.port, connectionsMax, keepsAlive: true, respond };
-  const listener = listening(options, () => serveHttp(net, tls === null ? http : { ...http, tls }));
+  const listener = listening(http, () => serveHttp(net, tls === null ? http : { ...http, tls }));
   if (!isLoopback(host) && gate?.asks !== true) {
     logger.warn("the schema registry is reachable from other machines without authentication");
   }
@@ -103,7 +106,7 @@ export function openRegistryPort(
 }
 
 /** Turns the NetError of `listen` into a UsageError. */
-export function listening({ host, port }: RegistryPortOptions, listen: () => Listener): Listener {
+export function listening({ host, port }: HostAndPort, listen: () => Listener): Listener {
   try {
     return listen();
   } catch (error) {

@@ -172,6 +172,12 @@ test("a client certificate is required and mapped to a user, as on the listener"
   expect(body.message).toStartWith("User mapped is denied");
 });
 
+test("the port is bound to the host of the listener whose security it has", async () => {
+  const properties = { ...SECURED, listeners: "OPEN://127.0.0.1:0,BOTH://127.0.0.2:0" };
+  await using broker = await startBroker({ dir: join(root, "hosts"), registryPort: 0, properties });
+  expect(broker.registryUrl).toStartWith("https://127.0.0.2:");
+});
+
 test("a forwarded request is authorized as its user", async () => {
   const properties = { ...AUTHORIZER, "allow.everyone.if.no.acl.found": true };
   await using cluster = await testBroker({ brokers: 2, registry: true, properties });
