@@ -9,7 +9,7 @@ import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Logger } from "../../io/logger.ts";
 
 const RETRY_MS = 250;
-/** The controller logs every refusal, so a request that needs more brokers is not repeated sooner unless they change. */
+/** The controller logs every refusal, so a request that needs more brokers waits this long, or until they change. */
 const SAME_BROKERS_RETRY_MS = 10_000;
 /** The other nodes of a new cluster get this long to register, so that partitions are spread over all of them. */
 const SPREAD_WAIT_MS = 10_000;
