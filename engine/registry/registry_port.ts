@@ -46,7 +46,7 @@ const REASONS: Readonly<Record<number, string>> = {
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Throws UsageError for an unknown name. An open listener may be only for other brokers, so it is the last choice. */
-export function registryListenerOf({ listeners, security }: ListenerSettings, wanted: string | undefined): string {
+function registryListenerOf({ listeners, security }: ListenerSettings, wanted: string | undefined): string {
   const names = listeners.map(({ name }) => name);
   if (wanted !== undefined) {
     if (names.includes(wanted.toUpperCase())) return wanted.toUpperCase();
@@ -60,6 +60,12 @@ export function registryListenerOf({ listeners, security }: ListenerSettings, wa
   return names.toSorted((one, other) => rank(other) - rank(one))[0]!;
 }
 
+/** Undefined on a node that has no listener for clients. */
+export function defaultRegistryHost(settings: ListenerSettings, wanted: string | undefined): string | undefined {
+  const followed = registryListenerOf(settings, wanted);
+  return settings.listeners.find(({ name }) => name === followed)?.host;
+}
+
 /** Throws UsageError. */
 export function openRegistryPort(
   { broker, listeners, net }: { readonly broker: Broker; readonly listeners: ListenerSettings; readonly net: Net },
@@ -67,9 +73,8 @@ export function openRegistryPort(
   options: RegistryPortOptions,
 ): RegistryPort {
   const { clock, logger, store } = broker;
-  const followed = registryListenerOf(listeners, options.listener);
-  const host = options.host ?? listeners.listeners.find(({ name }) => name === followed)!.host;
-  const gate = broker.gates.get(followed);
+  const host = options.host ?? defaultRegistryHost(listeners, options.listener)!;
+  const gate = broker.gates.get(registryListenerOf(listeners, options.listener));
   const logins = gate && new (loadLogins().Logins)({ gate, clock, logger, image: () => store.image });
   const names = [host, ...(options.names ?? []), ...Array.from(listeners.advertised.values(), (each) => each.host)];
   let waitingBytes = 0;

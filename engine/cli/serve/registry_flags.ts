@@ -3,7 +3,7 @@ import type { ListenerSettings } from "../../core/config/listener.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Net } from "../../io/net.ts";
-import { listening, registryListenerOf } from "../../registry/registry_port.ts";
+import { defaultRegistryHost, listening } from "../../registry/registry_port.ts";
 import type { RegistryPortOptions } from "../../registry/registry_port.ts";
 import type { Flags } from "../shell/command.ts";
 import { DEFAULT_HOST } from "../shell/listener_flags.ts";
@@ -12,8 +12,7 @@ import { addressOf } from "./serve_health.ts";
 /** Throws UsageError, also for a port that is in use. Without a host, the port is bound where its listener is. */
 export function planRegistry(flags: Flags, settings: ListenerSettings, probe: Net): RegistryPortOptions {
   const listener = flags.text("registry-listener");
-  const name = registryListenerOf(settings, listener);
-  const host = settings.listeners.find((each) => each.name === name)?.host ?? DEFAULT_HOST;
+  const host = defaultRegistryHost(settings, listener) ?? DEFAULT_HOST;
   const address = addressOf(flags, "registry-port", host);
   if (address === null) throw new UsageError("--registry-listener needs --registry-port");
   listening(address, () => probe.listen({ ...address, buffers: SYSTEM_BUFFERS, accept: () => null })).stop();
