@@ -1,3 +1,4 @@
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { requireKnown } from "../options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { ErrorName, FaultOptions, LostAnswerOptions, RecordsOptions } from "./api.ts";
@@ -96,7 +97,7 @@ export function jsonObject(what: string, text: string): object {
   } catch (error) {
     throw new UsageError(`${what} is not valid JSON: ${(error as Error).message}`, { cause: error });
   }
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
+  if (isJsonObject(value)) return value;
   throw new UsageError(`${what}: give a JSON object`);
 }
 

@@ -1,4 +1,5 @@
 /** Converts the topic and record literals of tests to engine types. Invalid input throws UsageError. */
+import { isJsonObject } from "../../core/base/json_object.ts";
 import { partitionOfKey } from "../../cluster/client/partitioner.ts";
 import { configTexts, requireKnown } from "../options.ts";
 import { toRecordInput } from "../record.ts";
@@ -61,6 +62,6 @@ export function placedRecords(records: readonly TestRecord[], partitions: number
 }
 
 function requireByName(what: string, value: unknown, example: string): void {
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return;
+  if (isJsonObject(value)) return;
   throw new UsageError(`${what}: give an object, such as ${example}`);
 }
