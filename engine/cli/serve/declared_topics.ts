@@ -1,4 +1,5 @@
 /** Topics that --create-topics or KAFKA_CREATE_TOPICS declare. A broker creates the missing ones when it starts. */
+import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import { quorumPlace } from "../../core/config/member_config.ts";
@@ -60,7 +61,7 @@ export async function createDeclaredTopics(
     if (missing.length === 0) return;
     const waitedMs = store.clock.monotonicMs() - startMs;
     if (waitedMs >= SPREAD_WAIT_MS || hasAllBrokers(store)) {
-      const brokers = unfencedBrokers(store);
+      const brokers = unfencedBrokers(store.image).length;
       const refusals = await refusalsOf(store, missing);
       const mayWait = store.controller !== null && waitedMs < WAIT_MS_MAX;
       const final = refusals.filter(({ isTransient }) => !(isTransient && mayWait));
@@ -78,21 +79,16 @@ export async function createDeclaredTopics(
 
 async function waitForOtherBrokers(store: Store, count: number, lifetime: Lifetime): Promise<void> {
   const untilMs = store.clock.monotonicMs() + SAME_BROKERS_RETRY_MS;
-  while (!lifetime.isStopped && unfencedBrokers(store) === count && store.clock.monotonicMs() < untilMs) {
+  while (!lifetime.isStopped && unfencedBrokers(store.image).length === count && store.clock.monotonicMs() < untilMs) {
     await lifetime.sleep(RETRY_MS);
   }
 }
 
-function unfencedBrokers({ image }: Store): number {
-  return [...image.brokers.values()].filter(({ fenced }) => !fenced).length;
-}
-
 /** Only combined nodes know how many brokers to expect: one for each controller. */
-function hasAllBrokers(store: Store): boolean {
-  const { config, controller } = store;
+function hasAllBrokers({ config, controller, image }: Store): boolean {
   if (controller === null || config.list("process.roles").length !== 2) return true;
   const { servers, voters } = quorumPlace(config);
-  return unfencedBrokers(store) >= (voters.size || servers.length);
+  return unfencedBrokers(image).length >= (voters.size || servers.length);
 }
 
 interface Refusal {

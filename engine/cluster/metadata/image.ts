@@ -186,6 +186,10 @@ export class MetadataImage {
   }
 }
 
+export function unfencedBrokers({ brokers }: MetadataImage): BrokerImage[] {
+  return [...brokers.values()].filter(({ fenced }) => !fenced);
+}
+
 export function configKey(type: number, name: string): string {
   return `${type}:${name}`;
 }

@@ -5,6 +5,7 @@ import { requireKnown, requireOneOf } from "../options.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { pause } from "../../io/clock.ts";
+import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
@@ -97,10 +98,7 @@ class Kit implements TestBroker {
 
   async #populate(): Promise<void> {
     const count = this.#nodes.ports.length;
-    await this.#until(
-      "each other",
-      ({ image }) => [...image.brokers.values()].filter(({ fenced }) => !fenced).length === count,
-    );
+    await this.#until("each other", ({ image }) => unfencedBrokers(image).length === count);
     await this.#create(this.#initialTopics);
     if (this.registryUrl === null) return;
     await this.#nodes.brokers[0]!.registry!.claimTopic(); // it needs all brokers

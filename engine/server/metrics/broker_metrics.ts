@@ -1,6 +1,7 @@
 import { OFFSETS_TOPIC } from "../coordinators/runtime/internal_topic.ts";
 import type { Turn } from "../../io/async/turn.ts";
 import { changedPartitions, missingIn } from "../../cluster/metadata/changed_partitions.ts";
+import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { PROBLEM_LEVELS } from "../../core/model/problem.ts";
 import type { Broker } from "../kafka/broker.ts";
@@ -57,7 +58,7 @@ export class BrokerMetrics {
   }
 
   #addCluster(page: Exposition): void {
-    const serving = [...this.#broker.store.image.brokers.values()].filter(({ fenced }) => !fenced);
+    const serving = unfencedBrokers(this.#broker.store.image);
     page.gauge("kafka_brokers", "Brokers in service").add(serving.length);
     const info = page.gauge("kafka_broker_info", "A broker in service");
     for (const {

@@ -1,4 +1,5 @@
 import type { Turn } from "../../io/async/turn.ts";
+import { unfencedBrokers } from "../../cluster/metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Traffic } from "../../storage/partition/traffic.ts";
@@ -64,7 +65,7 @@ export class TopicMetrics {
     this.#store = store;
     this.#allowed = allowed;
     this.#of = familiesOf(page);
-    const serving = [...store.image.brokers.values()].filter(({ fenced }) => !fenced);
+    const serving = unfencedBrokers(store.image);
     this.#firstBroker = Math.min(...serving.map(({ id }) => id));
   }
 
