@@ -8,6 +8,7 @@ import {
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { KAFKA_VERSION, kafkaProperties } from "../../../engine/cli/bench/kafka_side.ts";
+import { JAVA } from "../programs/java.ts";
 import { startPeer } from "../programs/peer.ts";
 import { freePorts, hasProgram, mustFetch, mustRun, Program, type RunResult, run } from "../programs/process.ts";
 
@@ -122,10 +123,10 @@ async function classArchive(classPath: readonly string[]): Promise<string | null
     const file = join(work, "server.properties");
     writeFileSync(file, serverProperties(join(work, "data"), { client: client!, controller: controller! }));
     const format = ["kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", file];
-    await mustRun(["java", ...TOOL_JAVA, ...classPath, ...format]);
+    await mustRun([...JAVA, ...TOOL_JAVA, ...classPath, ...format]);
     const unfinished = join(work, name);
     const options = [...BROKER_JAVA, `-XX:ArchiveClassesAtExit=${unfinished}`];
-    const program = await startKafkaServer(["java", ...options, ...classPath, "kafka.Kafka", file]);
+    const program = await startKafkaServer([...JAVA, ...options, ...classPath, "kafka.Kafka", file]);
     await program.stop(STOP_TIMEOUT_MS);
     if (!existsSync(unfinished)) return null;
     renameSync(unfinished, archive);
@@ -195,7 +196,7 @@ export class Kafka {
     const file = `${options.dataDir}.server-${ports.client}.properties`;
     const text = options.propertiesText?.(ports) ?? serverProperties(options.dataDir, ports, options.properties);
     writeFileSync(file, text);
-    const java = ["java", ...(options.javaOptions ?? BROKER_JAVA)];
+    const java = [...JAVA, ...(options.javaOptions ?? BROKER_JAVA)];
     const program = await startKafkaServer([...java, ...(await kafkaClasses()), "kafka.Kafka", file]);
     return new Kafka(options.dataDir, ports.client, program, file);
   }
@@ -247,7 +248,7 @@ export async function kafkaTool(
   args: readonly string[],
   options: { readonly input?: string; readonly mayFail?: boolean; readonly timeoutMs?: number; readonly cwd?: string } = {},
 ): Promise<RunResult> {
-  const command = ["java", ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args];
+  const command = [...JAVA, ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args];
   const runner = options.mayFail === true ? run : mustRun;
   return runner(command, {
     timeoutMs: options.timeoutMs ?? 300_000,
@@ -262,7 +263,7 @@ export async function startKafkaTool(
   args: readonly string[],
   prefix: readonly string[] = [],
 ): Promise<Program> {
-  return Program.start([...prefix, "java", ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args]);
+  return Program.start([...prefix, ...JAVA, ...TOOL_JAVA, ...(await kafkaClasses()), className, ...args]);
 }
 
 export const TOOLS = {

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cacheDir, fetchJars } from "../kafka/kafka.ts";
+import { JAVA } from "../programs/java.ts";
 import { Program, freePorts } from "../programs/process.ts";
 import { fourLetters } from "./client.ts";
 
@@ -14,7 +15,7 @@ const JARS = join(cacheDir(), "zookeeper-3.9.6/lib");
 /** Returns the command line that runs an Apache ZooKeeper main class. */
 export async function apacheCommand(main: string, ...javaFlags: string[]): Promise<string[]> {
   await fetchJars("zookeeper_pom.xml", JARS);
-  return ["java", ...javaFlags, "-cp", `${JARS}/*`, `org.apache.zookeeper.${main}`];
+  return [...JAVA, ...javaFlags, "-cp", `${JARS}/*`, `org.apache.zookeeper.${main}`];
 }
 
 export class Ensemble {

@@ -18,6 +18,7 @@ import {
   processDescriptorLimit,
 } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
+import { JAVA } from "../../support/programs/java.ts";
 import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { DiskFault } from "../../../engine/core/model/errors.ts";
 import { loadNative } from "../../../native/native.ts";
@@ -453,7 +454,7 @@ describe.skipIf(Bun.which("javac") === null)("the lock and Java's", () => {
   const probe = join(import.meta.dir, "LockProbe.java");
 
   async function javaLocks(path: string): Promise<{ says: string; end(): Promise<void> }> {
-    const child = Bun.spawn(["java", probe, path], { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
+    const child = Bun.spawn([...JAVA, probe, path], { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
     const reader = child.stdout.getReader();
     let says = "";
     while (!says.endsWith("\n")) {

@@ -3,6 +3,7 @@ import { cpSync, existsSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { MAIN } from "../../../support/cli/harness.ts";
 import { cacheDir, fetchJars } from "../../../support/kafka/kafka.ts";
+import { JAVA } from "../../../support/programs/java.ts";
 import { keepInCache, whyNoPrograms } from "../../../support/programs/obtained.ts";
 import { mustFetch, mustRun } from "../../../support/programs/process.ts";
 import { listCases, runCases } from "../case_lines.ts";
@@ -124,7 +125,7 @@ export const curator: Suite = {
     const { jobs, wants, workDir } = options;
     await mustRun(["javac", "-nowarn", "-d", workDir, "-cp", `${CURATOR_JARS}/*`, ...JAVA_SOURCES], OBTAIN);
     const java = [
-      "java",
+      ...JAVA,
       "-XX:TieredStopAtLevel=1",
       `-Djava.io.tmpdir=${workDir}`,
       "-cp",

@@ -6,12 +6,13 @@ import { join } from "node:path";
 import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { MAIN, millrace } from "../../../support/cli/harness.ts";
 import { eventually } from "../../../support/node/nodes.ts";
+import { JAVA } from "../../../support/programs/java.ts";
 import { Program, freePorts, hasProgram, mustRun } from "../../../support/programs/process.ts";
 import { BROKER_JAVA, KAFKA_CLUSTER_ID, cacheDir, fetchJars, startKafkaServer } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 600_000;
 const LIB = join(cacheDir(), "kafka-3.9.1", "lib");
-const JAVA = ["java", ...BROKER_JAVA, "-cp", `${LIB}/*`];
+const KAFKA_JAVA = [...JAVA, ...BROKER_JAVA, "-cp", `${LIB}/*`];
 const IS_POSSIBLE = hasProgram("java") && hasProgram("mvn");
 if (!IS_POSSIBLE) console.error("skipped: taking over Kafka 3.9: no java or no mvn on this machine");
 
@@ -47,8 +48,8 @@ function writeConfig(id: 1 | 2): string {
 }
 
 async function startKafka(config: string): Promise<Program> {
-  await mustRun([...JAVA, "kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", config]);
-  return startKafkaServer([...JAVA, "kafka.Kafka", config]);
+  await mustRun([...KAFKA_JAVA, "kafka.tools.StorageTool", "format", "-t", KAFKA_CLUSTER_ID, "-c", config]);
+  return startKafkaServer([...KAFKA_JAVA, "kafka.Kafka", config]);
 }
 
 async function replace(kafka: Program, config: string): Promise<Program> {

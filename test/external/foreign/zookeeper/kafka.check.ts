@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { ZkError } from "../../../../engine/zookeeper/wire/protocol.ts";
 import { BROKER_JAVA, cacheDir, fetchJars, whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { eventually } from "../../../support/node/nodes.ts";
+import { JAVA } from "../../../support/programs/java.ts";
 import { Program, freePort } from "../../../support/programs/process.ts";
 import { adminAt, producerAt } from "../../../support/testing/clients.ts";
 import { ZooClient } from "../../../support/zookeeper/client.ts";
@@ -38,7 +39,7 @@ test.skipIf(WHY_NOT !== null)(
       ].join("\n"),
     );
     const kafka = Program.start([
-      "java",
+      ...JAVA,
       ...BROKER_JAVA,
       `-Djava.security.auth.login.config=${jaas}`,
       "-cp",

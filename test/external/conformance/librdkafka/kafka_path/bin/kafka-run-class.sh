@@ -1,4 +1,4 @@
 #!/bin/sh
 # Some tests start Java programs of their own: CLASSPATH names their folder, libs/ beside bin/ has Kafka's jars.
 libs=$(cd "$(dirname "$0")/.." && pwd)/libs
-exec java -Xmx256M -XX:TieredStopAtLevel=1 -cp "$CLASSPATH:$libs/*" "$@"
+exec java -XX:-UsePerfData -Xmx256M -XX:TieredStopAtLevel=1 -cp "$CLASSPATH:$libs/*" "$@"

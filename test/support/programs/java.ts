@@ -1,0 +1,8 @@
+/**
+ * The command that starts a JVM whose output a test reads.
+ *
+ * A starting JVM briefly locks the other JVMs' files in /tmp/hsperfdata_USER to find stale ones, and a JVM that finds
+ * its own file locked prints a warning. No test uses these files. The JVM's other warnings go to stderr, because tests
+ * compare and parse stdout.
+ */
+export const JAVA = ["java", "-XX:-UsePerfData", "-Xlog:disable", "-Xlog:all=warning:stderr"];
