@@ -38,7 +38,7 @@ import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
 import { prepareDirectories, readConfig, settingsOfSecure, writeConfig } from "./serve_config.ts";
 import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
-import { within } from "../../io/async/wait.ts";
+import { sleep, within } from "../../io/async/wait.ts";
 import { warnOfMissingCodecs } from "./codec_check.ts";
 import type * as DeclaredTopics from "./declared_topics.ts";
 import { imageHost, isInImage, systemEnvironment } from "./host_environment.ts";
@@ -237,15 +237,15 @@ interface Run {
   cancelSlowStop: Cancel;
 }
 
-/** Resolves to the exit code. */
-async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
+/** Resolves to the exit code. After a signal, a broker has `joinGraceMs` to finish joining its cluster. */
+async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise<number> {
   const { logger, platform, signals, start: { flags, net: probe }, status, terminal } = run;
   const [first = DEFAULT_DIRECTORY, ...others] = config.dataDirectories;
   const dirs = [resolve(first), ...others.map((other) => resolve(other))] as const;
   // Before anything is made: a port in use should not leave a new directory behind.
   Broker.checkAddresses(probe, config.listeners, !isMember(config) && !isUnused(dirs[0]));
   const pagePlan = planPage(flags, probe);
-  const options = { ...nodeOptions(config, dirs, run), ...status.starting(config), registry: run.registry };
+  const options = { ...nodeOptions(config, dirs, run, joinGraceMs), ...status.starting(config) };
   const node = await startNode(platform, run.zoo === null ? options : { ...options, znodes: run.zoo });
   const znodes = run.zoo === null ? null : loadZooKeeperPort().reportOn(node.znodes!, run.zoo);
   const { broker, registry } = node;
@@ -286,7 +286,8 @@ async function serveAs(config: BrokerConfig, run: Run): Promise<number> {
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();
   stopTelling();
-  if (grown !== null && isWhole) return serveAs(grown, run);
+  // A cancelled join writes no clean shutdown marker, which is expected of a node that has been in service.
+  if (grown !== null && isWhole) return serveAs(grown, run, HAND_OVER_MS_MAX);
   logger.info("stopped");
   if (excluded !== null && broker === null) throw excluded; // the last line says why
   return isWhole && excluded === null ? 0 : 1;
@@ -300,14 +301,15 @@ async function createTopics(broker: Broker | null, { platform, settings, topics 
 }
 
 /** What the command line adds to a node: its log lines, and a start that a signal ends. */
-function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run): NodeOptions {
+function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run, joinGraceMs: number): NodeOptions {
   const { logger, platform: { clock }, settings, signals, start: { flags } } = run;
   const isAdopting = flags.switch("adopt");
   if (isAdopting && isMember(config)) {
     throw new UsageError("--adopt: in a cluster only the controllers create topics; leave it out");
   }
   const [wasUnused, beganMs] = [isUnused(dirs[0]) && !isAdopting, clock.monotonicMs()];
-  const cancelled = signals.first.then((name): never => {
+  const cancelled = signals.first.then(async (name): Promise<never> => {
+    if (joinGraceMs > 0) await sleep(clock, joinGraceMs);
     throw new UsageError(`ended by ${name} before this broker had joined the cluster`);
   });
   cancelled.catch(() => {}); // also when it comes later
@@ -328,7 +330,7 @@ function nodeOptions(config: BrokerConfig, dirs: NodeOptions["dirs"], run: Run):
     },
   };
   const adopt = isAdopting ? { adopt: loadAdopted().adoptFolders } : {};
-  return { config, dirs, logger, cancelled, events, mayGrow: true, ...adopt };
+  return { config, dirs, logger, cancelled, events, mayGrow: true, registry: run.registry, ...adopt };
 }
 
 function loadFounders(): typeof Founders {
