@@ -4,8 +4,8 @@ import { JAVA } from "../support/programs/java.ts";
 import { hasProgram, mustRun } from "../support/programs/process.ts";
 
 const TIMEOUT_MS = 300_000;
-/** `exec` keeps the shell's process id, which names the JVM's file. The next JVM deletes the stale file. */
-const WITH_LOCKED_FILE = 'd=/tmp/hsperfdata_$(id -un); mkdir -p -m 755 "$d"; exec 9>"$d/$$"; flock 9; exec "$@"';
+/** `exec` keeps the shell's process id, which names the JVM's file. A JVM with default flags deletes it later. */
+const WITH_LOCKED_FILE = 'd=/tmp/hsperfdata_$(id -un); mkdir -p -m 755 "$d"; exec 9>>"$d/$$"; flock 9; exec "$@"';
 
 describe.skipIf(!hasProgram("java") || !hasProgram("flock"))("a JVM", () => {
   test(

@@ -97,6 +97,7 @@ final class Tool {
   /** The same in a process of its own: for tools that finish their work while the process ends. */
   static Result runApart(String className, String... args) throws Exception {
     List<String> command = new ArrayList<>(List.of(System.getProperty("java.home") + "/bin/java", "-Xmx256M",
+        "-XX:-UsePerfData", // see test/support/programs/java.ts
         "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"), className));
     command.addAll(List.of(args));
     Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
