@@ -8,7 +8,7 @@ import {
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { KAFKA_VERSION, kafkaProperties } from "../../../engine/cli/bench/kafka_side.ts";
-import { JAVA } from "../programs/java.ts";
+import { JAVA, SHORT_LIVED } from "../programs/java.ts";
 import { startPeer } from "../programs/peer.ts";
 import { freePorts, hasProgram, mustFetch, mustRun, Program, type RunResult, run } from "../programs/process.ts";
 
@@ -19,8 +19,6 @@ export const KAFKA_CLUSTER_ID = "bWlsbHJhY2UtZ29sZGVuLQ";
 const READY_TIMEOUT_MS = 300_000;
 const STOP_TIMEOUT_MS = 180_000;
 
-/** Nothing here lives long enough for the second compiler to pay off. */
-const SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 const TOOL_JAVA = ["-Xmx512M", ...SHORT_LIVED, "-Dmillrace.level=warn"];
 export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", ...SHORT_LIVED, "-Dmillrace.level=info"];
 const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");

@@ -6,3 +6,6 @@
  * compare and parse stdout.
  */
 export const JAVA = ["java", "-XX:-UsePerfData", "-Xlog:disable", "-Xlog:all=warning:stderr"];
+
+/** Flags for a JVM that does not live long enough for the C2 compiler to pay off. */
+export const SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDir, KAFKA_VERSION } from "../../../support/kafka/kafka.ts";
-import { JAVA } from "../../../support/programs/java.ts";
+import { JAVA, SHORT_LIVED } from "../../../support/programs/java.ts";
 import { hasProgram, mustFetch, mustRun } from "../../../support/programs/process.ts";
 import { keepInCache } from "../../../support/programs/obtained.ts";
 
@@ -51,7 +51,7 @@ function classesFolder(): string {
 export function javaCommand(className: string, heapMegabytes: number): string[] {
   const jars = join(cacheDir(), JARS_FOLDER, "lib/*");
   return [
-    ...[...JAVA, `-Xmx${heapMegabytes}M`, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"],
+    ...[...JAVA, `-Xmx${heapMegabytes}M`, ...SHORT_LIVED],
     ...[`-Dlog4j2.configurationFile=${LOG_SETTINGS}`, "-Dmillrace.level=error"],
     ...["-cp", `${join(cacheDir(), classesFolder())}:${jars}`, className],
   ];

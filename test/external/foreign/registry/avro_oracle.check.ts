@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SchemaError } from "../../../../engine/registry/formats/schema.ts";
 import { cacheDir, fetchJars } from "../../../support/kafka/kafka.ts";
-import { JAVA } from "../../../support/programs/java.ts";
+import { JAVA, SHORT_LIVED } from "../../../support/programs/java.ts";
 import { whyNoPrograms } from "../../../support/programs/obtained.ts";
 import { mustRun } from "../../../support/programs/process.ts";
 import { SeededRandom, seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
@@ -27,7 +27,7 @@ async function ask(questions: readonly (readonly string[])[]): Promise<string[]>
   try {
     const [input, output] = [join(dir, "questions"), join(dir, "answers")];
     writeFileSync(input, questions.map((fields) => `${fields.join("\t")}\n`).join(""));
-    const java = [...JAVA, "-Xmx512M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", `${LIB}/*`];
+    const java = [...JAVA, "-Xmx512M", ...SHORT_LIVED, "-cp", `${LIB}/*`];
     await mustRun([...java, join(import.meta.dir, "AvroOracle.java"), input, output], { timeoutMs: TIMEOUT_MS });
     const answers = readFileSync(output, "utf8").split("\n").slice(0, -1);
     expect(answers.length).toBe(questions.length);
