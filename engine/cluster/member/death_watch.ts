@@ -1,6 +1,7 @@
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
+import { unfencedBrokers } from "../metadata/image.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
@@ -62,7 +63,7 @@ export class DeathWatch {
 
   /** Probes all unfenced brokers after a failover: the previous controller may have died together with one. */
   lookAtAll(): void {
-    for (const { fenced, id } of this.#options.image().brokers.values()) if (!fenced) void this.suspect(id);
+    for (const { id } of unfencedBrokers(this.#options.image())) void this.suspect(id);
   }
 
   /** Resolves to true when the broker is found dead, and is fenced: see Controller.declareDead. */
