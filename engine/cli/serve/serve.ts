@@ -286,7 +286,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));
   run.cancelSlowStop();
   stopTelling();
-  // A cancelled join writes no clean shutdown marker, which is expected of a node that has been in service.
+  // The node has been in service, so a signal must stop it cleanly. A cancelled join would not.
   if (grown !== null && isWhole) return serveAs(grown, run, HAND_OVER_MS_MAX);
   logger.info("stopped");
   if (excluded !== null && broker === null) throw excluded; // the last line says why
