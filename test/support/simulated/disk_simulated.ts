@@ -35,8 +35,8 @@ import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
  *    overwritten sector went through, garbage in sectors that held nothing before, any size that a file
  *    has had since its sync, any subset of unsynced names; another cut during recovery
  *  - a write that fails with ENOSPC, EIO or stays short, having changed part of its range
- *  - a sync that fails: its sectors are gone for good though reads still see them, and no later sync of
- *    this disk succeeds
+ *  - a sync that fails: no later sync of this process succeeds. Its sectors stay readable and clean, also
+ *    after `kill`; no sync writes them unless they are written again, and a power cut loses them
  * And must detect, though it cannot repair: lost writes (claimed done), flipped bits.
  *
  * A point is one call that changes or syncs something. The `plan` decides each by its number, which is
@@ -367,7 +367,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   #syncFileSystem(upTo: number, names: ReadonlySet<NameChange>, inodes: Iterable<SimulatedInode>): boolean {
-    this.#syncPoint("sync file system", "/");
+    this.#syncPoint("sync file system", "/", inodes, upTo);
     for (const inode of inodes) inode.synced(upTo);
     // In their order: one that came later, and is durable already, must not be undone.
     for (const { entries } of this.#changes.filter((change) => names.has(change))) {
@@ -437,7 +437,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
       const inode = this.#inode(path);
       const code = inode === null ? "ENOENT" : this.planRead?.(path, position, length) ?? null;
       if (code !== null) throw new DiskFault("read", path, code);
-      return inode!.bytes(position, position + length).slice();
+      return inode!.deviceBytes(position, position + length);
     };
     return { read, close() {} };
   }
@@ -550,7 +550,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   }
 
   syncInode(inode: SimulatedInode, path: string, upTo: number): void {
-    this.#syncPoint("sync", path);
+    this.#syncPoint("sync", path, [inode], upTo);
     inode.synced(upTo);
   }
 
@@ -565,12 +565,13 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     return mayEnd;
   }
 
-  #syncPoint(kind: DiskPointKind, path: string): void {
+  #syncPoint(kind: DiskPointKind, path: string, inodes: Iterable<SimulatedInode> = [], upTo = 0): void {
     this.guard(SYNC_STAGE, path);
     const outcome = this.passPoint(kind, path);
     if (outcome === "go") return;
     if (outcome === "cut") this.cut();
-    else this.fail(SYNC_STAGE, path, outcome === "ENOSPC" ? "ENOSPC" : "EIO");
+    for (const inode of inodes) inode.syncFailed(upTo);
+    this.fail(SYNC_STAGE, path, outcome === "ENOSPC" ? "ENOSPC" : "EIO");
   }
 
   #changeName(

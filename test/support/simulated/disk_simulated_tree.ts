@@ -56,7 +56,7 @@ interface OlderSector extends Older<Uint8Array> {
  *
  * Invariants:
  *  1  every sector that differs between the durable and the current state has an entry in #sectors,
- *     oldest state first; a sector without an entry is durable as it is
+ *     oldest state first; a sector without an entry there or in #unwritten is durable as it is
  *  2  the same for the size and #sizes
  *  3  bytes at and beyond `size` are zero; #content may be shorter than `size`, with zeros behind it
  *  4  #content that is shared with another inode is copied before it changes
@@ -71,6 +71,8 @@ export class SimulatedInode {
   #isShared = true;
   #size = 0;
   readonly #sectors = new Map<number, OlderSector[]>();
+  /** What the device holds of the sectors whose writeback failed. They are clean, so no fsync writes them. */
+  readonly #unwritten = new Map<number, OlderSector>();
   #sizes: Older<number>[] = [];
 
   constructor(number: number) {
@@ -82,7 +84,7 @@ export class SimulatedInode {
   }
 
   get isUnsynced(): boolean {
-    return this.#sectors.size > 0 || this.#sizes.length > 0;
+    return this.#sectors.size > 0 || this.#unwritten.size > 0 || this.#sizes.length > 0;
   }
 
   bytes(start: number, end: number): Uint8Array {
@@ -126,8 +128,25 @@ export class SimulatedInode {
     this.#forget(upTo);
   }
 
+  /** Marks the sectors changed up to `upTo` clean without writing them, as Linux does when an fsync fails. */
+  syncFailed(upTo: number): void {
+    for (const [sector, list] of this.#sectors) {
+      // A truncation is metadata, which the file system's own journal still commits.
+      if (list.at(-1)!.endedBy > upTo || sector * SECTOR_BYTES >= this.#size) continue;
+      this.#unwritten.set(sector, list[0]!);
+      this.#sectors.delete(sector);
+    }
+  }
+
+  /** Reads like O_DIRECT, which writes dirty sectors first and bypasses clean ones. */
+  deviceBytes(start: number, end: number): Uint8Array {
+    if (this.#unwritten.size === 0) return this.bytes(start, end).slice();
+    return this.afterCrash("", { sector: () => true, size: () => true }).bytes(start, end);
+  }
+
   /** Everything, as if by a sync. */
   makeDurable(): void {
+    this.#unwritten.clear();
     this.#forget(Infinity);
   }
 
@@ -146,6 +165,7 @@ export class SimulatedInode {
     result.#size = this.#size;
     this.#isShared = true;
     for (const [sector, older] of this.#sectors) result.#sectors.set(sector, [...older]);
+    for (const [sector, stored] of this.#unwritten) result.#unwritten.set(sector, stored);
     result.#sizes = [...this.#sizes];
     return result;
   }
@@ -162,6 +182,7 @@ export class SimulatedInode {
     if (!this.isUnsynced) return result;
     result.#own(0);
     const content = result.#content;
+    for (const [sector, { state }] of this.#unwritten) content.set(state, sector * SECTOR_BYTES);
     for (const [sector, older] of this.#sectors) {
       const versions = older.length + 1;
       const picked = choice.sector?.({ path, sector, versions }) ?? 0;
@@ -193,6 +214,12 @@ export class SimulatedInode {
   #keepOlder(start: number, end: number, change: number): void {
     const first = Math.floor(start / SECTOR_BYTES);
     for (let sector = first; sector * SECTOR_BYTES < end; sector++) {
+      const stored = this.#unwritten.get(sector);
+      if (stored !== undefined) {
+        this.#unwritten.delete(sector);
+        this.#sectors.set(sector, [{ ...stored, endedBy: change }]);
+        continue;
+      }
       const at = sector * SECTOR_BYTES;
       const state = at >= this.#size ? EMPTY_SECTOR : this.#content.slice(at, at + SECTOR_BYTES);
       const older = { state, endedBy: change, keepsFront: start > at && at < this.#size };
