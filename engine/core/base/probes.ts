@@ -1,0 +1,19 @@
+/** Code probes mark rare situations, so that a simulation campaign can prove that it reached them. */
+
+export type Probe =
+  // Journal
+  "journal file outgrows its size";
+
+let listener: ((name: Probe) => void) | null = null;
+
+/** Only tests listen, so in production this is one comparison on a rare path. */
+export function probe(name: Probe): void {
+  listener?.(name);
+}
+
+/** Reports the probes of the whole process until the result is disposed of. */
+export function watchProbes(onProbe: (name: Probe) => void): Disposable {
+  const previous = listener;
+  listener = onProbe;
+  return { [Symbol.dispose]: (): void => void (listener = previous) };
+}
