@@ -12,7 +12,7 @@ import type { ZooConfig, ZooService } from "../zookeeper/zoo_cfg.ts";
 import type { ControllerNode } from "./controller_node.ts";
 import type { ZnodeService } from "./znode_service.ts";
 
-export interface NodeOptions extends Pick<StoreOptions, "adopt">, Pick<BrokerOptions, "apis" | "listeners"> {
+export interface NodeOptions extends Pick<StoreOptions, "adopt" | "tuning">, Pick<BrokerOptions, "apis" | "listeners"> {
   readonly config: BrokerConfig;
   /** The data directories, that with the metadata log first. */
   readonly dirs: readonly [string, ...string[]];

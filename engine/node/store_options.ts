@@ -10,9 +10,10 @@ export function storeOptionsOf(platform: Platform, options: NodeOptions): StoreO
     config,
     dirs: [dir, ...more],
     logger,
+    tuning,
   } = options;
   const others = more.map((other) => ({ dir: other, disk: platform.diskOf(other) }));
   const disk = platform.diskOf(dir);
   const optional = { ...(adopt !== undefined && { adopt }), ...(objects !== undefined && { objects }) };
-  return { clock, codecs, random, config, logger, dir, disk, others, ...optional };
+  return { clock, codecs, random, config, logger, dir, disk, others, tuning, ...optional };
 }

@@ -152,7 +152,7 @@ class ClusterConnection {
       random,
       logger,
       controller,
-      settings: memberSettings(config),
+      settings: { ...memberSettings(config), ...this.#options.tuning?.fetcher },
       followMetadata: () => this.#follow(source, controller, joining.directories),
       connect: (brokerId) => this.#connectBroker(source.image, brokerId),
     }));

@@ -31,7 +31,7 @@ export class FetchLanes {
     const took = (partition: FollowedPartition) => this.#sort(partition);
     const received = (partition: FollowedPartition, bytes: number): void => {
       const isLarge = bytes >= settings.partitionBytesMax / 2;
-      if (isLarge) this.#bulkUntilMs.set(partition, clock.monotonicMs() + BULK_MS);
+      if (isLarge) this.#bulkUntilMs.set(partition, clock.monotonicMs() + (settings.bulkMs ?? BULK_MS));
     };
     this.#clock = clock;
     this.#near = new ReplicaFetcher({ ...options, received, took });

@@ -31,6 +31,10 @@ export interface FetcherSettings {
   readonly responseBytesMax: number;
   readonly partitionBytesMax: number;
   readonly backoffMs: number;
+  /** How long a partition stays in the bulk lane after a large response. */
+  readonly bulkMs?: number;
+  /** Overrides SYNC_WAIT_MS_MAX. */
+  readonly syncWaitMsMax?: number;
 }
 
 export interface FetcherOptions {
@@ -309,7 +313,8 @@ export class ReplicaFetcher {
       }
     }
     if (records !== null) giveBackOnceWritten(client, records, takers);
-    if (syncs.length > 0) await within(this.#options.clock, SYNC_WAIT_MS_MAX, Promise.all(syncs));
+    const { syncWaitMsMax = SYNC_WAIT_MS_MAX } = this.#options.settings;
+    if (syncs.length > 0) await within(this.#options.clock, syncWaitMsMax, Promise.all(syncs));
   }
 
   /** A leader fills its response in the order of a full request, so the others come first next time. */

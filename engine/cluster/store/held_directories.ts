@@ -16,6 +16,7 @@ import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { refuseMisplaced, refuseNewFirst } from "./several_directories.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
+import type { Tuning } from "./tuning.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** A node's data directories, locked by this process. */
@@ -98,6 +99,7 @@ export interface Holding {
   readonly configNow: () => BrokerConfig;
   /** Absent: false. */
   readonly hasPeers?: boolean;
+  readonly tuning?: Tuning | undefined;
 }
 
 /** Locks the directory and creates the environment that its logs share. */
@@ -108,7 +110,9 @@ function holdDirectory(
   const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
   const { tailBytes, unpackedBytes } = memoryBudget(config);
   const heldBytesMax = tailBytes / nodeDirs.length;
-  const syncer = new Journal({ disk, dir, clock, random, settings: { heldBytesMax } });
+  const { journal, logs } = holding.tuning ?? {};
+  const sharedSyncMin = logs?.thresholds?.sharedSyncMin;
+  const syncer = new Journal({ disk, dir, clock, random, sharedSyncMin, settings: { heldBytesMax, ...journal } });
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
     disk,
@@ -119,6 +123,7 @@ function holdDirectory(
     producerExpirationMs,
     hasPeers,
     unpackedBytesMax: unpackedBytes,
+    ...logs,
   });
   const settings = directorySettings(config);
   const directory = LogDirectory.open({ dir, environment, logger, settings, expected, nodeDirs });

@@ -14,6 +14,7 @@ import type { RemoteController } from "./remote_controller.ts";
 import type { ServedTopicsOptions } from "./served_topics.ts";
 import type { BrokerDirectories, DirectoryPlace } from "./several_directories.ts";
 import type { StoreMetadata } from "./store_metadata.ts";
+import type { Tuning } from "./tuning.ts";
 
 export interface StoreOptions {
   readonly dir: string;
@@ -29,6 +30,7 @@ export interface StoreOptions {
   readonly adopt?: AppendStart;
   /** See Platform. */
   readonly objects?: ObjectStore;
+  readonly tuning?: Tuning | undefined;
 }
 
 /** The opened resources that a Store is built from. */

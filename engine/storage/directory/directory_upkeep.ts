@@ -64,9 +64,6 @@ export const DIRECTORY_SETTINGS_DEFAULTS: DirectorySettings = {
   scrub: SCRUB_SETTINGS_DEFAULTS,
 };
 
-/** Up to this size an active segment is read as fast as its indexes and a snapshot. */
-const SHORT_BYTES_MAX = 16 * 1024;
-
 /** Between slices of recovery: who asks for a log now should not wait for those that nobody asked for. */
 const RECOVERY_PAUSE_MS = 5;
 
@@ -255,7 +252,8 @@ export class DirectoryUpkeep {
   #saveIndexes(log: Log): Soon<void> {
     this.#saved.set(log, log.writtenOffset);
     // A short one is scanned as fast as it is taken up behind a snapshot.
-    if (log.activeBytes > SHORT_BYTES_MAX) return this.#guarded(log, "indexes", () => log.upkeep.checkpoint());
+    const { shortLogBytesMax } = this.#options.environment.thresholds;
+    if (log.activeBytes > shortLogBytesMax) return this.#guarded(log, "indexes", () => log.upkeep.checkpoint());
   }
 
   /** The oldest segment of each log, then what is left of those that have more to delete. */

@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { probe } from "../../core/base/probes.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
@@ -41,6 +42,12 @@ export interface JournalSettings {
   readonly heldBytesMax: number;
   /** A shorter segment is written at once: a held tail needs reserved blocks, and most logs are small. */
   readonly heldFromBytes: number;
+  /** A held tail of this size is written without waiting for the sweep. */
+  readonly pieceBytes: number;
+  /** How long other processes may have to wait until a segment file has an acknowledged record. */
+  readonly sweepMs: number;
+  /** For so long after several logs shared a sync, a single log goes to the journal too. */
+  readonly lullMsMax: number;
 }
 
 export const JOURNAL_DEFAULTS: JournalSettings = {
@@ -52,10 +59,10 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   idleMs: 1_000,
   heldBytesMax: 16 << 20,
   heldFromBytes: 32 * 1024,
+  pieceBytes: 1 << 20,
+  sweepMs: 200,
+  lullMsMax: 50,
 };
-
-/** For so long after several logs shared a sync, a single log goes to the journal too. */
-const LULL_MS_MAX = 50;
 
 /** Files that catch up at one time: the threads also serve the journal's own syncs. */
 const SETTLING_AT_ONCE = 2;
@@ -67,6 +74,8 @@ export interface JournalOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly settings?: Partial<JournalSettings>;
+  /** See LogThresholds. */
+  readonly sharedSyncMin?: number | undefined;
 }
 
 interface WaitingJob {
@@ -132,9 +141,9 @@ export class Journal implements Syncer {
     const largest = BLOCK_HEADER_BYTES + roomForEntry(entryBytesMax);
     assert(largest <= blockBytesMax, "an entry larger than a block", largest, blockBytesMax);
     this.#block = new JournalBlock(options.dir, blockBytesMax);
-    this.#writeBehind = new WriteBehind(options.disk, options.clock, this.#settings.heldBytesMax);
+    this.#writeBehind = new WriteBehind(options.disk, options.clock, this.#settings);
     this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
-    this.#files = new FileSyncer(options.disk, options.clock);
+    this.#files = new FileSyncer(options.disk, options.clock, options.sharedSyncMin);
     this.#crc32c = native.crc32c;
   }
 
@@ -227,7 +236,7 @@ export class Journal implements Syncer {
     const { idleMs, sharedSyncsMin, sharingLogsMin } = this.#settings;
     const nowMs = this.#options.clock.monotonicMs();
     // In a lull, a log that synced its own file would write out all that the journal holds of it.
-    const isLull = this.#pair !== null && nowMs - this.#sharedMs < LULL_MS_MAX;
+    const isLull = this.#pair !== null && nowMs - this.#sharedMs < this.#settings.lullMsMax;
     if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;
     this.#sharedMs = nowMs;
     if (this.#pair !== null) return true;
@@ -306,6 +315,7 @@ export class Journal implements Syncer {
     const { current, other } = this.#pair!;
     const settling = this.#settleOther(); // once more, if it failed
     if (!other.isVoid && current.hasRoomFor(bytes, this.#settings.fileBytesMax)) {
+      probe("journal file outgrows its size");
       settling.catch(ignore);
       return;
     }

@@ -9,10 +9,14 @@ import type { TailHolder } from "../segment/syncer.ts";
 import { CHUNK_BYTES, HeldTail } from "./held_tail.ts";
 import type { TailOwner } from "./held_tail.ts";
 
-const PIECE_BYTES = 1 << 20;
-/** How long other processes may have to wait until a segment file has an acknowledged record. */
-const SWEEP_MS = 200;
-const FAILED_SWEEPS_MAX = 30_000 / SWEEP_MS;
+const FAILING_MS_MAX = 30_000;
+
+/** See JournalSettings. */
+interface WriteBehindSettings {
+  readonly heldBytesMax: number;
+  readonly pieceBytes: number;
+  readonly sweepMs: number;
+}
 
 /**
  * WriteBehind: keeps what journaled logs append in memory, and writes it to their segments in large pieces.
@@ -29,16 +33,20 @@ export class WriteBehind implements TailHolder, TailOwner {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #pieceBytes: number;
+  readonly #sweepMs: number;
   readonly #tails = new Map<DiskFile, HeldTail>();
   #spareChunks: Uint8Array[] = [];
   #heldBytes = 0;
   #stopSweeping: Cancel | null = null;
   #isStopped = false;
 
-  constructor(disk: Disk, clock: Clock, bytesMax: number) {
+  constructor(disk: Disk, clock: Clock, settings: WriteBehindSettings) {
     this.#disk = disk;
     this.#clock = clock;
-    this.#bytesMax = bytesMax;
+    this.#bytesMax = settings.heldBytesMax;
+    this.#pieceBytes = settings.pieceBytes;
+    this.#sweepMs = settings.sweepMs;
   }
 
   hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean {
@@ -49,7 +57,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     assert(tail.to === from, "a write that does not follow the tail", from, tail.to);
     for (const piece of pieces) tail.add(piece);
     // Under memory pressure, smaller writes let many busy logs share the budget.
-    const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : PIECE_BYTES;
+    const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : this.#pieceBytes;
     // The newest batches are excluded: if a kill tore the write, the journal could not restore them yet.
     if (from - tail.from >= pieceBytes) this.#write(tail, from);
     return true;
@@ -111,7 +119,7 @@ export class WriteBehind implements TailHolder, TailOwner {
   }
 
   #sweepLater(): void {
-    this.#stopSweeping ??= this.#clock.after(SWEEP_MS, () => this.#sweep());
+    this.#stopSweeping ??= this.#clock.after(this.#sweepMs, () => this.#sweep());
   }
 
   #sweep(): void {
@@ -121,7 +129,7 @@ export class WriteBehind implements TailHolder, TailOwner {
       return;
     }
     for (const tail of this.#tails.values()) {
-      if (tail.fault !== null && ++tail.failedSweeps > FAILED_SWEEPS_MAX) return this.#latch(tail.fault);
+      if (tail.fault !== null && ++tail.failedSweeps * this.#sweepMs > FAILING_MS_MAX) return this.#latch(tail.fault);
       this.#write(tail);
     }
     this.#sweepLater();

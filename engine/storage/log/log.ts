@@ -182,6 +182,7 @@ export class Log {
     this.#epochFile = new EpochFile(this.#epochs, this.#files);
     this.#aids = new RecoveryAids({
       dir,
+      replayBytesMax: environment.thresholds.shortLogBytesMax,
       syncer: environment.syncer,
       commit: this.#commit,
       queue: this.#queue,

@@ -24,8 +24,7 @@ import type { TailSource } from "../segment/syncer.ts";
 
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
-/** Smaller batches share a write at the end of the tick, up to so many bytes (bench/load, produce-16k). */
-const STAGED_BATCH_BYTES_MAX = 16 * 1024;
+/** Small batches share a write at the end of the tick, up to so many bytes (bench/load, produce-16k). */
 const STAGED_BYTES_MAX = 512 * 1024;
 
 /** Scanning takes so much for a batch, as if it had so many bytes more to be checked. */
@@ -197,7 +196,8 @@ export class LogTail implements StagedTail {
     if (aborted !== null) segment.addAborted(aborted);
     this.#endOffset = (lastOffset + 1) as Offset;
     segment.stage(records);
-    const isStaged = batchBytes < STAGED_BATCH_BYTES_MAX && segment.stagedBytes <= STAGED_BYTES_MAX;
+    const { stagedBatchBytesMax } = this.#environment.thresholds;
+    const isStaged = batchBytes < stagedBatchBytesMax && segment.stagedBytes <= STAGED_BYTES_MAX;
     if (isStaged || this.#writes.length > 0) return this.#atEndOfTick(this.#group ??= new WriteGroup());
     const write = this.#write();
     if (write.fault !== null) return write.fault;

@@ -11,9 +11,6 @@ import type { LogSegments } from "./log_segments.ts";
 import { unattended } from "./step_queue.ts";
 import type { StepQueue } from "./step_queue.ts";
 
-/** The largest log that may be closed without a producer snapshot. */
-const REPLAY_BYTES_MAX = 16 * 1024;
-
 export interface RecoveryAidParts {
   readonly dir: string;
   readonly syncer: Syncer;
@@ -23,6 +20,8 @@ export interface RecoveryAidParts {
   readonly snapshots: ProducerSnapshots;
   readonly producers: ProducerState;
   readonly epochFile: EpochFile;
+  /** The largest log that may be closed without a producer snapshot. */
+  readonly replayBytesMax: number;
 }
 
 /**
@@ -127,7 +126,7 @@ export class RecoveryAids {
    */
   get #isSoonReplayed(): boolean {
     const { producers, segments, snapshots } = this.#parts;
-    const isShort = segments.sealed.length === 0 && segments.active!.readableBytes <= REPLAY_BYTES_MAX;
+    const isShort = segments.sealed.length === 0 && segments.active!.readableBytes <= this.#parts.replayBytesMax;
     return isShort && producers.size === 0 && snapshots.latestOffset === undefined;
   }
 }

@@ -15,15 +15,13 @@ export interface PatchTask {
   readonly file: DiskFile;
   readonly range: DamagedRange;
   readonly isCompacted: boolean;
+  readonly bytesMax: number;
   readonly primary: CopySource;
   readonly fallbacks: readonly CopySource[];
   readonly pace: CleaningPace;
   /** Throws CleaningAborted once the file is not part of the log any more. */
   readonly guard: () => void;
 }
-
-/** A patch is held in memory until all of it is verified. */
-const PATCH_BYTES_MAX = 32 * 1024 * 1024;
 
 /**
  * Overwrites a damaged range in place with the same batches from another replica. Nothing else in the file
@@ -35,7 +33,7 @@ const PATCH_BYTES_MAX = 32 * 1024 * 1024;
 export async function patchRange(task: PatchTask): Promise<boolean> {
   const { file, guard, log, pace, range } = task;
   const sizeBytes = range.endPosition - range.position;
-  if (range.isUnreadable || sizeBytes > PATCH_BYTES_MAX) return false;
+  if (range.isUnreadable || sizeBytes > task.bytesMax) return false;
   const damaged = await pace.during(readDamaged(task));
   const patch = new Uint8Array(sizeBytes);
   let filled = 0;

@@ -55,10 +55,11 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
       failure = error;
       return null;
     });
+  const bytesMax = task.environment.thresholds.patchBytesMax;
   const differing: Origin[] = [];
   for (const primary of sources) {
     const origin = { primary, fallbacks: sources.filter((each) => each !== primary) };
-    const isPatched = await attempt(patchRange({ ...task, ...origin, disk, guard, isCompacted }));
+    const isPatched = await attempt(patchRange({ ...task, ...origin, disk, guard, isCompacted, bytesMax }));
     if (isPatched === true) return "patched";
     if (isPatched === false) differing.push(origin);
   }

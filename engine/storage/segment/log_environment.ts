@@ -6,6 +6,8 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
 import { HeaderScanner } from "./header_scanner.ts";
 import { IndexCache } from "./index_cache.ts";
+import { LOG_THRESHOLDS } from "./log_thresholds.ts";
+import type { LogThresholds } from "./log_thresholds.ts";
 import { Suspects } from "./suspects.ts";
 import { StallWatch } from "./stall_watch.ts";
 import { FileSyncer } from "./syncer.ts";
@@ -39,6 +41,7 @@ export interface LogEnvironment {
   readonly gate: AppendGate;
   readonly stall: StallWatch;
   readonly suspects: Suspects;
+  readonly thresholds: LogThresholds;
   /** producer.id.expiration.ms, which may change while running. */
   readonly producerExpirationMs: () => number;
   /** The most that is decompressed into one piece of memory: see MemoryBudget. */
@@ -64,6 +67,7 @@ export interface LogEnvironmentOptions {
   readonly codecs: Codecs;
   /** Absent: one fdatasync per file. */
   readonly syncer?: Syncer;
+  readonly thresholds?: Partial<LogThresholds>;
   /** Absent: a day, as in Kafka. */
   readonly producerExpirationMs?: () => number;
   /** Absent: UNREMEMBERED_BYTES_MAX. */
@@ -75,13 +79,15 @@ export interface LogEnvironmentOptions {
 }
 
 export function createLogEnvironment(options: LogEnvironmentOptions): LogEnvironment {
+  const thresholds: LogThresholds = { ...LOG_THRESHOLDS, ...options.thresholds };
   return {
+    thresholds,
     disk: options.disk,
     clock: options.clock,
     random: options.random,
     codecs: options.codecs,
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
-    indexCache: new IndexCache(),
+    indexCache: new IndexCache(thresholds.indexMapsMax),
     tailWriter: new TailWriter(options.clock),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
