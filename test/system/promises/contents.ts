@@ -46,7 +46,12 @@ interface Producer {
   readonly producerEpoch: number;
 }
 
-async function createTopic(client: Client, name: string, partitions: number, configs: Record<string, string> = {}) {
+export async function createTopic(
+  client: Client,
+  name: string,
+  partitions: number,
+  configs: Record<string, string> = {},
+) {
   const topic = {
     name,
     numPartitions: partitions,
@@ -61,7 +66,7 @@ async function createTopic(client: Client, name: string, partitions: number, con
 type Records = Parameters<typeof batchOf>[0];
 
 /** Uses Produce v11, which addresses topics by name and expects partitions to be added to a transaction explicitly. */
-async function produce(
+export async function produce(
   client: Client,
   topic: string,
   index: number,

@@ -12,7 +12,8 @@ export interface TieredInventory {
 export async function withTieredTopic<Result>(
   release: string,
   root: string,
-  work: (topic: TieredTopic) => Promise<Result>,
+  work: (topic: TieredTopic, broker: Program) => Promise<Result>,
+  flags: readonly string[] = [],
 ): Promise<Result> {
   const settings = [
     "log.retention.ms=-1",
@@ -27,10 +28,11 @@ export async function withTieredTopic<Result>(
     ...places,
     ...SOON,
     ...settings,
+    ...flags,
   ]);
   try {
     const [, address] = await program.waitFor(/^millrace ready.*?(127\.0\.0\.1:\d+)/m, 300_000);
-    const result = await work(new TieredTopic({ address: address! }));
+    const result = await work(new TieredTopic({ address: address! }), program);
     if ((await program.stop()) !== 0) throw new Error(program.output);
     return result;
   } finally {

@@ -3,13 +3,15 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { Op, ZkError } from "../../../engine/zookeeper/wire/protocol.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
-import { unpacked } from "./unpacked.ts";
+import { RELEASES, unpacked } from "./unpacked.ts";
 import { fillZnodes, succeeds, treeOf } from "./znode_contents.ts";
 import type { ZnodeInventory } from "./znode_contents.ts";
 import { LAYOUTS, SESSION_MS, ZnodeServers } from "./znode_servers.ts";
 
-describe.each([...LAYOUTS])("znodes of 651d1347, %s", (layout) => {
-  const golden = unpacked<ZnodeInventory>("651d1347", layout);
+const CASES = RELEASES.slice(2).flatMap((release) => LAYOUTS.map((layout) => [release, layout] as const));
+
+describe.each(CASES)("znodes of %s, %s", (release, layout) => {
+  const golden = unpacked<ZnodeInventory>(release, layout);
 
   test("every server has the tree, sessions resume, and new writes survive a restart", async () => {
     await using servers = new ZnodeServers(join(import.meta.dir, "../../.."), golden.dir, layout);

@@ -1,0 +1,40 @@
+/** A release's database opens in every later one. `golden_embedded.ts` makes it. */
+import { describe, expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { ConflictError, openDatabase } from "../../../engine/embed/index.ts";
+import { problemsIn } from "../../support/programs/millrace.ts";
+import { readDatabase } from "./database_contents.ts";
+import type { DatabaseInventory } from "./database_contents.ts";
+import { RELEASES, unpacked } from "./unpacked.ts";
+
+function indexFiles(dir: string): string[] {
+  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" });
+  return paths.filter((path) => path.includes("millrace.keys")).sort();
+}
+
+describe.each(RELEASES.slice(3))("a database of %s", (release) => {
+  const golden = unpacked<DatabaseInventory>(release, "database");
+
+  test("has its records, keys and positions, and keeps its key indexes", async () => {
+    const saved = indexFiles(golden.dir);
+    expect(saved).toHaveLength(4);
+    await using database = await openDatabase(golden.dir);
+    expect(await readDatabase(database)).toEqual(golden.found);
+    // A rebuilt index has another hash seed in its file name.
+    expect(indexFiles(golden.dir)).toEqual(saved);
+  });
+
+  test("accepts conditional and atomic writes", async () => {
+    await using database = await openDatabase(golden.dir);
+    const accounts = await database.topic("accounts");
+    const [record, condition] = [{ key: "grace", value: "new" }, { ifLastOffset: golden.found.keys["grace"]!.latest }];
+    const position = await accounts.position("atomic");
+    await database.atomic().append(accounts, record, condition).save(position, golden.found.accounts).commit();
+    expect(await accounts.get("grace")).toMatchObject(record);
+    expect(await accounts.append(record, condition).catch((error: unknown) => error)).toBeInstanceOf(ConflictError);
+  });
+
+  test("passes `millrace check`", async () => {
+    expect(await problemsIn(golden.dir)).toBe("");
+  });
+});
