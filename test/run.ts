@@ -5,10 +5,12 @@
  *   npm test -- ARGUMENTS     passed to `bun test`: a path filter, -t NAME ...
  *   npm run test:rest         all other tests, one file at a time
  *   npm run test:all          both
+ *   npm test -- --check-skips OUTPUT...    fails if a saved output has a skip that is not listed
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { checkSkips } from "./support/skips/check.ts";
 import { NO_CLOUD } from "./support/no_cloud.ts";
 
 /** The default timeout only guards against hangs. Bun's default of 5 s is too short for a slow disk. */
@@ -58,4 +60,5 @@ async function runTiers(tiers: readonly (readonly string[])[]): Promise<number> 
 
 const args = process.argv.slice(2);
 const tiers = args.length <= 1 ? TIERS.get(args[0]) : undefined;
-process.exitCode = await (tiers === undefined ? bunTest(args) : runTiers(tiers));
+if (args[0] === "--check-skips") process.exitCode = checkSkips(args.slice(1));
+else process.exitCode = await (tiers === undefined ? bunTest(args) : runTiers(tiers));

@@ -1,13 +1,15 @@
 import { expect, test } from "bun:test";
 import { APIS } from "../../engine/core/wire/apis.ts";
+import { whyNoKafka } from "../support/kafka/kafka.ts";
+import { whyNoPrograms } from "../support/programs/obtained.ts";
 import { ALL_MESSAGES } from "../support/wire/messages.ts";
-import { differences, findSchemas, readSchemas } from "./schema_files.ts";
+import { differences, readSchemas, type SchemaFile } from "./schema_files.ts";
 
 // Goal: the declarations are Kafka's messages: names, order, types, versions, nulls, tags, defaults.
-// Skipped where Kafka's schema files are not at hand (set MILLRACE_KAFKA_SCHEMAS to their folder).
-const folder = findSchemas();
-const testWithSchemas = folder === null ? test.skip : test;
-const schemas = folder === null ? new Map() : readSchemas(folder);
+const WHY_NOT = whyNoKafka() ?? whyNoPrograms(["jar"]);
+if (WHY_NOT !== null) console.error(`skipped: the comparison with Kafka's schemas: ${WHY_NOT}`);
+const testWithSchemas = test.skipIf(WHY_NOT !== null);
+const schemas = WHY_NOT === null ? await readSchemas() : new Map<string, SchemaFile>();
 
 testWithSchemas("every declaration agrees with Kafka's schema", () => {
   const found: string[] = [];

@@ -1,4 +1,5 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
 import { OWN_TAGS_FROM } from "../../engine/core/wire/own_tags.ts";
@@ -6,6 +7,8 @@ import type { Field, Fields, Message } from "../../engine/core/wire/schema.ts";
 import { defaultOf, isNullableIn, isPresent } from "../../engine/core/wire/layout.ts";
 import type { VersionRange } from "../../engine/core/wire/version_range.ts";
 import { ALL_VERSIONS, includesVersion, parseVersions } from "../../engine/core/wire/version_range.ts";
+import { kafkaJar } from "../support/kafka/kafka.ts";
+import { mustRun } from "../support/programs/process.ts";
 
 /** Kafka's own message schemas, as its build reads them. Only what this project compares. */
 export interface SchemaFile {
@@ -48,26 +51,20 @@ const MODULES = [
   "raft",
 ];
 
-/** The folder of Kafka's schema files, or null when this machine has none. */
-export function findSchemas(): string | null {
-  const candidates = [
-    process.env["MILLRACE_KAFKA_SCHEMAS"],
-    join(import.meta.dir, "../../../shared/kafka/schemas"),
-  ];
-  return candidates.find((path) => path !== undefined && existsSync(path)) ?? null;
-}
-
-/** All schemas that have a version, by name. */
-export function readSchemas(folder: string): Map<string, SchemaFile> {
-  const schemas = new Map<string, SchemaFile>();
-  for (const module of MODULES) {
-    for (const file of readdirSync(join(folder, module)).filter((name) => name.endsWith(".json"))) {
-      const text = readFileSync(join(folder, module, file), "utf8");
-      const schema = JSON.parse(withoutComments(text)) as SchemaFile;
+/** All schemas in Kafka's jars that have a version, by name. */
+export async function readSchemas(): Promise<Map<string, SchemaFile>> {
+  const folder = mkdtempSync(join(tmpdir(), "millrace-schemas-"));
+  try {
+    for (const module of MODULES) await mustRun(["jar", "xf", await kafkaJar(module), "common/"], { cwd: folder });
+    const schemas = new Map<string, SchemaFile>();
+    for (const file of new Bun.Glob("**/*.json").scanSync(folder)) {
+      const schema = JSON.parse(withoutComments(readFileSync(join(folder, file), "utf8"))) as SchemaFile;
       if (schema.validVersions !== "none") schemas.set(schema.name, schema);
     }
+    return schemas;
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
   }
-  return schemas;
 }
 
 function withoutComments(text: string): string {

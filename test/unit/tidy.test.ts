@@ -184,7 +184,7 @@ describe("the house", () => {
     expect(cycles).toEqual([]);
   });
 
-  test.skipIf(!byPath.has("engine/cli/main.ts"))("has no dead files", () => {
+  test("has no dead files", () => {
     const reached = new Set<string>();
     const visit = (path: string): void => {
       if (reached.has(path)) return;

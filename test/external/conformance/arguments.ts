@@ -29,7 +29,7 @@ export const HELP = `Runs test suites written elsewhere against a broker, and wr
 
 Usage: bun run conformance [SUITE[:PATTERN] ...] [flags]
 
-  SUITE            one of --list; all of them when none is named
+  SUITE            one of --list; all but the manual ones when none is named
   SUITE:PATTERN    only the cases whose name matches the regular expression
   --broker WHICH   millrace (default) or kafka: started for the run; HOST:PORT: one that runs already
   --quick          the quick selection of each suite
@@ -40,7 +40,7 @@ Usage: bun run conformance [SUITE[:PATTERN] ...] [flags]
 
 A whole suite against Millrace goes into test/external/conformance/REPORT.md and docs/kafka.md, one against Apache Kafka
 into test/external/conformance/BASELINE.md; a part of one, or another broker, is only shown. The exit code is 0 when every
-case of must_pass.txt passed.
+suite could be obtained and every case of must_pass.txt passed.
 `;
 
 /** Throws an Error of one line for what it does not understand. */

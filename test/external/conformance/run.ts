@@ -56,12 +56,12 @@ async function main(): Promise<number> {
   if (given.list) return list();
   const selections = given.selections.length > 0
     ? given.selections
-    : names.map((suite) => ({ suite, pattern: null }));
+    : defaultSelections();
   if (given.obtain) return obtainAll(selections);
   const noBroker = whyNoBroker(given.broker);
   if (noBroker !== null) {
-    say(`skipped: conformance against ${given.broker.kind}: ${noBroker}`);
-    return 0;
+    say(`cannot run against ${given.broker.kind}: ${noBroker}`);
+    return 1;
   }
   const runs: SuiteRun[] = [];
   for (const suite of SUITES) {
@@ -78,6 +78,13 @@ async function main(): Promise<number> {
     if (isWhole) writeReports(run, given);
   }
   return conclude(runs, given);
+}
+
+function defaultSelections(): Selection[] {
+  return SUITES.flatMap(({ isManual = false, name }) => {
+    if (isManual) say(`skipped: ${name}: a manual step, which runs only when it is named`);
+    return isManual ? [] : [{ suite: name, pattern: null }];
+  });
 }
 
 function listsOf({ listsOf: other, name }: Suite): SuiteLists {
@@ -100,13 +107,14 @@ async function list(): Promise<number> {
   return 0;
 }
 
-/** Exit code 0 whatever can be had: a run says what it skips. */
 async function obtainAll(selections: readonly Selection[]): Promise<number> {
+  let code = 0;
   for (const suite of SUITES.filter(({ name }) => selections.some((selection) => selection.suite === name))) {
     const reason = await whyNotObtained(suite);
     say(`${suite.name}: ${reason ?? "ready"}`);
+    if (reason !== null) code = 1;
   }
-  return 0;
+  return code;
 }
 
 /** The cases that the command line asks for. */
@@ -124,8 +132,8 @@ async function runSuite(suite: Suite, wanted: readonly Selection[], given: Argum
   const reason = await whyNotObtained(suite);
   const context = { suite, lists, wants, given, begunMs };
   if (reason !== null) {
-    say(`skipped: ${suite.name}: ${reason}`);
-    return concludeSuite(context, { results: [], brokerTitle: "-", broken: null, reason });
+    const broken = `${suite.name} cannot be obtained: ${reason}`;
+    return concludeSuite(context, { results: [], brokerTitle: "-", broken, reason });
   }
   const dir = mkdtempSync(join(tmpdir(), `millrace-conformance-${suite.name}-`));
   temporaryFolders.add(dir);
@@ -242,6 +250,11 @@ function concludeSuite(
   for (const miss of verdict.misses) say(`   missed: ${miss.name}: ${miss.note}`);
   for (const name of verdict.gains) say(`   passes now, add it to must_pass.txt: ${name}`);
   if (verdict.unexplained.length > 0) say(`   not explained in FINDINGS.md: ${verdict.unexplained.join(" ")}`);
+  for (const { meansAbsent = false, name, note, outcome } of run.results) {
+    // FINDINGS.md gives the reasons for a suite's own skips. CI checks all others against its list.
+    const needsReason = outcome === "skipped" && (meansAbsent || verdict.unexplained.includes(name));
+    if (needsReason) say(`skipped: ${suite.name}: ${name}: ${note}`);
+  }
   if (run.broken !== null) say(`   broken: ${run.broken}`);
   return { suite, summary, results: run.results, verdict, broken: run.broken };
 }

@@ -76,6 +76,8 @@ export interface Suite {
   readonly cluster?: ClusterKind;
   /** The suite of the same cases whose lists hold here as well; absent: it has its own. */
   readonly listsOf?: string;
+  /** A clean machine may be unable to obtain the suite, so it runs only when it is named. */
+  readonly isManual?: boolean;
   /** Jobs unless `--jobs` says otherwise. */
   readonly jobs: number;
   /**

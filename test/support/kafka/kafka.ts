@@ -70,6 +70,12 @@ export function kafkaLibraries(): string | null {
   return existsSync(classesDir()) ? classesDir() : null;
 }
 
+/** The path of one of Kafka's jars, such as "clients". The first call downloads them. */
+export async function kafkaJar(module: string): Promise<string> {
+  await fetchJars("pom.xml", classesDir());
+  return join(classesDir(), `kafka-${module}-${KAFKA_VERSION}.jar`);
+}
+
 /** Jars of Kafka and its tools, fetched once. Interrupted fetches leave no half-filled folder. */
 async function kafkaClassPath(): Promise<string[]> {
   const lib = classesDir();

@@ -1,7 +1,6 @@
 /**
  * Millrace as a process of its own: `millrace serve` on a free port, and the other commands.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Program, type RunResult, run } from "./process.ts";
 import { checkErrors, requireNoErrors } from "../check_errors.ts";
@@ -9,11 +8,6 @@ import { checkErrors, requireNoErrors } from "../check_errors.ts";
 const ROOT = join(import.meta.dir, "../../..");
 export const MAIN = join(ROOT, "engine/cli/main.ts");
 const READY_TIMEOUT_MS = 180_000;
-
-/** False only in a tree whose broker is not whole yet. */
-export function hasMillrace(): boolean {
-  return [MAIN, join(ROOT, "engine/cluster/store/store.ts"), join(ROOT, "engine/server/kafka/broker.ts")].every(existsSync);
-}
 
 export interface ServeOptions {
   /** Its properties say where it listens; `port` is that of the first listener. */

@@ -69,6 +69,8 @@ test("records, offsets and lag are on the page", async () => {
   if (hasProgram("promtool")) {
     const checked = Bun.spawnSync(["promtool", "check", "metrics"], { stdin: Buffer.from(page) });
     expect(checked.stderr.toString()).not.toContain("error");
+  } else {
+    console.error("skipped: promtool's check of the metrics: no promtool on this machine");
   }
   expect((await fetch(`http://127.0.0.1:${healthPort}/health`)).status).toBe(200);
   expect((await fetch(`http://127.0.0.1:${healthPort}/else`)).status).toBe(404);

@@ -5,7 +5,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Consumer } from "@platformatic/kafka";
 import { type Admin, Kafka, logLevel, type Producer } from "kafkajs";
-import { hasMillrace } from "../../support/programs/millrace.ts";
 import { hasProgram, Program } from "../../support/programs/process.ts";
 import { type BrokerUnderTest, eventually, startBrokerUnderTest } from "../../support/clients/suite_broker.ts";
 
@@ -94,7 +93,7 @@ const CLIENTS: readonly { name: string; start: StartMember; isThere: boolean }[]
   { name: "kcat (librdkafka)", start: startKcat, isThere: hasProgram("kcat") },
 ];
 
-describe.skipIf(!hasMillrace())("groups", () => {
+describe("groups", () => {
   let broker: BrokerUnderTest;
   let admin: Admin;
   let producer: Producer;

@@ -13,7 +13,6 @@ import {
 } from "kafkajs";
 import { compressFrameSync, decompressFrameSync } from "lz4-napi";
 import { compressSync, uncompressSync } from "snappy";
-import { hasMillrace } from "../../support/programs/millrace.ts";
 import { Program } from "../../support/programs/process.ts";
 import {
   BATCHES,
@@ -67,7 +66,7 @@ function plain(records: readonly PlainRecord[]): PlainRecord[] {
   return records.map(({ key, value, headers, timestamp }) => ({ key, value, headers, timestamp }));
 }
 
-describe.skipIf(!hasMillrace())("KafkaJS", () => {
+describe("KafkaJS", () => {
   let broker: BrokerUnderTest;
   let kafka: Kafka;
   let admin: Admin;

@@ -2,7 +2,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Admin } from "@platformatic/kafka";
 import { hasProgram, mustRun, Program, run } from "../../support/programs/process.ts";
-import { hasMillrace } from "../../support/programs/millrace.ts";
 import { type BrokerUnderTest, CODECS, startBrokerUnderTest } from "../../support/clients/suite_broker.ts";
 
 interface KcatRecord {
@@ -20,7 +19,7 @@ const TOPICS = [
 /** About a megabyte in all: several batches near the limit a message may have. */
 const LARGE_LINES = 4_000;
 
-describe.skipIf(!hasMillrace() || !hasProgram("kcat"))("kcat", () => {
+describe.skipIf(!hasProgram("kcat"))("kcat", () => {
   let broker: BrokerUnderTest;
 
   beforeAll(async () => {

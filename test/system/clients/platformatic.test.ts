@@ -1,7 +1,6 @@
 /** @platformatic/kafka: producer and admin against a broker on a free port. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Admin, Producer, stringSerializers } from "@platformatic/kafka";
-import { hasMillrace } from "../../support/programs/millrace.ts";
 import { Program } from "../../support/programs/process.ts";
 import {
   BATCHES,
@@ -30,7 +29,7 @@ function plain(records: readonly PlainRecord[]): PlainRecord[] {
   return records.map(({ key, value, headers, timestamp }) => ({ key, value, headers, timestamp }));
 }
 
-describe.skipIf(!hasMillrace())("@platformatic/kafka", () => {
+describe("@platformatic/kafka", () => {
   let broker: BrokerUnderTest;
   let admin: Admin;
   let reader: PartitionReader;

@@ -2,14 +2,13 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Consumer, Producer as PlatformaticProducer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
 import { type Admin, Kafka, type Producer, logLevel } from "kafkajs";
-import { hasMillrace } from "../../support/programs/millrace.ts";
 import { Program } from "../../support/programs/process.ts";
 import { type BrokerUnderTest, eventually, startBrokerUnderTest } from "../../support/clients/suite_broker.ts";
 
 /** Ends the reading: written last, outside any transaction. */
 const END = "the end";
 
-describe.skipIf(!hasMillrace())("transactions", () => {
+describe("transactions", () => {
   let broker: BrokerUnderTest;
   let kafka: Kafka;
   let admin: Admin;

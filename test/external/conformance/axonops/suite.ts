@@ -26,6 +26,7 @@ export const axonops: Suite = {
   version: COMMIT,
   brokerProperties: {},
   millraceFlags: () => ["--registry-port", String((registryPort = freePort()))],
+  isManual: true,
   jobs: 1,
   obtain,
   run: ({ host }, options) => runScenarios(`http://${host}:${registryPort}`, options),
