@@ -238,6 +238,12 @@ export class Store implements MetadataAccess {
     return this.#parts.directory.compact(log);
   }
 
+  /** Whether the log was ever compacted here, whatever its cleanup policy is now. */
+  wasCompacted({ partition, topic }: Log): boolean {
+    const members = this.logDirectories.map(({ dir }) => this.#parts.directory.memberAt(dir));
+    return members.some((member) => member?.directory.wasCompacted(topic, partition) === true);
+  }
+
   /** An id that no producer ever had. Throws KafkaError when none can be recorded. */
   allocateProducerId(): Promise<number> {
     return this.#producerIds.next();

@@ -131,9 +131,10 @@ export const APIS: readonly Api[] = [
   api(92, "DeleteShareGroupOffsets", "0", "0+", BROKER, () => require("./api/92_delete_share_group_offsets.ts")),
 ];
 
-/** Requests that only Millrace's brokers send to each other. */
+/** Requests that only Millrace's brokers and commands send. */
 export const OWN_APIS: readonly Api[] = [
   api(1000, "RegistryForward", "0", "0+", BROKER, () => require("./api/1000_registry_forward.ts")),
+  api(1001, "ReplicaDigests", "0", "0+", BROKER, () => require("./api/1001_replica_digests.ts")),
 ];
 
 const byKey: (Api | undefined)[] = [];

@@ -102,9 +102,10 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("DeleteShareGroupOffsets", () => require("./handlers/share_group_offsets.ts")),
 ];
 
-/** What Millrace's brokers serve to each other besides. No client is told of it. */
+/** What Millrace's brokers serve to each other and to its commands besides. No client is told of it. */
 export const OWN_SERVED_APIS: readonly ServedApi[] = [
   { ...lazy("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
+  lazy("ReplicaDigests", () => require("./handlers/replica_digests.ts")),
 ];
 
 /** `load` gives the module that exports the handler. */

@@ -11,6 +11,7 @@ import type { PartitionState, Risk } from "../../../tools/client/cluster_risks.t
 import { queryQuorum, summaryOf } from "../../../tools/client/cluster_summary.ts";
 import type { State } from "../../../tools/client/cluster_summary.ts";
 import { storedOrNothing } from "./stored_replicas.ts";
+import { compareReplicas } from "./cluster_compare.ts";
 import { removeNodes } from "./cluster_remove.ts";
 import type { Command, Flags, Terminal } from "../../shell/command.ts";
 import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
@@ -23,25 +24,34 @@ const REACH_MS_MAX = 3_000;
 /** `millrace cluster`: shows leaders, in-sync replicas, risks and suggested fixes on one screen. */
 export const clusterCommand: Command = {
   name: "cluster",
-  summary: "Show cluster health, risks and suggested fixes; remove nodes.",
-  positionals: "[remove ID...]",
+  summary: "Show cluster health, risks and suggested fixes; compare replicas; remove nodes.",
+  positionals: "[compare | remove ID...]",
   flags: {
     ...CONNECTION_FLAGS,
     json: { kind: "switch", help: "print JSON" },
+    topic: { kind: "list", value: "NAME", help: "compare: only this topic; can be repeated" },
+    partition: { kind: "text", value: "N", help: "compare: only this partition" },
     "fewer-replicas": { kind: "switch", help: "remove: proceed even if too few brokers remain" },
     "lose-records": { kind: "switch", help: "remove: proceed even if records would be lost" },
   },
   notes: `
 Exits with code 1 if a partition is offline or rejects acks=all.
 
+compare checks that the replicas of each partition hold the same records, by digests that the brokers compute.
+It exits with code 2 if replicas differ, and otherwise with code 1 if one could not be compared.
+
 remove permanently decommissions nodes, running or not: it reassigns their replicas, removes them from the
 controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.
 An ID can be a range, such as 3..4 or 3.. (3 and above).`,
   run(flags, [action, ...ids], terminal) {
+    if (action === "compare") return compareReplicas(flags, ids, terminal);
+    if (flags.has("topic") || flags.has("partition")) {
+      throw new UsageError("--topic and --partition are only for `millrace cluster compare`");
+    }
     if (action === "remove") return removeNodes(flags, ids, terminal);
     if (action !== undefined) {
-      const hint = didYouMean(action, ["remove"]);
-      throw new UsageError(`${action}: write \`millrace cluster [remove ID]\`${hint}`);
+      const hint = didYouMean(action, ["compare", "remove"]);
+      throw new UsageError(`${action}: write \`millrace cluster [compare | remove ID]\`${hint}`);
     }
     return printStatus(flags, terminal);
   },

@@ -23,6 +23,8 @@ export const ACCESS = {
   ShareFetch: IN_HANDLER,
   // CLUSTER_ACTION; the registry then applies the ACLs of the user who is named in it.
   RegistryForward: IN_HANDLER,
+  // DESCRIBE on the cluster, and READ on the topic.
+  ReplicaDigests: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,
