@@ -5,6 +5,8 @@ import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 import type { Machine } from "./machine.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
+import { OFFSETS_TOPIC } from "../server/coordinators/runtime/internal_topic.ts";
+import { damageOfTopic } from "./topics.ts";
 
 /**
  * How far a named reader has come. Kafka's tools and clients see it as the committed offset of a consumer group with
@@ -31,6 +33,7 @@ export const API_VERSION = 10;
  * Owner: the log, which closes them before it releases the store.
  */
 export class Positions {
+  readonly #store: Store;
   readonly #partition: Partition;
   readonly #coordinators: Coordinators;
   /** Settles after all earlier saves. */
@@ -38,6 +41,7 @@ export class Positions {
   #isClosed = false;
 
   constructor(store: Store, machine: Machine, partition: Partition) {
+    this.#store = store;
     this.#partition = partition;
     this.#coordinators = Coordinators.of({ ...machine, store });
     this.#coordinators.start();
@@ -78,7 +82,8 @@ export class Positions {
       topics: [{ name: topic, id: topicId, partitions: [index] }],
       requireStable: true,
     });
-    if (typeof fetched === "number") throw this.#refused(name, fetched);
+    if (typeof fetched === "number")
+      throw damageOfTopic(this.#store, OFFSETS_TOPIC.name) ?? this.#refused(name, fetched);
     const { errorCode, offset } = fetched[0]!.partitions[0]!;
     if (errorCode !== ErrorCode.NONE) throw this.#refused(name, errorCode);
     return offset < 0 ? log.logStartOffset : offset;

@@ -9,6 +9,7 @@ import { ErrorCode, errorName } from "../core/model/error_code.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 import { KafkaError } from "../core/model/errors.ts";
+import { LogDamaged } from "../storage/log/verdict.ts";
 
 const BROKER_DEFAULT = -1;
 
@@ -84,11 +85,22 @@ export async function servedPartition(store: Store, topic: TopicImage, index: nu
   const partition = store.partitions.find(topic.name, index);
   if (partition !== undefined) return partition;
   const reason = store.partitions.failureOf(topic.id, index);
+  if (reason instanceof LogDamaged) throw reason;
   throw new KafkaError(
     ErrorCode.KAFKA_STORAGE_ERROR,
     `${topic.name}-${index} cannot be opened: ${reason?.message ?? whyHeld ?? "another node leads it"}`,
     reason,
   );
+}
+
+/** The damage in one of a coordinator's topics, which the coordinator would only report as being unavailable. */
+export function damageOfTopic(store: Store, name: string): LogDamaged | null {
+  const topic = store.image.topic(name);
+  for (const index of topic?.partitions.keys() ?? []) {
+    const failure = store.partitions.find(name, index) ?? store.partitions.failureOf(topic!.id, index);
+    if (failure instanceof LogDamaged) return failure;
+  }
+  return null;
 }
 
 export function throwRefusal(what: string, { errorCode, errorMessage }: Outcome): void {

@@ -265,6 +265,8 @@ export interface DiskLock {
    * be promised. It changes with a start of the machine, with a fault that latched, and for a copy.
    */
   readonly pageCache: string | null;
+  /** Changes with a fault that latched and for a copy, but not with a reboot or a new mount. */
+  readonly stamp?: string | null;
   /**
    * Unlinks the lock file while the lock is held, then lets go: a clean stop. The file stays on Windows, and
    * so does another file that has taken its name.

@@ -21,7 +21,7 @@ const LAYERS = [
   "zookeeper/wire", "zookeeper/tree", "zookeeper/quorum", "zookeeper/server", "zookeeper",
   "registry/formats", "registry/state", "registry/api", "registry",
   "node",
-  "tools/client", "tools/inspect", "tools/backup", "tools/ui",
+  "tools/client", "tools/inspect", "tools/salvage", "tools/backup", "tools/ui",
   "embed", "embed/testing",
   "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli/kafka_scripts", "cli", "cli/package",
 ];

@@ -12,6 +12,7 @@ import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import type { CheckOptions } from "../../tools/inspect/check.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { readCommitMark } from "../../cluster/raft/commit_mark.ts";
+import { checkVerdicts } from "../../tools/inspect/check_verdicts.ts";
 
 /** Which of a node's data directories has the metadata log. */
 export function findMetadataDir(disk: Disk, dirs: readonly string[]): string | null {
@@ -36,6 +37,7 @@ export function directoryProblems(
     isOfCluster: topics.areOfCluster,
     ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
   });
+  if (meta.ok) problems.push(...checkVerdicts(disk, dir, (topic) => topics.mayBeCompacted(topic)));
   if (metadataDir === null && topicsWithoutMetadata(disk, dir).length > 0) {
     const elsewhere = "unless another directory in log.dirs has it";
     const message = `missing, so that no broker knows the topics, ${elsewhere}: ${LOST_METADATA_ADVICE}`;

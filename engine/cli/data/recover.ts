@@ -6,25 +6,34 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { SILENT_LOGGER } from "../../io/logger.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { JOURNAL_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
-import { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
-import type { Logger } from "../../io/logger.ts";
+import { recoverDirectory, surveyDirectory } from "../../tools/salvage/recover_directory.ts";
+import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
+import { Progress } from "../shell/progress.ts";
+import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {
   name: "recover",
-  summary: "Replay a crashed broker's journal so that Apache Kafka can open its data directory.",
+  summary: "Replay a crashed broker's journal, report damaged partitions, and salvage them on request.",
   positionals: DIRECTORIES,
-  flags: DIRECTORIES_FLAG,
+  flags: {
+    ...DIRECTORIES_FLAG,
+    "accept-loss": { kind: "switch", help: "give up the unreadable records, and keep all others at their offsets" },
+    partition: { kind: "list", value: "TOPIC-N", help: "accept the loss only here, even if it has other replicas" },
+    json: { kind: "switch", help: "one JSON object per damaged partition: topic, partition, path, reason, salvaged" },
+  },
   notes: `
 After a crash or power loss, a data directory can contain a journal (${JOURNAL_DIRECTORY}), and Apache Kafka
 refuses to start while it exists. This command replays and removes it, as Millrace itself does at startup.
-If there is no journal, it changes nothing.`,
+Without a journal and without --accept-loss, it changes nothing.
+
+--accept-loss reads every partition that has no other replica, and rewrites its damaged segments. The old
+files are kept in a -stray directory. Stop the broker first. Exits with code 1 if a partition stays damaged.`,
   run: recover,
 };
 
@@ -32,13 +41,41 @@ function recover(flags: Flags, positionals: readonly string[], terminal: Termina
   const named = namedDirectories("recover", flags, positionals);
   for (const given of named) checkFormatted(systemDisk({ readOnly: true }), given);
   const nodeDirs = named.map((given) => resolve(given));
-  for (const given of named) {
-    const logger = { ...SILENT_LOGGER, warn: (message: string) => terminal.out(`${given}: ${message}\n`) };
-    const hasJournal = recoverOne(systemDisk({ readOnly: false }), resolve(given), nodeDirs, logger);
-    const outcome = hasJournal ? "the journal was replayed and removed" : "there is no journal";
-    terminal.out(`${given}: ${outcome}\n`);
+  const acceptsLoss = lossAcceptedBy(flags, systemDisk({ readOnly: true }), nodeDirs);
+  const findings = named.flatMap((given) => recoverOne(given, { nodeDirs, acceptsLoss }, flags, terminal));
+  return Promise.resolve(findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);
+}
+
+function recoverOne(
+  given: string,
+  node: Pick<DirectoryRecovery, "nodeDirs" | "acceptsLoss">,
+  flags: Flags,
+  terminal: Terminal,
+): Finding[] {
+  const [disk, dir] = [systemDisk({ readOnly: false }), resolve(given)];
+  const [clock, random, codecs] = [new SystemClock(), new SystemRandom(), new NativeCodecs()];
+  const say = (text: string): void => terminal[flags.switch("json") ? "error" : "out"](`${given}: ${text}\n`);
+  const hasJournal = disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`);
+  const progress = new Progress(`reading ${given}`, terminal, clock);
+  const findings: Finding[] = [];
+  const run = hasJournal || flags.switch("accept-loss") ? recoverDirectory : surveyDirectory;
+  try {
+    run({
+      ...node,
+      dir,
+      environment: createLogEnvironment({ disk, clock, random, codecs }),
+      logger: { ...SILENT_LOGGER, warn: (message, fields = {}) => say([message, ...Object.values(fields)].join("; ")) },
+      onProgress: (done, total) => progress.update(done, total, "partitions"),
+      onFinding: (finding) => findings.push(finding),
+    });
+  } finally {
+    // What was given up before an error must not go unreported.
+    progress.end();
+    for (const line of findings.flatMap((finding) => findingLines(finding, flags))) terminal.out(`${line}\n`);
   }
-  return Promise.resolve(0);
+  if (hasJournal) say("the journal was replayed and removed");
+  else if (findings.length === 0) say(flags.switch("accept-loss") ? "no damage was found" : "there is no journal");
+  return findings;
 }
 
 function checkFormatted(disk: Disk, given: string): void {
@@ -47,21 +84,4 @@ function checkFormatted(disk: Disk, given: string): void {
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {
     throw new UsageError(`${given} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
   }
-}
-
-/** Whether there was a journal. */
-function recoverOne(disk: Disk, dir: string, nodeDirs: readonly string[], logger: Logger): boolean {
-  const hasJournal = disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`);
-  if (hasJournal) {
-    const [clock, random, codecs] = [new SystemClock(), new SystemRandom(), new NativeCodecs()];
-    LogDirectory.open({
-      dir,
-      environment: createLogEnvironment({ disk, clock, random, codecs }),
-      logger,
-      nodeDirs,
-      settings: DIRECTORY_SETTINGS_DEFAULTS,
-      expected: { clusterId: null, nodeId: null },
-    }).abandon(true);
-  }
-  return hasJournal;
 }

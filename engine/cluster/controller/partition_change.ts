@@ -9,6 +9,7 @@ import { NO_LEADER, elect } from "./election.ts";
 import type { ElectionKind } from "./election.ts";
 import { completedReassignment } from "./reassignment.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
+import { isDamaged, standInFor } from "./damaged_leader.ts";
 
 /** PartitionImage.leaderRecoveryState */
 export const RecoveryState = { RECOVERED: 0, RECOVERING: 1 } as const;
@@ -63,10 +64,11 @@ export function nextPartition(
   const lastKnownElr = moved.lastKnownElr.filter((id) => logs.reports.get(id)?.isLost !== true);
   const [known = NO_LEADER, ...more] = lastKnownElr;
   const lastLeader = rules.hasElr && more.length === 0 && stays(known) ? known : null;
+  const standIn = lastLeader === null ? null : standInFor(lastLeader, moved.replicas, rules.minIsr, logs);
   const { leader, losesRecords } = elect(
-    { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader, leader: before.leader },
+    { replicas: moved.replicas, isr: moved.isr, eligible, lastLeader: standIn, leader: before.leader },
     rules.election,
-    rules.canLead,
+    (id) => rules.canLead(id) && !isDamaged(logs.reports.get(id)),
     logs,
   );
   const isNew = leader !== before.leader;

@@ -13,6 +13,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { SnapshotSettings } from "./snapshot_keeper.ts";
 import type { Disk } from "../../io/disk.ts";
+import { readCommitMark } from "./commit_mark.ts";
 
 const FOR_EVER = -1;
 
@@ -61,6 +62,7 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
     },
     cleanStop,
     recoveryPoint: 0 as Offset,
+    writeback: { fsyncedOffset: readCommitMark(environment.disk, dir), mayHaveFailed: true },
     isScannedWhole: true,
     logStartOffset,
   });

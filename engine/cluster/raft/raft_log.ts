@@ -424,7 +424,6 @@ export class RaftLog {
     try {
       await this.#keeper.settled();
       await this.#log.close();
-      await this.#options.environment.syncer.retire();
       await change();
       this.#log = this.#openLog(logStartOffset, false);
       const files = listLogFiles(this.#options.environment.disk, this.#dir);

@@ -4,7 +4,7 @@ import type { Logger } from "../../io/logger.ts";
 import { SET_ASIDE_FOLDER } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE } from "../../storage/log/epoch_checkpoint.ts";
 import { listLogFiles } from "./find_snapshot.ts";
-import type { LogBreak } from "./log_damage.ts";
+import type { LogBreak } from "../../storage/log/verdict.ts";
 import { parseSnapshotName } from "./snapshot_file.ts";
 
 /** Returns the path of a new, empty folder. */

@@ -7,7 +7,7 @@ import { latestVoterIds, mergeSpans, spansOfSnapshot } from "./history.ts";
 import type { EpochSpan } from "./history.ts";
 import { readHistoryFile } from "./history_file.ts";
 import { scanSegments } from "./log_damage.ts";
-import type { ScannedLog } from "./log_damage.ts";
+import type { ScannedLog } from "../../storage/log/verdict.ts";
 import { LogOutline } from "./log_outline.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
 import { dynamicVoterIds } from "./voter_set.ts";

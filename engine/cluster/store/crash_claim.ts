@@ -18,12 +18,14 @@ export interface ClaimingNode {
 
 /**
  * Right after the logs were recovered: whether a replica that others could be truncated to may lack records
- * that it acknowledged. A torn write cannot be told from damage, so it counts.
+ * that it acknowledged. After a kill, a torn tail counts too, because recovery may have lacked the evidence
+ * that it was damage.
  */
-export function hasDamagedReplica(node: ClaimingNode, directory: LogDirectories): boolean {
+export function hasDamagedReplica(node: ClaimingNode, directory: LogDirectories, wasKilled: boolean): boolean {
   return [...directory.partitions()].some(({ partition: index, topic }) => {
     if ((node.image.topic(topic)?.partitions[index]?.replicas.length ?? 0) < 2) return false;
     const log = node.partitions.find(topic, index)?.log;
+    if (!wasKilled) return directory.damageOf(topic, index) !== null;
     if (log === undefined) return true;
     const { deletedSegments, truncatedBytes } = log.recovery;
     return (

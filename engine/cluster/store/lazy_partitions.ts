@@ -5,6 +5,7 @@ import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { PartitionTable } from "../../storage/partition/partition_table.ts";
+import { LogDamaged } from "../../storage/log/verdict.ts";
 
 export interface LazyPartitionsOptions {
   readonly image: () => MetadataImage;
@@ -114,7 +115,8 @@ export class LazyPartitions extends PartitionTable {
       this.#broken.set(topic.id, known.set(index, { error, atMs: nowMs }));
       const reason = error.message;
       // Clients that ask on and on would fill the log.
-      if (reason !== failure?.error.message) logger.error("partition cannot be opened", { ...where, reason });
+      const isLogged = error instanceof LogDamaged || reason === failure?.error.message;
+      if (!isLogged) logger.error("partition cannot be opened", { ...where, reason });
       return undefined;
     }
   }

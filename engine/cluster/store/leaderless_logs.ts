@@ -17,7 +17,9 @@ export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDire
       const isLost = directory.wasCleanlyClosed && directory.isLost(name, partitionIndex);
       const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
       const end = isUsable ? endOf(log) : { endOffset: isLost ? 0 : -1, epochs: [] };
-      reports.push({ topicId, partitionIndex, leaderEpoch, isLost, ...end });
+      const damage = directory.damageOf(name, partitionIndex)?.damage;
+      const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
+      reports.push({ topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end });
     });
   }
   return reports;

@@ -13,7 +13,8 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
-import { journaledRuns } from "../../storage/journal/journal_replay.ts";
+import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
+import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 
 export interface ReadOnlyOptions {
   readonly disk: Disk;
@@ -43,7 +44,7 @@ export class ReadOnlyPartition {
   #stopPolling: Cancel | null = null;
 
   /**
-   * Throws DataDirectoryError when there is no formatted data directory, KafkaError
+   * Throws DataDirectoryError when there is no formatted data directory or the log is damaged, KafkaError
    * UNKNOWN_TOPIC_OR_PARTITION when its metadata does not have the partition.
    */
   static open(options: ReadOnlyOptions): ReadOnlyPartition {
@@ -63,6 +64,8 @@ export class ReadOnlyPartition {
           : `topic ${name} has ${count} partitions, numbered from 0: there is no partition ${index}`,
       );
     }
+    const damage = new StoredVerdicts(disk, dir).damageOf(name, index, "kill");
+    if (damage !== null) throw damage;
     return new ReadOnlyPartition({ ...options, dir }, topic.id, new ReadOnlyLog({
       disk,
       codecs: options.codecs,

@@ -22,6 +22,7 @@ import { SharedFolders } from "./letter_case.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { cleanerSettings, scrubSettings } from "./store_settings.ts";
+import { DamagedReplicas } from "./damaged_replicas.ts";
 
 /** This node as the latest metadata has it. */
 export interface ServedNode {
@@ -69,6 +70,7 @@ export class ServedTopics {
   readonly #roles: ReplicaRoles | null;
   readonly #warnings: ConfigWarnings;
   readonly #sharedFolders: SharedFolders;
+  readonly #damaged: DamagedReplicas;
   #image: MetadataImage;
   #config: BrokerConfig;
   /** Of topics with configs of their own; the others share one. */
@@ -86,6 +88,8 @@ export class ServedTopics {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
     this.#sharedFolders = new SharedFolders(options.directory, options.places);
+    const reopen = (topicId: Uuid): void => this.reopen(topicId);
+    this.#damaged = new DamagedReplicas({ ...options, nodeId: this.nodeId, lifetime: this.#lifetime, reopen });
     this.#image = options.image;
     this.#config = withDynamicConfigs(options.config, options.image);
     this.#warnings = new ConfigWarnings(options.logger);
@@ -189,11 +193,13 @@ export class ServedTopics {
       if (partition.replicas.length <= 1) return;
       const isMissing = this.partitions.find(topic.name, index) === undefined;
       if (isMissing && this.partitions.failureOf(topic.id, index) instanceof DiskFault) this.#openLater();
+      if (isMissing) this.#damaged.attend(topic, index);
     });
   }
 
-  /** Tiered storage has released one of its partitions. */
+  /** Tiered storage or a repair has released one of its partitions. */
   reopen(topicId: Uuid): void {
+    this.partitions.forgetFailures(topicId);
     const topic = this.#image.topicById(topicId);
     if (topic !== undefined) this.#openReplicasOf(topic);
   }

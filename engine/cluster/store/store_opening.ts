@@ -124,7 +124,7 @@ export async function openMember(
     };
     const parts = { options, environment, directory, places, vouchForStop, isMetadataNew };
     store = new Store({ ...parts, ...identity, ...joined });
-    if (killedEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory)) {
+    if (previousEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory, killedEpoch !== NO_BROKER_EPOCH)) {
       retractedEpoch = joined.retractCleanShutdown();
     }
     keepCrashNotes(store, notes);

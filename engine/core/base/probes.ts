@@ -2,7 +2,12 @@
 
 export type Probe =
   // Journal
-  "journal file outgrows its size";
+  | "journal entry does not continue its segment"
+  | "journal block is lost without a receipt"
+  | "new log waits for its predecessor's journal entries"
+  | "recovery finds a damaged log"
+  | "damaged replica is fetched again"
+  | "journal file outgrows its size";
 
 let listener: ((name: Probe) => void) | null = null;
 

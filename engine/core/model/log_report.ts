@@ -12,6 +12,8 @@ export interface LogReport {
   readonly epochs: readonly { readonly epoch: number; readonly startOffset: number }[];
   /** The replica had records, and its directory was gone when the broker started. */
   readonly isLost: boolean;
+  /** Recovery found the log damaged, and it had the records below this offset. -1: it found no damage. */
+  readonly damagedEnd: number;
 }
 
 /** What the controller knows about the logs of one leaderless partition. */

@@ -6,12 +6,13 @@ import { UsageError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
+import { OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { RETENTION_PROPERTIES } from "../default_retention.ts";
 import { configOf, openStore, systemMachine } from "../machine.ts";
 import type { Machine } from "../machine.ts";
 import { configTexts, requireKnown } from "../options.ts";
 import type { ConfigValues } from "../options.ts";
-import { applyConfigs, existingTopic, throwRefusal } from "../topics.ts";
+import { applyConfigs, damageOfTopic, existingTopic, throwRefusal } from "../topics.ts";
 import type { Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, TopicOptions } from "./api.ts";
 import { requireCount } from "./arguments.ts";
 import { AtomicBuilder } from "./atomic_write.ts";
@@ -39,6 +40,11 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
 
 /** Closing the database closes `store`. */
 export async function databaseOn(store: Store, machine: Machine, newTopicConfig: ConfigValues): Promise<Database> {
+  const damage = damageOfTopic(store, TRANSACTION_STATE_TOPIC.name) ?? damageOfTopic(store, OFFSETS_TOPIC.name);
+  if (damage !== null) {
+    await store.close();
+    throw damage;
+  }
   const session = new Session(await SharedEngine.retain(store, machine));
   // TopicHandle has no type parameter: the overloads of `Database.topic` give each topic its value type.
   return new DatabaseHandle(session, newTopicConfig) as unknown as Database;

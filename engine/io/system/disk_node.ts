@@ -527,9 +527,15 @@ class NodeDiskLock implements DiskLock {
   get pageCache(): string | null {
     if (this.fd === null) return null;
     const mount = this.#native.mountId(this.fd);
-    const { ctimeNs, dev, ino, mtimeNs } = fs.fstatSync(this.fd, { bigint: true });
+    const { dev } = fs.fstatSync(this.fd, { bigint: true });
     const boot = mount < 0 || majorOf(dev) === 0n ? null : bootId();
-    return boot === null ? null : `${boot} ${mount} ${ino} ${ctimeNs} ${mtimeNs}`;
+    return boot === null ? null : `${boot} ${mount} ${this.stamp}`;
+  }
+
+  get stamp(): string | null {
+    if (this.fd === null) return null;
+    const { ctimeNs, ino, mtimeNs } = fs.fstatSync(this.fd, { bigint: true });
+    return `${ino} ${ctimeNs} ${mtimeNs}`;
   }
 
   /** After a fault the page cache may hold what the device will never get. */

@@ -21,6 +21,7 @@ import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { SpaceGuard } from "./space_guard.ts";
 import { tidyLogs } from "./tidy_logs.ts";
 import { enforceAndTell } from "../log/logged_retention.ts";
+import { LogDamaged } from "../log/verdict.ts";
 
 /** Kafka's names: log.retention.check.interval.ms and so on. */
 export interface DirectorySettings {
@@ -138,8 +139,13 @@ export class DirectoryUpkeep {
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
-        await this.#forOpenLogs((log) => this.#noteHighWatermark(log));
+        await this.#forOpenLogs((log) => {
+          this.#noteHighWatermark(log);
+          // Recovery can tell damage from a torn write only below this point, so it should be recent.
+          this.#noteRecoveryPoint(log);
+        });
         await checkpoints.writeHighWatermarks();
+        await checkpoints.writeRecoveryPoints();
       }),
     );
     this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());
@@ -349,6 +355,7 @@ export class DirectoryUpkeep {
   /** Faults of the disk are told and outlived; anything else is a mistake of the program. */
   #tell(where: { topic: string; partition: number }, what: string, error: unknown): void {
     if (!(error instanceof DiskFault || error instanceof DataDirectoryError)) throw error;
+    if (error instanceof LogDamaged) return; // LogDirectory has logged it
     const { partition, topic } = where;
     const reason = error.message;
     this.#options.logger.warn("log maintenance failed", { what, topic, partition, reason });

@@ -18,6 +18,7 @@ import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
+import type { LogDamaged } from "../log/verdict.ts";
 
 /** Each directory has its own Disk, so that a fault takes only that directory offline. */
 export interface MemberDirectory {
@@ -323,6 +324,14 @@ export class LogDirectories {
     if (home === null || home.id === named || home.directory.findLog(topic, partition) !== null) return;
     const found = home.directory.topicIdOnDisk(topic, partition);
     if (found !== null && found !== topicId) home.directory.setAside(topic, partition);
+  }
+
+  damageOf(topic: string, partition: number): LogDamaged | null {
+    return this.#homeOf(topic, partition).damageOf(topic, partition);
+  }
+
+  setAsideDamage(topic: string, partition: number): Promise<void> {
+    return this.#homeOf(topic, partition).setAsideDamage(topic, partition);
   }
 
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {

@@ -33,16 +33,20 @@ import {
   formatPartitionMetadata,
   parsePartitionMetadata,
 } from "../log/partition_metadata.ts";
-import { isRemembered, removeRunNote, writeRunNote } from "./run_note.ts";
+import { readRunNote, removeRunNote, writeRunNote } from "./run_note.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { Scrubber } from "./scrubber.ts";
 import type { ScrubFigures } from "./scrubber.ts";
 import { SpaceGuard } from "./space_guard.ts";
 import type { Syncer } from "../segment/syncer.ts";
-import { removeSegments, truncateFiles } from "../log/truncate_files.ts";
+import { endAfterTruncation, removeSegments, truncateFiles } from "../log/truncate_files.ts";
 import { writeRemoteStart } from "../log/remote_start.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
 import { returningStrays } from "./strays.ts";
+import type { LastRun } from "./run_note.ts";
+import { LogVerdicts } from "./log_verdicts.ts";
+import { LogDamaged } from "../log/verdict.ts";
+import { removeDamageNote } from "../log/damage_note.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
@@ -85,6 +89,7 @@ export type LastStop = "clean" | "unclean" | "none";
  *      one that needs recovery was not opened
  *  L4  a recovery point that is written never passes what is synced
  *  L5  the note of a run (run_note.ts) is written only when every log is clean, recovered or remembered
+ *  L6  a damaged log is not opened, and keeps its segments until `setAsideDamage`
  *
  * Owner: the Store. Concurrency: everything but `close` is synchronous; upkeep runs in slices between.
  * Errors: DataDirectoryError from `open`, DiskFault from everything that touches files.
@@ -102,11 +107,13 @@ export class LogDirectory {
   /** The names of those folders that had records. */
   readonly lostFolders: ReadonlySet<string>;
   readonly space: SpaceGuard;
+  readonly verdicts: LogVerdicts;
   readonly #environment: LogEnvironment;
   readonly #disk: Disk;
   readonly #logger: Logger;
   readonly #lock: DiskLock;
   readonly #checkpoints: DirectoryCheckpoints;
+  readonly #lastRun: LastRun;
   readonly #upkeep: DirectoryUpkeep;
   readonly #cleaner: LogCleaner;
   readonly #scrubber: Scrubber;
@@ -114,7 +121,7 @@ export class LogDirectory {
   readonly #topics = new Map<string, Map<number, PartitionEntry>>();
   #partitionCount = 0;
   /** Truncations under way. A log that is left in the middle of one would make the stop an unclean one. */
-  readonly #replacing = new Set<Promise<Log>>();
+  readonly #replacing = new Set<Promise<unknown>>();
   #isClosed = false;
   #hasCloseFailed = false;
   /** The last run was killed, and the page cache has all that it wrote. */
@@ -156,11 +163,16 @@ export class LogDirectory {
       delayMs: options.settings.fileDeleteDelayMs,
       onLeft: (path) => this.#unused.set(path, UNUSED_KINDS.delete),
     });
-    this.#replayJournal(options.nodeDirs);
+    const journalEnds = this.#replayJournal(options.nodeDirs);
+    this.#lastRun = readRunNote(this.#disk, this.dir, lock);
     this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
     const marker = this.#takeMarker();
     this.wasCleanlyClosed = marker !== null;
+    const known = { lastRun: this.#lastRun, wasCleanlyClosed: this.wasCleanlyClosed, journalEnds };
+    this.verdicts = new LogVerdicts({ ...options, ...known, disk: this.#disk });
     this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
+    // The last run may have renamed a checkpoint file into place, and then died or failed to fsync that.
+    if (this.lastStop === "unclean") this.#disk.syncDirectory(this.dir);
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
     const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);
@@ -210,7 +222,7 @@ export class LogDirectory {
    * only the process its logs need less of a recovery.
    */
   recall(lastEpoch: number): void {
-    this.#isRemembered = !this.wasCleanlyClosed && isRemembered(this.#disk, this.dir, this.#lock, lastEpoch);
+    this.#isRemembered = !this.wasCleanlyClosed && this.#lastRun.isInPageCache && this.#lastRun.epoch === lastEpoch;
   }
 
   /**
@@ -254,7 +266,10 @@ export class LogDirectory {
     if (reason !== null) yield { kind: "disk_nearly_full", reason, path: this.dir };
     yield* syncer.problems?.() ?? [];
     for (const { failure, partition, topic } of this.#entries()) {
-      if (failure !== null) yield { kind: "partition_unreadable", reason: failure.message, topic, partition };
+      if (failure === null) continue;
+      const where = { reason: failure.message, topic, partition };
+      if (failure instanceof LogDamaged) yield { kind: "log_damaged", ...where, path: failure.dir };
+      else yield { kind: "partition_unreadable", ...where };
     }
     for (const [path, why] of this.#unused) yield { kind: "folder_not_used", reason: why, path };
     yield* this.#checkpoints.problems();
@@ -331,10 +346,11 @@ export class LogDirectory {
       this.setAside(topic, partition);
       entry = null;
     }
+    if (entry?.failure instanceof LogDamaged) throw entry.failure;
     const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
     const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
     const isRemoved = hadRecords && !this.#disk.exists(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
-    const log = Log.open({
+    const options = {
       ...this.#placeOf(topic, partition),
       topicId,
       config,
@@ -344,11 +360,14 @@ export class LogDirectory {
       ...(this.#environment.hasPeers && entry?.isStranger === false && {
         compactedBelow: this.#checkpoints.compactedBelow(topic, partition),
       }),
-    });
+    };
+    const needsVerdict = entry !== null && !entry.isTruncating;
+    const log = needsVerdict ? this.verdicts.open(options, entry?.isStranger === false) : Log.open(options);
     if (entry === null) this.#add({ ...NEW_ENTRY, topic, partition, log });
     else {
       entry.log = log;
       entry.failure = null;
+      entry.isTruncating = false;
       entry.isStranger = false;
       entry.needsRecovery = false;
     }
@@ -372,6 +391,39 @@ export class LogDirectory {
     };
   }
 
+  /** What recovery found, if the log could not be opened for that. */
+  damageOf(topic: string, partition: number): LogDamaged | null {
+    const failure = this.#find(topic, partition)?.failure;
+    return failure instanceof LogDamaged ? failure : null;
+  }
+
+  /**
+   * For a replica whose leader has the records: moves the damage and all that follows it to a stray directory, after
+   * which the log can be opened. One call at a time for a partition. Rejects with a DiskFault, and is safe to retry.
+   */
+  setAsideDamage(topic: string, partition: number): Promise<void> {
+    return this.#whileReplacing(this.#setAsideDamage(this.#find(topic, partition)!));
+  }
+
+  async #setAsideDamage(entry: PartitionEntry): Promise<void> {
+    const { failure, partition, topic } = entry;
+    assert(failure instanceof LogDamaged, "an intact log is set aside", topic, partition);
+    const { damage, dir } = failure;
+    const { disk, scanner } = this.#environment;
+    const endOffset = damage.endOffset as Offset;
+    const keptOffset = endAfterTruncation(disk, scanner, dir, endOffset);
+    const steps = [
+      () => this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset, startsAnew: false }),
+      () => damage.broken !== null && this.#keepFrom(entry, endOffset, "damaged"),
+      () => (keptOffset === 0 ? removeSegments(disk, dir) : truncateFiles(disk, scanner, dir, endOffset)),
+      () => removeDamageNote(disk, dir),
+    ];
+    for (const step of steps) if (this.#find(topic, partition) === entry) await step();
+    this.verdicts.forget(partitionDirectoryName(topic, partition));
+    markForRecovery(entry, true);
+    entry.failure = null;
+  }
+
   /** See Scrubber.truncationNeedsRepair. */
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
     return this.#scrubber.truncationNeedsRepair(log, offset, committed);
@@ -385,19 +437,24 @@ export class LogDirectory {
    */
   truncateLog(log: Log, offset: Offset, losesCommitted = false): Promise<Log> {
     assert(offset >= log.logStartOffset, "cut off more than there is", offset, log.logStartOffset);
-    return this.#replaceLog(log, log.logStartOffset, offset, async (dir) => {
-      if (log.isOnDisk && losesCommitted) await this.#keepCommitted(log, offset);
+    const keptOffset = () => endAfterTruncation(this.#disk, this.#environment.scanner, log.dir, offset);
+    // The recovery that follows ends the log at damage in its last segment.
+    const last = log.readableSegments.findLast(({ baseOffset }) => baseOffset <= offset);
+    const isDamaged = log.damage.known.some(({ file, ranges }) => file === last?.file && ranges[0]!.from < offset);
+    return this.#replaceLog(log, { logStartOffset: log.logStartOffset, endOffset: offset, keptOffset }, async (dir) => {
+      if (log.isOnDisk && losesCommitted) await this.#keepFrom(log, offset, "committed");
+      else if (isDamaged) await this.#keepFrom(log, offset, "damaged");
       if (log.config.remoteStorageEnable) await this.#persistStart(log, log.logStartOffset);
       if (log.isOnDisk) await truncateFiles(this.#disk, this.#environment.scanner, dir, offset);
     });
   }
 
-  /** The leader lacks these records, so this may be their last copy. */
-  async #keepCommitted({ partition, topic }: Log, offset: Offset): Promise<void> {
+  /** This may be the last copy of these records. */
+  async #keepFrom({ partition, topic }: Log | PartitionEntry, offset: Offset, why: keyof typeof KEPT): Promise<void> {
     const { from, to } = this.#pathsFor(topic, partition, "stray");
     await keepSegments(this.#disk, from, to, offset);
-    this.#unused.set(to, "it has committed records that the leader lacks: save or delete it");
-    this.#logger.warn("the leader lacks committed records: they are set aside", { path: to, offset });
+    this.#unused.set(to, KEPT[why].problem);
+    this.#logger.warn(KEPT[why].warning, { path: to, offset });
   }
 
   /**
@@ -405,7 +462,8 @@ export class LogDirectory {
    * `truncateLog`.
    */
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {
-    return this.#replaceLog(log, remote?.logStartOffset ?? offset, offset, async (dir) => {
+    const logStartOffset = remote?.logStartOffset ?? offset;
+    return this.#replaceLog(log, { logStartOffset, endOffset: offset, keptOffset: () => 0 as Offset }, async (dir) => {
       if (log.isOnDisk) await removeSegments(this.#disk, dir);
       if (remote !== undefined) await writeRemoteStart(this.#disk, dir, log.topicId, remote);
       else if (log.config.remoteStorageEnable) await this.#persistStart(log, offset);
@@ -427,21 +485,18 @@ export class LogDirectory {
     return this.openLog(topic, partition, topicId, config);
   }
 
-  #replaceLog(
-    log: Log,
-    logStartOffset: Offset,
-    endOffset: Offset,
-    cut: (dir: string) => Promise<void>,
-  ): Promise<Log> {
-    const replacing = this.#cutAndReopen(log, logStartOffset, endOffset, cut);
+  #replaceLog(log: Log, bounds: NewBounds, cut: (dir: string) => Promise<void>): Promise<Log> {
+    return this.#whileReplacing(this.#cutAndReopen(log, bounds, cut));
+  }
+
+  #whileReplacing<Result>(replacing: Promise<Result>): Promise<Result> {
     this.#replacing.add(replacing);
     return replacing.finally(() => this.#replacing.delete(replacing));
   }
 
   async #cutAndReopen(
     log: Log,
-    logStartOffset: Offset,
-    endOffset: Offset,
+    { endOffset, keptOffset, logStartOffset }: NewBounds,
     cut: (dir: string) => Promise<void>,
   ): Promise<Log> {
     const { config, partition, topic, topicId } = log;
@@ -453,11 +508,11 @@ export class LogDirectory {
       await this.#environment.syncer.retire();
       const startsAnew = logStartOffset !== log.logStartOffset;
       if (entry.log === log) {
-        await this.#checkpoints.persistCut(topic, partition, endOffset, startsAnew);
+        await this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset: keptOffset(), startsAnew });
       }
       if (entry.log === log) await cut(log.dir);
     } finally {
-      if (entry.log === log) markForRecovery(entry);
+      if (entry.log === log) markForRecovery(entry, true);
     }
     if (this.#find(topic, partition) !== entry || this.#isClosed) {
       throw gone(topic, partition);
@@ -468,12 +523,13 @@ export class LogDirectory {
     });
     entry.needsRecovery = false;
     entry.isStranger = false;
+    entry.isTruncating = false;
     try {
       await replacement.persistEmptyStart();
     } catch (error) {
       // Its offsets are in memory alone: whoever asks for the log gets what a restart would find.
       replacement.discard();
-      if (entry.log === replacement) markForRecovery(entry);
+      if (entry.log === replacement) markForRecovery(entry, true);
       throw error;
     }
     return replacement;
@@ -493,7 +549,7 @@ export class LogDirectory {
     const entry = this.#find(log.topic, log.partition);
     assert(entry?.log === log, "a log of another directory is opened again", log.topic, log.partition);
     this.#checkpoints.setRecoveryPoint(log.topic, log.partition, log.syncedOffset);
-    markForRecovery(entry);
+    markForRecovery(entry, false);
     return this.reopenLog(log);
   }
 
@@ -512,6 +568,7 @@ export class LogDirectory {
   /** What is known of a closed log of another directory is on the device here when this resolves. */
   async expectLog(log: Log, { cleanedUpTo, highWatermark }: ArrivingLog): Promise<void> {
     const { logStartOffset, partition, syncedOffset, topic } = log;
+    await this.#environment.syncer.release(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
     this.#checkpoints.setRecoveryPoint(topic, partition, syncedOffset);
     this.#checkpoints.setLogStart(topic, partition, logStartOffset > 0 ? logStartOffset : null);
     this.#checkpoints.setHighWatermark(topic, partition, highWatermark);
@@ -786,15 +843,16 @@ export class LogDirectory {
     if (fault !== null) throw fault;
   }
 
-  #replayJournal(nodeDirs: LogDirectoryOptions["nodeDirs"]): void {
-    const report = replayJournal(this.#disk, this.dir, undefined, nodeDirs);
-    if (report === null) return;
-    const { corruptBlocks, entries, restoredBytes, skippedEntries } = report;
-    if (corruptBlocks !== undefined) {
-      const text = "the journal has corrupt blocks: records that only they had are lost";
-      this.#logger.warn(text, { dir: this.dir, corruptBlocks });
+  #replayJournal(nodeDirs: LogDirectoryOptions["nodeDirs"]): ReadonlyMap<string, number> {
+    const report = replayJournal(this.#disk, this.dir, this.#environment.thresholds.sharedSyncMin, nodeDirs);
+    if (report === null) return new Map();
+    const { damage, ends, entries, restoredBytes, skippedEntries } = report;
+    if (damage !== undefined) {
+      this.#logger.warn("the journal has corrupt blocks, or does not fit the segments: it is kept", { ...damage });
+      this.#unused.set(damage.keptAs, `${damage.reason}. Delete this copy of the journal once no log is damaged`);
     }
     this.#logger.info("journal replayed", { dir: this.dir, entries, restoredBytes, skippedEntries });
+    return ends;
   }
 
   /** The broker epoch in the marker, which is gone when this returns; null: there was none. */
@@ -873,6 +931,7 @@ export class LogDirectory {
   }
 
   #drop(topic: string, partition: number): void {
+    this.verdicts.forget(partitionDirectoryName(topic, partition));
     const partitions = this.#topics.get(topic);
     if (partitions?.delete(partition) === true) this.#partitionCount--;
     if (partitions?.size === 0) this.#topics.delete(topic);
@@ -901,9 +960,32 @@ export interface PartitionEntry {
   failure: Error | null;
   /** See `distrust`. */
   isStranger: boolean;
+  /** A follower is removing the end of this log, and fetches again whatever follows its valid batches. */
+  isTruncating: boolean;
 }
 
-const NEW_ENTRY = { log: null, needsRecovery: false, outlook: null, failure: null, isStranger: false };
+/** Where a log starts and ends after a truncation. */
+interface NewBounds {
+  readonly logStartOffset: Offset;
+  readonly endOffset: Offset;
+  /** See Cut. It is asked for once the log is closed. */
+  readonly keptOffset: () => Offset;
+}
+
+const NEW_ENTRY = {
+  log: null, needsRecovery: false, outlook: null, failure: null, isStranger: false, isTruncating: false,
+};
+
+const KEPT = {
+  committed: {
+    warning: "the leader lacks committed records: they are set aside",
+    problem: "it has committed records that the leader lacks: save or delete it",
+  },
+  damaged: {
+    warning: "the damaged part of a replica is set aside, and fetched again from the leader",
+    problem: "it has the damaged part of a replica: delete it once the replica is in the ISR",
+  },
+};
 
 const UNUSED_KINDS = {
   delete: "it was deleted and could not be removed: the next start tries again",
@@ -918,7 +1000,8 @@ const UNUSED_KINDS = {
 const CLOSES_AT_ONCE = 4096;
 
 /** Its log is closed, and its files are not trusted until they are scanned. */
-function markForRecovery(entry: PartitionEntry): void {
+function markForRecovery(entry: PartitionEntry, isTruncating: boolean): void {
+  entry.isTruncating = isTruncating;
   entry.log = null;
   entry.needsRecovery = true;
   entry.isStranger = true;

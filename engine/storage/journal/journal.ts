@@ -1,8 +1,10 @@
 import { assert } from "../../core/base/assert.ts";
 import { probe } from "../../core/base/probes.ts";
+import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -12,7 +14,7 @@ import { FileSyncer } from "../segment/syncer.ts";
 import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer, TailHolder } from "../segment/syncer.ts";
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
 import { JournalFile } from "./journal_file.ts";
-import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES } from "./journal_format.ts";
+import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, JOURNAL_FILES } from "./journal_format.ts";
 import type { Crc32c } from "./journal_format.ts";
 import { WriteBehind } from "./write_behind.ts";
 
@@ -101,6 +103,7 @@ const NO_JOBS: readonly WaitingJob[] = [];
  *  N2  a file is void before it is written again, and no log needs it then
  *  N3  its directory exists, durably, before anything is answered "journal"; it goes when nothing is left
  *  N4  what the journal cannot take (no room, a fault that does not latch) goes to the files
+ *  N5  all entries that name a file are of one life of it: no log creates its files before `release`
  *
  * Owner: one data directory. Concurrency: one block or turn at a time (`#run`). Errors: as a Syncer.
  */
@@ -114,6 +117,8 @@ export class Journal implements Syncer {
   readonly #writeBehind: WriteBehind;
   readonly #block: JournalBlock;
   #waiting: WaitingJob[] = [];
+  /** The jobs in the block that is being written. */
+  #writing = NO_JOBS;
   #tasks: (() => Promise<void>)[] = [];
   #isRunning = false;
   /** Logs that sync their own files now. */
@@ -160,7 +165,9 @@ export class Journal implements Syncer {
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
     const { tail } = job;
-    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax;
+    // A Raft log proves from its own directory what it had, so none of its records may depend on the journal.
+    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax ||
+      tail.log.topicId === METADATA_TOPIC_ID;
     if (isForFiles || this.#isClosed) return this.#files.sync(job, waiter);
     this.#waiting.push({ job, tail, waiter });
     this.#wake();
@@ -174,6 +181,17 @@ export class Journal implements Syncer {
       this.#turn();
     });
     await this.#settleOther();
+  }
+
+  release(dir: string): Soon<void> {
+    const pair = this.#pair;
+    if (pair === null) return;
+    const isNamed = pair.current.dirs.has(dir) || pair.other.dirs.has(dir) ||
+      this.#writing.some(({ tail }) => tail.log.journalNote!.dir === dir);
+    if (!isNamed) return;
+    if (this.#isStopped) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.#options.dir} is closed`);
+    probe("new log waits for its predecessor's journal entries");
+    return this.retire().then(() => this.release(dir));
   }
 
   async close(): Promise<void> {
@@ -271,7 +289,7 @@ export class Journal implements Syncer {
       this.#pair ??= await this.#create();
       jobs = withoutFailed(jobs);
       for (const { tail } of jobs) block.add(tail);
-      await this.#write(block, jobs);
+      await this.#write(block, (this.#writing = jobs));
       this.#isUsed = true;
       return jobs;
     } catch (error) {
@@ -281,6 +299,7 @@ export class Journal implements Syncer {
       return NO_JOBS;
     } finally {
       block.clear();
+      this.#writing = NO_JOBS;
     }
   }
 
@@ -304,7 +323,7 @@ export class Journal implements Syncer {
     }
     const { current } = this.#pair!;
     for (const { tail } of jobs) current.tellOf(tail.log);
-    await current.append(block.seal(current.use, this.#crc32c));
+    await current.append(block.seal(current.use, this.#crc32c), jobs);
     this.journaled.blocks++;
     this.journaled.entries += jobs.length;
     this.journaled.bytes += block.pageBytes;
@@ -328,12 +347,15 @@ export class Journal implements Syncer {
   async #create(): Promise<{ current: JournalFile; other: JournalFile }> {
     const { clock, dir, disk, random } = this.#options;
     await disk.makeDirectorySoon(this.#dir);
-    const files = ["0", "1"].map((name) => disk.file(`${this.#dir}/${name}`));
-    for (const file of files) await file.createSoon("keep");
-    const [current, other] = files.map((file) => new JournalFile(file, this.#settings.fileBytesMax));
+    const key = random.uuid();
+    const files = JOURNAL_FILES.map((name) => {
+      const use = { generation: ++this.#generation, key };
+      return new JournalFile(disk, `${this.#dir}/${name}`, use, this.#settings.fileBytesMax);
+    });
+    for (const file of files) await file.create();
+    const [current, other] = files;
     await disk.syncDirectoryLater(this.#dir);
     await disk.syncDirectoryLater(dir);
-    current!.begin({ generation: ++this.#generation, key: random.uuid() });
     this.#stopLooking = clock.every(this.#settings.idleMs, () => this.#look());
     return { current: current!, other: other! };
   }
@@ -341,7 +363,8 @@ export class Journal implements Syncer {
   /** The other file, which must be void, is written from now on; the logs of this one settle. */
   #turn(): void {
     const { current, other } = this.#pair!;
-    other.begin({ generation: ++this.#generation, key: current.use.key });
+    assert(other.isVoid && other.use.generation === current.use.generation + 1, "a journal file is used out of turn");
+    this.#generation = other.use.generation;
     this.#pair = { current: other, other: current };
     this.#settleOther().catch(ignore);
   }

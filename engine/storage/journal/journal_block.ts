@@ -92,7 +92,8 @@ function noteOn({ file, log }: AppendedBytes, dir: string): JournalNote {
   let note = log.journalNote;
   if (note?.file !== file) {
     const path = file.path.slice(dir.length + 1);
-    note = { file, place: encodePlace({ topicId: log.topicId, path }), generation: NEVER };
+    const place = encodePlace({ topicId: log.topicId, path });
+    note = { file, dir: file.path.slice(0, file.path.lastIndexOf("/")), place, generation: NEVER };
     log.journalNote = note;
   }
   return note;

@@ -1,10 +1,11 @@
 import { alignedBytes } from "../../../native/builtins.ts";
 import { DIRECT_ZERO_BYTES_MAX } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
-import type { JournaledLog } from "../segment/syncer.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { AppendedBytes, JournaledLog } from "../segment/syncer.ts";
 import type { Use } from "./journal_format.ts";
-import { PAGE_BYTES } from "./journal_format.ts";
+import { JOURNAL_FILES, PAGE_BYTES } from "./journal_format.ts";
+import { ReceiptWriter } from "./receipts.ts";
 
 /**
  * The first use of a file makes it grow, and each fsync then has to write metadata too. So a block of up to
@@ -26,30 +27,36 @@ const ZEROED_BLOCK_BYTES_MAX = 32 * 1024;
  */
 export class JournalFile {
   readonly logs = new Set<JournaledLog>();
+  /** The partition directories that its entries name. */
+  readonly dirs = new Set<string>();
   readonly #file: DiskFile;
+  readonly #receipts: ReceiptWriter;
   readonly #bytesMax: number;
-  #use: Use | null = null;
+  #use: Use;
   #position = 0;
   #isVoid = true;
   #writtenBytes = 0;
 
-  constructor(file: DiskFile, bytesMax: number) {
-    this.#file = file;
+  constructor(disk: Disk, path: string, use: Use, bytesMax: number) {
+    this.#file = disk.file(path);
+    this.#receipts = new ReceiptWriter(disk, path);
+    this.#use = use;
     this.#bytesMax = bytesMax;
+  }
+
+  /** The caller fsyncs the directory. */
+  async create(): Promise<void> {
+    await this.#file.createSoon("keep");
+    await this.#receipts.begin(this.#use);
   }
 
   get isVoid(): boolean {
     return this.#isVoid;
   }
 
+  /** Of its blocks, or of its next ones while it is void. */
   get use(): Use {
-    assert(this.#use !== null, "a journal file that is not in use", this.#file.path);
     return this.#use;
-  }
-
-  begin(use: Use): void {
-    assert(this.isVoid && this.logs.size === 0, "a journal file begun anew before it is void");
-    this.#use = use;
   }
 
   /** The next block tells of `log`, which a block told of before or not. */
@@ -60,6 +67,7 @@ export class JournalFile {
     if (note.generation === generation) return;
     note.generation = generation;
     this.logs.add(log);
+    this.dirs.add(note.dir);
   }
 
   /** Whether a block of so many bytes ends within `upTo`. */
@@ -68,7 +76,7 @@ export class JournalFile {
   }
 
   /** Writes whole pages and waits until they are on the device. */
-  async append(pages: Uint8Array): Promise<void> {
+  async append(pages: Uint8Array, entries: readonly { readonly tail: AppendedBytes }[]): Promise<void> {
     assert(pages.length % PAGE_BYTES === 0, "a block that ends within a page", pages.length);
     const end = this.#position + pages.length;
     const wantsZeros = end > this.#writtenBytes && pages.length <= ZEROED_BLOCK_BYTES_MAX;
@@ -78,18 +86,25 @@ export class JournalFile {
     await this.#file.writeDurably({ pages, zeroBytes, position: this.#position });
     this.#writtenBytes = Math.max(this.#writtenBytes, end + zeroBytes);
     this.#position = end;
+    this.#receipts.add(this.#use, end, entries);
   }
 
   /** Nothing in it is ever replayed once this resolves. */
   async void(): Promise<void> {
     assert(this.logs.size === 0, "a journal file made void while logs need it", this.logs.size);
     if (this.isVoid) return;
+    const next = { ...this.#use, generation: this.#use.generation + JOURNAL_FILES.length };
+    await this.#receipts.begin(next);
+    // A reader without the receipts, such as an earlier release, knows a void file by its first page.
     await this.#file.writeDurably({ pages: alignedBytes(PAGE_BYTES, PAGE_BYTES), zeroBytes: 0, position: 0 });
+    this.#use = next;
     this.#position = 0;
     this.#isVoid = true;
+    this.dirs.clear();
   }
 
-  remove(): Promise<void> {
-    return this.#file.removeLater();
+  async remove(): Promise<void> {
+    await this.#file.removeLater();
+    await this.#receipts.remove();
   }
 }

@@ -34,6 +34,9 @@ export const PAGE_BYTES = 4096;
 /** A block is read and written whole. Three thousand logs with a record of 1 KiB each fit into one. */
 export const BLOCK_BYTES_MAX = 4 << 20;
 
+/** They take turns, so the generation of each rises in steps of two. */
+export const JOURNAL_FILES = ["0", "1"] as const;
+
 export type Crc32c = (bytes: Uint8Array, start: number, end: number) => number;
 
 /** Where the bytes of an entry belong. */

@@ -13,28 +13,44 @@ import {
   useOf,
 } from "./journal_format.ts";
 import type { Block, Entry, Use } from "./journal_format.ts";
+import { isZeros } from "../../core/base/zeros.ts";
+import { RECEIPTS_SUFFIX, readReceipts } from "./receipts.ts";
+import type { Receipts } from "./receipts.ts";
+import { verdictOn } from "../log/verdict.ts";
 
-/** Reads the blocks of one use of a journal file. It skips corrupt ones, and ends at a torn one. */
+/** Reads the blocks of one use of a journal file. Its findings are complete once `entries` has ended. */
 export class JournalReader {
-  corruptBlocks = 0;
-  readonly #file: DiskFile;
+  readonly path: string;
+  /** Null: an earlier release wrote the file, or its receipts are damaged. */
+  readonly receipts: Receipts | null;
+  /** Describes the first durable block that is lost. */
+  damage: string | null = null;
+  /** Counts the lost ranges for which no receipt says whose entries they had. */
+  unknownLosses = 0;
+  /** The file may end in a lost block, although nothing proves that. */
+  isTorn = false;
+  readonly #file: DiskFile | null;
   #bytes = new Uint8Array(PAGE_BYTES);
   #position = 0;
-  readonly #first: Block | null = null;
+  readonly #first: Block | null;
 
   constructor(disk: Disk, path: string) {
-    this.#file = disk.file(path);
+    this.path = path;
+    const receipts = readReceipts(disk, path);
+    this.#file = disk.exists(path) ? disk.file(path) : null;
     const header = new Uint8Array(BLOCK_HEADER_BYTES);
-    this.#file.read(header, 0, header.length, 0);
-    if (header.every((byte) => byte === 0)) return;
-    this.#first = this.#next(useOf(header)) ?? this.#repairFirst(header);
-    // Without the first header, the reader cannot tell this use from an old one that it must not replay.
-    if (this.#first === null && blockLength(header) === null) this.corruptBlocks++;
+    this.#read(header, 0);
+    const first = this.#load(0, useOf(header));
+    // The device may have lost the write that began this use in the receipts.
+    this.receipts = (first?.generation ?? 0) > (receipts?.use.generation ?? 0) ? null : receipts;
+    this.#position = 0;
+    this.#first = this.receipts === null ? this.#firstBy(header) : this.#next(this.receipts.use);
+    this.isTorn ||= this.receipts === null && disk.fileSize(path) > 0 && disk.exists(path + RECEIPTS_SUFFIX);
   }
 
-  /** -1 if the file has no valid block. */
+  /** A file without any trace of its use counts as the newer one, because its lost blocks may be the last. */
   get generation(): number {
-    return this.#first?.generation ?? -1;
+    return (this.receipts?.use ?? this.#first)?.generation ?? Number.MAX_SAFE_INTEGER;
   }
 
   *entries(): Generator<Entry, void, undefined> {
@@ -43,22 +59,55 @@ export class JournalReader {
     }
   }
 
+  skipEntries(): void {
+    for (let block = this.#first; block !== null;) block = this.#next(block);
+  }
+
   close(): void {
-    this.#file.close();
+    this.#file?.close();
+  }
+
+  #firstBy(header: Uint8Array): Block | null {
+    if (isZeros(header)) return null;
+    const first = this.#next(useOf(header)) ?? this.#repairFirst(header);
+    // Without the first header, the reader cannot tell this use from an old one that it must not replay.
+    if (first === null && blockLength(header) === null) this.#lose(0, PAGE_BYTES);
+    return first;
   }
 
   #next(use: Use): Block | null {
     const position = this.#position;
     const block = this.#load(position, use);
     if (block !== null) return block;
-    // A block is written only once the one before is durable, so one with a successor is not the torn end.
     const successorAt = this.#findAfter(position, use);
-    if (successorAt === null) return null;
     // The owner of the directory may have written both blocks in the meantime.
     const completed = this.#load(position, use);
     if (completed !== null) return completed;
-    this.corruptBlocks++;
-    return this.#load(successorAt, use);
+    // A block is written only once the one before is durable, so one with a successor is not the torn end.
+    const durableOffset = successorAt ?? this.#durableBytes;
+    const verdict = verdictOn(
+      { endOffset: position, broken: null },
+      { startOffset: 0, durableOffset, isOrdered: true },
+    );
+    if (verdict.kind === "damaged") this.#lose(position, durableOffset);
+    else this.isTorn ||= isOfUse(this.#bytes, use);
+    return successorAt === null ? null : this.#load(successorAt, use);
+  }
+
+  get #durableBytes(): number {
+    return this.receipts?.durableBytes ?? 0;
+  }
+
+  #lose(from: number, to: number): void {
+    this.damage ??= `${this.path} is damaged at bytes ${from} to ${to}`;
+    if (to > this.#durableBytes) this.unknownLosses++;
+  }
+
+  /** Fills the rest with zeros where the file ends. */
+  #read(target: Uint8Array, position: number): number {
+    const count = this.#file?.read(target, 0, target.length, position) ?? 0;
+    target.fill(0, count);
+    return count;
   }
 
   /** The first block's checksum proves whether its generation and key were those of the second block. */
@@ -67,32 +116,36 @@ export class JournalReader {
     if (length === null) return null;
     const secondAt = pagesUpTo(length);
     this.#bytes = new Uint8Array(secondAt + PAGE_BYTES);
-    this.#file.read(this.#bytes, 0, this.#bytes.length, 0);
+    this.#read(this.#bytes, 0);
     copyUse(this.#bytes.subarray(secondAt), this.#bytes);
     const block = readBlock(this.#bytes, scans().crc32c);
     if (block?.length !== length) return null;
-    if (!isOfUse(header, block)) this.corruptBlocks++;
+    if (!isOfUse(header, block)) this.damage ??= `${this.path} is damaged in its first header`;
     this.#position = secondAt;
     return block;
   }
 
   /** The length in a corrupt header means nothing, so the reader tries every page that a block could span. */
   #findAfter(position: number, use: Use): number | null {
-    const pages = new Uint8Array(BLOCK_BYTES_MAX + BLOCK_HEADER_BYTES);
-    const count = this.#file.read(pages, 0, pages.length, position);
-    for (let at = PAGE_BYTES; at + BLOCK_HEADER_BYTES <= count; at += PAGE_BYTES) {
-      if (isOfUse(pages.subarray(at), use) && this.#load(position + at, use) !== null) return position + at;
+    const reach = Math.max(position, this.#durableBytes) + BLOCK_BYTES_MAX + BLOCK_HEADER_BYTES;
+    const end = Math.min(reach, this.#file?.size() ?? 0);
+    for (let from = position + PAGE_BYTES; from < end; from += BLOCK_BYTES_MAX) {
+      const pages = new Uint8Array(Math.min(BLOCK_BYTES_MAX, end - from));
+      const count = this.#read(pages, from);
+      for (let at = 0; at + BLOCK_HEADER_BYTES <= count; at += PAGE_BYTES) {
+        if (isOfUse(pages.subarray(at), use) && this.#load(from + at, use) !== null) return from + at;
+      }
     }
     return null;
   }
 
   /** Reads the block at `position`, and advances past it. Null: no whole block of this use begins there. */
   #load(position: number, use: Use): Block | null {
-    const count = this.#file.read(this.#bytes, 0, PAGE_BYTES, position);
+    const count = this.#read(this.#bytes.subarray(0, PAGE_BYTES), position);
     const length = blockLength(this.#bytes.subarray(0, count));
     if (length === null || !isOfUse(this.#bytes, use)) return null;
     if (length > this.#bytes.length) this.#bytes = new Uint8Array(pagesUpTo(length));
-    if (length > count) this.#file.read(this.#bytes, 0, length, position);
+    if (length > count) this.#read(this.#bytes.subarray(0, length), position);
     const block = readBlock(this.#bytes, scans().crc32c);
     if (block !== null) this.#position = position + pagesUpTo(length);
     return block;

@@ -1,13 +1,16 @@
-import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
-import { JOURNAL_DIRECTORY, parsePartitionDirectory } from "../log/directory_names.ts";
-import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
-import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
-import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
-import { JournalReader } from "./journal_reader.ts";
-import type { Entry } from "./journal_format.ts";
-import { JournaledRun } from "../segment/journaled_run.ts";
+import { probe } from "../../core/base/probes.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+import { headerAt } from "../log/batch_header.ts";
+import { CRASH_NOTE_FILE, JOURNAL_DIRECTORY } from "../log/directory_names.ts";
+import { SHARED_SYNC_MIN } from "../segment/syncer.ts";
+import { keepJournal, noteLogEnds } from "./damaged_journal.ts";
+import type { Entry } from "./journal_format.ts";
+import type { JournalReader } from "./journal_reader.ts";
+import { ReplayTargets } from "./replay_target.ts";
+import type { ReplayTarget } from "./replay_target.ts";
+import { readJournal } from "./stored_journal.ts";
+import { dropReceipts } from "./receipts.ts";
 
 export interface ReplayReport {
   readonly entries: number;
@@ -15,8 +18,10 @@ export interface ReplayReport {
   readonly restoredBytes: number;
   /** Entries of logs that are gone. */
   readonly skippedEntries: number;
-  /** Absent: none. */
-  readonly corruptBlocks?: number;
+  /** By partition directory, the offset below which its log is durable. */
+  readonly ends: ReadonlyMap<string, number>;
+  /** Absent: nothing was wrong. */
+  readonly damage?: { readonly reason: string; readonly keptAs: string };
 }
 
 /**
@@ -27,6 +32,9 @@ export interface ReplayReport {
  * An entry goes only where its log still is: a directory of the same topic id, a segment file of the same
  * name. Names are on the device before a journal tells of a file, so what is missing was deleted, unless
  * it is in one of the node's `otherDirs`: that is a DataDirectoryError, and the journal stays.
+ *
+ * A journal that is damaged, or does not fit the segments, is kept under another name. Whether a log has lost
+ * records by that is decided when it is opened.
  */
 export function replayJournal(
   disk: Disk,
@@ -37,29 +45,35 @@ export function replayJournal(
   const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
   if (!disk.isDirectory(journalDir)) return null;
   const replay = new Replay(disk, dir);
-  const uses = disk.list(journalDir).map((name) => new JournalReader(disk, `${journalDir}/${name}`));
-  uses.sort((one, other) => one.generation - other.generation);
-  for (const use of uses) {
-    for (const entry of use.entries()) replay.apply(entry);
-    use.close();
-  }
+  const files = readJournal(disk, dir, (found) => {
+    for (const file of found) replay.applyAll(file);
+    return found;
+  });
   replay.settle(sharedFrom);
   for (const other of otherDirs) refuseMoved(disk, dir, other, replay.lastSkipped.values());
+  const reason = files.find(({ damage }) => damage !== null)?.damage ?? replay.misfit;
+  // The note would let the broker claim that it has every record that it acknowledged.
+  if (reason !== null || files.some(({ isTorn }) => isTorn)) disk.remove(`${dir}/${CRASH_NOTE_FILE}`);
+  if (reason !== null) noteLogEnds(disk, dir, files, replay.report.ends, replay.accounted);
+  const damage = reason === null ? {} : { damage: { reason, keptAs: keepJournal(disk, dir) } };
+  for (const { path } of files) dropReceipts(disk, path);
+  // The files with the uses go last: without them, a repeated replay could take a torn first block for damage.
+  for (const { path } of files) disk.remove(path);
+  disk.syncDirectory(journalDir);
   disk.removeTree(journalDir);
   disk.syncDirectory(dir);
-  const corruptBlocks = uses.reduce((sum, use) => sum + use.corruptBlocks, 0);
-  return { ...replay.report, ...(corruptBlocks > 0 && { corruptBlocks }) };
+  return { ...replay.report, ...damage };
 }
 
 /** The broker retires the journal before it moves a log, but an operator after a crash does not. */
 function refuseMoved(disk: Disk, dir: string, otherDir: string, skipped: IteratorObject<Entry>): void {
-  const there = new Replay(disk.sibling(), otherDir);
+  const there = new ReplayTargets(disk.sibling(), otherDir);
   const folderOf = ({ path }: Entry): string => path.split("/")[0]!;
   // A replica that was deleted here may have been created anew over there.
   const wasDeleted = (entry: Entry): boolean =>
     disk.list(dir).some((name) => name.startsWith(`${folderOf(entry)}.`));
   try {
-    const moved = skipped.find((entry) => there.lacks(entry) && !wasDeleted(entry));
+    const moved = skipped.find((entry) => there.of(entry, false)?.has(entry) === false && !wasDeleted(entry));
     if (moved === undefined) return;
     const what = `${otherDir}/${folderOf(moved)} lacks records that are in the journal of ${dir}`;
     throw new DataDirectoryError("DAMAGED", `${what}. Move it back, and run \`millrace recover\` first`);
@@ -70,98 +84,73 @@ function refuseMoved(disk: Disk, dir: string, otherDir: string, skipped: Iterato
   }
 }
 
-/**
- * What the journal has and the segment files lack, by the path of the file. Changes nothing, so another
- * process may own the directory. `prefix` selects paths within it.
- */
-export function journaledRuns(disk: Disk, dir: string, prefix = ""): Map<string, JournaledRun> {
-  const journalDir = `${dir}/${JOURNAL_DIRECTORY}`;
-  const replay = new Replay(disk, dir);
-  const uses: JournalReader[] = [];
-  const runs = new Map<string, { from: number; to: number; pieces: Uint8Array[] }>();
-  try {
-    for (const name of unlessGone(() => disk.list(journalDir)) ?? []) {
-      unlessGone(() => uses.push(new JournalReader(disk, `${journalDir}/${name}`)));
-    }
-    uses.sort((one, other) => one.generation - other.generation);
-    for (const entry of uses.values().flatMap((use) => use.entries())) {
-      const { bytes, path, position } = entry;
-      if (!path.startsWith(prefix)) continue;
-      if (runs.get(path)?.to !== position) {
-        if (unlessGone(() => replay.lacks(entry)) !== true) continue;
-        // What bypassed the journal in between was fsynced, with all before it.
-        runs.set(path, { from: position, to: position, pieces: [] });
-      }
-      runs.get(path)!.pieces.push(bytes.slice());
-      runs.get(path)!.to += bytes.length;
-    }
-  } finally {
-    for (const each of [...uses, replay]) each.close();
-  }
-  return new Map(
-    [...runs].map(([path, run]) => [`${dir}/${path}`, new JournaledRun(run.from, Buffer.concat(run.pieces))]),
-  );
-}
-
-/** The owner removes a journal once the segments have all of it, and segments when they expire. */
-function unlessGone<Result>(read: () => Result): Result | null {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof DiskFault && error.systemCode === "ENOENT") return null;
-    throw error;
-  }
-}
-
 class Replay {
+  readonly report = { entries: 0, restoredBytes: 0, skippedEntries: 0, ends: new Map<string, number>() };
   /** By path. */
   readonly lastSkipped = new Map<string, Entry>();
+  /** The partition directories with an entry after the last lost block that has no receipt. */
+  readonly accounted = new Set<string>();
+  /** Describes the first entry that did not continue its segment. */
+  misfit: string | null = null;
   readonly #disk: Disk;
   readonly #dir: string;
-  /** By path and topic id; null: gone. */
-  readonly #files = new Map<string, DiskFile | null>();
-  #found = new Uint8Array(0);
-  #entries = 0;
-  #restoredBytes = 0;
-  #skippedEntries = 0;
+  readonly #targets: ReplayTargets;
+  #lifeStarts: ReadonlyMap<string, number> | null = null;
+  #hasLostBlocks = false;
 
   constructor(disk: Disk, dir: string) {
     this.#disk = disk;
     this.#dir = dir;
+    this.#targets = new ReplayTargets(disk, dir);
   }
 
-  get report(): ReplayReport {
-    return {
-      entries: this.#entries,
-      restoredBytes: this.#restoredBytes,
-      skippedEntries: this.#skippedEntries,
+  applyAll(file: JournalReader): void {
+    let unknownLosses = 0;
+    const noteLosses = (): void => {
+      if (file.unknownLosses > unknownLosses) this.accounted.clear();
+      ({ unknownLosses } = file);
+      this.#hasLostBlocks ||= file.damage !== null;
     };
+    for (const entry of file.entries()) {
+      noteLosses();
+      // Only releases that write receipts void a log's entries before another log takes its name.
+      this.#apply(entry, file.receipts !== null);
+      this.report.entries++;
+    }
+    noteLosses();
   }
 
-  apply(entry: Entry): void {
-    const { bytes, position } = entry;
-    const file = this.#fileOf(entry);
-    this.#entries++;
-    if (file === null) {
-      this.#skippedEntries++;
-      this.lastSkipped.set(entry.path, { ...entry, bytes: bytes.slice() });
-      return;
+  #apply(entry: Entry, isOfThisLife: boolean): void {
+    const target = this.#targets.of(entry, isOfThisLife, isOfThisLife ? recreateIfLost : undefined);
+    if (target === null) this.lastSkipped.set(entry.path, { ...entry, bytes: entry.bytes.slice() });
+    const isWanted = target !== null && (isOfThisLife || !this.#isSuperseded(entry));
+    const isWritten = isWanted && this.#write(target, entry, isOfThisLife);
+    if (!isWritten) this.report.skippedEntries++;
+    if (target === null || !(isWritten || isOfThisLife)) return;
+    this.report.ends.set(target.folder, endOffsetOf(entry));
+    this.accounted.add(target.folder);
+  }
+
+  #write(target: ReplayTarget, entry: Entry, isOfThisLife: boolean): boolean {
+    const { bytes, path, position } = entry;
+    const fit = target.fitOf(entry);
+    if (fit === "conflicts" || fit === "detached") {
+      probe("journal entry does not continue its segment");
+      this.misfit ??= `the entry for byte ${position} of ${path} does not continue that segment`;
+      target.hasConflict ||= fit === "conflicts";
+      if (target.hasConflict || !(isOfThisLife || this.#hasLostBlocks)) return false;
     }
-    if (this.lacks(entry)) this.#restoredBytes += bytes.length;
+    if (fit !== "present") this.report.restoredBytes += bytes.length;
     // Also what is there: after a failed write-back the page cache has what the device lacks, and no sync
     // would write it again.
-    file.write([bytes], position);
+    target.file.write([bytes], position);
+    target.writtenBytes = position + bytes.length;
+    return true;
   }
 
-  lacks(entry: Entry): boolean {
-    const { bytes, position } = entry;
-    if (this.#found.length < bytes.length) this.#found = new Uint8Array(bytes.length);
-    const count = this.#fileOf(entry)?.read(this.#found, 0, bytes.length, position);
-    return count !== undefined && Buffer.compare(this.#found.subarray(0, count), bytes) !== 0;
-  }
-
-  close(): void {
-    for (const file of this.#files.values()) file?.close();
+  #isSuperseded({ path }: Entry): boolean {
+    this.#lifeStarts ??= readJournal(this.#disk, this.#dir, lifeStartsIn);
+    return this.report.entries < (this.#lifeStarts.get(path) ?? 0);
   }
 
   /**
@@ -169,40 +158,33 @@ class Replay {
    * a sync: ten thousand of them take three seconds one by one (bench/load, "partitions").
    */
   settle(sharedFrom: number): void {
-    const areSynced = this.#files.size >= sharedFrom && this.#disk.syncFileSystemNow();
-    for (const file of this.#files.values()) {
-      if (!areSynced) file?.syncNow();
-      file?.close();
+    const { all } = this.#targets;
+    const areSynced = all.length >= sharedFrom && this.#disk.syncFileSystemNow();
+    for (const { file } of all) {
+      if (!areSynced) file.syncNow();
+      file.close();
     }
   }
+}
 
-  #fileOf(place: Entry): DiskFile | null {
-    const key = `${place.topicId} ${place.path}`;
-    let file = this.#files.get(key);
-    if (file === undefined) {
-      file = this.#isThere(place) ? this.#disk.file(`${this.#dir}/${place.path}`) : null;
-      this.#files.set(key, file);
-    }
-    return file;
-  }
+function recreateIfLost(target: ReplayTarget): void {
+  target.recreateIfLost();
+}
 
-  #isThere({ bytes, path, position, topicId }: Entry): boolean {
-    const [directoryName = "", fileName = "", ...rest] = path.split("/");
-    const file = parseSegmentFileName(fileName);
-    const isLog = file?.kind === LOG_SUFFIX && file.state === "";
-    if (!isLog || rest.length > 0 || parsePartitionDirectory(directoryName)?.kind !== "live") return false;
-    if (!this.#disk.exists(`${this.#dir}/${path}`)) return false;
-    if (topicId === METADATA_TOPIC_ID) return true; // never deleted, never made anew
-    const stored = this.#disk.readAll(`${this.#dir}/${directoryName}/${PARTITION_METADATA_FILE}`);
-    const metadata = stored === null ? null : parsePartitionMetadata(stored);
-    if (metadata?.ok === true) return metadata.value.topicId === topicId;
-    // Operators remove that file. The log is known by the batches of its first entry then.
-    const [log, found] = [this.#disk.file(`${this.#dir}/${path}`), new Uint8Array(bytes.length)];
-    try {
-      log.read(found, 0, found.length, position);
-      return Buffer.compare(found, bytes) === 0;
-    } finally {
-      log.close();
-    }
+/** A file only grows, so an entry that goes back begins another life of its name. Maps paths to entry numbers. */
+function lifeStartsIn(files: readonly JournalReader[]): Map<string, number> {
+  const [starts, sizes] = [new Map<string, number>(), new Map<string, number>()];
+  files.values().flatMap((file) => file.entries()).forEach(({ bytes, path, position }, index) => {
+    if (position < (sizes.get(path) ?? 0)) starts.set(path, index);
+    sizes.set(path, position + bytes.length);
+  });
+  return starts;
+}
+
+function endOffsetOf({ bytes }: Entry): number {
+  let endOffset = 0;
+  for (let at = 0, header = headerAt(bytes, 0); header !== null; header = headerAt(bytes, (at += header.sizeBytes))) {
+    endOffset = header.lastOffset + 1;
   }
+  return endOffset;
 }

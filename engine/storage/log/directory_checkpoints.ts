@@ -24,6 +24,13 @@ export interface CheckpointedOffsets {
   readonly highWatermark: Offset | null;
 }
 
+export interface Cut {
+  readonly endOffset: Offset;
+  /** The records below it stay throughout. Recovery takes a log that ends below its recovery point for damaged. */
+  readonly keptOffset: Offset;
+  readonly startsAnew: boolean;
+}
+
 /**
  * The four checkpoint files of a data directory. A file that is missing or damaged counts as empty,
  * which costs a longer scan and nothing else; damage is reported.
@@ -130,10 +137,10 @@ export class DirectoryCheckpoints {
    * that when this resolves: what they said of records that go would be taken for true of those that follow.
    * Rejects with the DiskFault.
    */
-  async persistCut(topic: string, partition: number, endOffset: Offset, startsAnew: boolean): Promise<void> {
-    for (const file of [this.#recoveryPoints, this.#highWatermarks]) {
+  async persistCut(topic: string, partition: number, { endOffset, keptOffset, startsAnew }: Cut): Promise<void> {
+    for (const [file, most] of [[this.#recoveryPoints, keptOffset], [this.#highWatermarks, endOffset]] as const) {
       const known = file.content.get(topic, partition) ?? 0;
-      if (known > endOffset) put(file, topic, partition, endOffset);
+      if (known > most) put(file, topic, partition, most);
       await this.#persist(file);
     }
     if (!startsAnew) return;

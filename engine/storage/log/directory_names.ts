@@ -42,6 +42,9 @@ export const REMOTE_INDEX_DIRECTORY = "remote-log-index-cache";
  */
 export const JOURNAL_DIRECTORY = "millrace.journal";
 
+/** Begins the names of the files of a damaged journal, which are kept after their replay. */
+export const KEPT_JOURNAL_PREFIX = "millrace.journal-damaged-";
+
 /** Marks a directory that `millrace restore` has not finished. Kafka, too, refuses to start beside it. */
 export const RESTORING_DIRECTORY = "millrace.restoring";
 
@@ -110,6 +113,9 @@ function hexOf(id: Uuid): string {
 
 /** See cluster/store/crash_notes.ts. Kafka ignores a file of this name. */
 export const CRASH_NOTE_FILE = "millrace.epoch";
+
+/** Begins the names of a key index's files in a partition's directory: see embed/database/keys/index_files.ts. */
+export const KEY_INDEX_FILE = "millrace.keys";
 
 /** See cluster/tier/owner_file.ts. Kafka ignores a file of this name. */
 export const REMOTE_OWNER_FILE = "millrace.remote";

@@ -7,12 +7,15 @@ import type { EpochFile } from "./epoch_file.ts";
 import type { GroupCommit } from "./group_commit.ts";
 import type { PartitionFiles } from "./partition_files.ts";
 import type { RecoveredLog } from "./recovery.ts";
+import { rewriteUnproven } from "./unwritten_pages.ts";
+import type { Writeback } from "./unwritten_pages.ts";
 
 interface Opening {
   readonly environment: LogEnvironment;
   readonly dir: string;
   readonly config: LogConfig;
   readonly recoveryPoint: Offset;
+  readonly writeback?: Writeback;
 }
 
 interface RecoveryParts {
@@ -26,9 +29,10 @@ interface RecoveryParts {
  * most logs of a large directory end there, so they need no fsync.
  */
 export function finishRecovery(recovered: RecoveredLog, options: Opening, parts: RecoveryParts): void {
-  const { config, dir, environment, recoveryPoint } = options;
+  const { config, dir, environment, recoveryPoint, writeback } = options;
   const { commit, epochFile, files } = parts;
   const hasScanned = recovered.scannedLogs.length > 0;
+  if (writeback !== undefined) rewriteUnproven(environment.disk, dir, recovered, writeback);
   for (const file of recovered.writtenFiles) commit.touchFile(file);
   for (const { file } of recovered.remembered) commit.touchFile(file);
   for (const file of recovered.indexFiles) commit.touchDerived(file);

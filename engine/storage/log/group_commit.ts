@@ -178,9 +178,9 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     this.#writtenOffset = endOffset;
     const tail = this.#tail;
     if (tail === null) {
-      this.#tail = { log: this, file, from, to };
+      this.#tail = { log: this, file, from, to, endOffset };
     } else if (tail.file === file && tail.to === from) {
-      this.#tail = { log: this, file, from: tail.from, to };
+      this.#tail = { log: this, file, from: tail.from, to, endOffset };
     } else {
       this.touchFile(file);
     }

@@ -20,7 +20,7 @@ import {
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, attempt, inOrder } from "../../io/file_steps.ts";
+import { andThen, attempt, inOrder, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
@@ -65,6 +65,8 @@ import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { VerificationGuard } from "../segment/verification.ts";
+import type { Writeback } from "./unwritten_pages.ts";
+import type { Evidence } from "./verdict.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
@@ -87,6 +89,10 @@ export interface LogOptions {
   /** From the checkpoint files; 0 when they do not name this log. */
   readonly recoveryPoint: Offset;
   readonly logStartOffset: Offset;
+  /** Absent: the caller has reached the verdict itself, and the log ends at its first invalid batch. */
+  readonly evidence?: Evidence;
+  /** Absent: this process wrote the files, and has seen no fsync fail. */
+  readonly writeback?: Writeback;
   /** A compaction went over it, whatever its config says today. */
   readonly wasCompacted?: boolean;
   /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */
@@ -225,8 +231,8 @@ export class Log {
   }
 
   /**
-   * Opens and recovers; synchronous. Throws DiskFault, or DataDirectoryError for a log in a format that
-   * is not read.
+   * Opens and recovers; synchronous. Throws DiskFault, or DataDirectoryError for a damaged log or one in a
+   * format that is not read.
    */
   static open(options: LogOptions): Log {
     const settings = segmentSettings(options.config);
@@ -282,7 +288,7 @@ export class Log {
 
   /** For the checkpoint: a scan after an unclean stop starts at the segment that holds it. */
   get recoveryPoint(): Offset {
-    return Math.max(this.#commit.recoveryPoint, this.#logStartOffset) as Offset;
+    return Math.max(this.#commit.recoveryPoint, Math.min(this.#logStartOffset, this.syncedOffset)) as Offset;
   }
 
   /** How far a single replica's high watermark may go: written in mode "os", synced in "commit". */
@@ -669,7 +675,13 @@ export class Log {
   }
 
   #start(baseOffset: Offset): Soon<void> {
-    return this.#planSegment(baseOffset, () => inOrder(this.#files.materialize(), this.#segments.start()));
+    return this.#planSegment(baseOffset, () => this.#createFiles());
+  }
+
+  /** An earlier log in this directory used the same file names, so its journal entries must be void first. */
+  *#createFiles(): Steps {
+    yield* waitFor(this.#environment.syncer.release(this.dir));
+    yield* inOrder(this.#files.materialize(), this.#segments.start());
   }
 
   #rollTo(baseOffset: Offset): Soon<void> {

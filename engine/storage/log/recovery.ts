@@ -28,6 +28,10 @@ import { LOG_SUFFIX, segmentPath } from "../segment/segment_names.ts";
 import { SEGMENT_OPENINGS } from "./segment_opening.ts";
 import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
+import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
+import type { SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
+import { LogDamaged, verdictOn } from "./verdict.ts";
+import type { Evidence } from "./verdict.ts";
 
 export interface RecoveryOptions {
   readonly environment: LogEnvironment;
@@ -46,6 +50,8 @@ export interface RecoveryOptions {
   readonly isRemembered: boolean;
   readonly recoveryPoint: Offset;
   readonly logStartOffset: Offset;
+  /** See LogOptions. */
+  readonly evidence?: Evidence;
 }
 
 /** What opening found and did; plain data for the log lines of the caller. */
@@ -97,11 +103,11 @@ export interface RecoveredLog {
  * after what it vouches for (LogSegments.remember). Of sealed segments before it the end is looked at.
  *
  * A segment whose index is missing or not to be believed is scanned wholly, too. At the first batch that
- * is not whole, undamaged and in order the log ends: later segments are removed, durably, and only then
- * is the file cut, so that a crash in between leaves nothing that looks whole with a hole in it. Every
- * step may be repeated.
+ * is not whole, undamaged and in order, verdict.ts decides. Only at a torn tail does the log end: later
+ * segments are removed, durably, and only then is the file cut, so that a crash in between leaves nothing
+ * that looks whole with a hole in it. Every step may be repeated.
  *
- * Throws DiskFault.
+ * Throws DiskFault, and LogDamaged before any record is removed.
  */
 export function recoverLog(options: RecoveryOptions): RecoveredLog {
   return new LogRecovery(options).run();
@@ -134,11 +140,13 @@ class LogRecovery {
   #scannedBytes = 0;
   #truncatedBytes = 0;
   #deletedSegments = 0;
+  /** Null: the log has no directory. */
+  #surveyed: SurveyedLog | null = null;
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
     const { disk, hasPeers, producerExpirationMs } = options.environment;
-    this.#listing = settleFiles(disk, options.dir);
+    this.#listing = settleFiles(disk, options.dir, (names) => this.#requireSegments(names));
     this.#notes.push(...this.#listing.notes);
     this.#namesChanged = this.#listing.changed;
     this.#producers = new ProducerState(producerExpirationMs);
@@ -160,7 +168,13 @@ class LogRecovery {
   }
 
   run(): RecoveredLog {
-    this.#loadSegments();
+    try {
+      this.#loadSegments();
+      this.#requireUndamaged(this.#active?.nextOffset ?? this.#options.logStartOffset, null);
+    } catch (error) {
+      for (const each of [...this.#sealed, this.#active, this.#snapshots, ...this.#scannedLogs]) each?.close();
+      throw error;
+    }
     const { logStartOffset, logEndOffset } = this.#settleBounds();
     this.#settleProducers(logStartOffset, logEndOffset);
     this.#epochs.truncateFromEnd(logEndOffset);
@@ -192,6 +206,21 @@ class LogRecovery {
         notes: [...this.#notes, ...this.#mender.notes],
       },
     };
+  }
+
+  #requireSegments(names: SegmentNames): void {
+    const { dir, environment: { disk, scanner }, evidence, isCompacted } = this.#options;
+    this.#surveyed = { ...names, disk, scanner, dir, isCompacted };
+    const [stop] = evidence === undefined ? [] : missingParts(this.#surveyed, evidence);
+    if (stop !== undefined) this.#requireUndamaged(stop.endOffset, stop);
+  }
+
+  #requireUndamaged(endOffset: number, stop: Stop | null): void {
+    const { dir, evidence } = this.#options;
+    if (evidence === undefined || this.#surveyed === null) return;
+    const scanned = stop === null ? { endOffset, broken: null } : surveyBreak(this.#surveyed, stop);
+    const verdict = verdictOn(scanned, evidence);
+    if (verdict.kind === "damaged") throw new LogDamaged(dir, verdict);
   }
 
   /** A history that begins after the log does is led back to its first batch. */
@@ -387,6 +416,12 @@ class LogRecovery {
       endsHere = true;
       this.#notes.push(`${segment.file.path}: offsets ${segment.nextOffset} to ${nextBase} are lost`);
     }
+    if (endsHere || nextBase === null) {
+      this.#active = segment;
+      const { baseOffset, nextOffset: endOffset } = segment;
+      const stop = { baseOffset, endOffset, position: outcome.validBytes, reason: outcome.reason ?? MISSING_SEGMENT };
+      this.#requireUndamaged(endOffset, nextBase !== null || this.#truncatedBytes > truncatedBefore ? stop : null);
+    }
     if (endsHere) this.#removeSegmentsAfter(listing.baseOffset);
     if (this.#truncatedBytes > truncatedBefore) {
       // Durably, too: or another loss of power brings single batches back among those that are written there.
@@ -396,9 +431,7 @@ class LogRecovery {
     const changed = segment.assumeWritten(outcome.fileBytes, listing.hasTxnIndex);
     this.#namesChanged ||= changed.length > 0;
     this.#noteIndexes(segment.files, listing.hasTxnIndex || segment.hasTxnIndex);
-    if (nextBase === null || endsHere) {
-      this.#active = segment;
-    } else {
+    if (segment !== this.#active) {
       this.#writtenFiles.push(...changed);
       this.#sealed.push(runNow(segment.seal(environment.indexCache)));
     }

@@ -14,6 +14,7 @@ import {
   segmentPath,
 } from "../segment/segment_names.ts";
 import type { SegmentFileKind, SegmentFileName } from "../segment/segment_names.ts";
+import type { SegmentNames } from "./log_survey.ts";
 
 /** One segment as its files' names tell of it. */
 export interface SegmentListing {
@@ -46,20 +47,33 @@ interface NamedFile extends SegmentFileName {
  *     them, which belongs to the same unfinished split
  *  C  `.swap`: a finished replacement; the segments in its range are removed, then it takes its name
  *  D  an index without its log: removed
+ *
+ * `inspect` runs before D, and may throw: such an index can be the only trace of a lost segment.
  */
-export function settleFiles(disk: Disk, dir: string): LogListing {
+export function settleFiles(disk: Disk, dir: string, inspect?: (names: SegmentNames) => void): LogListing {
   if (!disk.isDirectory(dir)) {
     return { isThere: false, segments: [], snapshotOffsets: [], changed: false, notes: [] };
   }
-  const found = listFiles(disk, dir);
   const notes: string[] = [];
-  let changed = false;
-  const remove = (file: NamedFile, why: string) => {
-    disk.remove(`${dir}/${file.name}`);
-    notes.push(`${dir}/${file.name} removed: ${why}`);
-    changed = true;
-  };
+  const files = finishReplacements(disk, dir, notes);
+  inspect?.(namesOf(files));
+  const logs = new Set(ofKind(files, LOG_SUFFIX));
+  for (const file of files) {
+    if (file.kind === SNAPSHOT_SUFFIX || logs.has(file.baseOffset)) continue;
+    notes.push(removeFile(disk, dir, file, "there is no log file with it")); // D
+  }
+  return { isThere: true, ...listing(files), changed: notes.length > 0, notes };
+}
+
+/** A to C of `settleFiles`. Adds a note for each change, and returns the files that are left. */
+export function finishReplacements(disk: Disk, dir: string, notes: string[] = []): NamedFile[] {
+  let found = listFiles(disk, dir);
+  const remove = (file: NamedFile, why: string) => notes.push(removeFile(disk, dir, file, why));
   const inState = (state: string) => found.filter((file) => file.state === state);
+  // These go first, because only the `.deleted` segment beside them shows that it was not lost.
+  const abandoned = indexesOfDeleted(found);
+  for (const file of abandoned) remove(file, "there is no log file with it");
+  found = found.filter((file) => !abandoned.includes(file));
   for (const file of inState(DELETED_SUFFIX)) remove(file, "its deletion was under way"); // A
   const cleaned = inState(CLEANED_SUFFIX);
   const cleanedFrom = Math.min(...cleaned.map((file) => file.baseOffset));
@@ -80,15 +94,37 @@ export function settleFiles(disk: Disk, dir: string): LogListing {
       disk.rename(`${dir}/${file.name}`, segmentPath(dir, file.baseOffset, file.kind));
     }
     notes.push(`${dir}: a compaction was completed`);
-    changed = true;
     files = listFiles(disk, dir).filter((file) => file.state === "");
   }
-  const logs = new Set(ofKind(files, LOG_SUFFIX));
-  for (const file of files) {
-    if (file.kind === SNAPSHOT_SUFFIX || logs.has(file.baseOffset)) continue;
-    remove(file, "there is no log file with it"); // D
-  }
-  return { isThere: true, ...listing(files), changed, notes };
+  return files;
+}
+
+function removeFile(disk: Disk, dir: string, file: NamedFile, why: string): string {
+  disk.remove(`${dir}/${file.name}`);
+  return `${dir}/${file.name} removed: ${why}`;
+}
+
+/** Changes nothing. Null: a compaction is replacing segments, so their names mean nothing yet. */
+export function segmentNames(disk: Disk, dir: string): SegmentNames | null {
+  const found = listFiles(disk, dir);
+  if (found.some(({ state }) => state === SWAP_SUFFIX)) return null;
+  const abandoned = indexesOfDeleted(found);
+  return namesOf(found.filter((file) => file.state === "" && !abandoned.includes(file)));
+}
+
+function namesOf(files: readonly NamedFile[]): SegmentNames {
+  const bases = ofKind(files, LOG_SUFFIX).sort((one, other) => one - other);
+  const present = new Set(bases);
+  const orphans = ofKind(files, OFFSET_INDEX_SUFFIX).filter((base) => !present.has(base));
+  return { bases, orphans, snapshots: ofKind(files, SNAPSHOT_SUFFIX) };
+}
+
+function indexesOfDeleted(found: readonly NamedFile[]): NamedFile[] {
+  const deleted = new Set(ofKind(found.filter(({ state }) => state === DELETED_SUFFIX), LOG_SUFFIX));
+  if (deleted.size === 0) return [];
+  for (const base of ofKind(found.filter(({ state }) => state !== DELETED_SUFFIX), LOG_SUFFIX)) deleted.delete(base);
+  const indexes = found.filter(({ kind, state }) => kind === OFFSET_INDEX_SUFFIX && state === "");
+  return indexes.filter(({ baseOffset }) => deleted.has(baseOffset));
 }
 
 /** What is there, with nothing changed. */

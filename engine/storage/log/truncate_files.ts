@@ -49,6 +49,12 @@ export async function truncateFiles(disk: Disk, scanner: HeaderScanner, dir: str
   }
 }
 
+/** Where the log would end after `truncateFiles`. Throws DiskFault. */
+export function endAfterTruncation(disk: Disk, scanner: HeaderScanner, dir: string, offset: Offset): Offset {
+  const holder = settleFiles(disk, dir).segments.findLast(({ baseOffset }) => baseOffset <= offset);
+  return holder === undefined ? (0 as Offset) : positionOf(disk, scanner, dir, holder.baseOffset, offset).endOffset;
+}
+
 /** Deletes the segments of a closed log, newest first, with its snapshots and epochs. The directory remains. */
 export async function removeSegments(disk: Disk, dir: string): Promise<void> {
   const { segments, snapshotOffsets } = settleFiles(disk, dir);
@@ -96,7 +102,7 @@ function positionOf(
 }
 
 /** The beginning of a batch before the one that holds `offset`; 0 where the index does not say. */
-function indexedPosition(disk: Disk, dir: string, baseOffset: Offset, offset: Offset): number {
+export function indexedPosition(disk: Disk, dir: string, baseOffset: Offset, offset: Offset): number {
   const entries = disk.readAll(segmentPath(dir, baseOffset, OFFSET_INDEX_SUFFIX));
   if (entries === null) return 0;
   const count = Math.floor(entries.length / OFFSET_ENTRY_BYTES);

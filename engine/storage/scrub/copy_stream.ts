@@ -2,8 +2,8 @@ import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
-import { agreesWithEpochs, hasValidChecksum, headerAt } from "./batch_header.ts";
-import type { BatchHeader } from "./batch_header.ts";
+import { agreesWithEpochs, hasValidChecksum, headerAt } from "../log/batch_header.ts";
+import type { BatchHeader } from "../log/batch_header.ts";
 
 /** Committed batches from the one that holds an offset on. "damaged": that replica knows its copy is bad. */
 export type Copy = Uint8Array | "damaged" | "unavailable";

@@ -1,8 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
-import { agreesWithEpochs } from "./batch_header.ts";
-import type { BatchHeader } from "./batch_header.ts";
+import { agreesWithEpochs } from "../log/batch_header.ts";
+import type { BatchHeader } from "../log/batch_header.ts";
 import type { DamagedRange } from "../log/damage.ts";
 
 type OpenRange = Omit<DamagedRange, "endPosition" | "to">;

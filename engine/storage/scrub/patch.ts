@@ -4,7 +4,7 @@ import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import type { Log } from "../log/log.ts";
-import { headerAt } from "./batch_header.ts";
+import { headerAt } from "../log/batch_header.ts";
 import { copyBatches } from "./copy_stream.ts";
 import type { CopySource } from "./copy_stream.ts";
 import type { DamagedRange } from "../log/damage.ts";

@@ -4,8 +4,8 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, crcOf } from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
 import type { EpochLine } from "../log/epoch_checkpoint.ts";
-import { hasValidChecksum, headerAt } from "./batch_header.ts";
-import type { BatchHeader } from "./batch_header.ts";
+import { hasValidChecksum, headerAt } from "../log/batch_header.ts";
+import type { BatchHeader } from "../log/batch_header.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { DamageTracker } from "./damage_tracker.ts";
 

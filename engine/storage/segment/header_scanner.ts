@@ -187,6 +187,10 @@ export class HeaderScanner {
     return batch.baseSequenceOf(this.#chunk, this.#at);
   }
 
+  get recordsCount(): number {
+    return batch.recordsCountOf(this.#chunk, this.#at);
+  }
+
   get lastOffsetDelta(): number {
     return batch.lastOffsetDeltaOf(this.#chunk, this.#at);
   }

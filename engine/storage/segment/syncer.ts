@@ -1,6 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
 import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -25,6 +25,8 @@ export interface AppendedBytes {
   readonly file: DiskFile;
   readonly from: number;
   readonly to: number;
+  /** The offset after the last batch in those bytes. */
+  readonly endOffset: number;
 }
 
 /** Keeps appended bytes in memory, as the `tail` of their file, in place of a write. */
@@ -49,6 +51,8 @@ export interface JournaledLog {
 /** What a journal knows of a log. */
 export interface JournalNote {
   readonly file: DiskFile;
+  /** The partition's directory, as it was called when the entry was written. */
+  readonly dir: string;
   /** How a journal names that file: see `encodePlace`. */
   readonly place: Uint8Array;
   /** Of the use of a journal file that told of the log last. */
@@ -92,6 +96,8 @@ export interface Syncer {
    * from here on brings them back. Rejects with a DiskFault.
    */
   retire(): Promise<void>;
+  /** Like `retire`, for the directory of a log that is no longer open. It is done at once if no entry names that. */
+  release(dir: string): Soon<void>;
   /** All logs are closed, and their files synced: leaves nothing behind. Rejects with a DiskFault. */
   close(): Promise<void>;
   /** Touches nothing from here on, whoever opens the directory next. What there is waits for that one. */
@@ -236,6 +242,8 @@ export class FileSyncer implements Syncer {
   }
 
   async retire(): Promise<void> {}
+
+  release(): void {}
 
   async close(): Promise<void> {}
 

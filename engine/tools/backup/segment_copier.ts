@@ -10,7 +10,7 @@ import type { SavedSegment } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
 import { Unsteady } from "./unsteady.ts";
 import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
-import { journaledRuns } from "../../storage/journal/journal_replay.ts";
+import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
 
 /** A larger batch is a chunk of its own. */
 const CHUNK_BYTES = 4 * 1024 * 1024;

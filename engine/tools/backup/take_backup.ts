@@ -33,6 +33,7 @@ import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { readOwnerFile } from "../../cluster/tier/owner_file.ts";
+import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
@@ -151,7 +152,20 @@ class Backup {
     }
   }
 
+  /** A backup without the lost records would look complete, and `--keep` would delete those that have them. */
+  #refuseDamage(): void {
+    const { directories, disk } = this.#node;
+    const verdicts = directories.map(({ path }) => new StoredVerdicts(disk, path));
+    for (const { partition, topic } of this.#node.places()) {
+      for (const each of verdicts) {
+        const damage = each.damageOf(topic, partition, "kill");
+        if (damage !== null) throw new DataDirectoryError("DAMAGED", `No backup was made: ${damage.message}`, damage);
+      }
+    }
+  }
+
   #survey(): void {
+    this.#refuseDamage();
     const { disk } = this.#node;
     this.#bytesTotal = this.#node
       .places()

@@ -31,6 +31,7 @@ import {
 import {
   CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,
+  KEPT_JOURNAL_PREFIX,
   LOCK_FILE,
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
@@ -50,6 +51,7 @@ import { LOST_NOTE_FILE } from "../../storage/directory/lost_note.ts";
 import { RUN_NOTE_FILE } from "../../storage/directory/run_note.ts";
 import { SCRUB_NOTE_FILE } from "../../storage/segment/scrub_note.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
+import { DAMAGE_NOTE_FILE } from "../../storage/log/damage_note.ts";
 
 export interface CheckOptions {
   readonly codecs: Codecs;
@@ -204,6 +206,7 @@ class DirectoryChecker {
   #checkRootFile(name: string): void {
     const path = `${this.#dir}/${name}`;
     if (name === BOOTSTRAP_FILE) checkSnapshotFile(this.#snapshotCheck(path, 0));
+    else if (name.startsWith(KEPT_JOURNAL_PREFIX)) this.#report.warning(path, "not in use (a damaged journal)");
     else if (!ROOT_FILES.has(name)) this.#report.warning(path, "no file of this name belongs here");
   }
 
@@ -245,7 +248,7 @@ class DirectoryChecker {
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
-      isKnownFile: (file) => file === PARTITION_METADATA_FILE,
+      isKnownFile: (file) => file === PARTITION_METADATA_FILE || file === DAMAGE_NOTE_FILE,
     });
     this.#extents.set(name, extent);
   }

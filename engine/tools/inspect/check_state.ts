@@ -98,7 +98,8 @@ export class LogContinuity {
     const { baseOffset, lastOffsetDelta, recordsCount } = scan;
     const expected = this.#expected;
     const next = (baseOffset + lastOffsetDelta + 1) as Offset;
-    const isDense = recordsCount === lastOffsetDelta + 1;
+    // `millrace recover --accept-loss` fills lost offsets with empty batches.
+    const isDense = recordsCount === lastOffsetDelta + 1 || recordsCount === 0;
     if (expected === null || baseOffset === expected || baseOffset === this.#otherExpected) {
       this.#otherExpected = null;
       this.#expected = next;

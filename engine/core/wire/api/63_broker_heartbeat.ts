@@ -37,6 +37,7 @@ export const brokerHeartbeatRequest = message({
         endOffset: int64(),
         epochs: array({ epoch: int32(), startOffset: int64() }),
         isLost: bool(),
+        damagedEnd: int64({ default: -1, tag: 0 }),
       },
       { default: null, tag: OWN_TAGS_FROM + 1 },
     ),

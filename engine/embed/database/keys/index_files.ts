@@ -16,8 +16,8 @@ import type { IndexProgress } from "./index_state.ts";
 import { newHashSeed } from "./key_hash.ts";
 import type { HashSeed } from "./key_hash.ts";
 import { ENTRY_BYTES, KeyTable, SLOT_BYTES } from "./key_table.ts";
+import { KEY_INDEX_FILE } from "../../../storage/log/directory_names.ts";
 
-const CHECKPOINT_FILE = "millrace.keys";
 const FORMAT = 1;
 const PREFIX_BYTES = 8;
 const HEADER_BYTES_MAX = 1_024;
@@ -41,7 +41,7 @@ export function emptyState(log: IndexedLog, random: Random): IndexState {
 
 /** Resolves to null if the checkpoint is missing, corrupt, or of another topic or format. */
 export async function loadCheckpoint(log: IndexedLog): Promise<IndexState | null> {
-  const path = `${log.dir}/${CHECKPOINT_FILE}`;
+  const path = `${log.dir}/${KEY_INDEX_FILE}`;
   const size = log.disk.fileSize(path);
   if (size < PREFIX_BYTES) return null;
   const file = log.disk.file(path);
@@ -103,19 +103,19 @@ export async function saveCheckpoint(log: IndexedLog, state: IndexState, isWante
   writeInt32(bytes, 4, text.length);
   writeInt32(bytes, 0, scans().crc32c(bytes, 4, bytes.length) | 0);
   if (history.count > 0) await history.file.sync();
-  if (isWanted()) await log.disk.replaceFileLater(`${log.dir}/${CHECKPOINT_FILE}`, bytes);
+  if (isWanted()) await log.disk.replaceFileLater(`${log.dir}/${KEY_INDEX_FILE}`, bytes);
 }
 
 /** Removes all files of the index except those of `kept`. */
 export function removeIndexFiles({ dir, disk }: IndexedLog, kept: IndexState | null): void {
   if (!disk.isDirectory(dir)) return;
-  const keptPaths = kept === null ? [] : [`${dir}/${CHECKPOINT_FILE}`, kept.history.file.path];
+  const keptPaths = kept === null ? [] : [`${dir}/${KEY_INDEX_FILE}`, kept.history.file.path];
   for (const name of disk.list(dir)) {
     const path = `${dir}/${name}`;
-    if (name.startsWith(CHECKPOINT_FILE) && !keptPaths.includes(path)) disk.remove(path);
+    if (name.startsWith(KEY_INDEX_FILE) && !keptPaths.includes(path)) disk.remove(path);
   }
 }
 
 function historyPath({ dir }: IndexedLog, seed: HashSeed): string {
-  return `${dir}/${CHECKPOINT_FILE}-${seed.map((word) => word.toString(16).padStart(8, "0")).join("")}`;
+  return `${dir}/${KEY_INDEX_FILE}-${seed.map((word) => word.toString(16).padStart(8, "0")).join("")}`;
 }

@@ -8,6 +8,7 @@ const log = (text: string) => ({
   partitionIndex: 0,
   leaderEpoch: 9,
   isLost: false,
+  damagedEnd: -1,
   endOffset: text === "?" ? -1 : text.length,
   epochs: [...text.matchAll(/(\d)\1*/g)].map((run) => ({ epoch: Number(run[1]), startOffset: run.index })),
 });

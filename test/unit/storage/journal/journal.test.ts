@@ -16,6 +16,7 @@ import type { OpenedDirectory } from "../../../support/directory_harness.ts";
 import { EAGER_JOURNAL, appended, batchOfSize, makeBatch, microtasks, outcomeOf, readValues } from "../../../support/log_harness.ts";
 
 const JOURNAL = `${DATA}/${JOURNAL_DIRECTORY}`;
+const RECEIPTS = [`${JOURNAL}/0.receipts`, `${JOURNAL}/1.receipts`];
 const COMMIT = { flushMode: "commit" } as const;
 
 interface World extends OpenedDirectory {
@@ -65,7 +66,7 @@ describe("logs share a sync", () => {
     expect(syncs()).toHaveLength(3); // once is no habit
     expect(disk.exists(JOURNAL)).toBe(false);
     await settled();
-    expect(syncs()).toEqual([JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, `${JOURNAL}/0`]);
     await settled();
     expect(syncs()).toEqual([`${JOURNAL}/0`]);
     await settled(2);
@@ -83,7 +84,7 @@ describe("logs share a sync", () => {
     clock.advance(2_000);
     await settled();
     expect(disk.exists(JOURNAL)).toBe(true);
-    expect(syncs()).toEqual([JOURNAL, DATA, `${JOURNAL}/0`]);
+    expect(syncs()).toEqual([...RECEIPTS, JOURNAL, DATA, `${JOURNAL}/0`]);
   });
 
   test("but not with a log that appended much", async () => {
@@ -136,7 +137,7 @@ describe("the recovery point", () => {
     await microtasks();
     expect(logs[0]!.recoveryPoint).toBeGreaterThan(2);
     expect(logs[0]!.recoveryPoint).toBeLessThanOrEqual(logs[0]!.syncedOffset);
-    expect(disk.list(JOURNAL)).toEqual(["0", "1"]);
+    expect(disk.list(JOURNAL)).toEqual(["0", "0.receipts", "1", "1.receipts"]);
   });
 });
 
@@ -204,7 +205,8 @@ describe("a journal goes", () => {
     const { disk, settled } = await world(3);
     await settled();
     const killed = disk.kill();
-    expect(replayJournal(killed, DATA)).toEqual({ entries: 3, restoredBytes: 0, skippedEntries: 0 });
+    const ends = new Map([["t0-0", 2], ["t1-0", 2], ["t2-0", 2]]);
+    expect(replayJournal(killed, DATA)).toEqual({ entries: 3, restoredBytes: 0, skippedEntries: 0, ends });
     expect(replayJournal(killed, DATA)).toBeNull();
     const report = replayJournal(disk.crash({}), DATA);
     expect(report!.restoredBytes).toBeGreaterThan(0);

@@ -3,7 +3,6 @@
  * a cut that came before it.
  */
 import { describe, expect, test } from "bun:test";
-import { METADATA_TOPIC_ID } from "../../../../engine/core/base/uuid.ts";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
@@ -36,7 +35,7 @@ const COMMIT = { flushMode: "commit" } as const;
 
 /** A file that grows by a byte at a time, and what its log would do about it. */
 class Tail implements JournaledLog {
-  readonly topicId = METADATA_TOPIC_ID; // always there for a replay
+  readonly topicId = TOPIC_ID;
   readonly failure = null;
   journalNote: JournalNote | null = null;
   readonly #file;
@@ -53,7 +52,7 @@ class Tail implements JournaledLog {
     const from = this.#size++;
     const pieces = [Uint8Array.of(this.#size)];
     this.#file.write(pieces, from);
-    const tail = { log: this, file: this.#file, from, to: this.#size };
+    const tail = { log: this, file: this.#file, from, to: this.#size, endOffset: 0 };
     return synced(journal, { files: new Set([this.#file]), directories: [], tail });
   }
 
@@ -113,6 +112,7 @@ describe("a file of the journal is not made void", () => {
         const answer = answers.shift() ?? Promise.resolve();
         answer.then((reached) => waiter.synced(reached), (error: Error) => waiter.syncFailed(error));
       },
+      release: () => {},
       retire: async () => {},
       close: async () => {},
       stop: () => {},
@@ -165,7 +165,7 @@ test("offsets do not start over when all that the journal had of a log has expir
     await settled;
   }
   expect(await log.retention.enforce((NOW + 10_000) as TimestampMs, log.stableOffset)).toBe(1);
-  for (let look = 0; look < 3; look++) {
+  for (let look = 0; look < 10 && disk.exists(JOURNAL); look++) {
     opened.clock.advance(1_000);
     await microtasks();
   }
@@ -207,7 +207,7 @@ test("a replay writes what it finds, too: pages whose write-back failed are clea
     if (kind === "write") written.push(path);
     return "go";
   };
-  expect(replayJournal(killed, DATA)).toEqual({ entries: 1, restoredBytes: 0, skippedEntries: 0 });
+  expect(replayJournal(killed, DATA)).toEqual({ entries: 1, restoredBytes: 0, skippedEntries: 0, ends: expect.any(Map) });
   expect(written).toEqual([`${DATA}/t-0/${FIRST_LOG}`]);
 });
 

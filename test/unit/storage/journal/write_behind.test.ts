@@ -5,7 +5,7 @@ import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts
 import type { JournalSettings } from "../../../../engine/storage/journal/journal.ts";
 import { PAGE_BYTES } from "../../../../engine/storage/journal/journal_format.ts";
 import { JournalReader } from "../../../../engine/storage/journal/journal_reader.ts";
-import { journaledRuns } from "../../../../engine/storage/journal/journal_replay.ts";
+import { journaledRuns } from "../../../../engine/storage/journal/journaled_runs.ts";
 import { ReadOnlyLog } from "../../../../engine/storage/log/read_only_log.ts";
 import { DATA, RecordingLogger, formattedDisk, openDirectory, topicIdOf } from "../../../support/directory_harness.ts";
 import {
@@ -17,6 +17,7 @@ import {
   outcomeOf,
   readValues,
 } from "../../../support/log_harness.ts";
+import { ReceiptWriter, readReceipts } from "../../../../engine/storage/journal/receipts.ts";
 
 const COMMIT = { flushMode: "commit" } as const;
 const SEGMENT = `${DATA}/t-0/00000000000000000000.log`;
@@ -215,6 +216,10 @@ test("a replay takes nothing from an earlier generation behind a torn first bloc
   expect(new JournalReader(killed, `${JOURNAL}/0`).generation).toBe(1);
   // The next use of the file has another generation, and so another checksum.
   for (const position of [4, 15]) killed.flip(`${JOURNAL}/0`, position, 1);
+  const { use } = readReceipts(killed, `${JOURNAL}/0`)!;
+  await new ReceiptWriter(killed, `${JOURNAL}/0`).begin({ ...use, generation: 3 });
+  expect([...new JournalReader(killed, `${JOURNAL}/0`).entries()]).toEqual([]);
+  killed.remove(`${JOURNAL}/0.receipts`);
   expect([...new JournalReader(killed, `${JOURNAL}/0`).entries()]).toEqual([]);
 });
 

@@ -48,7 +48,7 @@ async function killed(batches: readonly Uint8Array[], config = {}): Promise<Simu
 function killedBeforeSync(batches: readonly Uint8Array[], config: Opening["config"]): SimulatedDisk {
   const disk = simulatedDisk();
   const clock = new ManualClock(NOW);
-  const syncer = { sync() {}, async retire() {}, async close() {}, stop() {} };
+  const syncer = { sync() {}, async retire() {}, release() {}, async close() {}, stop() {} };
   const options = { disk, clock, random: noRandom, codecs, syncer, unrememberedBytesMax: 6000 };
   const { log } = openLog({ disk, clock, config, environment: createLogEnvironment(options) });
   for (const bytes of batches) {

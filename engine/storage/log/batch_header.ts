@@ -3,7 +3,7 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
 import type { Scans } from "../../io/scans.ts";
-import type { EpochLine } from "../log/epoch_checkpoint.ts";
+import type { EpochLine } from "./epoch_checkpoint.ts";
 
 /** What the header of a batch, or of a message of format 0 or 1, claims. */
 export interface BatchHeader {

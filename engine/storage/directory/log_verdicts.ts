@@ -1,0 +1,93 @@
+import { probe } from "../../core/base/probes.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
+import { removeDamageNote, withDamageNote, writeDamageNote } from "../log/damage_note.ts";
+import { CRASH_NOTE_FILE } from "../log/directory_names.ts";
+import { Log } from "../log/log.ts";
+import type { LogOptions } from "../log/log.ts";
+import { LogDamaged } from "../log/verdict.ts";
+import type { LastRun } from "./run_note.ts";
+
+export interface LogVerdictsOptions {
+  readonly disk: Disk;
+  readonly dir: string;
+  readonly logger: Logger;
+  readonly lastRun: LastRun;
+  readonly wasCleanlyClosed: boolean;
+  /** See ReplayReport. */
+  readonly journalEnds: ReadonlyMap<string, number>;
+}
+
+/** Opens the logs of one data directory against what that directory knows to have been durable. */
+export class LogVerdicts {
+  readonly #options: LogVerdictsOptions;
+  readonly #journalEnds: Map<string, number>;
+
+  constructor(options: LogVerdictsOptions) {
+    this.#options = options;
+    this.#journalEnds = new Map(options.journalEnds);
+  }
+
+  /** See Evidence. */
+  get isOrdered(): boolean {
+    return this.#options.wasCleanlyClosed || this.#options.lastRun.isInPageCache;
+  }
+
+  journalEndOf(folder: string): number {
+    return this.#journalEnds.get(folder) ?? 0;
+  }
+
+  /** `isOfLastRun`: the files are as the last run left them. Throws LogDamaged, DiskFault. */
+  open(options: LogOptions, isOfLastRun: boolean): Log {
+    const { dir, disk, lastRun, logger } = this.#options;
+    const { logStartOffset, partition, recoveryPoint, topic } = options;
+    const folder = options.dir.slice(dir.length + 1);
+    const durableOffset = Math.max(recoveryPoint, this.journalEndOf(folder));
+    const isOrdered = isOfLastRun && this.isOrdered;
+    const known = { startOffset: logStartOffset, durableOffset, isOrdered };
+    const evidence = withDamageNote(disk, options.dir, known);
+    const hasNote = evidence !== known;
+    // Replay has not rewritten the bytes of a lost block.
+    const fsyncedOffset = hasNote ? recoveryPoint : durableOffset;
+    const writeback = { fsyncedOffset, mayHaveFailed: isOfLastRun && !lastRun.sawNoFault };
+    try {
+      const log = Log.open({ ...options, evidence, writeback });
+      this.#opened(log, hasNote);
+      this.forget(folder);
+      return log;
+    } catch (error) {
+      if (!(error instanceof LogDamaged)) throw error;
+      probe("recovery finds a damaged log");
+      logger.error("a log is damaged", { topic, partition, reason: error.message });
+      this.note(error, isOrdered);
+      throw error;
+    }
+  }
+
+  /** The partition was truncated or removed, so the journal says nothing about it any more. */
+  forget(folder: string): void {
+    this.#journalEnds.delete(folder);
+  }
+
+  #opened(log: Log, hasNote: boolean): void {
+    const { dir, disk } = this.#options;
+    try {
+      if (hasNote) removeDamageNote(disk, log.dir);
+      // A torn tail may be damage, and after another kill no trace of it would stop the broker's claim to be whole.
+      if (log.recovery.truncatedBytes + log.recovery.deletedSegments > 0) disk.remove(`${dir}/${CRASH_NOTE_FILE}`);
+    } catch (error) {
+      log.discard();
+      throw error;
+    }
+  }
+
+  /** Preserves the evidence for the next start, if the disk allows. */
+  note({ damage, dir }: LogDamaged, isOrdered: boolean): void {
+    try {
+      writeDamageNote(this.#options.disk, dir, { ...damage, isOrdered });
+    } catch (error) {
+      if (!(error instanceof DiskFault)) throw error; // the damage is the more important error
+    }
+  }
+}

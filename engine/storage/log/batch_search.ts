@@ -1,0 +1,120 @@
+/** Finds the valid batches in a segment whose lengths cannot be trusted. */
+import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAGIC_AT, MAGIC_V2 } from "../../core/model/record_batch.ts";
+import { batchBytesOf, crcOf } from "../../core/model/record_batch.ts";
+import type { DiskFile } from "../../io/disk.ts";
+import { scans } from "../../io/scans.ts";
+import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
+import { hasValidChecksum, headerAt } from "./batch_header.ts";
+import type { BatchHeader } from "./batch_header.ts";
+import { isZeros } from "../../core/base/zeros.ts";
+
+export interface FoundBatch extends BatchHeader {
+  readonly position: number;
+  readonly bytes: Uint8Array;
+}
+
+const SECTOR_BYTES = 512;
+const WINDOW_BYTES = 64 * 1024;
+/** A corrupt length must not make the search allocate a gigabyte. A request holds 100 MiB by default. */
+const BATCH_BYTES_MAX = 256 << 20;
+/** In a larger batch, a torn write too often has the checksum of a flipped bit. */
+const FLIP_BYTES_MAX = 2 << 20;
+/** The reflected polynomial of CRC-32C. */
+const CASTAGNOLI = 0x82f63b78;
+
+/** Reads one file, which must not change meanwhile. Errors: DiskFault. */
+export class BatchSearch {
+  readonly #file: DiskFile;
+  readonly #sizeBytes: number;
+  #window: Buffer = Buffer.alloc(0);
+  #windowStart = 0;
+
+  constructor(file: DiskFile) {
+    this.#file = file;
+    this.#sizeBytes = file.size();
+  }
+
+  /** The batches with a valid checksum that start in [from, upTo), at `leastOffset` or later. */
+  *batches(from: number, leastOffset: number, upTo = Infinity): Generator<FoundBatch, void, undefined> {
+    const end = Math.min(upTo, this.#sizeBytes);
+    for (let position = from; position < end;) {
+      const batch = this.batchAt(position, leastOffset);
+      if (batch !== null) yield batch;
+      position = batch === null ? this.#behindInvalid(position, leastOffset, end) : position + batch.sizeBytes;
+    }
+  }
+
+  batchAt(position: number, leastOffset: number): FoundBatch | null {
+    const header = this.headerAt(position);
+    if (header === null || header.sizeBytes > Math.min(BATCH_BYTES_MAX, this.#sizeBytes - position)) return null;
+    const { baseOffset, lastOffset, sizeBytes } = header;
+    if (baseOffset < leastOffset || lastOffset - leastOffset > SEGMENT_OFFSET_SPAN_MAX) return null;
+    const bytes = this.#read(position, sizeBytes).subarray(0, sizeBytes);
+    const isValid = bytes.length === sizeBytes && hasValidChecksum(scans(), bytes, 0, header);
+    return isValid ? { ...header, position, bytes } : null;
+  }
+
+  headerAt(position: number): BatchHeader | null {
+    return position >= this.#sizeBytes ? null : headerAt(this.#read(position, BATCH_HEADER_BYTES), 0);
+  }
+
+  hasFlippedBitAt(position: number): boolean {
+    const sizeBytes = this.headerAt(position)?.sizeBytes ?? Infinity;
+    if (sizeBytes > FLIP_BYTES_MAX) return false;
+    const batch = this.#read(position, sizeBytes).subarray(0, sizeBytes);
+    // An unwritten sector reads as zeros, and the bytes that it should have had may contain a single set bit.
+    for (let at = position - (position % SECTOR_BYTES); at < position + sizeBytes; at += SECTOR_BYTES) {
+      const sector = this.#read(at, SECTOR_BYTES).subarray(0, SECTOR_BYTES);
+      if (isZeros(sector)) return false;
+    }
+    return hasOneFlippedBit(batch);
+  }
+
+  isBlankAt(position: number): boolean {
+    return isZeros(this.#read(position, BATCH_HEADER_BYTES).subarray(0, BATCH_HEADER_BYTES));
+  }
+
+  /** A record's value can look like a batch, so the search skips the records if the next batch confirms their length. */
+  #behindInvalid(position: number, leastOffset: number, end: number): number {
+    const header = this.headerAt(position);
+    const next = header && this.batchAt(position + header.sizeBytes, leastOffset);
+    const isConfirmed = next !== null && (next.isLegacy || next.baseOffset === header!.lastOffset + 1);
+    return isConfirmed ? next.position : this.#nextCandidate(position + 1, end);
+  }
+
+  #nextCandidate(from: number, end: number): number {
+    for (let position = from; position < end;) {
+      const bytes = this.#read(position, BATCH_HEADER_BYTES);
+      if (bytes.length < BATCH_HEADER_BYTES) break;
+      const at = bytes.indexOf(MAGIC_V2, MAGIC_AT);
+      if (at >= 0) return position + at - MAGIC_AT;
+      position += bytes.length - MAGIC_AT;
+    }
+    return end;
+  }
+
+  /** At least `length` bytes, unless the file ends before. */
+  #read(position: number, length: number): Buffer {
+    if (position < this.#windowStart || position + length > this.#windowStart + this.#window.length) {
+      const bytes = Buffer.allocUnsafe(
+        Math.max(0, Math.min(Math.max(length, WINDOW_BYTES), this.#sizeBytes - position)),
+      );
+      this.#window = bytes.subarray(0, this.#file.read(bytes, 0, bytes.length, position));
+      this.#windowStart = position;
+    }
+    return this.#window.subarray(position - this.#windowStart);
+  }
+}
+
+/** A CRC is linear: a flipped bit changes it by a value that depends only on the distance from the end. */
+export function hasOneFlippedBit(batch: Uint8Array): boolean {
+  const size = batch.length < BATCH_HEADER_BYTES ? 0 : batchBytesOf(batch, 0);
+  if (size < BATCH_HEADER_BYTES || size > batch.length) return false;
+  const difference = scans().crc32c(batch, ATTRIBUTES_AT, size) ^ crcOf(batch, 0);
+  // The first 32 values stand for the bits of the stored CRC itself.
+  for (let bit = 0, change = 1 << 31; bit < (size - CRC_AT) * 8; bit++) {
+    if (change === difference) return true;
+    change = (change >>> 1) ^ (change & 1 ? CASTAGNOLI : 0);
+  }
+  return false;
+}

@@ -1,0 +1,78 @@
+import type { Logger } from "../../io/logger.ts";
+import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
+import { LogDirectory } from "../../storage/directory/log_directory.ts";
+import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
+import type { Depth } from "../../storage/directory/stored_verdicts.ts";
+import { CRASH_NOTE_FILE, partitionDirectoryName, suffixedDirectoryName } from "../../storage/log/directory_names.ts";
+import { finishReplacements } from "../../storage/log/recovery_files.ts";
+import type { LogDamaged } from "../../storage/log/verdict.ts";
+import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
+import { salvageLog } from "./salvage_log.ts";
+import type { Salvaged } from "./salvage_log.ts";
+
+export interface PartitionName {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+export interface Finding extends PartitionName {
+  readonly found: LogDamaged;
+  /** Null: the log is unchanged. */
+  readonly salvaged: Salvaged | null;
+}
+
+export interface DirectoryRecovery {
+  readonly environment: LogEnvironment;
+  readonly logger: Logger;
+  readonly dir: string;
+  readonly nodeDirs: readonly string[];
+  readonly acceptsLoss: (name: PartitionName) => boolean;
+  readonly onProgress: (done: number, total: number) => void;
+  readonly onFinding: (finding: Finding) => void;
+}
+
+const ANY_NODE = { clusterId: null, nodeId: null };
+
+/** Replays the journal and reaches a verdict on every partition. Throws DataDirectoryError, DiskFault. */
+export function recoverDirectory(recovery: DirectoryRecovery): void {
+  const { acceptsLoss, dir, environment, onFinding, onProgress } = recovery;
+  const { disk, random } = environment;
+  const directory = LogDirectory.open({ ...recovery, settings: DIRECTORY_SETTINGS_DEFAULTS, expected: ANY_NODE });
+  let isUnchanged = true;
+  try {
+    const verdicts = new StoredVerdicts(disk, dir, directory.verdicts);
+    const all = [...directory.partitions()];
+    for (const [index, { partition, topic }] of all.entries()) {
+      onProgress(index, all.length);
+      const mayChange = acceptsLoss({ topic, partition });
+      if (mayChange) finishReplacements(disk, `${dir}/${partitionDirectoryName(topic, partition)}`);
+      const depth: Depth = mayChange ? "all" : "power cut";
+      const found = verdicts.damageOf(topic, partition, depth);
+      if (found === null) continue;
+      const log = verdicts.logOf(topic, partition)!;
+      if (mayChange) {
+        // Without this note and the clean shutdown marker, a broker does not claim to have lost nothing.
+        isUnchanged = false;
+        disk.remove(`${dir}/${CRASH_NOTE_FILE}`);
+      } else {
+        directory.verdicts.note(found, log.evidence.isOrdered);
+      }
+      const keptIn = `${dir}/${suffixedDirectoryName(topic, partition, "stray", random.uuid())}`;
+      onFinding({ topic, partition, found, salvaged: mayChange ? salvageLog(log, found.damage, keptIn) : null });
+    }
+  } finally {
+    directory.abandon(isUnchanged);
+  }
+}
+
+/** The same verdicts without the lock, and without any change. */
+export function surveyDirectory({ dir, environment: { disk }, onFinding, onProgress }: DirectoryRecovery): void {
+  const verdicts = new StoredVerdicts(disk, dir);
+  const all = inspectDirectory(disk, dir, ANY_NODE).partitions.filter(({ kind }) => kind === "live");
+  for (const [index, { partition, topic }] of all.entries()) {
+    onProgress(index, all.length);
+    const found = verdicts.damageOf(topic, partition, "power cut");
+    if (found !== null) onFinding({ topic, partition, found, salvaged: null });
+  }
+}

@@ -1,0 +1,101 @@
+/** Rewrites a damaged log so that it opens, with every readable record at its offset. */
+import type { Offset } from "../../core/model/offsets.ts";
+import type { DiskFile } from "../../io/disk.ts";
+import { withFile } from "../../io/with_file.ts";
+import type { StoredLog } from "../../storage/directory/stored_verdicts.ts";
+import { removeDamageNote, writeDamageNote } from "../../storage/log/damage_note.ts";
+import { KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
+import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
+import type { Damage } from "../../storage/log/verdict.ts";
+import { SEGMENT_OFFSET_SPAN_MAX } from "../../storage/segment/active_segment.ts";
+import * as names from "../../storage/segment/segment_names.ts";
+import { gapBatches, markersIn } from "./gap_batches.ts";
+import { planSalvage } from "./salvage_plan.ts";
+import type { KeptBytes, NewSegment } from "./salvage_plan.ts";
+
+export interface Salvaged {
+  /** Both ends are inclusive. */
+  readonly lost: readonly { readonly firstOffset: number; readonly lastOffset: number }[];
+  /** The first offsets of the transactions that were aborted because their outcome is lost. */
+  readonly abortedTransactions: readonly number[];
+  readonly endOffset: number;
+  /** Records from `endOffset` on may be lost too, and their offsets are assigned again. */
+  readonly isEndUnknown: boolean;
+  /** The directory with the replaced segments; null if there are none. */
+  readonly keptIn: string | null;
+}
+
+const COPY_BYTES = 1 << 20;
+
+/** The caller holds the directory's lock. It may be interrupted anywhere and repeated. Throws DiskFault. */
+export function salvageLog(log: StoredLog, damage: Damage, keptIn: string): Salvaged {
+  const { dir, disk } = log;
+  const { endOffset, gaps, segments } = planSalvage(log, damage.durableOffset);
+  writeDamageNote(disk, dir, { ...damage, isOrdered: log.evidence.isOrdered });
+  const from = segments[0]?.baseOffset ?? Infinity;
+  // Recovery rebuilds a segment without a time index. The other derived files are evidence until the end.
+  removeFrom(log, from, names.TIME_INDEX_SUFFIX);
+  for (const segment of segments.flatMap(withinSpan)) replaceSegment(log, segment, keptIn);
+  removeFrom(log, from + 1, names.SNAPSHOT_SUFFIX);
+  removeFrom(log, from, names.OFFSET_INDEX_SUFFIX);
+  removeDamageNote(disk, dir);
+  const undecided = gaps.flatMap(markersIn).filter(({ outcome }) => outcome === "unknown");
+  return {
+    lost: gaps.map((gap) => ({ firstOffset: gap.from, lastOffset: gap.to - 1 })),
+    abortedTransactions: undecided.map(({ firstOffset }) => firstOffset),
+    endOffset,
+    isEndUnknown: damage.isEndUnknown,
+    keptIn: disk.exists(keptIn) ? keptIn : null,
+  };
+}
+
+/** Also removes the key index of a database, which may point to lost records. */
+function removeFrom({ dir, disk }: StoredLog, offset: number, kind: names.SegmentFileKind): void {
+  for (const name of disk.list(dir)) {
+    const file = names.parseSegmentFileName(name);
+    const isStale = file === null ? name.startsWith(KEY_INDEX_FILE) : file.baseOffset >= offset && file.kind === kind;
+    if (isStale) disk.remove(`${dir}/${name}`);
+  }
+  disk.syncDirectory(dir);
+}
+
+/** Many missing segments can leave more offsets than one segment may span. */
+function withinSpan(segment: NewSegment): NewSegment[] {
+  const [gap] = segment.parts;
+  if (gap === undefined || "position" in gap || gap.to - gap.from <= SEGMENT_OFFSET_SPAN_MAX) return [segment];
+  const middle = (gap.from + SEGMENT_OFFSET_SPAN_MAX) as Offset;
+  const rest = { baseOffset: middle, parts: [{ ...gap, from: middle, markers: [] }] };
+  return [{ ...segment, parts: [{ ...gap, to: middle }] }, ...withinSpan(rest)];
+}
+
+/** The new file passes through the names of a compaction, whose leftovers `settleFiles` handles. */
+function replaceSegment({ dir, disk }: StoredLog, { baseOffset, parts }: NewSegment, keptIn: string): void {
+  const path = names.segmentPath(dir, baseOffset, names.LOG_SUFFIX);
+  const epochs = parseEpochCheckpoint(disk.readAll(`${dir}/${EPOCH_CHECKPOINT_FILE}`) ?? new Uint8Array(0));
+  withFile(disk, path + names.CLEANED_SUFFIX, (target) => {
+    target.create();
+    for (const part of parts) {
+      if ("position" in part) withFile(disk, path, (source) => append(source, part, target));
+      else target.write(gapBatches(part, epochs.ok ? epochs.value : []), target.size());
+    }
+    target.syncNow();
+  });
+  disk.rename(path + names.CLEANED_SUFFIX, path + names.SWAP_SUFFIX);
+  disk.syncDirectory(dir);
+  if (disk.fileSize(path) > 0) {
+    disk.makeDirectory(keptIn);
+    disk.syncDirectory(keptIn.slice(0, keptIn.lastIndexOf("/")));
+    disk.rename(path, names.segmentPath(keptIn, baseOffset, names.LOG_SUFFIX));
+    for (const each of [keptIn, dir]) disk.syncDirectory(each);
+  }
+  disk.rename(path + names.SWAP_SUFFIX, path);
+  disk.syncDirectory(dir);
+}
+
+function append(source: DiskFile, { length, position }: KeptBytes, target: DiskFile): void {
+  const chunk = new Uint8Array(Math.min(length, COPY_BYTES));
+  for (let done = 0; done < length; done += chunk.length) {
+    const count = source.read(chunk, 0, Math.min(chunk.length, length - done), position + done);
+    target.write([chunk.subarray(0, count)], target.size());
+  }
+}
