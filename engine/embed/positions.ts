@@ -6,7 +6,7 @@ import type { Store } from "../cluster/store/store.ts";
 import type { Machine } from "./machine.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
 import { OFFSETS_TOPIC } from "../server/coordinators/runtime/internal_topic.ts";
-import { damageOfTopic } from "./topics.ts";
+import { damageBehind } from "./internal_damage.ts";
 
 /**
  * How far a named reader has come. Kafka's tools and clients see it as the committed offset of a consumer group with
@@ -83,7 +83,7 @@ export class Positions {
       requireStable: true,
     });
     if (typeof fetched === "number")
-      throw damageOfTopic(this.#store, OFFSETS_TOPIC.name) ?? this.#refused(name, fetched);
+      throw damageBehind(fetched, this.#store, OFFSETS_TOPIC.name) ?? this.#refused(name, fetched);
     const { errorCode, offset } = fetched[0]!.partitions[0]!;
     if (errorCode !== ErrorCode.NONE) throw this.#refused(name, errorCode);
     return offset < 0 ? log.logStartOffset : offset;

@@ -93,16 +93,6 @@ export async function servedPartition(store: Store, topic: TopicImage, index: nu
   );
 }
 
-/** The damage in one of a coordinator's topics, which the coordinator would only report as being unavailable. */
-export function damageOfTopic(store: Store, name: string): LogDamaged | null {
-  const topic = store.image.topic(name);
-  for (const index of topic?.partitions.keys() ?? []) {
-    const failure = store.partitions.find(name, index) ?? store.partitions.failureOf(topic!.id, index);
-    if (failure instanceof LogDamaged) return failure;
-  }
-  return null;
-}
-
 export function throwRefusal(what: string, { errorCode, errorMessage }: Outcome): void {
   if (errorCode === ErrorCode.NONE) return;
   throw new KafkaError(errorCode, `${what}: ${errorMessage ?? errorName(errorCode)}`);

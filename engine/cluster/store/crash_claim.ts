@@ -36,6 +36,19 @@ export function hasDamagedReplica(node: ClaimingNode, directory: LogDirectories,
 }
 
 /**
+ * Before the logs are opened: whether the cluster counts on a replica whose directory has another topic id. That is set
+ * aside, although only the id may be damaged, and the replica starts empty.
+ */
+export function hasForeignReplica(image: MetadataImage, nodeId: number, directory: LogDirectories): boolean {
+  return [...directory.partitions()].some(({ partition: index, topic: name }) => {
+    const topic = image.topic(name);
+    const { eligibleLeaderReplicas = [], isr = [] } = topic?.partitions[index] ?? {};
+    if (!isr.includes(nodeId) && !eligibleLeaderReplicas.includes(nodeId)) return false;
+    return (directory.topicIdOnDisk(name, index) ?? topic!.id) !== topic!.id;
+  });
+}
+
+/**
  * Notes the broker's epoch once it is unfenced, and so has admitted any damage. One topic with flush.mode=os
  * ends that for the run: its acknowledged records depend on a write-back that may fail unnoticed.
  */

@@ -7,7 +7,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
 import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
-import { hasDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
+import { hasDamagedReplica, hasForeignReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
 import { identifyDirectories, missingDirectories, refuseMisplaced, refuseNew } from "./several_directories.ts";
 import type { BrokerDirectories } from "./several_directories.ts";
@@ -123,8 +123,10 @@ export async function openMember(
       return epoch === retractedEpoch ? NO_BROKER_EPOCH : epoch;
     };
     const parts = { options, environment, directory, places, vouchForStop, isMetadataNew };
+    const claimsWhole = previousEpoch !== NO_BROKER_EPOCH;
+    const isForeign = claimsWhole && hasForeignReplica(joined.metadata.image, config.nodeId, directory);
     store = new Store({ ...parts, ...identity, ...joined });
-    if (previousEpoch !== NO_BROKER_EPOCH && hasDamagedReplica(store, directory, killedEpoch !== NO_BROKER_EPOCH)) {
+    if (isForeign || (claimsWhole && hasDamagedReplica(store, directory, killedEpoch !== NO_BROKER_EPOCH))) {
       retractedEpoch = joined.retractCleanShutdown();
     }
     keepCrashNotes(store, notes);

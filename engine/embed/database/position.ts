@@ -8,6 +8,7 @@ import type { Session } from "./session.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { untilDecided } from "./writes/transactions.ts";
 import type { Ordered, PositionSave, Producer } from "./writes/write.ts";
+import { damageBehind } from "../internal_damage.ts";
 
 /** An offset that never expires cannot record its topic's id, so its metadata does. */
 const METADATA_PREFIX = "millrace topic ";
@@ -30,7 +31,8 @@ export class StoredPosition implements TopicPosition, Ordered {
       await writer.recover();
       errorCode = await position.#fetch();
     }
-    if (errorCode !== ErrorCode.NONE) throw position.#refused(errorCode);
+    if (errorCode !== ErrorCode.NONE)
+      throw damageBehind(errorCode, store, OFFSETS_TOPIC.name) ?? position.#refused(errorCode);
     return position;
   }
 

@@ -342,13 +342,14 @@ export class LogDirectory {
 
   #open(topic: string, partition: number, topicId: Uuid, config: LogConfig): Log {
     let entry = this.#find(topic, partition);
+    // The checkpoints forget a deleted topic before its name is used again, so a foreign topic id is a loss, too.
+    const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
+    const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
     if (entry !== null && !this.#isOfTopic(entry, topicId)) {
       this.setAside(topic, partition);
       entry = null;
     }
     if (entry?.failure instanceof LogDamaged) throw entry.failure;
-    const { highWatermark, recoveryPoint } = this.#checkpoints.of(topic, partition);
-    const hadRecords = entry !== null && Math.max(highWatermark ?? 0, recoveryPoint) > 0;
     const isRemoved = hadRecords && !this.#disk.exists(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
     const options = {
       ...this.#placeOf(topic, partition),

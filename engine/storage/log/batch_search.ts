@@ -74,7 +74,7 @@ export class BatchSearch {
     return isZeros(this.#read(position, BATCH_HEADER_BYTES).subarray(0, BATCH_HEADER_BYTES));
   }
 
-  /** A record's value can look like a batch, so the search skips the records if the next batch confirms their length. */
+  /** A record's value can look like a batch, so the search skips the records if the next batch confirms the length. */
   #behindInvalid(position: number, leastOffset: number, end: number): number {
     const header = this.headerAt(position);
     const next = header && this.batchAt(position + header.sizeBytes, leastOffset);

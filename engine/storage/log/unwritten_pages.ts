@@ -1,6 +1,6 @@
 /**
- * After a failed writeback, Linux keeps the pages readable and marks them clean, so no later fsync writes them. Recovery
- * therefore writes again what it accepts without proof of an fsync.
+ * After a failed writeback, Linux keeps the pages readable and marks them clean, so no later fsync writes them.
+ * Recovery therefore writes again what it accepts without proof of an fsync.
  */
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";

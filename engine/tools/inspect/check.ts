@@ -32,6 +32,7 @@ import {
   CRASH_NOTE_FILE,
   JOURNAL_DIRECTORY,
   KEPT_JOURNAL_PREFIX,
+  KEY_INDEX_FILE,
   LOCK_FILE,
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
@@ -248,7 +249,7 @@ class DirectoryChecker {
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
-      isKnownFile: (file) => file === PARTITION_METADATA_FILE || file === DAMAGE_NOTE_FILE,
+      isKnownFile: (file) => [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE].includes(file) || file.startsWith(KEY_INDEX_FILE),
     });
     this.#extents.set(name, extent);
   }

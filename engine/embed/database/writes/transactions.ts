@@ -7,6 +7,8 @@ import type { TopicPartition } from "../../../server/coordinators/transaction/tr
 import type { Coordinators } from "../../../server/kafka/coordinators.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { Producer } from "./write.ts";
+import { damageBehind } from "../../internal_damage.ts";
+import { TRANSACTION_STATE_TOPIC } from "../../../server/coordinators/runtime/internal_topic.ts";
 
 /** One process owns a data directory, so one id is enough, and the next owner fences this one's open transaction. */
 const TRANSACTIONAL_ID = "millrace-embedded";
@@ -107,7 +109,9 @@ export class TransactionalProducer {
     return this.#coordinators.transactions;
   }
 
-  #failure(errorCode: ErrorCode, text: string): KafkaError {
+  #failure(errorCode: ErrorCode, text: string): Error {
+    const damage = damageBehind(errorCode, this.#store, TRANSACTION_STATE_TOPIC.name);
+    if (damage !== null) return damage;
     return new KafkaError(errorCode, `${text}: ${this.#store.disk.fault?.message ?? errorName(errorCode)}`);
   }
 }
