@@ -268,6 +268,8 @@ describe("readOnly", () => {
     }
     const path = join(dir, "t-0/00000000000000000000.log");
     const whole = readFileSync(path);
+    // A batch that is still being written lies beyond the recovery point.
+    writeFileSync(join(dir, "recovery-point-offset-checkpoint"), "0\n1\nt 0 1\n");
     for (const end of [whole.length - 1, whole.length - 40]) {
       writeFileSync(path, whole.subarray(0, end));
       await using log = await openLog({ dir, topic: "t", readOnly: true });

@@ -112,7 +112,9 @@ test("a source that is damaged, or has records only in its journal, gives no bac
   const umask = process.umask();
   const told = await Promise.all([flipped, cut, unpowered].map((dir) => refusal(command("backup", dir, path()))));
   process.umask(umask); // each of them has put back what it found
-  expect(told.join("\n")).toMatch(/damaged at byte 0.*\n.*lacks records from offset 1 .*\n.*only in its journal/);
+  expect(told.join("\n")).toMatch(
+    /damaged at offsets 0 to 0 \(byte 0.*\n.*damaged at offsets 1 to .*\n.*only in its journal/,
+  );
 });
 
 test("segments that are torn, cut, swapped or deleted while they are read", async () => {
