@@ -198,6 +198,17 @@ test("a lagging or corrupt replica is not compared", async () => {
   ]);
 });
 
+test("known damage excludes a replica until the log start has passed it", async () => {
+  await replica(batches("a=1 b=1"));
+  const partition = (await replica(batches("a=1 b=1"))).partition("t");
+  const place = { position: 0, endPosition: batchAt(0, ["a=1"]).length, from: 0 as Offset, to: 1 as Offset };
+  const { file } = partition.log.readableSegments[0]!;
+  partition.log.damage.report([{ file, ranges: [{ ...place, reason: "test", isUnreadable: false }] }]);
+  expect(await compare()).toMatchObject({ verdict: "incomplete", notCompared: [{ broker: 2 }] });
+  partition.deleteRecordsBefore(1 as Offset);
+  expect(await compare()).toMatchObject({ verdict: "equal", compared: { from: 1, to: 2 } });
+});
+
 test("invalid requests are refused, and digests need Describe on the cluster and Read on the topic", async () => {
   const node = await replica(batches("a=1"), {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -5,7 +5,6 @@ import { isCompacted } from "../../../core/config/log_config.ts";
 import { CompressionError } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import { Impairment } from "../../../core/model/impairment.ts";
 import { NO_OFFSET } from "../../../core/model/offsets.ts";
 import { RecordsError } from "../../../core/model/records.ts";
 import { replicaDigestsRequest, replicaDigestsResponse } from "../../../core/wire/api/1001_replica_digests.ts";
@@ -70,7 +69,8 @@ function intactReplica({ partition, topic, topicId }: Request, { store }: Servic
   if (replica?.topicId !== topicId || replica.isGone) {
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the replica is offline, or no longer on this broker");
   }
-  if (replica.log.impairment === Impairment.DAMAGED || replica.log.damage.known.length > 0) {
+  const { damage, logStartOffset } = replica.log;
+  if (damage.known.some(({ ranges }) => ranges.some(({ to }) => to > logStartOffset))) {
     throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, "the replica is damaged; see the broker's /health");
   }
   return replica;
