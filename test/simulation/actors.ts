@@ -57,6 +57,8 @@ class MustBegin extends Error {}
 
 abstract class Sender {
   topic = TOPIC;
+  /** Pads the next records, so that batches differ in size and cross sector boundaries. */
+  keyBytes = 0;
   protected readonly caller: Caller;
   protected readonly history: History;
   protected identity: Identity | null = null;
@@ -83,7 +85,8 @@ abstract class Sender {
   ): Promise<number> {
     const baseSequence = this.#sequences.get(partition) ?? 0;
     const attributes = transactionalId === null ? 0 : batch.TRANSACTIONAL_BIT;
-    const records = [makeBatch([value], { ...this.identity!, baseSequence, attributes })];
+    const record = this.keyBytes === 0 ? value : { key: Buffer.alloc(this.keyBytes, "k"), value: Buffer.from(value) };
+    const records = [makeBatch([record], { ...this.identity!, baseSequence, attributes })];
     const body = {
       transactionalId,
       acks: -1,

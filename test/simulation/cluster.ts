@@ -2,6 +2,7 @@
 import { parseBrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MemberSettings } from "../../engine/cluster/member/cluster_member.ts";
+import type { Tuning } from "../../engine/cluster/store/tuning.ts";
 import type { MachineOptions } from "./machine.ts";
 
 /** The host of a SteadyCluster's controller. In `ways`, it stands for the controllers of any cluster. */
@@ -23,6 +24,7 @@ export const SESSION_MS = 1_500;
 
 export interface ClusterOptions extends MachineOptions {
   readonly brokers: number;
+  readonly tuning?: Tuning;
   /** These apply to every broker. */
   readonly properties?: Readonly<Record<string, string>>;
   /** Simulates an older cluster that has no other feature. The default is the current feature levels. */

@@ -4,10 +4,15 @@
  * `millrace check` must find it, and the operator follows docs/cluster.md.
  */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
+import { SECTOR_BYTES } from "../support/simulated/disk_simulated_tree.ts";
 import { checkDirectory } from "../../engine/tools/inspect/check.ts";
 import { RECOVERY_POINT_FILE, parseOffsetCheckpoint } from "../../engine/storage/log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../engine/storage/directory/clean_shutdown.ts";
-import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
+import {
+  CRASH_NOTE_FILE,
+  METADATA_LOG_DIRECTORY,
+  parsePartitionDirectory,
+} from "../../engine/storage/log/directory_names.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../engine/core/model/record_batch.ts";
 import type { Chance } from "../support/chance.ts";
@@ -45,7 +50,7 @@ export function damage(node: WholeNode, chance: Chance): string {
   const dir = `${DATA_DIR}/${isMetadata ? METADATA_LOG_DIRECTORY : `${TOPIC}-${index}`}`;
   const names = node.disk.exists(dir) ? node.disk.list(dir) : [];
   const name = names.findLast((each) => each.endsWith(".log"));
-  const readFrom = isMetadata ? 0 : recoveryStart(node.disk, index, names);
+  const readFrom = isMetadata ? 0 : recoveryStart(node.disk, TOPIC, index, names);
   const bytes = node.disk.readAll(`${dir}/${name}`) ?? new Uint8Array();
   const decay = chance.one(Object.keys(DECAYS));
   const isUnread = (start: number) => baseOffsetOf(bytes, start) < readFrom;
@@ -71,10 +76,21 @@ export function damage(node: WholeNode, chance: Chance): string {
   return `${told}; it is found, and the folder removed`;
 }
 
+/** Whether the next start skips a part of the segment's sector at `position`. */
+export function isBelowRecoveryScan(disk: SimulatedDisk, path: string, position: number): boolean {
+  if (disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) return true;
+  const folder = path.split("/").at(-2)!;
+  const { partition, topic } = parsePartitionDirectory(folder)!;
+  const scanFrom = recoveryStart(disk, topic, partition, disk.list(`${DATA_DIR}/${folder}`));
+  const bytes = disk.readAll(path)!;
+  const hit = [...batchesIn(bytes, 0, bytes.length)].find(({ end }) => end > position - (position % SECTOR_BYTES));
+  return hit !== undefined && baseOffsetOf(bytes, hit.start) < scanFrom;
+}
+
 /** Returns the offset of the newest snapshot at or below the recovery point. */
-function recoveryStart(disk: SimulatedDisk, index: number, names: readonly string[]): number {
+function recoveryStart(disk: SimulatedDisk, topic: string, index: number, names: readonly string[]): number {
   const points = parseOffsetCheckpoint(disk.readAll(`${DATA_DIR}/${RECOVERY_POINT_FILE}`) ?? new Uint8Array());
-  const point = points.ok ? (points.value.get(TOPIC, index) ?? 0) : 0;
+  const point = points.ok ? (points.value.get(topic, index) ?? 0) : 0;
   const snapshots = names.filter((name) => name.endsWith(".snapshot")).map((name) => Number.parseInt(name, 10));
   return snapshots.findLast((offset) => offset <= point) ?? 0;
 }
@@ -90,6 +106,7 @@ export function findingsIn(disk: SimulatedDisk, dir: string): string[] {
 /** The node must be stopped. It then copies the replica again, and is not an eligible leader until it has. */
 export function giveUpReplica(disk: SimulatedDisk, dir: string): void {
   disk.remove(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`);
+  disk.remove(`${DATA_DIR}/${CRASH_NOTE_FILE}`);
   disk.removeTree(dir);
   disk.syncDirectory(DATA_DIR);
 }

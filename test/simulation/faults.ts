@@ -2,22 +2,29 @@
  * Injects the faults of a simulation run. Some hit any node at any time. The rest target one partition, whose leader
  * and followers crash or lose contact in quick succession, because that is where replication bugs show.
  */
-import type { PointOutcome } from "../support/simulated/disk_simulated_point.ts";
+import type { DiskPoint, DiskPointKind, PointOutcome } from "../support/simulated/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
 import { findApi } from "../../engine/core/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
 import { TOPIC } from "./actors.ts";
+import type { Caller } from "./caller.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { sendLaterEpoch } from "./later_epoch.ts";
 import type { Machine } from "./machine.ts";
 import { aimAtQuorum } from "./quorum_faults.ts";
+import { roundTrip } from "./round_trips.ts";
 import { SIEGED_TOPICS, SIEGES } from "./sieges.ts";
 import type { Weapons } from "./sieges.ts";
+import type { Swarm } from "./swarm.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 
 export interface FaultsOptions {
   readonly cluster: WholeCluster;
   readonly chance: Chance;
+  readonly swarm: Swarm;
+  readonly admin: Caller;
+  /** Keeps the run from ending before `work` has. */
+  readonly waitFor: (name: string, work: Promise<void>) => void;
   /**
    * Whether a power loss also loses acknowledged writes. If so, only one broker crashes at a time: after two crashes
    * the cluster cannot know which replica has all committed records, and may elect the wrong one (KIP-966).
@@ -30,9 +37,23 @@ export interface FaultsOptions {
   readonly failed: (error: unknown) => void;
 }
 
+/** A name's repetitions are its weight. */
+const FAMILIES = [
+  "late request",
+  "siege",
+  "siege",
+  "siege",
+  "partition",
+  "crash",
+  "crash",
+  "round trip",
+  "any",
+] as const;
+const QUORUM_FAMILIES = ["late request", "process", "process", "quorum", "quorum", "quorum", "quorum"] as const;
 /** Bounds of the pause between two faults. */
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 1_000;
+const SHORT_PAUSE_MS_MAX = 200;
 /** The next fault waits for up to this many client operations, or until STANDSTILL_MS_MAX has passed. */
 const OPERATIONS_MAX = 24;
 const STANDSTILL_MS_MAX = 4_000;
@@ -105,8 +126,9 @@ export class Faults {
   }
 
   begin(): void {
-    const { chance, cluster } = this.#options;
-    if (!cluster.sparesController) this.#strikeQuorum = aimAtQuorum(cluster, this.#weapons);
+    const { chance, cluster, swarm } = this.#options;
+    const happens = (fault: string, oneIn: number): boolean => swarm.has(fault) && chance.below(oneIn) === 0;
+    if (!cluster.sparesController) this.#strikeQuorum = aimAtQuorum(cluster, this.#weapons, swarm);
     cluster.onCommit = (image, delta) => {
       if (this.#isCalm) return;
       for (const id of delta.changedTopics) {
@@ -114,8 +136,9 @@ export class Faults {
         image.topicById(id)?.partitions.forEach((partition, index) => {
           const was = before?.partitions[index];
           if (was === undefined || was === partition) return;
-          if (partition.isr.length > was.isr.length && chance.below(LATE_NEWS_ONE_IN) === 0) this.#delayNews(partition);
-          if (partition.leader > 0 && partition.leader !== was.leader && chance.below(SHORT_REIGN_ONE_IN) === 0)
+          if (partition.isr.length > was.isr.length && happens("late news", LATE_NEWS_ONE_IN))
+            this.#delayNews(partition);
+          if (partition.leader > 0 && partition.leader !== was.leader && happens("short reign", SHORT_REIGN_ONE_IN))
             this.#endSoon(partition);
         });
       }
@@ -129,6 +152,7 @@ export class Faults {
    */
   wasCut(node: Machine, topic: string, index: number, end: number): void {
     const { chance, cluster } = this.#options;
+    if (!this.#options.swarm.has("fault after a truncation")) return;
     const highWatermark = node.store?.partitions.openedAt(topic, index)?.highWatermark ?? end;
     if (this.#isCalm || (highWatermark >= end && chance.below(AFTER_CUT_ONE_IN) > 0)) return;
     this.#after(0, () => {
@@ -139,7 +163,7 @@ export class Faults {
         "its leader is alone": () => this.#isolate(leading),
         "it loses power soon": () => this.#after(chance.below(STEP_MS_MAX), () => this.#powerOff(node, 0)),
       };
-      const kind = chance.one(Object.keys(kinds));
+      const kind = this.#pick(kinds);
       this.#tell(`${topic}-${index}: ${node.name} has cut its log, ${kind}`);
       kinds[kind]!();
     });
@@ -169,18 +193,23 @@ export class Faults {
         world: { time },
       },
       progress,
+      swarm,
     } = this.#options;
     const enough = progress() + chance.below(OPERATIONS_MAX);
     const latestMs = time.nowMs + STANDSTILL_MS_MAX;
+    const pauseMsMax = swarm.has("long pauses") ? PAUSE_MS_MAX : SHORT_PAUSE_MS_MAX;
     const look = (): void => {
-      this.#after(PAUSE_MS_MIN + chance.below(PAUSE_MS_MAX - PAUSE_MS_MIN), () => {
+      this.#after(PAUSE_MS_MIN + chance.below(pauseMsMax - PAUSE_MS_MIN), () => {
         if (progress() < enough && time.nowMs < latestMs) return look();
-        if (chance.is(0.15)) this.#delayRequest();
-        else if (this.#strikeQuorum !== null && chance.is(0.6)) {
-          if (chance.is(0.7)) this.#strikeQuorum();
-          else this.#strikeProcess();
-        } else if (chance.is(0.45)) return this.#besiege();
-        else if (chance.is(0.4)) this.#attack();
+        const families = this.#strikeQuorum === null ? FAMILIES : [...FAMILIES, ...QUORUM_FAMILIES];
+        const family = swarm.pick(chance, families, 2);
+        if (family === "siege") return this.#besiege();
+        if (family === "round trip") return this.#options.waitFor("a round trip", this.#roundTrip());
+        if (family === "late request") this.#delayRequest();
+        else if (family === "quorum") this.#strikeQuorum!();
+        else if (family === "process") this.#strikeProcess();
+        else if (family === "crash") this.#crash();
+        else if (family === "partition") this.#attack();
         else this.#strike();
         this.#plan();
       });
@@ -195,7 +224,27 @@ export class Faults {
     });
   }
 
+  #pick(kinds: Readonly<Record<string, unknown>>, least = 1): string {
+    return this.#options.swarm.pick(this.#options.chance, Object.keys(kinds), least);
+  }
+
   // Random faults
+
+  /** Every run has at least two of these, so that a recovery meets what another kind of crash left behind. */
+  #crash(node: Machine = this.#options.chance.one(this.#options.cluster.machines)): void {
+    const { chance, cluster, losesMemory } = this.#options;
+    const downMsMax = chance.one([0, DOWN_MS_MAX]);
+    const kinds: Record<string, () => void> = {
+      kill: () => this.#kill(node, downMsMax),
+      "power off": () => this.#powerOff(node, downMsMax),
+      "kill all": () => cluster.machines.forEach((each) => this.#kill(each, downMsMax)),
+      outage: () => cluster.machines.forEach((each) => this.#powerOff(each, downMsMax)),
+      ...(!losesMemory && { "failed fsync": () => this.#failDisk(node, "sync") }),
+    };
+    const kind = this.#pick(kinds, 2);
+    this.#tell(`${kind} ${node.name}`);
+    kinds[kind]!();
+  }
 
   #strike(): void {
     const { chance, cluster } = this.#options;
@@ -206,15 +255,9 @@ export class Faults {
       CONTROLLER,
     ]);
     const kinds: Record<string, () => void> = {
-      kill: () => this.#kill(node),
-      "power off": () => this.#powerOff(node),
       stop: () => this.#stop(node),
       cut: () => this.#cut(node.name, other),
       "cut both ways": () => this.#part(node.name, other),
-      // The whole site loses power.
-      outage: () => {
-        for (const each of cluster.machines) this.#powerOff(each);
-      },
       "clock jump": () => node.jumpClock((chance.below(3_600) - 1_800) * 1000),
       reset: () => cluster.ways(node.name, other).forEach((way) => network.resetConnections(...way)),
       "drop SYNs": () => network.dropSyns(chance.one(node.hosts), chance.below(CUT_MS_MAX)),
@@ -225,7 +268,7 @@ export class Faults {
       "hung fsyncs": () => this.#hang(node),
       mend: () => network.mendAll(),
     };
-    const kind = chance.one(Object.keys(kinds));
+    const kind = this.#pick(kinds);
     this.#tell(`${kind} ${node.name} ${other}`);
     kinds[kind]!();
   }
@@ -248,7 +291,7 @@ export class Faults {
         "can open no file": () => node.exhaustAllDescriptors(chance.below(STALL_MS_MAX)),
       }),
     };
-    const kind = chance.one(Object.keys(kinds));
+    const kind = this.#pick(kinds);
     this.#tell(`${node.name} ${kind}`);
     kinds[kind]!();
   }
@@ -263,30 +306,36 @@ export class Faults {
     });
   }
 
-  /** Injects an EIO. The machine is rebooted later, even if fault injection has ended by then. */
-  #failDisk(node: Machine): void {
+  /** Injects an EIO. The process or the machine is restarted later, even if fault injection has ended by then. */
+  #failDisk(node: Machine, kind?: DiskPointKind): void {
     const {
       chance,
       cluster: {
         world: { time },
       },
     } = this.#options;
-    this.#atSomePoint(node, () => {
-      this.#tell(`${node.name}: EIO`);
+    const fail = (point: DiskPoint): PointOutcome => {
+      this.#tell(`${node.name}: EIO at ${point.kind} ${point.path}`);
       node.injected.inject("EIO", time.nowMs);
       time.after(chance.below(DOWN_MS_MAX), () => {
         if (node.disk.fault === null) return;
-        this.#powerOff(node, 0);
+        if (chance.is(0.7)) this.#kill(node, 0);
+        else this.#powerOff(node, 0);
         if (!node.isUp) this.#bringBack(node);
       });
       return "EIO";
-    });
+    };
+    this.#atSomePoint(node, fail, kind);
   }
 
-  #atSomePoint(node: Machine, happen: () => PointOutcome): void {
+  #atSomePoint(node: Machine, happen: (point: DiskPoint) => PointOutcome, kind?: DiskPointKind): void {
     const { disk } = node;
-    const point = disk.points + this.#options.chance.below(POINTS_MAX);
-    disk.plan = ({ index }) => (index === point && node.disk === disk && !this.#isCalm ? happen() : "go");
+    let from = disk.points + this.#options.chance.below(POINTS_MAX);
+    disk.plan = (point) => {
+      if (point.index < from || point.kind !== (kind ?? point.kind) || node.disk !== disk || this.#isCalm) return "go";
+      from = Infinity;
+      return happen(point);
+    };
   }
 
   // Targeted faults
@@ -327,13 +376,19 @@ export class Faults {
     return ms;
   }
 
+  async #roundTrip(): Promise<void> {
+    const { admin, chance, cluster } = this.#options;
+    const node = await roundTrip(cluster, admin, this.#weapons);
+    if (node !== null && chance.is(0.7)) this.#after(chance.below(SHORT_REIGN_MS_MAX), () => this.#crash(node));
+    this.#plan();
+  }
+
   /** Runs one of SIEGES. The regular fault schedule pauses until it ends. */
   #besiege(): void {
     const {
-      chance,
       cluster: { nodes },
     } = this.#options;
-    const name = chance.one(Object.keys(SIEGES));
+    const name = this.#pick(SIEGES);
     const { index, topic } = this.#target(SIEGED_TOPICS.get(name));
     const { leader, replicas } = topic.partitions[index]!;
     const [next, last] = replicas.filter((id) => id !== leader).map((id) => nodes[id - 1]!);
@@ -387,7 +442,7 @@ export class Faults {
       "leader's fsyncs hang": () => this.#hang(leading),
       "follower's disk stands still": () => following.stallDisk(chance.below(STALL_MS_MAX)),
     };
-    const kind = chance.one(Object.keys(kinds));
+    const kind = this.#pick(kinds);
     this.#tell(`${where}: ${kind}, ${leading.name} ${following.name}`);
     kinds[kind]!();
   }
@@ -505,6 +560,7 @@ export class Faults {
       this.#dead = node;
     }
     this.#down.add(node);
+    if (!this.#options.losesMemory) node.watch.crashing(node.store);
     how();
     this.#after(downMs, () => this.#bringBack(node));
   }

@@ -37,6 +37,9 @@ export class Invariants {
 
   readonly #rotten = new Map<Partition, Rotten>();
 
+  /** A broker with a damaged file may withdraw its claim to be eligible until it is unfenced. */
+  damaged: Machine | null = null;
+
   rotted({ first, last, partition }: Rot): void {
     this.#rotten.set(partition, { first, last, log: partition.log, wasDropped: false });
   }
@@ -83,7 +86,8 @@ export class Invariants {
       return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
-    if (log.stableOffset < past.committed && mayBeElected(node, partition, image)) {
+    const mayWithdraw = node === this.damaged && image.brokers.get(node.id)?.fenced === true;
+    if (log.stableOffset < past.committed && !mayWithdraw && mayBeElected(node, partition, image)) {
       return `it may be elected with a log that is safe up to ${log.stableOffset}, and ${past.committed} is committed`;
     }
     if (!partition.isLed) return null;

@@ -287,6 +287,32 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "if (!shown.isCommitted) await",
     wrong: "if (false) await",
   },
+  "stale-journal-entry": {
+    what: "replay writes the bytes of a removed replica into its successor",
+    file: "engine/storage/journal/journal.ts",
+    right: "if (!isNamed) return;",
+    wrong: "return;",
+    also: { file: "engine/storage/journal/journal_replay.ts", right: "target.fitOf(entry)", wrong: '"continues"' },
+  },
+  "unwritten-pages": {
+    what: "recovery accepts the pages that a failed fsync left clean, and does not write them again",
+    file: "engine/storage/log/finish_recovery.ts",
+    right: "if (writeback !== undefined)",
+    wrong: "if (false)",
+  },
+  "silent-journal-damage": {
+    what: "replay ignores lost journal blocks, so the broker claims to have every record",
+    file: "engine/storage/journal/journal_replay.ts",
+    right: "const reason = ",
+    wrong: "const reason = null; ",
+    also: { file: "engine/storage/journal/journal_replay.ts", right: "({ isTorn }) => isTorn", wrong: "() => false" },
+  },
+  "damage-as-torn-tail": {
+    what: "recovery opens a log that lacks durable records",
+    file: "engine/storage/log/recovery.ts",
+    right: 'if (verdict.kind === "damaged")',
+    wrong: "if (false)",
+  },
   "second-registry": {
     what: "another registry can write to _schemas",
     file: "engine/storage/partition/partition.ts",

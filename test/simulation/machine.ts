@@ -149,10 +149,10 @@ export abstract class Machine {
     if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
   }
 
-  /** What `millrace check` would report now. It reads copies, which no injected fault reaches. */
+  /** What `millrace check` would report now. It reads copies of the devices, without the page cache. */
   checkErrors(dir = DATA_DIR): string[] {
-    const second = this.secondDisk === null ? [] : checkErrors([SECOND_DIR], this.secondDisk.kill());
-    return [...checkErrors([dir], this.disk.kill()), ...second].map((line) => `${this.name} ${line}`);
+    const second = this.secondDisk === null ? [] : checkErrors([SECOND_DIR], this.secondDisk.crash(WRITTEN_BACK));
+    return [...checkErrors([dir], this.disk.crash(WRITTEN_BACK)), ...second].map((line) => `${this.name} ${line}`);
   }
 
   /** A node may stop while its disk hangs, so the calls to a stalled disk are not listed. */
@@ -249,6 +249,9 @@ export abstract class Machine {
     });
   }
 }
+
+/** Loses only the pages that a failed fsync has left clean. */
+const WRITTEN_BACK: CrashChoice = { sector: () => true, size: () => true, name: () => true };
 
 /** After a power loss, a sector is written, unwritten or torn. */
 const SECTOR_FATES = [true, true, true, true, false, false, false, "garbage"] as const;

@@ -3,6 +3,7 @@ import type { NodeCall } from "../../engine/server/kafka/call.ts";
 import { KafkaConnection } from "../../engine/server/kafka/kafka_connection.ts";
 import type { SocketHandler } from "../../engine/io/net.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
+import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 
 /** The request timeout of the simulation's clients, plus the interval at which a broker checks deadlines. */
 const OWN_TIMEOUT_MS = 1_500 + 1_100;
@@ -43,11 +44,15 @@ const RESPONSE_MS_MAX: Readonly<Record<string, number>> = {
  * Invariants:
  *  EveryRequestIsAnswered   within its timeout, counted while the process runs
  *  EndsSurviveCleanStops    no log ends earlier after a clean restart than before it
+ *  DurableSurvivesCrashes   recovery keeps every committed record that the replica had made durable. Replication
+ *                           would otherwise hide the loss, by copying the records again
+ *  RecoveredIsWritten       no recovered segment has pages that a failed fsync left unwritten
  */
 export class NodeWatch {
   readonly #connections = new Set<KafkaConnection>();
   readonly #calls = new Set<NodeCall>();
   #endsAtStop = new Map<string, number>();
+  #durableAtCrash = new Map<string, number>();
   #wrong: string | null = null;
   #frozenUntilMs = 0;
 
@@ -78,13 +83,30 @@ export class NodeWatch {
     this.#endsAtStop = new Map(open.map(({ index, log, topicId }) => [`${topicId} ${index}`, log.writtenOffset]));
   }
 
+  /** Called just before a crash that must lose nothing. `store` is null while the node starts. */
+  crashing(store: Store | null): void {
+    this.#durableAtCrash.clear();
+    for (const { highWatermark, index, isGone, log, topicId } of store?.partitions.opened() ?? []) {
+      const durable = Math.min(highWatermark, log.stableOffset);
+      if (!isGone && log.isOpen && durable > log.localStartOffset)
+        this.#durableAtCrash.set(`${topicId} ${index}`, durable);
+    }
+  }
+
   /** Checks the log end offsets. Must be called before the node's followers fetch anything. */
-  opened(store: Store): void {
+  opened(store: Store, disk: SimulatedDisk): void {
     for (const { index, log, topic, topicId } of store.partitions.opened()) {
+      const unwritten = log.readableSegments.find(({ file }) => disk.hasUnwrittenBytes(file.path));
+      if (unwritten !== undefined)
+        this.#wrong ??= `recovery accepted bytes of ${unwritten.file.path} that the device lacks`;
+      const durable = this.#durableAtCrash.get(`${topicId} ${index}`) ?? 0;
+      if (log.logEndOffset < durable)
+        this.#wrong ??= `${topic}-${index} was durable up to ${durable} before a crash, and ends at ${log.logEndOffset} now`;
       const before = this.#endsAtStop.get(`${topicId} ${index}`) ?? 0;
       if (log.logEndOffset >= before) continue;
       this.#wrong ??= `${topic}-${index} ended at ${before} before a clean stop, and ends at ${log.logEndOffset} now`;
     }
+    this.#durableAtCrash.clear();
     this.forgetEnds();
   }
 

@@ -2,6 +2,7 @@
 import { CLUSTER_ID } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
 import type { Weapons } from "./sieges.ts";
+import type { Swarm } from "./swarm.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 import type { WholeNode } from "./whole_node.ts";
 
@@ -74,10 +75,10 @@ const BLOWS: Readonly<Record<string, (weapons: Weapons, targets: Targets) => voi
 };
 
 /** Starts disrupting elections, and returns a function that injects one random fault. */
-export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons): () => void {
+export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons, swarm: Swarm): () => void {
   const { after, chance, powerOff, tell } = weapons;
   cluster.onElection = (node, leaderId) => {
-    if (chance.below(DISTURBED_ONE_IN) > 0) return;
+    if (!swarm.has("disturbed elections") || chance.below(DISTURBED_ONE_IN) > 0) return;
     after(chance.below(chance.one([3, 50, 300])), () => {
       tell(`${node.name} loses power in an election`);
       powerOff(node, leaderId === node.id ? chance.below(HARM_MS_MAX) : 0);
@@ -86,7 +87,7 @@ export function aimAtQuorum(cluster: WholeCluster, weapons: Weapons): () => void
   return () => {
     const active = cluster.active ?? chance.one(cluster.controllers);
     const standby = chance.one(cluster.controllers.filter((node) => node !== active));
-    const name = chance.one(Object.keys(BLOWS));
+    const name = swarm.pick(chance, Object.keys(BLOWS));
     const ms = chance.below(HARM_MS_MAX);
     tell(`${name}, ${active.name} ${standby.name}, ${ms} ms`);
     BLOWS[name]!(weapons, { cluster, active, standby, ms });

@@ -1,13 +1,15 @@
 /** Runs seeded simulations of failing clusters: npm run simulate -- --help */
 import { parseArgs } from "node:util";
 import { KNOWN_BUGS, plant } from "./known_bugs.ts";
+import { ProbeCounts } from "./probe_counts.ts";
 import { CONTROLLERS, shapeOf } from "./shapes.ts";
 import type { StoryOptions } from "./story.ts";
 
 const HELP = `npm run simulate -- [OPTIONS]
 
 Runs whole clusters in simulated time: nodes die, disks lose what was not synced, the network breaks, and clients go
-on. Each seed is one story, the same every time. Ends at the first seed that goes wrong.
+on. Each seed is one story, the same every time. Ends at the first seed that goes wrong. A campaign of 120 seeds
+or more also fails if it misses a code probe.
 
   --seeds N        how many (default 100; without an end when --minutes is given)
   --minutes N      how long at most
@@ -16,11 +18,13 @@ on. Each seed is one story, the same every time. Ends at the first seed that goe
   --controllers C  combined: in the brokers; apart: on three more machines; steady: one that never dies
                    (default: in turns)
   --operations N   what clients do in a story (default 200)
+  --damage         end every run with disk damage
   --story SEED     one story, told as it happens
   --verbose        with --story: what the nodes log, too
   --keep-going     do not end at a seed that goes wrong
   --bug all        each known bug in turn, with at most 1,000 seeds: says which seed finds it
   --bug NAME       with a known bug planted, until it is found: ${Object.keys(KNOWN_BUGS).join(", ")}
+  --probes         list how many runs reached each code probe
   --json           one line at the end, for machines
 `;
 const PROGRESS_MS = 5_000;
@@ -35,6 +39,8 @@ const { values } = parseArgs({
     story: { type: "string" },
     bug: { type: "string" },
     json: { type: "boolean" },
+    probes: { type: "boolean" },
+    damage: { type: "boolean" },
     help: { type: "boolean" },
     controllers: { type: "string" },
     verbose: { type: "boolean" },
@@ -65,12 +71,13 @@ function storyOf(seed: number): StoryOptions {
   if (nodes !== 3 && nodes !== 5) refuse("--nodes: 3 or 5");
   const wanted = values.controllers ?? shape.controllers;
   const controllers = CONTROLLERS.find((each) => each === wanted) ?? refuse(`--controllers: ${CONTROLLERS.join(", ")}`);
-  return { seed, nodes, controllers, operations: count("operations", 200) };
+  return { seed, nodes, controllers, operations: count("operations", 200), forcesDamage: values.damage === true };
 }
 
 function replayOf({ controllers, nodes, operations, seed }: StoryOptions): string {
   const bug = values.bug === undefined ? "" : ` --bug ${values.bug}`;
-  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${bug}`;
+  const damage = values.damage === true ? " --damage" : "";
+  return `npm run simulate -- --story ${seed} --operations ${operations} --nodes ${nodes} --controllers ${controllers}${damage}${bug}`;
 }
 
 interface Failure {
@@ -78,8 +85,8 @@ interface Failure {
   readonly reason: string;
 }
 
-/** Resolves to the first failure, or null. */
-async function runSeeds(): Promise<Failure | null> {
+/** Resolves to whether the campaign passed or, with a planted bug, found it. */
+async function runSeeds(): Promise<boolean> {
   const { runStory } = await import("./story.ts");
   const first = count("first", 1);
   const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
@@ -96,6 +103,7 @@ async function runSeeds(): Promise<Failure | null> {
     simulatedSeconds: 0,
   };
   Error.stackTraceLimit = 0; // refusals are errors, and there are many; the replay has the stack
+  const probes = new ProbeCounts();
   let toldMs = performance.now();
   let failure: Failure | null = null;
   for (let seed = first; seed <= last && performance.now() < untilMs; seed++) {
@@ -104,6 +112,7 @@ async function runSeeds(): Promise<Failure | null> {
       const report = await runStory(storyOf(seed));
       for (const name of ["operations", "events", "messages", "faults", "elections", "transforms"] as const)
         total[name] += report[name];
+      probes.add(report.probes);
       total.simulatedSeconds += Math.round(report.simulatedMs / 1000);
     } catch (error) {
       const reason = String(error);
@@ -118,17 +127,25 @@ async function runSeeds(): Promise<Failure | null> {
       `${total.seeds} seeds, ${total.operations} operations, ${total.faults} faults, ${usedSeconds()} s of processor time\n`,
     );
   }
+  // A narrowed campaign cannot reach every probe.
+  const isNarrowed =
+    (values.bug ?? values.damage ?? values.controllers ?? values.nodes ?? values.operations) !== undefined;
+  const missedProbes = isNarrowed ? [] : probes.missed();
+  if (values.json !== true) {
+    if (values.probes === true) for (const [name, runs] of probes.runs) say(`${String(runs).padStart(6)}  ${name}`);
+    for (const name of missedProbes) say(`no run reached the probe "${name}"`);
+  }
   const cpuSeconds = usedSeconds();
   const operationsASecond = Math.round(total.operations / cpuSeconds);
   const replay = failure === null ? null : replayOf(storyOf(failure.seed));
   say(
     values.json === true
-      ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay })
+      ? JSON.stringify({ ...total, cpuSeconds, operationsASecond, failure, replay, missedProbes })
       : `${total.seeds} seeds, ${total.failures} wrong, ${total.operations} operations, ${total.faults} faults, ${total.elections} elections, ` +
           `${total.simulatedSeconds} simulated seconds with ${total.events} events and ${total.messages} messages in ` +
           `${cpuSeconds} s of processor time: ${operationsASecond} operations a second`,
   );
-  return failure;
+  return values.bug === undefined ? failure === null && missedProbes.length === 0 : failure !== null;
 }
 
 function usedSeconds(): number {
@@ -170,7 +187,7 @@ async function main(): Promise<number> {
   if (bug !== undefined && !Object.hasOwn(KNOWN_BUGS, bug))
     refuse(`--bug ${bug}: there are ${Object.keys(KNOWN_BUGS).join(", ")}`);
   if (bug !== undefined) plant(bug);
-  if (values.story === undefined) return ((await runSeeds()) === null) === (bug === undefined) ? 0 : 1;
+  if (values.story === undefined) return (await runSeeds()) ? 0 : 1;
   const { runStory } = await import("./story.ts");
   Error.stackTraceLimit = 30;
   await runStory({ ...storyOf(count("story", 1)), isVerbose, tell: say });

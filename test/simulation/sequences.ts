@@ -13,6 +13,7 @@ import { ClusterHarness } from "./cluster_harness.ts";
 import { sendLaterEpoch } from "./later_epoch.ts";
 import { GROUP_SEQUENCES } from "./groups/group_sequences.ts";
 import { OPERATION_SEQUENCES } from "./operation_sequences.ts";
+import { RECOVERY_SEQUENCES } from "./recovery_sequences.ts";
 import { REGISTRY_SEQUENCES } from "./registry_sequences.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
@@ -324,6 +325,7 @@ const SAME_WAY: Readonly<Record<string, string>> = { "kip-101": "kip-279", "lead
 export function runSequence(name: string): void {
   if (Object.hasOwn(GROUP_SEQUENCES, name)) return GROUP_SEQUENCES[name]!();
   if (Object.hasOwn(OPERATION_SEQUENCES, name)) return OPERATION_SEQUENCES[name]!();
+  if (Object.hasOwn(RECOVERY_SEQUENCES, name)) return RECOVERY_SEQUENCES[name]!();
   if (Object.hasOwn(REGISTRY_SEQUENCES, name)) return REGISTRY_SEQUENCES[name]!();
   if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
   // These sequences need flush.mode=os, in which a power loss drops acknowledged records from a replica.

@@ -3,6 +3,8 @@
  * all clients must finish within a deadline, and the logs must match the responses that the clients received.
  */
 import { CALM_NETWORK } from "../support/simulated/network_simulated.ts";
+import { watchProbes } from "../../engine/core/base/probes.ts";
+import type { Probe } from "../../engine/core/base/probes.ts";
 import type { Logger } from "../../engine/io/logger.ts";
 import { TRUNCATION_MESSAGE } from "../../engine/cluster/replication/replica_fetcher.ts";
 import { Chance } from "../support/chance.ts";
@@ -36,7 +38,9 @@ import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
-import { JOURNAL_DEFAULTS } from "../../engine/storage/journal/journal.ts";
+import { DamagingOutage } from "./damaging_outage.ts";
+import { Swarm } from "./swarm.ts";
+import { drawProperties, drawTuning } from "./thresholds.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -44,6 +48,8 @@ export interface StoryOptions {
   readonly controllers: Controllers;
   /** The total number of client operations. */
   readonly operations: number;
+  /** Ends the run with disk damage, whatever the seed says. */
+  readonly forcesDamage?: boolean;
   /** Also passes the nodes' log lines to `tell`. */
   readonly isVerbose?: boolean;
   /** Receives each fault and its outcome as they happen. */
@@ -62,10 +68,13 @@ export interface StoryReport {
   /** Transactions that the consume-transform-produce loop has committed. */
   readonly transforms: number;
   readonly simulatedMs: number;
+  readonly probes: ReadonlySet<Probe>;
 }
 
 const PARTITIONS = 3;
 const REPLICAS = 3;
+/** A batch must fit in the smallest segment. */
+const KEY_BYTES_MAX = 200;
 /** A client's longest pause between two operations. */
 const PAUSE_MS_MAX = 50;
 /** A transaction's longest pause after each record. */
@@ -99,20 +108,16 @@ const SHORT_METADATA_LOG = {
 };
 /** Segments hold only a few batches, so that truncations and power losses coincide with rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
-const DAMAGE_MESSAGE = "a log is damaged";
+const DAMAGE_MESSAGE = /^(a log is damaged|the journal has corrupt blocks)/;
 const SETTLE_MS = 3_000;
 /** The number of additional operations after a disk was damaged. */
 const LATER_OPERATIONS = 40;
+const OUTAGES = 3;
 /** Matches a programming error that a node caught and logged. */
 const MISTAKE = /Assertion|TypeError|RangeError|ReferenceError/;
 
 /** Rejects with a Violation or any other unexpected error. */
 export async function runStory(options: StoryOptions): Promise<StoryReport> {
-  // No property sets these. By default, this light load would seldom start a journal or hold a segment tail in memory.
-  const journal = { ...JOURNAL_DEFAULTS };
-  if (options.seed % 3 === 0)
-    Object.assign(JOURNAL_DEFAULTS, { sharingLogsMin: 1, sharedSyncsMin: 0, heldFromBytes: 0 });
-  using _restored = { [Symbol.dispose]: () => void Object.assign(JOURNAL_DEFAULTS, journal) };
   const story = new Story(options);
   const unheard: unknown[] = [];
   const hear = (error: unknown) => unheard.push(error);
@@ -132,6 +137,9 @@ class Story {
   /** The same as `#cluster`, or null if that is a SteadyCluster. */
   readonly #whole: WholeCluster | null;
   readonly #chance: Chance;
+  readonly #swarm: Swarm;
+  readonly #losesMemory: boolean;
+  #outage: DamagingOutage | null = null;
   /** The machines whose disks occasionally fill up. */
   readonly #filled: readonly Machine[];
   readonly #faults: Faults;
@@ -149,7 +157,8 @@ class Story {
   readonly #endsInDamage: boolean;
   /** The scrub runs all the time, and bits flip when the first faults are over. */
   readonly #endsInRot: boolean;
-  #hasRotted = false;
+  /** The machines that may report damage. On any other, it is a false alarm or the engine's own doing. */
+  #damaged: readonly Machine[] = [];
   #flipped: readonly Rot[] = [];
   readonly #tier: StoryTier | null;
   readonly #replicasMin: number;
@@ -159,15 +168,16 @@ class Story {
     const { nodes, seed } = options;
     this.#options = options;
     this.#world = new World(seed);
+    this.#swarm = new Swarm(seed);
     // A quarter of the runs have a high-latency network.
     if (this.#world.random("network speed").below(4) === 0) {
       this.#world.network.settings = { ...CALM_NETWORK, latencyMsMin: 5, latencyMsMax: 150 };
     }
-    this.#goal = options.operations;
     const chance = (this.#chance = new Chance(Bun.hash.xxHash32(`${seed} faults`)));
     // With flush.mode=os, only replication protects a record from a power loss.
-    const losesMemory = chance.is(0.3);
-    this.#endsInDamage = options.controllers !== "steady" && chance.is(0.25);
+    const losesMemory = (this.#losesMemory = chance.is(0.3));
+    this.#endsInDamage = chance.is(0.35) || options.forcesDamage === true;
+    this.#goal = this.#endsInDamage ? options.operations / 2 : options.operations;
     this.#endsInRot = !this.#endsInDamage && chance.is(0.35);
     // With one replica, or without eligible leader replicas, the cluster loses whatever one machine loses.
     const isDurable = !losesMemory && !this.#endsInDamage;
@@ -183,16 +193,13 @@ class Story {
         ...(isTiered && STORY_TIERING),
         ...(this.#endsInRot && { "log.scrub.interval.ms": "4000" }),
         ...(losesMemory && { "flush.mode": "os" }),
-        // One batch fills a write queue, and connections are metered all the time.
-        ...(this.#world.random("memory").below(3) === 0 && { "queued.max.request.bytes": "400" }),
-        // A few batches make a large response, which moves a partition to another connection.
-        ...(this.#world.random("fetch size").below(3) === 0 && { "replica.fetch.max.bytes": "400" }),
-        // Recovery then begins in the middle of logs.
-        ...(this.#world.random("checkpoints").below(3) === 0 && { "log.flush.offset.checkpoint.interval.ms": "2000" }),
+        ...drawProperties(this.#world),
       },
+      tuning: drawTuning(this.#world),
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),
     };
+    this.#tell(JSON.stringify({ swarmPercent: this.#swarm.percent, ...common, ...this.#world.network.settings }));
     this.#whole = options.controllers === "steady" ? null : this.#wholeCluster(common);
     this.#cluster = this.#whole ?? new SteadyCluster(this.#world, { ...common, ...this.#listeners });
     // A controller exits when its disk is full, which counts as another crash.
@@ -200,6 +207,9 @@ class Story {
     this.#faults = new Faults({
       cluster: this.#cluster,
       chance,
+      swarm: this.#swarm,
+      admin: this.#caller("admin"),
+      waitFor: (name, work) => this.#waitFor(name, work),
       losesMemory,
       progress: () => this.#history.operations,
       tell: (line) => this.#tell(line),
@@ -239,15 +249,17 @@ class Story {
         ...(chance.is(0.2) && { "controller.quorum.fetch.max.bytes": "600" }),
       },
     };
-    this.#tell(JSON.stringify({ ...common, ...shape, ...this.#world.network.settings }));
+    this.#tell(JSON.stringify(shape));
     return new WholeCluster(this.#world, { ...common, ...shape, ...this.#listeners });
   }
 
   get #listeners(): Pick<WholeClusterOptions, "failed" | "gaveUp"> {
     return {
       failed: (error) => this.#fail(error),
-      gaveUp: ({ injected, name }, error) => {
+      gaveUp: (node, error) => {
+        const { injected, name } = node;
         this.#tell(`${name} gives up: ${error.message}`);
+        if (node === this.#outage?.victim && this.#outage.remedyRefusal(error)) return;
         if (!injected.explains(error.message)) this.#wrong ??= error;
       },
     };
@@ -267,7 +279,7 @@ class Story {
     const warn: Logger["warn"] = (message, fields) => {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
-      const isFalseAlarm = message === DAMAGE_MESSAGE && this.#endsInRot && !this.#hasRotted;
+      const isFalseAlarm = DAMAGE_MESSAGE.test(message) && !this.#damaged.some((each) => each.name === name);
       if (isFalseAlarm || this.#isUnexplained(name, line) || MISTAKE.test(line))
         this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };
@@ -282,6 +294,8 @@ class Story {
   }
 
   run(): StoryReport {
+    const probes = new Set<Probe>();
+    using _watching = watchProbes((name) => probes.add(name));
     const { network, time } = this.#world;
     this.#cluster.startAll();
     this.#world.wait(this.#createTopic());
@@ -292,9 +306,10 @@ class Story {
     this.#faults.end();
     this.#comeToRest();
     if (this.#endsInDamage) {
-      this.#damage(this.#whole!);
       // A full disk stops a controller, and two simultaneous crashes may force an unclean election.
-      this.#play(actors.filter(({ name }) => name !== "filler"));
+      const clients = actors.filter(({ name }) => name !== "filler");
+      if (this.#whole !== null && this.#chance.is(0.3)) this.#damage(clients);
+      else this.#damageInOutage(clients);
       this.#comeToRest();
     } else if (this.#endsInRot) {
       this.#rot(actors);
@@ -313,13 +328,14 @@ class Story {
       elections: this.#whole?.invariants.elections ?? 0,
       transforms: this.#output.commits,
       simulatedMs: time.nowMs,
+      probes,
     };
   }
 
   #checkDirectories(): void {
     const errors = this.#cluster.machines
       .flatMap((machine) => machine.checkErrors())
-      .filter((error) => !this.#flipped.some((each) => each.explains(error)));
+      .filter((error) => !this.#flipped.some((each) => each.explains(error)) && this.#outage?.explains(error) !== true);
     if (errors.length > 0) throw new Violation(`millrace check reports: ${errors.join("\n")}`);
   }
 
@@ -346,7 +362,7 @@ class Story {
 
   #rot(actors: readonly StoryClient[]): void {
     this.#settle();
-    this.#hasRotted = true;
+    this.#damaged = this.#cluster.nodes;
     const flipped = (this.#flipped = rot(this.#cluster, this.#chance));
     for (const each of flipped) {
       this.#invariants.rotted(each);
@@ -395,12 +411,41 @@ class Story {
     this.#judge();
   }
 
-  #damage({ nodes }: WholeCluster): void {
-    const node = this.#chance.one(nodes);
+  #damage(clients: readonly StoryClient[]): void {
+    const node = this.#chance.one(this.#cluster.nodes);
+    this.#damaged = [node];
     this.#tell(damage(node, this.#chance));
-    this.#goal = this.#history.operations + LATER_OPERATIONS;
+    this.#goal = Math.max(this.#options.operations, this.#history.operations + LATER_OPERATIONS);
     node.powerOn();
     void node.start();
+    this.#play(clients);
+  }
+
+  #damageInOutage(clients: readonly StoryClient[]): void {
+    this.#settle();
+    const outage = (this.#outage = new DamagingOutage({
+      cluster: this.#cluster,
+      chance: this.#chance,
+      losesMemory: this.#losesMemory,
+      tell: (line) => this.#tell(line),
+    }));
+    this.#damaged = [outage.victim];
+    this.#invariants.damaged = outage.victim;
+    for (let round = 0; round < OUTAGES; round++) this.#strikeUnderLoad(outage, clients);
+  }
+
+  #strikeUnderLoad(outage: DamagingOutage, clients: readonly StoryClient[]): void {
+    const { time } = this.#world;
+    const endMs = time.nowMs + LIVENESS_MS_MAX;
+    const strikeAt = this.#history.operations + this.#options.operations / 2 / OUTAGES;
+    this.#goal = strikeAt + 1;
+    this.#play(clients);
+    while (this.#history.operations < strikeAt || !outage.isSurvivable) {
+      if (time.nowMs > endMs) throw new Violation(`no progress without faults: ${this.#whatIsMissing()}`);
+      this.#step();
+    }
+    this.#waitFor("an outage", outage.strike());
+    this.#comeToRest();
   }
 
   get #isDone(): boolean {
@@ -443,7 +488,10 @@ class Story {
     let count = 0;
     const producers = [1, 2].map((id) => {
       const producer = new IdempotentProducer(caller(`p${id}`), history);
-      return client(`p${id}`, (chance) => producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`));
+      return client(`p${id}`, (chance) => {
+        producer.keyBytes = chance.below(KEY_BYTES_MAX);
+        return producer.produce(chance.below(PARTITIONS), `p${id}-${count++}`);
+      });
     });
     const transactions = [1, 2].map((id) => {
       const producer = new TransactionalProducer(
@@ -482,7 +530,7 @@ class Story {
         replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
-      }),
+      }).filter(({ name }) => this.#swarm.has(name)),
     ];
   }
 
@@ -548,7 +596,7 @@ class Story {
   /** Returns "" once all clients have finished, all replicas are in sync and every transaction has ended. */
   #whatIsMissing(): string {
     const waiting = this.#busy.size === 0 ? "" : `${[...this.#busy].join(", ")} still waits`;
-    const lacking = (this.#whole?.whatIsMissing() ?? "") || this.#whatReplicasLack();
+    const lacking = this.#cluster.whatIsMissing() || this.#whatReplicasLack();
     return lacking !== "" && waiting !== "" ? `${lacking}; ${waiting}` : lacking || waiting;
   }
 

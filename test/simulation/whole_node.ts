@@ -3,6 +3,7 @@ import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
 import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
+import type { Tuning } from "../../engine/cluster/store/tuning.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
 import type { SimulatedObjectClient } from "../support/simulated/objects_simulated.ts";
@@ -30,6 +31,7 @@ export interface Seat {
 export interface WholeNodeOptions extends MachineOptions {
   readonly seat: Seat;
   readonly config: BrokerConfig;
+  readonly tuning?: Tuning;
   readonly metadataVersion?: number | undefined;
   readonly hasSecondDirectory?: boolean;
   /** Called after the controller has read its directory, and before it contacts any peer. */
@@ -154,6 +156,7 @@ export class WholeNode extends Machine {
         config: this.config ?? this.#options.config,
         dirs: secondDisk === null ? [DATA_DIR] : [DATA_DIR, SECOND_DIR],
         logger: parts.logger,
+        tuning: this.#options.tuning,
         events: {
           controllerOpened: (controller) => {
             if (!isAlive()) return;
@@ -163,7 +166,7 @@ export class WholeNode extends Machine {
           storeOpened: (store) => {
             if (!isAlive()) throw new Error("this process is dead");
             this.store = store;
-            this.watch.opened(store);
+            this.watch.opened(store, disk);
           },
           storeClosing: (store) => isAlive() && this.watch.closing(store),
         },

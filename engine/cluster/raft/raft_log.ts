@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -425,6 +426,7 @@ export class RaftLog {
       await this.#keeper.settled();
       await this.#log.close();
       await change();
+      probe("Raft log truncated or replaced");
       this.#log = this.#openLog(logStartOffset, false);
       const files = listLogFiles(this.#options.environment.disk, this.#dir);
       this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot: this.#log.sizeBytes });

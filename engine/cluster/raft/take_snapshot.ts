@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import type { Client } from "../client/client.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
@@ -44,6 +45,7 @@ export async function takeSnapshot(taking: SnapshotTaking): Promise<Uint8Array> 
     position += bytes.length;
     size = part.size;
   }
+  if (pieces.length > 1) probe("Raft snapshot fetched in pieces");
   return Buffer.concat(pieces);
 }
 

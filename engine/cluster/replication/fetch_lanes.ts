@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
@@ -63,6 +64,8 @@ export class FetchLanes {
     const current = this.#all.find((lane) => lane.has(partition));
     if (current === undefined) return;
     if (wanted !== this.#bulk) this.#bulkUntilMs.delete(partition);
+    if (current === this.#bulk) probe("partition leaves the bulk lane");
+    if (wanted === this.#far) probe("partition enters the far lane");
     current.forget(partition);
     wanted.follow(partition);
   }

@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
@@ -185,6 +186,8 @@ export class Follower implements FollowedPartition {
     const { highWatermark } = this;
     this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
     await this.#requireIntact(log, offset);
+    probe("follower truncates");
+    if (log.readableSegments.at(-1)?.file.tail) probe("truncation under a held tail");
     return this.#replace((truncator) => truncator.truncateLog(log, offset, losesCommitted));
   }
 
@@ -205,6 +208,7 @@ export class Follower implements FollowedPartition {
   }
 
   beginAnew(offset: Offset): Promise<void> {
+    probe("follower restarts its log");
     return this.#replace((truncator) => truncator.restartLog(this.#partition.log, offset));
   }
 
@@ -214,6 +218,7 @@ export class Follower implements FollowedPartition {
       throw new KafkaError(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, "the topic is not tiered here yet");
     }
     const start = await remote.startBehind(leader);
+    probe("follower starts behind remote segments");
     const isCurrent = this.isFollowing(this.leaderEpoch) && this.#partition.log === log;
     if (!isCurrent || !log.config.remoteStorageEnable) return;
     return this.#replace((truncator) => truncator.restartLog(log, start.localStartOffset, start));

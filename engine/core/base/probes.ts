@@ -1,13 +1,27 @@
 /** Code probes mark rare situations, so that a simulation campaign can prove that it reached them. */
 
 export type Probe =
-  // Journal
   | "journal entry does not continue its segment"
   | "journal block is lost without a receipt"
   | "new log waits for its predecessor's journal entries"
   | "recovery finds a damaged log"
   | "damaged replica is fetched again"
-  | "journal file outgrows its size";
+  | "journal file outgrows its size"
+  | "write-behind out of memory"
+  | "batch written without staging"
+  | "producer snapshot between checkpoints"
+  | "index cache evicts a map"
+  | "logs share a file system sync"
+  | "repair copies whole segments"
+  | "repair patches in place"
+  | "follower truncates"
+  | "truncation under a held tail"
+  | "follower restarts its log"
+  | "follower starts behind remote segments"
+  | "partition leaves the bulk lane"
+  | "partition enters the far lane"
+  | "Raft snapshot fetched in pieces"
+  | "Raft log truncated or replaced";
 
 let listener: ((name: Probe) => void) | null = null;
 

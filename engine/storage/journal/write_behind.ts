@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -51,6 +52,7 @@ export class WriteBehind implements TailHolder, TailOwner {
 
   hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean {
     const hasRoom = this.#heldBytes + (to - from) + 2 * CHUNK_BYTES <= this.#bytesMax;
+    if (!hasRoom) probe("write-behind out of memory");
     if (!hasRoom || this.#isStopped) return false;
     const tail = this.#tails.get(file) ?? this.#open(file, from);
     if (tail.fault !== null) return false;

@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import { ignore } from "../../io/async/wait.ts";
@@ -200,6 +201,7 @@ export class LogTail implements StagedTail {
     const isStaged = batchBytes < stagedBatchBytesMax && segment.stagedBytes <= STAGED_BYTES_MAX;
     if (isStaged || this.#writes.length > 0) return this.#atEndOfTick(this.#group ??= new WriteGroup());
     const write = this.#write();
+    probe("batch written without staging");
     if (write.fault !== null) return write.fault;
     if (write.isLate) return (write.group ??= new WriteGroup()).promise;
     if (this.#written === null) {

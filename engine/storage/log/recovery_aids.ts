@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
@@ -82,6 +83,7 @@ export class RecoveryAids {
     if (snapshot === null) return;
     const active = segments.active!;
     yield* active.persistIndexes();
+    probe("producer snapshot between checkpoints");
     commit.touchDerived(active.files.offsetIndex);
     commit.touchDerived(active.files.timeIndex);
     yield* snapshots.checkpoint(snapshot);

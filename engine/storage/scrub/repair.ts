@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
@@ -60,6 +61,7 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
   for (const primary of sources) {
     const origin = { primary, fallbacks: sources.filter((each) => each !== primary) };
     const isPatched = await attempt(patchRange({ ...task, ...origin, disk, guard, isCompacted, bytesMax }));
+    if (isPatched === true) probe("repair patches in place");
     if (isPatched === true) return "patched";
     if (isPatched === false) differing.push(origin);
   }
@@ -82,6 +84,7 @@ async function recopy(task: RepairTask, origin: Origin): Promise<boolean> {
     await checkpoints.persistCleaned();
   };
   await recopySegment({ ...task, ...origin, beforeSwap, isCompacted });
+  probe("repair copies whole segments");
   return true;
 }
 

@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
@@ -128,6 +129,7 @@ export class IndexCache {
   }
 
   #dropOldest(): void {
+    probe("index cache evicts a map");
     const oldest = this.#maps.keys().next();
     assert(oldest.done === false, "an index cache that is full and empty");
     this.drop(oldest.value);

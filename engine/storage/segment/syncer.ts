@@ -1,3 +1,4 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
@@ -238,6 +239,7 @@ export class FileSyncer implements Syncer {
     const names = this.#gatheredNames;
     this.#gatheredJobs = this.#gatheredNew = this.#gatheredNames = 0;
     this.#areSynced = null;
+    if (names >= this.#sharedFrom) probe("logs share a file system sync");
     return names >= this.#sharedFrom && this.#disk.syncFileSystem();
   }
 

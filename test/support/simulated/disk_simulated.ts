@@ -186,6 +186,11 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     this.#found.clear();
   }
 
+  /** Whether a failed fsync has left bytes of the file only in the page cache. */
+  hasUnwrittenBytes(path: string): boolean {
+    return this.#inode(path)?.hasUnwrittenBytes === true;
+  }
+
   /** Flips bits of one stored byte. */
   flip(path: string, position: number, mask: number): void {
     const inode = this.#inode(path);

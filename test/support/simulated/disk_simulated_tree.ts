@@ -83,6 +83,11 @@ export class SimulatedInode {
     return this.#size;
   }
 
+  /** Whether readers see bytes that the device lacks, and that no fsync would write. */
+  get hasUnwrittenBytes(): boolean {
+    return this.#unwritten.size > 0 && Buffer.compare(this.deviceBytes(0, this.#size), this.bytes(0, this.#size)) !== 0;
+  }
+
   get isUnsynced(): boolean {
     return this.#sectors.size > 0 || this.#unwritten.size > 0 || this.#sizes.length > 0;
   }

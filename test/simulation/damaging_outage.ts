@@ -1,0 +1,150 @@
+/**
+ * Takes one node or all nodes of a busy cluster down, and damages one file on one of them. Every record has an intact
+ * copy in the ISR, so none may be lost.
+ */
+import { dirname } from "node:path";
+import { isZeros } from "../../engine/core/base/zeros.ts";
+import { batchesIn } from "../../engine/core/model/batch_run.ts";
+import { DataDirectoryError } from "../../engine/core/model/errors.ts";
+import { CRASH_NOTE_FILE } from "../../engine/storage/log/directory_names.ts";
+import { numberedId } from "../support/images.ts";
+import { DATA_DIR } from "../support/log_harness.ts";
+import type { Chance } from "../support/chance.ts";
+import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
+import { TOPIC } from "./actors.ts";
+import { findingsIn, giveUpReplica, isBelowRecoveryScan } from "./damage.ts";
+import { damageFile } from "./file_damage.ts";
+import type { FileDamage } from "./file_damage.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
+import type { WholeNode } from "./whole_node.ts";
+
+export interface OutageOptions {
+  readonly cluster: WholeCluster;
+  readonly chance: Chance;
+  /** With flush.mode=os, a power cut on all nodes leaves no intact copy. */
+  readonly losesMemory: boolean;
+  readonly tell: (line: string) => void;
+}
+
+type Shutdown = "kill" | "power cut" | "stop";
+
+const DOWN_MS_MAX = 3_000;
+const POLL_MS = 50;
+const META_PROPERTIES = `${DATA_DIR}/meta.properties`;
+
+export class DamagingOutage {
+  readonly victim: WholeNode;
+  readonly #damaged: FileDamage[] = [];
+  readonly #options: OutageOptions;
+
+  constructor(options: OutageOptions) {
+    const { chance, cluster } = options;
+    this.#options = options;
+    this.victim = chance.one(chance.is(0.8) ? cluster.nodes : cluster.machines);
+  }
+
+  /** Whether every partition has an in-sync replica besides the victim. */
+  get isSurvivable(): boolean {
+    const { image, machines } = this.#options.cluster;
+    const partitions = [...image.topics()].flatMap((topic) => topic.partitions);
+    return machines.every(({ isRunning }) => isRunning) && partitions.every(({ isr }) => isr.length > 1);
+  }
+
+  /** Whether `millrace check` rightly reports a damaged file that no start needed. Segments must be repaired. */
+  explains(error: string): boolean {
+    return this.#damaged.some(({ path }) => !path.endsWith(".log") && error.startsWith(`${this.victim.name} ${path}:`));
+  }
+
+  /** Resolves when the restarts are scheduled. */
+  async strike(): Promise<void> {
+    const { chance, cluster, losesMemory, tell } = this.#options;
+    const how = chance.one(["kill", "kill", "kill", "power cut", "power cut", "stop"] as const);
+    const isTotal = chance.is(0.7) && how !== "stop" && !(losesMemory && how === "power cut");
+    const nodes = isTotal ? cluster.machines : [this.victim];
+    tell(`${how} of ${nodes.map(({ name }) => name).join()}`);
+    for (const node of nodes) {
+      if (how === "kill") node.kill();
+      else if (how === "power cut") node.powerOff(chance);
+      else await node.stop();
+    }
+    const mustBeLast = this.#damage(how);
+    const others = nodes.filter((node) => node !== this.victim);
+    for (const node of nodes) {
+      const delayMs = chance.is(0.6) ? 0 : chance.below(DOWN_MS_MAX);
+      this.#startAfter(node, delayMs, node === this.victim && mustBeLast ? others : []);
+    }
+  }
+
+  /** A node may refuse to start without its identity or its vote. Does what its message says; false for other errors. */
+  remedyRefusal(error: Error): boolean {
+    const path = this.#damaged.at(-1)?.path ?? "";
+    if (!(error instanceof DataDirectoryError)) return false;
+    if (path === META_PROPERTIES) this.victim.format(numberedId(810 + this.#damaged.length));
+    else if (error.message.startsWith(`${path} is damaged: delete it`)) this.victim.disk.remove(path);
+    else return false;
+    return true;
+  }
+
+  #startAfter(node: WholeNode, delayMs: number, others: readonly WholeNode[]): void {
+    this.#options.cluster.world.time.after(delayMs, () => {
+      if (!others.every(({ isRunning }) => isRunning)) return this.#startAfter(node, POLL_MS, others);
+      this.#options.tell(`start ${node.name}`);
+      node.powerOn();
+      void node.start();
+    });
+  }
+
+  /** Returns whether the victim cannot know what it lacks, so that only a comparison with running replicas shows it. */
+  #damage(how: Shutdown): boolean {
+    const { chance, losesMemory, tell } = this.#options;
+    const { disk, name, watch } = this.victim;
+    const intact = disk.kill();
+    const damage = damageFile(disk, chance);
+    const { harm, kind, path, position } = damage;
+    this.#damaged.push(damage);
+    watch.forgetEnds();
+    tell(`${name}: ${harm} at ${position} of ${path}`);
+    // Damage that the check does not report stays, and must be harmless.
+    if (escapesRecovery(intact, damage, how) && isReported(intact, disk, dirname(path))) {
+      tell("millrace check finds it, and the replica is removed");
+      giveUpReplica(disk, dirname(path));
+      return true;
+    }
+    const isRecent = kind === "segment" && !isBelowRecoveryScan(intact, path, position);
+    if (isRecent && looksNeverWritten(intact, disk, path)) {
+      disk.remove(`${DATA_DIR}/${CRASH_NOTE_FILE}`);
+      return true;
+    }
+    const mayLookTorn = (isRecent || kind === "journal") && (how === "power cut" || losesMemory);
+    return mayLookTorn || path === META_PROPERTIES;
+  }
+}
+
+/** A start reads neither the content of indexes nor the batches below its scan. */
+function escapesRecovery(intact: SimulatedDisk, { harm, kind, path, position }: FileDamage, how: Shutdown): boolean {
+  if (kind === "index") return harm !== "missing" || path.endsWith(".txnindex");
+  if (kind !== "segment" || harm === "cut") return false;
+  if (harm !== "missing") return isBelowRecoveryScan(intact, path, position);
+  // Retention or compaction may have been deleting it.
+  return how === "power cut" && (segmentsBeside(intact, path)[0] === path || !path.includes(`/${TOPIC}-`));
+}
+
+function isReported(intact: SimulatedDisk, damaged: SimulatedDisk, dir: string): boolean {
+  const known = findingsIn(intact, dir);
+  return findingsIn(damaged, dir).some((line) => !known.includes(line));
+}
+
+/** Whether the log's last batches are gone without a trace. */
+function looksNeverWritten(intact: SimulatedDisk, damaged: SimulatedDisk, path: string): boolean {
+  if (segmentsBeside(intact, path).at(-1) !== path) return false;
+  const [before, after] = [intact.readAll(path)!, damaged.readAll(path) ?? new Uint8Array()];
+  const firstHit = [...batchesIn(before, 0, before.length)].find(
+    ({ end, start }) => Buffer.compare(before.subarray(start, end), after.subarray(start, end)) !== 0,
+  );
+  return firstHit !== undefined && isZeros(after.subarray(firstHit.start));
+}
+
+function segmentsBeside(disk: SimulatedDisk, path: string): string[] {
+  const dir = dirname(path);
+  return disk.list(dir).flatMap((name) => (name.endsWith(".log") ? [`${dir}/${name}`] : []));
+}

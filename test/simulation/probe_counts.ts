@@ -1,0 +1,48 @@
+/** Counts the runs that reach each code probe. This file imports no engine code, so that a bug can be planted later. */
+import type { Probe } from "../../engine/core/base/probes.ts";
+
+const SHORT = 120;
+const FULL = 3_000;
+
+/**
+ * The smallest campaign that must reach each probe. Runs change with every change in timing, so a campaign of that
+ * size should reach the probe in about ten runs or more.
+ */
+const SEEDS_MIN: Readonly<Record<Probe, number>> = {
+  "journal entry does not continue its segment": FULL,
+  "journal block is lost without a receipt": FULL,
+  "new log waits for its predecessor's journal entries": SHORT,
+  "recovery finds a damaged log": SHORT,
+  "damaged replica is fetched again": SHORT,
+  "journal file outgrows its size": FULL,
+  "write-behind out of memory": FULL,
+  "batch written without staging": SHORT,
+  "producer snapshot between checkpoints": SHORT,
+  "index cache evicts a map": SHORT,
+  "logs share a file system sync": SHORT,
+  "repair copies whole segments": FULL,
+  "repair patches in place": SHORT,
+  "follower truncates": SHORT,
+  "truncation under a held tail": FULL,
+  "follower restarts its log": SHORT,
+  "follower starts behind remote segments": SHORT,
+  "partition leaves the bulk lane": SHORT,
+  "partition enters the far lane": SHORT,
+  "Raft snapshot fetched in pieces": SHORT,
+  "Raft log truncated or replaced": SHORT,
+};
+
+export class ProbeCounts {
+  readonly runs = new Map<Probe, number>(Object.keys(SEEDS_MIN).map((name) => [name as Probe, 0]));
+  #seeds = 0;
+
+  add(reached: ReadonlySet<Probe>): void {
+    this.#seeds++;
+    for (const name of reached) this.runs.set(name, this.runs.get(name)! + 1);
+  }
+
+  /** The probes that a campaign of this size should have reached. */
+  missed(): Probe[] {
+    return [...this.runs.keys()].filter((name) => this.runs.get(name) === 0 && this.#seeds >= SEEDS_MIN[name]);
+  }
+}
