@@ -10,13 +10,15 @@ const EPOCHS_MAX = 16;
 export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDirectories): LogReport[] {
   const reports: LogReport[] = [];
   for (const { id: topicId, name, partitions } of image.topics()) {
-    partitions.forEach(({ leader, leaderEpoch, replicas }, partitionIndex) => {
+    partitions.forEach(({ lastKnownElr, leader, leaderEpoch, replicas }, partitionIndex) => {
       if (leader >= 0 || replicas.length < 2 || !replicas.includes(nodeId)) return;
       const log = directory.findLog(name, partitionIndex);
       // After a crash, the checkpoints may still be those of a deleted topic of this name.
       const isLost = directory.wasCleanlyClosed && directory.isLost(name, partitionIndex);
       const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
-      const end = isUsable ? endOf(log) : { endOffset: isLost ? 0 : -1, epochs: [] };
+      // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
+      const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
+      const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : -1, epochs: [] };
       const damage = directory.damageOf(name, partitionIndex)?.damage;
       const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
       reports.push({ topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end });
