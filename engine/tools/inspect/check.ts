@@ -249,7 +249,8 @@ class DirectoryChecker {
       epochsMayLag: this.#options.isOfCluster === true,
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
-      isKnownFile: (file) => [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE].includes(file) || file.startsWith(KEY_INDEX_FILE),
+      isKnownFile: (file) =>
+        [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE].includes(file) || file.startsWith(KEY_INDEX_FILE),
     });
     this.#extents.set(name, extent);
   }

@@ -320,7 +320,7 @@ describe("DeleteRecords", () => {
     opened.clock.endTick();
     expect(opened.log.deleteRecordsBefore(2 as Offset)).toBe(2 as never);
     expect(opened.log.deleteRecordsBefore(1 as Offset)).toBe(2 as never);
-    expect(opened.log.recoveryPoint).toBe(2 as never);
+    expect(opened.log.recoveryPoint).toBe(0 as never); // it is evidence of an fsync, and there was none
     expect(opened.log.epochs.entries).toEqual([{ epoch: 2, startOffset: 2 }] as never);
     expect(opened.log.planRead(1 as Offset, 3 as Offset, 10, true)).toEqual({ outOfRange: true });
     expect(bases(opened)).toEqual([0, 1, 2]);
