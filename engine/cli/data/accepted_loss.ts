@@ -12,8 +12,12 @@ import { describeDamage } from "../../storage/log/verdict.ts";
 import type { Finding, PartitionName } from "../../tools/salvage/recover_directory.ts";
 import type { Flags } from "../shell/command.ts";
 import { findMetadataDir } from "./directory_problems.ts";
+import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 
-/** A salvaged replica would differ from its intact peers for good, so it has to be named. Throws UsageError. */
+/**
+ * A salvaged replica would differ from its intact peers for good, and a salvaged tiered log would hide records that the
+ * object store has. So those have to be named. Throws UsageError.
+ */
 export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]): (name: PartitionName) => boolean {
   const named = flags.list("partition");
   if (!flags.switch("accept-loss")) {
@@ -27,7 +31,8 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
   }
   if (named.length > 0) return ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
   const image = imageIn(disk, dirs);
-  return ({ partition, topic }) => image?.topic(topic)?.partitions[partition]?.replicas.length === 1;
+  return ({ partition, topic }) =>
+    image?.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
 }
 
 function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
@@ -45,8 +50,8 @@ export function findingLines({ found, partition, salvaged, topic }: Finding, fla
   if (flags.switch("json")) return [JSON.stringify({ topic, partition, path: found.dir, reason, salvaged })];
   if (!flags.switch("accept-loss")) return [found.message];
   if (salvaged === null) {
-    const advice = `If no other replica has its records, add --partition ${partitionDirectoryName(topic, partition)}`;
-    return [reason, `  unchanged: a replica repairs itself once its broker runs. ${advice}`];
+    const advice = `If none has them, add --partition ${partitionDirectoryName(topic, partition)}`;
+    return [reason, `  unchanged: another replica or tiered storage may have the records. ${advice}`];
   }
   const { abortedTransactions, endOffset, isEndUnknown, keptIn, lost } = salvaged;
   return [

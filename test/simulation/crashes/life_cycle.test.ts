@@ -9,11 +9,14 @@ import { damage, live, sequences } from "./life_cycle.ts";
 const TIMEOUT_MS = 600_000;
 
 describe.each([...SYNC_MODES])("fsyncs by %s", (mode) => {
+  // Write-behind uses the journal too, so the journal alone gets the shorter histories.
+  const length = mode === "journal" ? 2 : 3;
+
   test(
-    "no three operations and a crash lose or change a record",
+    `no ${length} operations and a crash lose or change a record`,
     async () => {
-      const all = sequences(3);
-      expect(all).toHaveLength(1 + 11 + 11 ** 2 + 11 ** 3);
+      const all = sequences(length);
+      expect(all).toHaveLength(length === 3 ? 1_464 : 133);
       for (const sequence of all) await live(mode, sequence);
     },
     TIMEOUT_MS,

@@ -465,10 +465,11 @@ describe("beside the requests", () => {
     opened.clock.advance(4_999);
     await microtasks();
     expect(disk.exists(`${DATA}/replication-offset-checkpoint`)).toBe(false);
+    expect(disk.exists(`${DATA}/recovery-point-offset-checkpoint`)).toBe(false);
     opened.clock.advance(1);
     await microtasks();
     expect(checkpoint(disk, "replication")).toEqual({ "a-0": 1 });
-    expect(disk.exists(`${DATA}/recovery-point-offset-checkpoint`)).toBe(false);
+    expect(checkpoint(disk, "recovery-point")).toEqual({ "a-0": 1 });
     opened.clock.advance(55_000);
     await microtasks();
     expect(checkpoint(disk, "recovery-point")).toEqual({ "a-0": 1 });
