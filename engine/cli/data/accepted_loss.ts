@@ -27,7 +27,7 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
   for (const name of named) {
     const isOfTopic = parsePartitionDirectory(name)?.kind === "live" && !name.startsWith("__cluster_metadata-");
     if (isOfTopic && !name.includes("/") && dirs.some((dir) => disk.isDirectory(`${dir}/${name}`))) continue;
-    throw new UsageError(`--partition ${name}: name the directory of a topic's partition, such as orders-0`);
+    throw new UsageError(`--partition ${name}: no such partition is here. Name its directory, such as orders-0`);
   }
   if (named.length > 0) return ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
   const image = imageIn(disk, dirs);

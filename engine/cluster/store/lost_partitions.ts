@@ -1,4 +1,5 @@
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
@@ -54,6 +55,13 @@ export class LostPartitions {
 
   warnings(): string[] {
     return Array.from(this.#lost.values(), (lost) => lossText(this.#node.dir, lost));
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const lost of this.#lost.values().filter((each) => this.#isStillLost(each))) {
+      const { partition, topic } = lost;
+      yield { kind: "log_damaged", reason: lossText(this.#node.dir, lost), topic, partition };
+    }
   }
 
   /** Whether the partition is empty only because its records were lost. */

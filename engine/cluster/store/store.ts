@@ -117,6 +117,7 @@ export class Store implements MetadataAccess {
     this.lost = this.peers === null ? new LostPartitions(this, directory, logger) : null;
     if (this.lost === null) warnOfLostFolders(directory, logger);
     else this.lost.load();
+    this.problems.add(() => this.lost?.problems() ?? []);
     directory.start({
       onEmptied: (log) => this.lost?.noteEmptied(log),
       describe: (topic, partition) => this.#topics.describe(topic, partition),

@@ -877,7 +877,9 @@ export class LogDirectory {
         this.#deleted.add(path, null);
       } else {
         this.#logger.warn("partition directory is not used", { path, kind });
-        this.#unused.set(path, UNUSED_KINDS[kind]);
+        const live = `${this.dir}/${partitionDirectoryName(topic, partition)}`;
+        const isFragment = kind === "stray" && this.#disk.exists(live);
+        this.#unused.set(path, UNUSED_KINDS[isFragment ? "fragment" : kind]);
         if (kind === "future") this.#arrivals.push({ topic, partition, kind, directoryName });
       }
     }
@@ -991,6 +993,7 @@ const KEPT = {
 const UNUSED_KINDS = {
   delete: "it was deleted and could not be removed: the next start tries again",
   stray: "the metadata does not know it: delete it, or take off the suffix and start once with --adopt",
+  fragment: "it has files that were set aside from a partition that is in use: save or delete it",
   future: "it was being moved here from another directory",
 };
 

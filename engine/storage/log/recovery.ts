@@ -181,7 +181,7 @@ class LogRecovery {
     this.#epochs.truncateFromStart(logStartOffset);
     const localStart = Math.max(logStartOffset, this.#firstBase) as Offset;
     if (this.#epochs.entries.length > 0) this.#reachBack(localStart);
-    else if (this.#storedEpochs.length > 0) this.#readEpochs(localStart);
+    else if (this.#storedEpochs.length > 0 || this.#isEpochFileDamaged) this.#readEpochs(localStart);
     return {
       sealed: this.#sealed,
       active: this.#active,
@@ -343,7 +343,9 @@ class LogRecovery {
     const files = new SegmentFiles(environment.disk, dir, listing.baseOffset);
     const sizeBytes = files.log.size();
     const nextOffset = this.#readEnd(files, sizeBytes);
-    if (nextOffset === null) {
+    // A clean stop leaves the recovery point at the end, and no checksum covers the offset that says otherwise.
+    const durableOffset = this.#options.evidence?.durableOffset ?? 0;
+    if (nextOffset === null || (durableOffset > listing.baseOffset && nextOffset > durableOffset)) {
       this.#notes.push(`${files.log.path}: does not end as a clean stop leaves it, so it is scanned`);
       return null;
     }
@@ -391,6 +393,7 @@ class LogRecovery {
       nowMs: environment.clock.wallMs(),
       isRemembered: this.#rememberedUpTo !== null,
       nextBase,
+      durableOffset: this.#options.evidence?.durableOffset ?? 0,
       // A replica fetches a batch again that it has cut off, but never those in a gap.
       gapsBelow: environment.hasPeers && !isCompacted ? recoveryPoint : Infinity,
     };

@@ -32,6 +32,8 @@ export interface RebuildContext {
   readonly nextBase: Offset | null;
   /** The last batch of the log is believed behind its only gap if it ends below this. */
   readonly gapsBelow: number;
+  /** A batch is known to have ended here; 0: none is. */
+  readonly durableOffset: number;
 }
 
 export interface RebuildOutcome {
@@ -134,8 +136,8 @@ function isAhead(context: RebuildContext, segment: ActiveSegment, row: number, i
   const { gapsBelow, scan } = context;
   const last = scan.lastOffset[row]!;
   const following = offsetAfter(context, segment, row);
-  if (following === null) return isOnlyGap && last >= gapsBelow;
-  return following === segment.nextOffset + last - scan.baseOffset[row]! + 1;
+  if (following === null && isOnlyGap && last >= gapsBelow) return true;
+  return (following ?? context.durableOffset) === segment.nextOffset + last - scan.baseOffset[row]! + 1;
 }
 
 /** Where the batch or segment behind this row begins; null: there is none. */

@@ -59,7 +59,12 @@ export function recoverDirectory(recovery: DirectoryRecovery): void {
         directory.verdicts.note(found, log.evidence.isOrdered);
       }
       const keptIn = `${dir}/${suffixedDirectoryName(topic, partition, "stray", random.uuid())}`;
-      onFinding({ topic, partition, found, salvaged: mayChange ? salvageLog(log, found.damage, keptIn) : null });
+      onFinding({
+        topic,
+        partition,
+        found,
+        salvaged: mayChange ? salvageLog(environment, log, found.damage, keptIn) : null,
+      });
     }
   } finally {
     directory.abandon(isUnchanged);

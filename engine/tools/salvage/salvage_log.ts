@@ -1,4 +1,6 @@
 /** Rewrites a damaged log so that it opens, with every readable record at its offset. */
+import { writeInt64 } from "../../core/base/int64.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { withFile } from "../../io/with_file.ts";
@@ -6,12 +8,16 @@ import type { StoredLog } from "../../storage/directory/stored_verdicts.ts";
 import { removeDamageNote, writeDamageNote } from "../../storage/log/damage_note.ts";
 import { KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
+import { segmentSettings } from "../../storage/log/log_segments.ts";
+import { recoverLog } from "../../storage/log/recovery.ts";
 import type { Damage } from "../../storage/log/verdict.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../../storage/segment/active_segment.ts";
+import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import * as names from "../../storage/segment/segment_names.ts";
 import { gapBatches, markersIn } from "./gap_batches.ts";
 import { planSalvage } from "./salvage_plan.ts";
 import type { KeptBytes, NewSegment } from "./salvage_plan.ts";
+import type { Gap } from "./lost_markers.ts";
 
 export interface Salvaged {
   /** Both ends are inclusive. */
@@ -28,25 +34,56 @@ export interface Salvaged {
 const COPY_BYTES = 1 << 20;
 
 /** The caller holds the directory's lock. It may be interrupted anywhere and repeated. Throws DiskFault. */
-export function salvageLog(log: StoredLog, damage: Damage, keptIn: string): Salvaged {
+export function salvageLog(environment: LogEnvironment, log: StoredLog, damage: Damage, keptIn: string): Salvaged {
   const { dir, disk } = log;
   const { endOffset, gaps, segments } = planSalvage(log, damage.durableOffset);
   writeDamageNote(disk, dir, { ...damage, isOrdered: log.evidence.isOrdered });
-  const from = segments[0]?.baseOffset ?? Infinity;
+  const first = segments[0]?.baseOffset ?? Infinity;
+  // A segment that was cut between two batches stays, but its indexes reach too far.
+  const from = log.bases.findLast((base) => base <= first) ?? first;
   // Recovery rebuilds a segment without a time index. The other derived files are evidence until the end.
   removeFrom(log, from, names.TIME_INDEX_SUFFIX);
   for (const segment of segments.flatMap(withinSpan)) replaceSegment(log, segment, keptIn);
   removeFrom(log, from + 1, names.SNAPSHOT_SUFFIX);
   removeFrom(log, from, names.OFFSET_INDEX_SUFFIX);
+  rebuildIndexes(environment, log, endOffset);
   removeDamageNote(disk, dir);
   const undecided = gaps.flatMap(markersIn).filter(({ outcome }) => outcome === "unknown");
   return {
-    lost: gaps.map((gap) => ({ firstOffset: gap.from, lastOffset: gap.to - 1 })),
+    lost: rangesOf(gaps),
     abortedTransactions: undecided.map(({ firstOffset }) => firstOffset),
     endOffset,
     isEndUnknown: damage.isEndUnknown,
     keptIn: disk.exists(keptIn) ? keptIn : null,
   };
+}
+
+function rangesOf(gaps: readonly Gap[]): Salvaged["lost"] {
+  const ranges: { firstOffset: number; lastOffset: number }[] = [];
+  for (const { from, to } of gaps) {
+    const firstOffset = ranges.at(-1)?.lastOffset === from - 1 ? ranges.pop()!.firstOffset : from;
+    ranges.push({ firstOffset, lastOffset: to - 1 });
+  }
+  return ranges;
+}
+
+/** Runs recovery, which also proves that the log opens. */
+function rebuildIndexes(environment: LogEnvironment, log: StoredLog, endOffset: number): void {
+  const { active, indexFiles, sealed, snapshots, writtenFiles } = recoverLog({
+    environment,
+    dir: log.dir,
+    settings: segmentSettings(LOG_CONFIG_DEFAULTS),
+    isCompacted: log.isCompacted,
+    // The topic's config is not at hand, and a tiered log needs the snapshot at its first segment.
+    isTiered: true,
+    cleanStop: false,
+    isRemembered: false,
+    recoveryPoint: log.recoveryPoint as Offset,
+    logStartOffset: log.evidence.startOffset as Offset,
+    evidence: { ...log.evidence, durableOffset: endOffset, isEndUnknown: false },
+  });
+  for (const file of [...indexFiles, ...writtenFiles]) if (!file.isClosed) file.syncNow();
+  for (const each of [...sealed, active, snapshots]) each?.close();
 }
 
 /** Also removes the key index of a database, which may point to lost records. */
@@ -92,10 +129,11 @@ function replaceSegment({ dir, disk }: StoredLog, { baseOffset, parts }: NewSegm
   disk.syncDirectory(dir);
 }
 
-function append(source: DiskFile, { length, position }: KeptBytes, target: DiskFile): void {
+function append(source: DiskFile, { baseOffset, length, position }: KeptBytes, target: DiskFile): void {
   const chunk = new Uint8Array(Math.min(length, COPY_BYTES));
   for (let done = 0; done < length; done += chunk.length) {
     const count = source.read(chunk, 0, Math.min(chunk.length, length - done), position + done);
+    if (done === 0 && baseOffset !== undefined) writeInt64(chunk, 0, baseOffset);
     target.write([chunk.subarray(0, count)], target.size());
   }
 }

@@ -1,5 +1,6 @@
 /** Finds what is readable in a damaged log. Nothing here writes. Errors: DiskFault. */
 import type { Offset } from "../../core/model/offsets.ts";
+import { lastOffsetDeltaOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import { withFile } from "../../io/with_file.ts";
 import type { StoredLog } from "../../storage/directory/stored_verdicts.ts";
@@ -18,6 +19,8 @@ import type { Gap, KnownProducers } from "./lost_markers.ts";
 export interface KeptBytes {
   readonly position: number;
   length: number;
+  /** They are one batch whose base offset is corrupt, and this is the right one. */
+  readonly baseOffset?: Offset;
 }
 
 /** A segment to write, in place of the one of this name if that exists. */
@@ -70,7 +73,9 @@ class Planner {
     this.#endOffset = baseOffset;
     const parts = sizeBytes < 0 ? [] : withFile(disk, path, (file) => this.#read(new BatchSearch(file), nextBase));
     const kept = parts.filter((part) => "position" in part);
-    const isIntact = kept.reduce((sum, { length }) => sum + length, 0) === sizeBytes;
+    const isIntact =
+      kept.every((part) => part.baseOffset === undefined) &&
+      kept.reduce((sum, { length }) => sum + length, 0) === sizeBytes;
     const hasRest = (kept.at(-1)?.position ?? 0) + (kept.at(-1)?.length ?? 0) < sizeBytes;
     const upTo = nextBase ?? this.#durableOffset;
     const isCut = nextBase === undefined || hasRest || this.#cut.has(baseOffset);
@@ -85,18 +90,29 @@ class Planner {
   #read(search: BatchSearch, nextBase: Offset | undefined): (KeptBytes | Gap)[] {
     const parts: (KeptBytes | Gap)[] = [];
     let run: KeptBytes = { position: 0, length: 0 };
-    const stretch = { position: 0, offset: this.#endOffset, nextBase, durableOffset: this.#durableOffset };
-    for (const batch of intactBatches(search, stretch)) {
-      if (batch.position > run.position + run.length) {
-        if (batch.baseOffset > this.#endOffset) parts.push(this.#addGap(batch.baseOffset, true));
-        run = { position: batch.position, length: 0 };
-      }
+    const keep = (batch: FoundBatch): void => {
       if (run.length === 0) parts.push(run);
       run.length += batch.sizeBytes;
       this.#markers.batch(batch);
       this.#last = batch;
       this.#endOffset = batch.lastOffset + 1;
+    };
+    const keepMisplaced = (upTo: number): void => {
+      const batch = misplacedAt(search, run.position + run.length, this.#endOffset, upTo);
+      if (batch === null) return;
+      run = { position: batch.position, length: 0, baseOffset: batch.baseOffset };
+      keep(batch);
+    };
+    const stretch = { position: 0, offset: this.#endOffset, nextBase, durableOffset: this.#durableOffset };
+    for (const batch of intactBatches(search, stretch)) {
+      if (batch.position > run.position + run.length) {
+        keepMisplaced(batch.baseOffset);
+        if (batch.baseOffset > this.#endOffset) parts.push(this.#addGap(batch.baseOffset, true));
+        run = { position: batch.position, length: 0 };
+      }
+      keep(batch);
     }
+    keepMisplaced(nextBase ?? this.#durableOffset);
     return parts;
   }
 
@@ -110,6 +126,14 @@ class Planner {
     this.#endOffset = to;
     return gap;
   }
+}
+
+/** A valid batch whose records fill exactly the offsets [from, to), whatever its header says. */
+function misplacedAt(search: BatchSearch, position: number, from: number, to: number): FoundBatch | null {
+  const header = search.headerAt(position);
+  const batch = header && search.batchAt(position, header.baseOffset);
+  if (batch === null || batch.isLegacy || lastOffsetDeltaOf(batch.bytes, 0) + 1 !== to - from) return null;
+  return { ...batch, baseOffset: from as Offset, lastOffset: (to - 1) as Offset };
 }
 
 function abortedIn({ dir, disk }: StoredLog, baseOffset: Offset): AbortedTransaction[] {

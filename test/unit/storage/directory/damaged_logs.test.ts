@@ -1,5 +1,6 @@
 /** What a start, the tools and `recover --accept-loss` make of damage. life_cycle.test.ts varies the history. */
 import { describe, expect, test } from "bun:test";
+import { batchesIn } from "../../../../engine/core/model/batch_run.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { journaledRuns } from "../../../../engine/storage/journal/journaled_runs.ts";
 import { LogDamaged, verdictOn } from "../../../../engine/storage/log/verdict.ts";
@@ -8,6 +9,7 @@ import { readSeen } from "../../../support/clean_harness.ts";
 import { DATA } from "../../../support/directory_harness.ts";
 import { LivedDirectory } from "../../../support/lived_directory.ts";
 import { appended, makeBatch, marker } from "../../../support/log_harness.ts";
+import { checkErrors } from "../../../support/check_errors.ts";
 
 const JOURNAL = `${DATA}/millrace.journal`;
 const BREAK = { segment: "", position: 0, reason: "", laterOffset: 0, isBitFlip: false };
@@ -47,8 +49,19 @@ const reports = ({ disk }: LivedDirectory) => checkVerdicts(disk, DATA, () => fa
 const without = ({ records }: LivedDirectory, first: number, last: number) =>
   new Map([...records].filter(([offset]) => offset < first || offset > last));
 
+function lastBatchAt(world: LivedDirectory) {
+  const bytes = contentOf(world)[2]!;
+  return [...batchesIn(bytes, 0, bytes.length)].at(-1)!.start;
+}
+
 const LOSSES: [string, (world: LivedDirectory) => unknown, number, number][] = [
   ["the last segment is cut", ({ disk, segments }) => disk.file(segments[2]!).truncate(1_200), 18, 23],
+  [
+    "it is cut between two batches",
+    (world) => world.disk.file(world.segments[2]!).truncate(lastBatchAt(world)),
+    22,
+    23,
+  ],
   ["a sealed segment is cut", ({ disk, segments }) => disk.file(segments[1]!).truncate(1_200), 10, 15],
   ["a sealed segment is empty", ({ disk, segments }) => disk.file(segments[1]!).truncate(0), 8, 15],
   ["the first segment is missing", ({ disk, segments }) => disk.remove(segments[0]!), 0, 7],
@@ -76,9 +89,28 @@ test.each(LOSSES)("after a clean stop, %s", async (_, lose, first, last) => {
     world.disk = world.disk.crash({});
   }
   expect(contentOf(world)).toEqual(before);
-  world.recover(true);
+  expect(world.recover(true)[0]!.salvaged!.lost).toEqual([{ firstOffset: first, lastOffset: last }]);
+  expect(checkErrors([DATA], world.disk)).toEqual([]);
   expect((await world.start()).stored).toEqual(without(world, first, last));
   expect<number>(world.log.logEndOffset).toBe(24);
+});
+
+test.each([0, 5])("a wrong bit in byte %d of the last batch's offset is found, and costs no record", async (byte) => {
+  const world = await threeSegments();
+  await world.stop();
+  world.disk.flip(world.segments[2]!, lastBatchAt(world) + byte, 1);
+  await expect(world.start()).rejects.toThrow("offsets 22 to 23");
+  world.disk = world.disk.kill();
+  expect(world.recover(true)[0]!.salvaged!.lost).toEqual([]);
+  expect((await world.start()).stored).toEqual(world.records);
+});
+
+test("a zeroed epoch checkpoint is rebuilt from the batches", async () => {
+  const world = await threeSegments();
+  const { entries } = world.log.epochs;
+  await world.stop();
+  world.disk.install(`${world.folder}/leader-epoch-checkpoint`, new Uint8Array(8));
+  expect((await world.start()).log.epochs.entries).toEqual(entries);
 });
 
 test("a log whose file is put back opens again", async () => {
