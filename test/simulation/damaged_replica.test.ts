@@ -10,6 +10,7 @@ import { findingsIn, giveUpReplica } from "./damage.ts";
 import { History } from "./history.ts";
 import { WholeHarness } from "./whole_harness.ts";
 import type { WholeNode } from "./whole_node.ts";
+import { recoverOn } from "../support/lived_directory.ts";
 
 const DIR = `${DATA_DIR}/${TOPIC}-0`;
 const FILE = `${DIR}/00000000000000000000.log`;
@@ -73,6 +74,36 @@ test.each(FLIPS)("a bit of %s: a check finds it, and the replica is copied anew"
   untilWhole();
   expect(bytesOn(first)).toEqual(whole);
   expect(findingsIn(first.disk, DIR)).toEqual([]);
+});
+
+function cut({ disk }: WholeNode, batches: number): void {
+  const bytes = disk.readAll(FILE)!;
+  disk.install(FILE, bytes.slice(0, [...batchesIn(bytes, 0, bytes.length)][batches]!.start));
+}
+
+test.each([false, true])("a cut replica fetches its records again (salvaged by mistake: %p)", (isSalvaged) => {
+  const { first, restart, untilWhole, whole } = filled();
+  restart(first, () => {
+    cut(first, 2);
+    expect(recoverOn(first.disk, DATA_DIR, isSalvaged)).toHaveLength(1);
+  });
+  untilWhole();
+  expect(bytesOn(first)).toEqual(whole);
+});
+
+test("a salvaged last leader is elected, and followers that end in its gap rejoin", () => {
+  const { first, harness, second, state, third, untilWhole } = filled();
+  const { world } = harness;
+  for (const node of [third, second, first]) world.wait(node.stop());
+  for (const node of [first, second, third]) cut(node, node === first ? 2 : 4);
+  for (const node of [first, second, third]) world.wait(node.start());
+  expect(state().leader).toBe(-1);
+  world.wait(first.stop());
+  recoverOn(first.disk, DATA_DIR, true);
+  world.wait(first.start());
+  untilWhole();
+  expect([bytesOn(second), bytesOn(third)]).toEqual([bytesOn(first), bytesOn(first)]);
+  expect<number>(first.store!.partitions.find(TOPIC, 0)!.log.logEndOffset).toBe(BATCHES);
 });
 
 test("a replica that was given up is not elected, though it was eligible and all others are gone", () => {

@@ -102,19 +102,8 @@ export class LivedDirectory {
     for (const directory of this.directories.values()) await this.run(directory.close());
   }
 
-  /** `millrace recover`, on a directory that is not open. */
   recover(acceptsLoss: boolean): Finding[] {
-    const findings: Finding[] = [];
-    recoverDirectory({
-      environment: createLogEnvironment({ disk: this.disk, clock: new TickingClock(NOW), random, codecs }),
-      logger: SILENT_LOGGER,
-      dir: this.home,
-      nodeDirs: [],
-      acceptsLoss: () => acceptsLoss,
-      onProgress: () => {},
-      onFinding: (finding) => findings.push(finding),
-    });
-    return findings;
+    return recoverOn(this.disk, this.home, acceptsLoss);
   }
 
   /** Moves the clock until the work is done. */
@@ -128,4 +117,19 @@ export class LivedDirectory {
     }
     return work;
   }
+}
+
+/** `millrace recover`, on a directory that is not open. */
+export function recoverOn(disk: SimulatedDisk, dir: string, acceptsLoss: boolean): Finding[] {
+  const findings: Finding[] = [];
+  recoverDirectory({
+    environment: createLogEnvironment({ disk, clock: new TickingClock(NOW), random, codecs }),
+    logger: SILENT_LOGGER,
+    dir,
+    nodeDirs: [],
+    acceptsLoss: () => acceptsLoss,
+    onProgress: () => {},
+    onFinding: (finding) => findings.push(finding),
+  });
+  return findings;
 }

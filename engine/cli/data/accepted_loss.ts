@@ -31,8 +31,12 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
   }
   if (named.length > 0) return ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
   const image = imageIn(disk, dirs);
+  if (image === null) {
+    const advice = "name all data directories of the node, pass --config, or name the partition with --partition";
+    throw new UsageError(`--accept-loss found no readable metadata log, which tells the replicas: ${advice}`);
+  }
   return ({ partition, topic }) =>
-    image?.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
+    image.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
 }
 
 function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {

@@ -33,7 +33,7 @@ refuses to start while it exists. This command replays and removes it, as Millra
 Without a journal and without --accept-loss, it changes nothing.
 
 --accept-loss reads every partition that has no other replica, and rewrites its damaged segments. The old
-files are kept in a -stray directory. Stop the broker first. Exits with code 1 if a partition stays damaged.`,
+files are kept in a -stray directory. Stop the broker first. Exits with code 1 if any partition stays damaged.`,
   run: recover,
 };
 
@@ -64,7 +64,11 @@ function recoverOne(
       ...node,
       dir,
       environment: createLogEnvironment({ disk, clock, random, codecs }),
-      logger: { ...SILENT_LOGGER, warn: (message, fields = {}) => say([message, ...Object.values(fields)].join("; ")) },
+      logger: {
+        ...SILENT_LOGGER,
+        warn: (message, fields = {}) => say(`${message} (${Object.values(fields).join(", ")})`),
+        error: (message) => terminal.error(`${message}\n`),
+      },
       onProgress: (done, total) => progress.update(done, total, "partitions"),
       onFinding: (finding) => findings.push(finding),
     });

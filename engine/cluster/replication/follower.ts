@@ -16,7 +16,7 @@ import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
-import { baseOffsetOf } from "../../core/model/record_batch.ts";
+import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
 
 /** The truncation operations of the data directory. */
 export interface LogTruncator {
@@ -119,6 +119,9 @@ export class Follower implements FollowedPartition {
         if (settled === null && this.#endsInside(baseOffsetOf(piece, start), leader)) {
           return this.beginAnew(leader.logStartOffset);
         }
+        if (settled === null && this.#endsInGap(piece, start)) {
+          return this.truncate(baseOffsetOf(piece, start), leader.logStartOffset);
+        }
         if (!isInOrder(piece, span, this)) break;
         const appended = this.#partition.replicate([piece.subarray(start, end)]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
@@ -160,6 +163,13 @@ export class Follower implements FollowedPartition {
   #endsInside(baseOffset: number, leader: LeaderOffsets): boolean {
     const { log } = this.#partition;
     return baseOffset < log.logEndOffset && log.logEndOffset === leader.logStartOffset && log.sizeBytes > 0;
+  }
+
+  /** This log ends inside an empty batch, with which the leader's salvage has replaced several lost ones. */
+  #endsInGap(piece: Uint8Array, start: number): boolean {
+    if (baseOffsetOf(piece, start) >= this.logEndOffset || magicOf(piece, start) !== MAGIC_V2) return false;
+    const isEmpty = recordsCountOf(piece, start) === 0 && this.#partition.log.sizeBytes > 0;
+    return isEmpty && lastOffsetOf(piece, start) >= this.logEndOffset && !this.#options.isInSync();
   }
 
   async #throttle(): Promise<void> {

@@ -4,6 +4,8 @@ import { DiskFault } from "../../core/model/errors.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import type { Log } from "../../storage/log/log.ts";
+import { LogSalvaged } from "../../storage/log/verdict.ts";
 import type { LogDamaged } from "../../storage/log/verdict.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { OPEN_AGAIN_MS } from "./lazy_partitions.ts";
@@ -27,6 +29,18 @@ export class DamagedReplicas {
 
   constructor(options: DamagedReplicasOptions) {
     this.#options = options;
+  }
+
+  /** Calls `open`, which succeeds for a salvaged replica only if it leads or has no peer. */
+  open(topic: TopicImage, index: number, open: () => Log): Log {
+    const { leader, replicas } = topic.partitions[index]!;
+    try {
+      return open();
+    } catch (error) {
+      if (!(error instanceof LogSalvaged) || (leader !== this.#options.nodeId && replicas.length > 1)) throw error;
+      this.#options.directory.acceptSalvage(topic.name, index);
+      return open();
+    }
   }
 
   /** For a replica that could not be opened. */

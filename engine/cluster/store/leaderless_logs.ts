@@ -2,6 +2,7 @@ import { Impairment } from "../../core/model/impairment.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { Log } from "../../storage/log/log.ts";
+import { LogSalvaged } from "../../storage/log/verdict.ts";
 import type { ServedNode } from "./served_topics.ts";
 
 const EPOCHS_MAX = 16;
@@ -19,7 +20,8 @@ export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDire
       // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
       const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
       const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : -1, epochs: [] };
-      const damage = directory.damageOf(name, partitionIndex)?.damage;
+      const found = directory.damageOf(name, partitionIndex);
+      const damage = found instanceof LogSalvaged ? undefined : found?.damage;
       const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
       reports.push({ topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end });
     });

@@ -388,7 +388,8 @@ export class ServedTopics {
     if (conflict !== null) throw conflict;
     const state = topic.partitions[index]!;
     const named = state.directories[state.replicas.indexOf(nodeId)];
-    const log = directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
+    const open = (): Log => directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
+    const log = this.#damaged.open(topic, index, open);
     const { deletedSegments, mendedEpochs, truncatedBytes } = log.recovery;
     if (mendedEpochs > 0) {
       const fields = { topic: topic.name, partition: index, mendedEpochs };

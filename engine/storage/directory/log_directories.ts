@@ -330,6 +330,10 @@ export class LogDirectories {
     return this.#homeOf(topic, partition).damageOf(topic, partition);
   }
 
+  acceptSalvage(topic: string, partition: number): void {
+    this.#homeOf(topic, partition).acceptSalvage(topic, partition);
+  }
+
   setAsideDamage(topic: string, partition: number): Promise<void> {
     return this.#homeOf(topic, partition).setAsideDamage(topic, partition);
   }

@@ -45,8 +45,8 @@ import type { RemoteStart } from "../log/remote_start.ts";
 import { returningStrays } from "./strays.ts";
 import type { LastRun } from "./run_note.ts";
 import { LogVerdicts } from "./log_verdicts.ts";
-import { LogDamaged } from "../log/verdict.ts";
-import { removeDamageNote } from "../log/damage_note.ts";
+import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
+import { removeDamageNote, replaceDamageNote, withDamageNote } from "../log/damage_note.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
@@ -398,6 +398,15 @@ export class LogDirectory {
     return failure instanceof LogDamaged ? failure : null;
   }
 
+  /** For a salvaged replica that was elected: its log gets an ordinary verdict from now on. Throws DiskFault. */
+  acceptSalvage(topic: string, partition: number): void {
+    const entry = this.#find(topic, partition);
+    assert(entry?.failure instanceof LogSalvaged, "a log that was not salvaged is accepted", topic, partition);
+    const note = withDamageNote(this.#disk, entry.failure.dir, { durableOffset: 0, isOrdered: false });
+    replaceDamageNote(this.#disk, entry.failure.dir, { ...note, salvagedFrom: undefined });
+    entry.failure = null;
+  }
+
   /**
    * For a replica whose leader has the records: moves the damage and all that follows it to a stray directory, after
    * which the log can be opened. One call at a time for a partition. Rejects with a DiskFault, and is safe to retry.
@@ -415,7 +424,7 @@ export class LogDirectory {
     const keptOffset = endAfterTruncation(disk, scanner, dir, endOffset);
     const steps = [
       () => this.#checkpoints.persistCut(topic, partition, { endOffset, keptOffset, startsAnew: false }),
-      () => damage.broken !== null && this.#keepFrom(entry, endOffset, "damaged"),
+      () => (damage.broken !== null || failure instanceof LogSalvaged) && this.#keepFrom(entry, endOffset, "damaged"),
       () => (keptOffset === 0 ? removeSegments(disk, dir) : truncateFiles(disk, scanner, dir, endOffset)),
       () => removeDamageNote(disk, dir),
     ];
@@ -986,7 +995,7 @@ const KEPT = {
   },
   damaged: {
     warning: "the damaged part of a replica is set aside, and fetched again from the leader",
-    problem: "it has the damaged part of a replica: delete it once the replica is in the ISR",
+    problem: "it has the damaged part of a replica: delete it if the leader has all of its records",
   },
 };
 

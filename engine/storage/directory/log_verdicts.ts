@@ -6,7 +6,7 @@ import { removeDamageNote, withDamageNote, writeDamageNote } from "../log/damage
 import { CRASH_NOTE_FILE } from "../log/directory_names.ts";
 import { Log } from "../log/log.ts";
 import type { LogOptions } from "../log/log.ts";
-import { LogDamaged } from "../log/verdict.ts";
+import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import type { LastRun } from "./run_note.ts";
 
 export interface LogVerdictsOptions {
@@ -48,6 +48,9 @@ export class LogVerdicts {
     const known = { startOffset: logStartOffset, durableOffset, isOrdered };
     const evidence = withDamageNote(disk, options.dir, known);
     const hasNote = evidence !== known;
+    if (evidence.salvagedFrom !== undefined && options.environment.hasPeers) {
+      throw new LogSalvaged(options.dir, evidence.salvagedFrom, evidence.durableOffset);
+    }
     // Replay has not rewritten the bytes of a lost block.
     const fsyncedOffset = hasNote ? recoveryPoint : durableOffset;
     const writeback = { fsyncedOffset, mayHaveFailed: isOfLastRun && !lastRun.sawNoFault };

@@ -7,29 +7,41 @@ import type { Evidence } from "./verdict.ts";
 
 export const DAMAGE_NOTE_FILE = "millrace.damage";
 
-export type DamageNote = Omit<Evidence, "startOffset">;
+export interface DamageNote extends Omit<Evidence, "startOffset"> {
+  /** The log was salvaged, and has no records at this offset where another replica may have some. */
+  readonly salvagedFrom?: number | undefined;
+}
 
-const LINE = /^durable=(\d+) ordered=(true|false) endUnknown=(true|false)\n$/;
+const LINE = /^durable=(\d+) ordered=(true|false) endUnknown=(true|false)(?: salvagedFrom=(\d+))?\n$/;
 
 /** Returns `evidence` itself if the directory has no note. Throws DiskFault. */
-export function withDamageNote<Known extends DamageNote>(disk: Disk, dir: string, evidence: Known): Known {
+export function withDamageNote<Known extends DamageNote>(disk: Disk, dir: string, evidence: Known): Known & DamageNote {
   const path = `${dir}/${DAMAGE_NOTE_FILE}`;
   const bytes = disk.exists(path) ? disk.readAll(path) : null;
   if (bytes === null) return evidence;
   // An unreadable note still proves that something was wrong.
-  const [, durable = "0", ordered, endUnknown = "true"] = LINE.exec(Buffer.from(bytes).toString()) ?? [];
+  const [, durable = "0", ordered, endUnknown = "true", salvagedFrom] = LINE.exec(Buffer.from(bytes).toString()) ?? [];
   return {
     ...evidence,
     durableOffset: Math.max(evidence.durableOffset, Number(durable)),
     isOrdered: evidence.isOrdered || ordered === "true",
     isEndUnknown: evidence.isEndUnknown === true || endUnknown === "true",
+    ...(salvagedFrom !== undefined && {
+      salvagedFrom: Math.min(Number(salvagedFrom), evidence.salvagedFrom ?? Infinity),
+    }),
   };
 }
 
 /** Adds to an existing note. Durable on return. Throws DiskFault. */
 export function writeDamageNote(disk: Disk, dir: string, note: DamageNote): void {
-  const { durableOffset, isEndUnknown = false, isOrdered } = withDamageNote(disk, dir, note);
-  const line = `durable=${durableOffset} ordered=${isOrdered} endUnknown=${isEndUnknown}\n`;
+  replaceDamageNote(disk, dir, withDamageNote(disk, dir, note));
+}
+
+/** Durable on return. Throws DiskFault. */
+export function replaceDamageNote(disk: Disk, dir: string, note: DamageNote): void {
+  const { durableOffset, isEndUnknown = false, isOrdered, salvagedFrom } = note;
+  const salvaged = salvagedFrom === undefined ? "" : ` salvagedFrom=${salvagedFrom}`;
+  const line = `durable=${durableOffset} ordered=${isOrdered} endUnknown=${isEndUnknown}${salvaged}\n`;
   disk.replaceFile(`${dir}/${DAMAGE_NOTE_FILE}`, Buffer.from(line));
 }
 

@@ -79,3 +79,11 @@ export class LogDamaged extends DataDirectoryError {
     this.damage = damage;
   }
 }
+
+/** A salvaged replica opens only to lead. As a follower, it would be in sync without records that its leader has. */
+export class LogSalvaged extends LogDamaged {
+  constructor(dir: string, endOffset: number, durableOffset: number) {
+    super(dir, { kind: "damaged", broken: null, endOffset, durableOffset, isEndUnknown: false });
+    this.message = `${dir} was salvaged: it waits to be elected, or to fetch from offset ${endOffset} on again`;
+  }
+}

@@ -63,7 +63,7 @@ export function recoverDirectory(recovery: DirectoryRecovery): void {
         topic,
         partition,
         found,
-        salvaged: mayChange ? salvageLog(environment, log, found.damage, keptIn) : null,
+        salvaged: mayChange ? salvageLog(recovery, log, found.damage, keptIn) : null,
       });
     }
   } finally {

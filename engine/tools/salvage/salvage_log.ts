@@ -3,9 +3,10 @@ import { writeInt64 } from "../../core/base/int64.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { DiskFile } from "../../io/disk.ts";
+import type { Logger } from "../../io/logger.ts";
 import { withFile } from "../../io/with_file.ts";
 import type { StoredLog } from "../../storage/directory/stored_verdicts.ts";
-import { removeDamageNote, writeDamageNote } from "../../storage/log/damage_note.ts";
+import { replaceDamageNote, withDamageNote } from "../../storage/log/damage_note.ts";
 import { KEY_INDEX_FILE } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import { segmentSettings } from "../../storage/log/log_segments.ts";
@@ -31,13 +32,27 @@ export interface Salvaged {
   readonly keptIn: string | null;
 }
 
+export interface SalvageTools {
+  readonly environment: LogEnvironment;
+  readonly logger: Logger;
+}
+
 const COPY_BYTES = 1 << 20;
 
 /** The caller holds the directory's lock. It may be interrupted anywhere and repeated. Throws DiskFault. */
-export function salvageLog(environment: LogEnvironment, log: StoredLog, damage: Damage, keptIn: string): Salvaged {
+export function salvageLog(
+  { environment, logger }: SalvageTools,
+  log: StoredLog,
+  damage: Damage,
+  keptIn: string,
+): Salvaged {
   const { dir, disk } = log;
   const { endOffset, gaps, segments } = planSalvage(log, damage.durableOffset);
-  writeDamageNote(disk, dir, { ...damage, isOrdered: log.evidence.isOrdered });
+  const lost = rangesOf(gaps);
+  // A run that continues an interrupted one no longer sees the gaps that are filled.
+  for (const range of lost) logger.error(`${dir}: giving up offsets ${range.firstOffset} to ${range.lastOffset}`);
+  const note = withDamageNote(disk, dir, { ...damage, isOrdered: log.evidence.isOrdered, salvagedFrom: gaps[0]?.from });
+  replaceDamageNote(disk, dir, note);
   const first = segments[0]?.baseOffset ?? Infinity;
   // A segment that was cut between two batches stays, but its indexes reach too far.
   const from = log.bases.findLast((base) => base <= first) ?? first;
@@ -47,10 +62,10 @@ export function salvageLog(environment: LogEnvironment, log: StoredLog, damage: 
   removeFrom(log, from + 1, names.SNAPSHOT_SUFFIX);
   removeFrom(log, from, names.OFFSET_INDEX_SUFFIX);
   rebuildIndexes(environment, log, endOffset);
-  removeDamageNote(disk, dir);
+  replaceDamageNote(disk, dir, { ...note, durableOffset: endOffset, isEndUnknown: false });
   const undecided = gaps.flatMap(markersIn).filter(({ outcome }) => outcome === "unknown");
   return {
-    lost: rangesOf(gaps),
+    lost,
     abortedTransactions: undecided.map(({ firstOffset }) => firstOffset),
     endOffset,
     isEndUnknown: damage.isEndUnknown,
@@ -111,9 +126,14 @@ function replaceSegment({ dir, disk }: StoredLog, { baseOffset, parts }: NewSegm
   const epochs = parseEpochCheckpoint(disk.readAll(`${dir}/${EPOCH_CHECKPOINT_FILE}`) ?? new Uint8Array(0));
   withFile(disk, path + names.CLEANED_SUFFIX, (target) => {
     target.create();
-    for (const part of parts) {
-      if ("position" in part) withFile(disk, path, (source) => append(source, part, target));
-      else target.write(gapBatches(part, epochs.ok ? epochs.value : []), target.size());
+    try {
+      for (const part of parts) {
+        if ("position" in part) withFile(disk, path, (source) => append(source, part, target));
+        else target.write(gapBatches(part, epochs.ok ? epochs.value : []), target.size());
+      }
+    } catch (error) {
+      if (disk.fault === null) disk.remove(target.path); // a full disk needs the space back
+      throw error;
     }
     target.syncNow();
   });

@@ -55,7 +55,7 @@ test("one flipped bit after a crash costs one record, and only when the operator
     const { code, error, out } = await millrace(command);
     expect([code, out + error]).toEqual([1, expect.stringContaining(`${SEGMENT} is damaged at offsets 10 to 10`)]);
   }
-  const { salvaged } = JSON.parse(await printed(["recover", "--accept-loss", "--json", dir]));
+  const { salvaged } = JSON.parse((await millrace(["recover", "--accept-loss", "--json", dir])).out);
   expect(salvaged.lost).toEqual([{ firstOffset: 10, lastOffset: 10 }]);
   expect(await use(dir)).toEqual(EXPECTED.toSpliced(5, 1));
   await printed(["check", dir]);
@@ -78,7 +78,7 @@ test.each([
     ),
   );
   await expect(use(dir)).rejects.toMatchObject(DAMAGED);
-  expect(await printed(["recover", "--accept-loss", dir])).toContain("lost: offsets 0 to ");
+  expect((await millrace(["recover", "--accept-loss", dir])).out).toContain("lost: offsets 0 to ");
   expect(await use(dir)).toEqual(EXPECTED);
 });
 
