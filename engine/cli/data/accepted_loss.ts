@@ -39,7 +39,8 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
     image.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
 }
 
-function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
+/** Null: none of the directories has a readable metadata log. */
+export function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
   const dir = findMetadataDir(disk, dirs);
   try {
     return dir === null ? null : loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;

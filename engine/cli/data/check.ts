@@ -10,6 +10,7 @@ import { directoryProblems, findMetadataDir } from "./directory_problems.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { Progress } from "../shell/progress.ts";
+import { removedPartitions } from "./removed_partitions.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */
 export const checkCommand: Command = {
@@ -35,8 +36,7 @@ function check(flags: Flags, positionals: readonly string[], terminal: Terminal)
     if (!disk.isDirectory(resolve(given))) throw new UsageError(`${given}: there is no such directory`);
   }
   const dirs = named.map((given) => resolve(given));
-  const metadataDir = findMetadataDir(disk, dirs);
-  const areSound = named.map((given) => checkOne(disk, given, metadataDir, flags, terminal));
+  const areSound = named.map((given) => checkOne(disk, given, dirs, flags, terminal));
   return Promise.resolve(areSound.every((isSound) => isSound) ? 0 : 1);
 }
 
@@ -44,17 +44,20 @@ function check(flags: Flags, positionals: readonly string[], terminal: Terminal)
 function checkOne(
   disk: Disk,
   given: string,
-  metadataDir: string | null,
+  nodeDirs: readonly string[],
   flags: Flags,
   terminal: Terminal,
 ): boolean {
   const dir = resolve(given);
   const progress = new Progress(`checking ${given}`, terminal, new SystemClock());
-  const problems = directoryProblems(disk, dir, metadataDir, {
+  const problems = directoryProblems(disk, dir, findMetadataDir(disk, nodeDirs), {
     codecs: new NativeCodecs(),
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
   });
   progress.end();
+  for (const { found } of removedPartitions(disk, dir, nodeDirs)) {
+    problems.push({ severity: "error", path: found.dir, message: found.message });
+  }
   // Without waiting for a reader, who may leave as `head` does: the exit code is told all the same.
   for (const problem of problems) {
     terminal.out(`${flags.switch("json") ? JSON.stringify(problem) : lineOf(problem)}\n`);

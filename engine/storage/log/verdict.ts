@@ -39,6 +39,8 @@ export interface Damage extends ScannedLog {
   /** The log had the records below this offset. */
   readonly durableOffset: number;
   readonly isEndUnknown: boolean;
+  /** The whole directory is gone. */
+  readonly isRemoved?: boolean;
 }
 
 export type Verdict = { readonly kind: "whole" | "torn tail" } | Damage;
@@ -58,7 +60,8 @@ export function verdictOn({ broken, endOffset }: ScannedLog, evidence: Evidence)
 }
 
 /** Names the file and the offsets. `dir` is the partition's directory. */
-export function describeDamage(dir: string, { broken, durableOffset, endOffset }: Damage): string {
+export function describeDamage(dir: string, { broken, durableOffset, endOffset, isRemoved }: Damage): string {
+  if (isRemoved === true) return `${dir} had records, but the directory was removed`;
   if (durableOffset <= endOffset)
     return `${dir} may lack offsets from ${endOffset} on, because the journal was damaged`;
   const offsets = `offsets ${endOffset} to ${Math.max(endOffset, (broken?.resumeOffset ?? durableOffset) - 1)}`;

@@ -1,6 +1,8 @@
+import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DIRECTORY_SETTINGS_DEFAULTS } from "../../storage/directory/directory_upkeep.ts";
 import { LogDirectory } from "../../storage/directory/log_directory.ts";
+import { readLostNote, writeLostNote } from "../../storage/directory/lost_note.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import type { Depth } from "../../storage/directory/stored_verdicts.ts";
 import { CRASH_NOTE_FILE, partitionDirectoryName, suffixedDirectoryName } from "../../storage/log/directory_names.ts";
@@ -27,6 +29,8 @@ export interface DirectoryRecovery {
   readonly logger: Logger;
   readonly dir: string;
   readonly nodeDirs: readonly string[];
+  /** Partitions whose directory is gone, which only the metadata can tell from deleted ones. */
+  readonly removed?: readonly Finding[];
   readonly acceptsLoss: (name: PartitionName) => boolean;
   readonly onProgress: (done: number, total: number) => void;
   readonly onFinding: (finding: Finding) => void;
@@ -36,19 +40,23 @@ const ANY_NODE = { clusterId: null, nodeId: null };
 
 /** Replays the journal and reaches a verdict on every partition. Throws DataDirectoryError, DiskFault. */
 export function recoverDirectory(recovery: DirectoryRecovery): void {
-  const { acceptsLoss, dir, environment, onFinding, onProgress } = recovery;
+  const { acceptsLoss, dir, environment, onFinding, onProgress, removed = [] } = recovery;
   const { disk, random } = environment;
   const directory = LogDirectory.open({ ...recovery, settings: DIRECTORY_SETTINGS_DEFAULTS, expected: ANY_NODE });
   let isUnchanged = true;
   try {
     const verdicts = new StoredVerdicts(disk, dir, directory.verdicts);
-    const all = [...directory.partitions()];
-    for (const [index, { partition, topic }] of all.entries()) {
+    const accepted = removed.filter(acceptsLoss);
+    for (const finding of removed) if (!accepted.includes(finding)) onFinding(finding);
+    isUnchanged = accepted.length === 0;
+    for (const finding of accepted) recreate(disk, dir, finding);
+    const all: (PartitionName & Partial<Finding>)[] = [...directory.partitions(), ...accepted];
+    for (const [index, { found: known, partition, topic }] of all.entries()) {
       onProgress(index, all.length);
       const mayChange = acceptsLoss({ topic, partition });
       if (mayChange) finishReplacements(disk, `${dir}/${partitionDirectoryName(topic, partition)}`);
       const depth: Depth = mayChange ? "all" : "power cut";
-      const found = verdicts.damageOf(topic, partition, depth);
+      const found = known ?? verdicts.damageOf(topic, partition, depth);
       if (found === null) continue;
       const log = verdicts.logOf(topic, partition)!;
       if (mayChange) {
@@ -71,8 +79,26 @@ export function recoverDirectory(recovery: DirectoryRecovery): void {
   }
 }
 
+/** An empty directory is salvaged like any other. */
+function recreate(disk: Disk, dir: string, { found, partition, topic }: Finding): void {
+  disk.makeDirectory(found.dir);
+  disk.syncDirectory(dir);
+  writeLostNote(
+    disk,
+    dir,
+    readLostNote(disk, dir).filter((lost) => lost.topic !== topic || lost.partition !== partition),
+  );
+}
+
 /** The same verdicts without the lock, and without any change. */
-export function surveyDirectory({ dir, environment: { disk }, onFinding, onProgress }: DirectoryRecovery): void {
+export function surveyDirectory({
+  dir,
+  environment: { disk },
+  onFinding,
+  onProgress,
+  removed = [],
+}: DirectoryRecovery): void {
+  for (const finding of removed) onFinding(finding);
   const verdicts = new StoredVerdicts(disk, dir);
   const all = inspectDirectory(disk, dir, ANY_NODE).partitions.filter(({ kind }) => kind === "live");
   for (const [index, { partition, topic }] of all.entries()) {

@@ -94,6 +94,17 @@ test("a partition with a wrong topic id does not open as an empty one", async ()
   await expect(use(dir)).rejects.toMatchObject({ code: "DAMAGED" });
 });
 
+test.each([false, true])("a removed directory is reported and accepted (opened meanwhile: %p)", async (wasOpened) => {
+  const dir = await written(true);
+  rmSync(join(dir, "orders-0"), { recursive: true });
+  if (wasOpened) await expect(use(dir)).rejects.toMatchObject({ code: "DAMAGED" });
+  expect(await millrace(["check", dir])).toMatchObject({ code: 1, out: expect.stringContaining("was removed") });
+  expect((await millrace(["recover", "--accept-loss", dir])).code).toBe(0);
+  // An open makes the checkpoints forget where the log ended.
+  expect(await use(dir)).toEqual([[wasOpened ? 0 : 40, "new"]]);
+  await printed(["check", dir]);
+});
+
 test("no loss is accepted in a directory that is in use, or for a partition that is not there", async () => {
   const dir = await written(true);
   await using _ = await openDatabase(dir);

@@ -1,0 +1,37 @@
+import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
+import type { Disk } from "../../io/disk.ts";
+import { SILENT_LOGGER } from "../../io/logger.ts";
+import { readLostNote } from "../../storage/directory/lost_note.ts";
+import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts";
+import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
+import { LogDamaged } from "../../storage/log/verdict.ts";
+import type { Finding } from "../../tools/salvage/recover_directory.ts";
+import { imageIn } from "./accepted_loss.ts";
+
+/**
+ * The partitions of a single node that had records in `dir`, and have no directory. None, unless `nodeDirs` are all of
+ * its data directories, because an operator may move a partition between them.
+ */
+export function removedPartitions(disk: Disk, dir: string, nodeDirs: readonly string[]): Finding[] {
+  const isThere = (topic: string, partition: number): boolean =>
+    nodeDirs.some((each) => disk.exists(`${each}/${partitionDirectoryName(topic, partition)}`));
+  const checkpoints = new DirectoryCheckpoints(disk, dir, SILENT_LOGGER);
+  const named = checkpoints.missing(isThere);
+  const noted = readLostNote(disk, dir).filter(({ partition, topic }) => !isThere(topic, partition));
+  const image = named.length + noted.length === 0 ? null : imageIn(disk, nodeDirs);
+  if (image?.brokers.size !== 1 || image.brokers.values().some(({ logDirs }) => logDirs.length > nodeDirs.length))
+    return [];
+  const removed = new Map<string, Finding>();
+  for (const { partition, topic } of [
+    ...named,
+    ...noted.filter((lost) => image.topic(lost.topic)?.id === lost.topicId),
+  ]) {
+    if (image.topic(topic)?.partitions[partition] === undefined || isTiered(image, topic)) continue;
+    const path = `${dir}/${partitionDirectoryName(topic, partition)}`;
+    const { logStartOffset: endOffset, recoveryPoint: durableOffset } = checkpoints.of(topic, partition);
+    const extent = { endOffset, durableOffset, isEndUnknown: durableOffset === 0 };
+    const found = new LogDamaged(path, { kind: "damaged", broken: null, isRemoved: true, ...extent });
+    removed.set(path, { topic, partition, found, salvaged: null });
+  }
+  return [...removed.values()];
+}
