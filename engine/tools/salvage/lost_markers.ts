@@ -36,7 +36,7 @@ export interface KnownProducers {
 }
 
 interface OpenTransaction extends Omit<Marker, "outcome"> {
-  /** The first gap after its last batch. */
+  /** A gap after its last batch, by preference one that may hide an abort. */
   gap: Gap | null;
 }
 
@@ -60,14 +60,15 @@ export class LostMarkers {
     const open = this.#open.get(producerId);
     // A marker raises the epoch of its own transaction by at most one.
     const hasNewEpoch = open !== undefined && producerEpoch > open.producerEpoch + Number(isMarker);
-    if (open?.gap != null && (hasNewEpoch || this.#endedBefore(open, baseOffset))) this.#end(open, true);
+    if (open?.gap != null && (hasNewEpoch || !open.gap.knowsAborts || this.#endedBefore(open, baseOffset)))
+      this.#end(open, true);
     const firstOffset = this.#open.get(producerId)?.firstOffset ?? baseOffset;
     if (isMarker) this.#open.delete(producerId);
     else this.#open.set(producerId, { producerId, producerEpoch, firstOffset, gap: null });
   }
 
   gap(gap: Gap): void {
-    for (const open of this.#open.values()) open.gap ??= gap;
+    for (const open of this.#open.values()) if (open.gap === null || !gap.knowsAborts) open.gap = gap;
   }
 
   finish(known: KnownProducers | null): void {

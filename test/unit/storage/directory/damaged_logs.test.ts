@@ -186,6 +186,21 @@ test.each([
   expect(readSeen(world.log, "committed").map(({ value }) => value)).toEqual([...visible, "plain"]);
 });
 
+test("an abort that is lost with its transaction index does not become a commit", async () => {
+  const world = await new LivedDirectory("files").start();
+  const data = (baseSequence: number) =>
+    makeBatch([`${baseSequence}`], { producerId: 7, baseSequence, attributes: TRANSACTIONAL_BIT });
+  for (const batch of [data(0), marker(7, 0, true), data(1), marker(7, 0, false)]) {
+    await world.log.roll();
+    await appended(world.log, batch, "coordinator").settled;
+  }
+  await world.stop();
+  const stem = world.segments[1]!.slice(0, -3);
+  for (const kind of ["log", "index", "timeindex", "txnindex"]) world.disk.remove(stem + kind);
+  expect(world.recover(true)[0]!.salvaged!.abortedTransactions).toEqual([0]);
+  expect(readSeen((await world.start()).log, "committed").map(({ value }) => value)).toEqual(["1"]);
+});
+
 describe("a journal", () => {
   test("whose first sector is zeroed is reported, replayed from there on, and kept", async () => {
     const world = await new LivedDirectory("write-behind").start();
