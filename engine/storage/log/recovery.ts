@@ -181,7 +181,7 @@ class LogRecovery {
     this.#epochs.truncateFromStart(logStartOffset);
     const localStart = Math.max(logStartOffset, this.#firstBase) as Offset;
     if (this.#epochs.entries.length > 0) this.#reachBack(localStart);
-    else if (this.#storedEpochs.length > 0 || this.#isEpochFileDamaged) this.#readEpochs(localStart);
+    else this.#readEpochs(localStart);
     return {
       sealed: this.#sealed,
       active: this.#active,
@@ -252,7 +252,7 @@ class LogRecovery {
 
   /**
    * The history began where the log started by then, beyond all that is left of it: what was deleted is back,
-   * and what followed is lost.
+   * and what followed is lost. Or its file is damaged or missing.
    */
   #readEpochs(logStartOffset: Offset): void {
     const { scanner } = this.#options.environment;
