@@ -2,7 +2,7 @@
  * Injects the faults of a simulation run. Some hit any node at any time. The rest target one partition, whose leader
  * and followers crash or lose contact in quick succession, because that is where replication bugs show.
  */
-import type { DiskPoint, DiskPointKind, PointOutcome } from "../support/simulated/disk_simulated_point.ts";
+import type { DiskPoint, PointOutcome } from "../support/simulated/disk_simulated_point.ts";
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
 import { findApi } from "../../engine/core/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
@@ -93,6 +93,10 @@ const LATE_MS_MAX = 8_000;
 const HUNG_MS_MAX = 15_000;
 /** The position of the API key's low byte in a request frame. */
 export const API_KEY_AT = 5;
+
+type PointFilter = (point: DiskPoint) => boolean;
+const isSync: PointFilter = ({ kind }) => kind === "sync";
+const isSegmentSync: PointFilter = (point) => isSync(point) && point.path.endsWith(".log");
 
 export class Faults {
   readonly #options: FaultsOptions;
@@ -239,7 +243,7 @@ export class Faults {
       "power off": () => this.#powerOff(node, downMsMax),
       "kill all": () => cluster.machines.forEach((each) => this.#kill(each, downMsMax)),
       outage: () => cluster.machines.forEach((each) => this.#powerOff(each, downMsMax)),
-      ...(!losesMemory && { "failed fsync": () => this.#failDisk(node, "sync") }),
+      ...(!losesMemory && { "failed fsync": () => this.#failDisk(node, chance.one([isSync, isSegmentSync, isSegmentSync])) }),
     };
     const kind = this.#pick(kinds, 2);
     this.#tell(`${kind} ${node.name}`);
@@ -307,7 +311,7 @@ export class Faults {
   }
 
   /** Injects an EIO. The process or the machine is restarted later, even if fault injection has ended by then. */
-  #failDisk(node: Machine, kind?: DiskPointKind): void {
+  #failDisk(node: Machine, isWanted?: PointFilter): void {
     const {
       chance,
       cluster: {
@@ -325,14 +329,14 @@ export class Faults {
       });
       return "EIO";
     };
-    this.#atSomePoint(node, fail, kind);
+    this.#atSomePoint(node, fail, isWanted);
   }
 
-  #atSomePoint(node: Machine, happen: (point: DiskPoint) => PointOutcome, kind?: DiskPointKind): void {
+  #atSomePoint(node: Machine, happen: (point: DiskPoint) => PointOutcome, isWanted: PointFilter = () => true): void {
     const { disk } = node;
     let from = disk.points + this.#options.chance.below(POINTS_MAX);
     disk.plan = (point) => {
-      if (point.index < from || point.kind !== (kind ?? point.kind) || node.disk !== disk || this.#isCalm) return "go";
+      if (point.index < from || !isWanted(point) || node.disk !== disk || this.#isCalm) return "go";
       from = Infinity;
       return happen(point);
     };
