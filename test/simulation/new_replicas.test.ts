@@ -55,6 +55,8 @@ function withSegments(segments: ReadonlyMap<number, Uint8Array>, configs: Record
   harness.world.wait(node.stop());
   const dir = `${DATA_DIR}/t-0`;
   for (const name of node.disk.list(dir)) if (name !== "partition.metadata") node.disk.remove(`${dir}/${name}`);
+  // It describes the replaced log, and would make a gap in the new one look like a damaged offset.
+  node.disk.remove(`${DATA_DIR}/recovery-point-offset-checkpoint`);
   for (const [base, bytes] of segments) node.disk.install(segmentPath(dir, base as Offset, ".log"), bytes);
   harness.world.wait(node.start());
   harness.until(() => harness.isLed("t"));
