@@ -1,4 +1,5 @@
 import { Impairment } from "../../core/model/impairment.ts";
+import { EMPTIED_EPOCH } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { Log } from "../../storage/log/log.ts";
@@ -29,7 +30,9 @@ export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDire
   return reports;
 }
 
-function endOf({ epochs, logEndOffset }: Log): Pick<LogReport, "endOffset" | "epochs"> {
+function endOf({ epochs, logEndOffset, recovery }: Log): Pick<LogReport, "endOffset" | "epochs"> {
   const written = epochs.entries.filter(({ startOffset }) => startOffset < logEndOffset);
+  const isEmptied = written.length === 0 && recovery.deletedSegments + recovery.truncatedBytes > 0;
+  if (isEmptied) return { endOffset: logEndOffset, epochs: [{ epoch: EMPTIED_EPOCH, startOffset: logEndOffset }] };
   return { endOffset: logEndOffset, epochs: written.slice(-EPOCHS_MAX) };
 }

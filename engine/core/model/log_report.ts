@@ -26,6 +26,9 @@ export interface ReplicaLogs {
 
 export type LogsOf = (topicId: Uuid, partitionIndex: number) => ReplicaLogs;
 
+/** The only epoch of a log that lost all its records in recovery. Any longer log is more complete. */
+export const EMPTIED_EPOCH = -1;
+
 export const NO_LOGS: ReplicaLogs = { reports: new Map(), isIncomplete: false };
 
 /** Whether `log` has every record of `other`, and more. */
@@ -33,6 +36,7 @@ export function extendsLog(log: LogReport, other: LogReport): boolean {
   if (other.endOffset < 0 || log.endOffset <= other.endOffset) return false;
   if (other.endOffset === 0) return true;
   if (other.epochs.length === 0) return false;
+  if (lastEpoch(other) === EMPTIED_EPOCH) return true;
   const atEnd = log.epochs.findLast(({ startOffset }) => startOffset < other.endOffset);
   return atEnd === undefined ? lastEpoch(log) >= lastEpoch(other) : atEnd.epoch === lastEpoch(other);
 }
@@ -40,7 +44,7 @@ export function extendsLog(log: LogReport, other: LogReport): boolean {
 /** Also compares logs that have diverged. */
 export function isNewerLog(log: LogReport, other: LogReport): boolean {
   if (log.endOffset < 0 || other.endOffset < 0) return false;
-  const ahead = log.epochs.length === 0 || other.epochs.length === 0 ? 0 : lastEpoch(log) - lastEpoch(other);
+  const ahead = lastEpoch(log) < 0 || lastEpoch(other) < 0 ? 0 : lastEpoch(log) - lastEpoch(other);
   return (ahead || log.endOffset - other.endOffset) > 0;
 }
 

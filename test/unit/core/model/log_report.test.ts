@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { extendsLog, isNewerLog } from "../../../../engine/core/model/log_report.ts";
+import { EMPTIED_EPOCH, extendsLog, isNewerLog } from "../../../../engine/core/model/log_report.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
 
 /** One digit for each record's leader epoch; a dot for a record before the log start. */
@@ -26,4 +26,10 @@ test.each([
   ["?", "", false, false],
 ])("the log %p against %p: extends it %p, is newer %p", (one, other, doesExtend, isNewer) => {
   expect([extendsLog(log(one), log(other)), isNewerLog(log(one), log(other))]).toEqual([doesExtend, isNewer]);
+});
+
+test("any longer log extends one that recovery has emptied, but not one whose records were deleted", () => {
+  const emptied = { ...log(".."), epochs: [{ epoch: EMPTIED_EPOCH, startOffset: 2 }] };
+  expect([extendsLog(log("111"), emptied), extendsLog(log("111"), log(".."))]).toEqual([true, false]);
+  expect([extendsLog(log("1"), emptied), isNewerLog(log("1"), emptied)]).toEqual([false, false]);
 });
