@@ -2,6 +2,7 @@ import { runNow } from "../../io/file_steps.ts";
 import { RunScan } from "../../../native/scan.ts";
 import { assert } from "../../core/base/assert.ts";
 import { decide } from "../../core/base/decision_table.ts";
+import { isZeros } from "../../core/base/zeros.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
@@ -609,6 +610,7 @@ function endOfWritten(file: DiskFile, start: number, end: number): number {
   for (let to = end; to > start; to -= chunk.length) {
     const from = Math.max(start, to - chunk.length);
     let count = file.read(chunk, 0, to - from, from);
+    if (isZeros(chunk.subarray(0, count))) continue;
     while (count > 0 && chunk[count - 1] === 0) count--;
     if (count > 0) return from + count;
   }
