@@ -243,7 +243,9 @@ export class Faults {
       "power off": () => this.#powerOff(node, downMsMax),
       "kill all": () => cluster.machines.forEach((each) => this.#kill(each, downMsMax)),
       outage: () => cluster.machines.forEach((each) => this.#powerOff(each, downMsMax)),
-      ...(!losesMemory && { "failed fsync": () => this.#failDisk(node, chance.one([isSync, isSegmentSync, isSegmentSync])) }),
+      ...(!losesMemory && {
+        "failed fsync": () => this.#failDisk(node, chance.one([isSync, isSegmentSync, isSegmentSync])),
+      }),
     };
     const kind = this.#pick(kinds, 2);
     this.#tell(`${kind} ${node.name}`);
