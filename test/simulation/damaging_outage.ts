@@ -78,7 +78,8 @@ export class DamagingOutage {
   /** A node may refuse to start without its identity or its vote. Does what its message says; false for other errors. */
   remedyRefusal(error: Error): boolean {
     const path = this.#damaged.at(-1)?.path ?? "";
-    if (!(error instanceof DataDirectoryError)) return false;
+    // Only a controller can tell that the cluster id is wrong.
+    if (!(error instanceof DataDirectoryError) && !error.message.includes("belongs to another cluster")) return false;
     if (path === META_PROPERTIES) this.victim.format(numberedId(810 + this.#damaged.length));
     else if (error.message.startsWith(`${path} is damaged: delete it`)) this.victim.disk.remove(path);
     else return false;
