@@ -10,7 +10,6 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { checkSkips } from "./support/skips/check.ts";
 import { NO_CLOUD } from "./support/no_cloud.ts";
 
 /** The default timeout only guards against hangs. Bun's default of 5 s is too short for a slow disk. */
@@ -60,5 +59,6 @@ async function runTiers(tiers: readonly (readonly string[])[]): Promise<number> 
 
 const args = process.argv.slice(2);
 const tiers = args.length <= 1 ? TIERS.get(args[0]) : undefined;
-if (args[0] === "--check-skips") process.exitCode = checkSkips(args.slice(1));
+if (args[0] === "--check-skips")
+  process.exitCode = (await import("./support/skips/check.ts")).checkSkips(args.slice(1));
 else process.exitCode = await (tiers === undefined ? bunTest(args) : runTiers(tiers));
