@@ -46,6 +46,8 @@ export interface GroupCommitOptions {
   readonly topicId: Uuid;
   readonly endOffset: Offset;
   readonly syncedOffset: Offset;
+  /** Absent: `syncedOffset`. */
+  readonly recoveryPoint?: Offset;
   /** syncedOffset moved; called before the groups are resolved. */
   readonly onSynced: () => void;
 }
@@ -108,7 +110,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     this.#onSynced = options.onSynced;
     this.#writtenOffset = endOffset;
     this.#syncedOffset = syncedOffset;
-    this.#recoveryPoint = syncedOffset;
+    this.#recoveryPoint = options.recoveryPoint ?? syncedOffset;
   }
 
   get writtenOffset(): Offset {

@@ -173,14 +173,14 @@ export class Log {
     this.#logStartOffset = recovered.logStartOffset;
     const endOffset = recovered.logEndOffset;
     const isClean = options.cleanStop && recovered.scannedLogs.length === 0;
-    const recoveryPoint = isClean
-      ? endOffset
-      : Math.max(recovered.logStartOffset, Math.min(options.recoveryPoint, endOffset)) as Offset;
+    const recoveryPoint = isClean ? endOffset : Math.min(options.recoveryPoint, endOffset) as Offset;
     this.#commit = new GroupCommit({
       syncer: environment.syncer,
       topicId: options.topicId,
       endOffset,
-      syncedOffset: recoveryPoint,
+      syncedOffset: Math.max(recovered.logStartOffset, recoveryPoint) as Offset,
+      // The start may rest on a file name that is not durable yet, so it does not count here.
+      recoveryPoint: recovered.active === null ? 0 as Offset : recoveryPoint,
       onSynced: () => this.#tail.stableMayHaveMoved(),
     });
     this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
@@ -288,7 +288,9 @@ export class Log {
 
   /** For the checkpoint: a scan after an unclean stop starts at the segment that holds it. */
   get recoveryPoint(): Offset {
-    return Math.max(this.#commit.recoveryPoint, Math.min(this.#logStartOffset, this.syncedOffset)) as Offset;
+    const { recoveryPoint } = this.#commit;
+    // A follower replaces its empty segment if the first batch begins earlier, and a crash then leaves neither.
+    return this.#environment.hasPeers && recoveryPoint <= this.#logStartOffset ? 0 as Offset : recoveryPoint;
   }
 
   /** How far a single replica's high watermark may go: written in mode "os", synced in "commit". */

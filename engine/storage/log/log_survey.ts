@@ -87,7 +87,7 @@ export function* missingParts(log: SurveyedLog, evidence: Evidence): Generator<S
   const bases = [...log.bases, ...orphans].sort((one, other) => one - other);
   for (const [index, baseOffset] of bases.entries()) {
     const nextBase = bases[index + 1];
-    const upTo = Math.min(nextBase ?? Infinity, durableOffset);
+    const upTo = (orphans.has(baseOffset) ? nextBase : null) ?? Math.min(nextBase ?? Infinity, durableOffset);
     if (upTo <= Math.max(baseOffset, startOffset)) continue;
     if (orphans.has(baseOffset))
       yield { baseOffset, position: 0, endOffset: baseOffset, reason: "the file is missing" };

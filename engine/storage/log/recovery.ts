@@ -590,8 +590,9 @@ class LogRecovery {
     const bytes = this.#options.environment.disk.readAll(path);
     if (bytes === null) return new EpochHistory([]);
     const stored = parseEpochCheckpoint(bytes);
-    if (stored.ok) return new EpochHistory(stored.value);
-    this.#notes.push(`${path} ignored: ${stored.reason}`);
+    // A file that was cut inside its last number still parses.
+    if (stored.ok && (bytes.at(-1) ?? NEWLINE) === NEWLINE) return new EpochHistory(stored.value);
+    this.#notes.push(`${path} ignored: ${stored.ok ? "its last line is cut" : stored.reason}`);
     // Even when no record is left to name an epoch: Kafka would not start on such a file.
     this.#isEpochFileDamaged = true;
     return new EpochHistory([]);
@@ -602,6 +603,7 @@ class LogRecovery {
   }
 }
 
+const NEWLINE = 0x0a;
 const ZERO_CHUNK_BYTES = 64 * 1024;
 
 /** Where the zeros at the end of [start, end) begin: that space was reserved and never written. */

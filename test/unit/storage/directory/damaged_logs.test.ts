@@ -8,7 +8,7 @@ import { checkVerdicts } from "../../../../engine/tools/inspect/check_verdicts.t
 import { readSeen } from "../../../support/clean_harness.ts";
 import { DATA } from "../../../support/directory_harness.ts";
 import { LivedDirectory } from "../../../support/lived_directory.ts";
-import { appended, makeBatch, marker } from "../../../support/log_harness.ts";
+import { appended, makeBatch, marker, openLog } from "../../../support/log_harness.ts";
 import { checkErrors } from "../../../support/check_errors.ts";
 
 const JOURNAL = `${DATA}/millrace.journal`;
@@ -105,12 +105,40 @@ test.each([0, 5])("a wrong bit in byte %d of the last batch's offset is found, a
   expect((await world.start()).stored).toEqual(world.records);
 });
 
-test("a zeroed epoch checkpoint is rebuilt from the batches", async () => {
+test.each(["\0\0\0\0", "0\n2\n0 0\n3 1"])("the epoch checkpoint %j is rebuilt from the batches", async (text) => {
   const world = await threeSegments();
   const { entries } = world.log.epochs;
   await world.stop();
-  world.disk.install(`${world.folder}/leader-epoch-checkpoint`, new Uint8Array(8));
+  world.disk.install(`${world.folder}/leader-epoch-checkpoint`, Buffer.from(text));
   expect((await world.start()).log.epochs.entries).toEqual(entries);
+});
+
+test("a log that starts anew is not damaged by a power cut before its first segment is durable", async () => {
+  const world = await threeSegments();
+  const states: LivedDirectory[] = [];
+  world.disk.plan = () => {
+    const [log, disk] = [world.directory.findLog("t", 0), world.disk.crash({})];
+    // The periodic checkpoint can run at any of these moments.
+    if (log?.isOpen && log.isOnDisk)
+      disk.install(`${DATA}/recovery-point-offset-checkpoint`, Buffer.from(`0\n1\nt 0 ${log.recoveryPoint}\n`));
+    states.push(world.on(disk));
+    return "go";
+  };
+  await world.run(world.directory.restartLog(world.log, 100 as never));
+  expect(states.length).toBeGreaterThan(10);
+  for (const state of states) expect((await state.start()).log.isOpen).toBe(true);
+});
+
+test("an empty replica has no recovery point, because its first batch may replace its segment", async () => {
+  const { log } = openLog({ hasPeers: true, logStartOffset: 3 });
+  await log.persistEmptyStart();
+  expect<number[]>([log.syncedOffset, log.recoveryPoint]).toEqual([3, 0]);
+});
+
+test("a first segment that no checkpoint covers is missed after a kill", async () => {
+  const world = await threeSegments();
+  (world.disk = world.disk.kill()).remove(world.segments[0]!);
+  await expect(world.start()).rejects.toThrow("offsets 0 to 7");
 });
 
 test("a log whose file is put back opens again", async () => {
