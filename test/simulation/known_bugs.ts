@@ -15,7 +15,7 @@ interface Place {
 interface KnownBug extends Place {
   readonly what: string;
   /** A second check that would mask the bug, and so is patched too. */
-  readonly also?: Place;
+  readonly also?: Place | Place[];
   /** Random runs do not trigger the bug, so `--bug all` skips it and only its sequence covers it. */
   readonly isOfSequenceOnly?: boolean;
 }
@@ -117,12 +117,20 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right:
       "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
     wrong: "",
-    also: {
-      // Makes the journal start at the first fsync.
-      file: "engine/storage/journal/journal.ts",
-      right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
-      wrong: "return true;",
-    },
+    also: [
+      {
+        // Makes the journal start at the first fsync.
+        file: "engine/storage/journal/journal.ts",
+        right: "if (jobs + this.#ownSyncs < sharingLogsMin) return isLull;",
+        wrong: "return true;",
+      },
+      {
+        // Replay would notice the conflict, and the replica would repair itself.
+        file: "engine/storage/journal/replay_target.ts",
+        right: 'if (end > position && !isPartOf(batch, entry)) return "conflicts";',
+        wrong: "",
+      },
+    ],
   },
   "fenced-marker": {
     what: "a coordinator that was replaced ends a transaction that is not its own any more",
@@ -325,7 +333,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
 /** Must be called before any engine module is imported. */
 export function plant(name: string): void {
   const { also, ...place } = KNOWN_BUGS[name]!;
-  const places = also === undefined ? [place] : [place, also];
+  const places = [place, also ?? []].flat();
   for (const [file, inFile] of Map.groupBy(places, (one) => one.file)) plantIn(file, inFile);
 }
 
