@@ -63,6 +63,7 @@ export class DamagingOutage {
     const nodes = isTotal ? cluster.machines : [this.victim];
     tell(`${how} of ${nodes.map(({ name }) => name).join()}`);
     for (const node of nodes) {
+      if (how !== "stop" && !losesMemory) node.watch.crashing(node.store);
       if (how === "kill") node.kill();
       else if (how === "power cut") node.powerOff(chance);
       else await node.stop();
@@ -104,6 +105,8 @@ export class DamagingOutage {
     const { harm, kind, path, position } = damage;
     this.#damaged.push(damage);
     watch.forgetEnds();
+    // After a kill, the journal's receipts tell which logs lack records, and recovery must not open those.
+    if (kind !== "journal" || how !== "kill") watch.crashing(null);
     tell(`${name}: ${harm} at ${position} of ${path}`);
     // Damage that the check does not report stays, and must be harmless.
     if (escapesRecovery(intact, damage, how) && isReported(intact, disk, dirname(path))) {

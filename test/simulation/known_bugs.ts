@@ -314,7 +314,6 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "const reason = ",
     wrong: "const reason = null; ",
     also: { file: "engine/storage/journal/journal_replay.ts", right: "({ isTorn }) => isTorn", wrong: "() => false" },
-    isOfSequenceOnly: true,
   },
   "damage-as-torn-tail": {
     what: "recovery opens a log that lacks durable records",
