@@ -1,22 +1,19 @@
 /** Which partitions `millrace recover --accept-loss` may change, and what it says about them. */
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
-import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
+import { UsageError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
-import {
-  METADATA_LOG_DIRECTORY,
-  parsePartitionDirectory,
-  partitionDirectoryName,
-} from "../../storage/log/directory_names.ts";
+import { parsePartitionDirectory, partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { describeDamage } from "../../storage/log/verdict.ts";
 import type { Finding, PartitionName } from "../../tools/salvage/recover_directory.ts";
 import type { Flags } from "../shell/command.ts";
-import { findMetadataDir } from "./directory_problems.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
+import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
+import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { removedPartitions } from "./removed_partitions.ts";
+import { imageIn } from "./stored_image.ts";
 
 /**
- * A salvaged replica would differ from its intact peers for good, and a salvaged tiered log would hide records that the
- * object store has. So those have to be named. Throws UsageError.
+ * A salvaged replica that is elected gives up records that its peers may have, and a salvaged tiered log hides records
+ * that the object store has. So those have to be named. Throws UsageError.
  */
 export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]): (name: PartitionName) => boolean {
   const named = flags.list("partition");
@@ -24,9 +21,13 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
     if (named.length > 0) throw new UsageError("--partition needs --accept-loss");
     return () => false;
   }
+  if (new Set(dirs.map((dir) => ownerOf(disk, dir))).size > 1) {
+    throw new UsageError("these data directories belong to different nodes: run --accept-loss for one node at a time");
+  }
   for (const name of named) {
-    const isOfTopic = parsePartitionDirectory(name)?.kind === "live" && !name.startsWith("__cluster_metadata-");
-    if (isOfTopic && !name.includes("/") && dirs.some((dir) => disk.isDirectory(`${dir}/${name}`))) continue;
+    const parsed = parsePartitionDirectory(name);
+    const isOfTopic = parsed?.kind === "live" && parsed.topic !== METADATA_TOPIC_NAME;
+    if (isOfTopic && !name.includes("/") && isOrWasIn(disk, dirs, name)) continue;
     throw new UsageError(`--partition ${name}: no such partition is here. Name its directory, such as orders-0`);
   }
   if (named.length > 0) return ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
@@ -39,15 +40,17 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
     image.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
 }
 
-/** Null: none of the directories has a readable metadata log. */
-export function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
-  const dir = findMetadataDir(disk, dirs);
-  try {
-    return dir === null ? null : loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
-  } catch (error) {
-    if (error instanceof DataDirectoryError) return null;
-    throw error;
-  }
+function isOrWasIn(disk: Disk, dirs: readonly string[], name: string): boolean {
+  return dirs.some(
+    (dir) =>
+      disk.isDirectory(`${dir}/${name}`) ||
+      removedPartitions(disk, dir, dirs).some(({ found }) => found.dir === `${dir}/${name}`),
+  );
+}
+
+function ownerOf(disk: Disk, dir: string): string {
+  const { meta } = inspectDirectory(disk, dir, { clusterId: null, nodeId: null });
+  return `${meta?.clusterId} ${meta?.nodeId}`;
 }
 
 export function findingLines({ found, partition, salvaged, topic }: Finding, flags: Flags): string[] {
@@ -58,11 +61,14 @@ export function findingLines({ found, partition, salvaged, topic }: Finding, fla
     const advice = `If none has them, add --partition ${partitionDirectoryName(topic, partition)}`;
     return [reason, `  unchanged: another replica or tiered storage may have the records. ${advice}`];
   }
-  const { abortedTransactions, endOffset, isEndUnknown, keptIn, lost } = salvaged;
+  const { abortedTransactions, endOffset, isEndUnknown, keptIn, lost, undecidedTransactions } = salvaged;
   return [
     reason,
     ...lost.map(({ firstOffset, lastOffset }) => `  lost: offsets ${firstOffset} to ${lastOffset}`),
     ...abortedTransactions.map((offset) => `  aborted: the transaction from offset ${offset}, whose outcome is lost`),
+    ...undecidedTransactions.map(
+      (offset) => `  undecided: the transaction from offset ${offset} ends with its producer's next marker`,
+    ),
     `  the log continues at offset ${endOffset}${isEndUnknown ? ", which may have been assigned before" : ""}`,
     ...(keptIn === null ? [] : [`  the damaged files are in ${keptIn}`]),
   ];

@@ -6,7 +6,7 @@ import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { LogDamaged } from "../../storage/log/verdict.ts";
 import type { Finding } from "../../tools/salvage/recover_directory.ts";
-import { imageIn } from "./accepted_loss.ts";
+import { imageIn } from "./stored_image.ts";
 
 /**
  * The partitions of a single node that had records in `dir`, and have no directory. None, unless `nodeDirs` are all of

@@ -22,6 +22,7 @@ export function standInFor(
   );
   if (intact.length === 0 || !replicas.every((id) => reports.has(id))) return null;
   const [best, { endOffset }] = intact.reduce((one, other) => (isNewerLog(other[1], one[1]) ? other : one));
-  // A committed record is on at least min.insync.replicas replicas.
-  return replicas.length - intact.length < minIsr || endOffset >= own!.damagedEnd ? best : null;
+  // A committed record is on at least min.insync.replicas replicas. An empty one may have had it on another disk.
+  const witnesses = intact.filter(([, report]) => report.endOffset > 0);
+  return replicas.length - witnesses.length < minIsr || endOffset >= own!.damagedEnd ? best : null;
 }

@@ -1,7 +1,7 @@
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Disk } from "../../io/disk.ts";
 import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
-import { settleFiles } from "../log/recovery_files.ts";
+import { listForTruncation } from "../log/recovery_files.ts";
 import { LOG_SUFFIX, segmentPath } from "../segment/segment_names.ts";
 
 const COPY_BYTES = 1024 * 1024;
@@ -12,14 +12,19 @@ const COPY_BYTES = 1024 * 1024;
  * Rejects with DiskFault.
  */
 export async function keepSegments(disk: Disk, dir: string, to: string, offset: Offset): Promise<void> {
-  const bases = settleFiles(disk, dir).segments.map(({ baseOffset }) => baseOffset);
+  const bases = listForTruncation(disk, dir).segments.map(({ baseOffset }) => baseOffset);
   const holder = bases.findLast((base) => base <= offset) ?? bases[0];
   if (holder === undefined) return;
   await disk.makeDirectorySoon(to);
-  await disk.syncDirectoryLater(to.slice(0, to.lastIndexOf("/")));
-  const identity = disk.readAll(`${dir}/${PARTITION_METADATA_FILE}`);
-  if (identity !== null) await disk.replaceFileLater(`${to}/${PARTITION_METADATA_FILE}`, identity);
-  await copyFile(disk, segmentPath(dir, holder, LOG_SUFFIX), segmentPath(to, holder, LOG_SUFFIX));
+  try {
+    await disk.syncDirectoryLater(to.slice(0, to.lastIndexOf("/")));
+    const identity = disk.readAll(`${dir}/${PARTITION_METADATA_FILE}`);
+    if (identity !== null) await disk.replaceFileLater(`${to}/${PARTITION_METADATA_FILE}`, identity);
+    await copyFile(disk, segmentPath(dir, holder, LOG_SUFFIX), segmentPath(to, holder, LOG_SUFFIX));
+  } catch (error) {
+    await disk.removeLater(to); // it has only copies so far, and the retry needs the space
+    throw error;
+  }
   await disk.syncDirectoryLater(to);
   for (const base of bases.filter((each) => each > holder).reverse()) {
     await disk.renameSoon(segmentPath(dir, base, LOG_SUFFIX), segmentPath(to, base, LOG_SUFFIX));
@@ -40,11 +45,8 @@ async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
       await target.writeSoon([bytes.subarray(0, source.read(bytes, 0, length, at))], at);
     }
     await target.sync();
-  } catch (error) {
-    await target.removeLater(); // the retry needs the space
-    throw error;
   } finally {
     source.close();
+    target.close();
   }
-  target.close();
 }

@@ -121,7 +121,7 @@ class Replay {
   }
 
   #apply(entry: Entry, isOfThisLife: boolean): void {
-    const target = this.#targets.of(entry, isOfThisLife, isOfThisLife ? recreateIfLost : undefined);
+    const target = this.#targets.of(entry, isOfThisLife);
     if (target === null) this.lastSkipped.set(entry.path, { ...entry, bytes: entry.bytes.slice() });
     const isWanted = target !== null && (isOfThisLife || !this.#isSuperseded(entry));
     const isWritten = isWanted && this.#write(target, entry, isOfThisLife);
@@ -165,10 +165,6 @@ class Replay {
       file.close();
     }
   }
-}
-
-function recreateIfLost(target: ReplayTarget): void {
-  target.recreateIfLost();
 }
 
 /** A file only grows, so an entry that goes back begins another life of its name. Maps paths to entry numbers. */

@@ -122,13 +122,13 @@ export class ReplayTargets {
     return [...this.#found.values()].filter((target) => target !== null);
   }
 
-  /** `prepare` runs for the first entry of a segment. Null: the segment is gone, or not known to be the entry's. */
-  of(entry: Entry, isOfThisLife: boolean, prepare?: (target: ReplayTarget) => void): ReplayTarget | null {
+  /** Null: the segment is gone, or not known to be the entry's. */
+  of(entry: Entry, isOfThisLife: boolean): ReplayTarget | null {
     const key = `${entry.topicId} ${entry.path}`;
     const known = this.#found.get(key);
     if (known !== undefined) return known;
     const target = this.#find(entry);
-    if (target !== null) prepare?.(target);
+    if (isOfThisLife) target?.recreateIfLost();
     // Operators remove `partition.metadata`. The log is then known by the batches of its first entry.
     const isOurs = target?.exists === true && (target.isIdentified || isOfThisLife || target.has(entry));
     if (!isOurs) target?.file.close();

@@ -15,8 +15,8 @@ export interface FoundBatch extends BatchHeader {
 
 const SECTOR_BYTES = 512;
 const WINDOW_BYTES = 64 * 1024;
-/** A corrupt length must not make the search allocate a gigabyte. A request holds 100 MiB by default. */
-const BATCH_BYTES_MAX = 256 << 20;
+/** A larger batch is verified in pieces first, so that a corrupt length cannot make the search allocate a gigabyte. */
+const UNVERIFIED_BYTES_MAX = 8 << 20;
 /** In a larger batch, a torn write too often has the checksum of a flipped bit. */
 const FLIP_BYTES_MAX = 2 << 20;
 /** The reflected polynomial of CRC-32C. */
@@ -37,18 +37,26 @@ export class BatchSearch {
   /** The batches with a valid checksum that start in [from, upTo), at `leastOffset` or later. */
   *batches(from: number, leastOffset: number, upTo = Infinity): Generator<FoundBatch, void, undefined> {
     const end = Math.min(upTo, this.#sizeBytes);
+    let isBoundary = true;
     for (let position = from; position < end;) {
       const batch = this.batchAt(position, leastOffset);
-      if (batch !== null) yield batch;
-      position = batch === null ? this.#behindInvalid(position, leastOffset, end) : position + batch.sizeBytes;
+      if (batch !== null) {
+        yield batch;
+        position += batch.sizeBytes;
+      } else {
+        position = this.#endOfInvalid(position, leastOffset, isBoundary) ?? this.#nextCandidate(position + 1, end);
+      }
+      isBoundary = batch !== null;
     }
   }
 
   batchAt(position: number, leastOffset: number): FoundBatch | null {
-    const header = this.headerAt(position);
-    if (header === null || header.sizeBytes > Math.min(BATCH_BYTES_MAX, this.#sizeBytes - position)) return null;
-    const { baseOffset, lastOffset, sizeBytes } = header;
-    if (baseOffset < leastOffset || lastOffset - leastOffset > SEGMENT_OFFSET_SPAN_MAX) return null;
+    const header = this.#plausibleAt(position, leastOffset);
+    if (header === null || header.sizeBytes > this.#sizeBytes - position) return null;
+    const { isLegacy, sizeBytes } = header;
+    const isLarge = sizeBytes > UNVERIFIED_BYTES_MAX && !isLegacy;
+    if (isLarge && this.#crc(position + ATTRIBUTES_AT, position + sizeBytes, 0) !== this.#storedCrc(position))
+      return null;
     const bytes = this.#read(position, sizeBytes).subarray(0, sizeBytes);
     const isValid = bytes.length === sizeBytes && hasValidChecksum(scans(), bytes, 0, header);
     return isValid ? { ...header, position, bytes } : null;
@@ -74,12 +82,51 @@ export class BatchSearch {
     return isZeros(this.#read(position, BATCH_HEADER_BYTES).subarray(0, BATCH_HEADER_BYTES));
   }
 
-  /** A record's value can look like a batch, so the search skips the records if the next batch confirms the length. */
-  #behindInvalid(position: number, leastOffset: number, end: number): number {
+  #plausibleAt(position: number, leastOffset: number): BatchHeader | null {
     const header = this.headerAt(position);
-    const next = header && this.batchAt(position + header.sizeBytes, leastOffset);
-    const isConfirmed = next !== null && (next.isLegacy || next.baseOffset === header!.lastOffset + 1);
-    return isConfirmed ? next.position : this.#nextCandidate(position + 1, end);
+    if (header === null || header.baseOffset < leastOffset) return null;
+    return header.lastOffset - leastOffset > SEGMENT_OFFSET_SPAN_MAX ? null : header;
+  }
+
+  /**
+   * A record's value can look like a batch, so the search skips the records of an invalid batch if it can tell where
+   * they end. Only at a known batch boundary does it believe a header that the next batch does not confirm.
+   */
+  #endOfInvalid(position: number, leastOffset: number, isBoundary: boolean): number | null {
+    const header = this.headerAt(position);
+    if (header === null) return null;
+    const next = this.batchAt(position + header.sizeBytes, leastOffset);
+    if (next !== null && (next.isLegacy || next.baseOffset === header.lastOffset + 1)) return next.position;
+    const isBelieved = isBoundary && !header.isLegacy && this.#plausibleAt(position, leastOffset) !== null;
+    return isBelieved ? this.#trueEnd(position, header) : null;
+  }
+
+  /** No checksum covers the length. The batch ends earlier if its CRC matches there, or its successor starts there. */
+  #trueEnd(position: number, { baseOffset, lastOffset, sizeBytes }: BatchHeader): number {
+    const end = Math.min(position + sizeBytes, this.#sizeBytes);
+    const storedCrc = this.#storedCrc(position);
+    let [crc, summed] = [0, position + ATTRIBUTES_AT];
+    for (let at = position + BATCH_HEADER_BYTES; at < end; at = this.#nextCandidate(at + 1, end)) {
+      const later = this.#plausibleAt(at, baseOffset + 1);
+      if (later === null) continue;
+      [crc, summed] = [this.#crc(summed, at, crc), at];
+      if (crc === storedCrc || later.baseOffset === lastOffset + 1) return at;
+    }
+    return end;
+  }
+
+  #storedCrc(position: number): number {
+    return crcOf(this.#read(position, BATCH_HEADER_BYTES), 0);
+  }
+
+  #crc(from: number, to: number, seed: number): number {
+    let crc = seed;
+    for (let at = from; at < to; at += WINDOW_BYTES) {
+      const length = Math.min(WINDOW_BYTES, to - at);
+      const bytes = this.#read(at, length);
+      crc = scans().crc32c(bytes, 0, Math.min(length, bytes.length), crc);
+    }
+    return crc;
   }
 
   #nextCandidate(from: number, end: number): number {

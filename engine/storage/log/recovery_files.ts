@@ -65,6 +65,11 @@ export function settleFiles(disk: Disk, dir: string, inspect?: (names: SegmentNa
   return { isThere: true, ...listing(files), changed: notes.length > 0, notes };
 }
 
+/** Lists a log that is about to be truncated. It omits step D, so that a crash meanwhile hides no lost segment. */
+export function listForTruncation(disk: Disk, dir: string): Pick<LogListing, "segments" | "snapshotOffsets"> {
+  return listing(disk.isDirectory(dir) ? finishReplacements(disk, dir) : []);
+}
+
 /** A to C of `settleFiles`. Adds a note for each change, and returns the files that are left. */
 export function finishReplacements(disk: Disk, dir: string, notes: string[] = []): NamedFile[] {
   let found = listFiles(disk, dir);

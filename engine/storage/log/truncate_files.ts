@@ -3,7 +3,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { EPOCH_CHECKPOINT_FILE } from "./epoch_checkpoint.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import { OFFSET_ENTRY_BYTES, entryPosition, findOffsetEntry } from "../segment/offset_index.ts";
-import { settleFiles } from "./recovery_files.ts";
+import { listForTruncation, settleFiles } from "./recovery_files.ts";
 import {
   LOG_SUFFIX,
   OFFSET_INDEX_SUFFIX,
@@ -23,12 +23,18 @@ const SEGMENT_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFF
  *   1  delete producer snapshots beyond 97, which refer to removed batches
  *   2  delete segment 130, newest segments first
  *   3  truncate segment 90 at the start of the batch that holds 97
+ *   4  delete indexes without a segment
  *
  * Each step is durable before the next, so a crash leaves a contiguous log that ends between the new and the old end.
  * Indexes are left for the next open, which must scan, to repair. Rejects with a DiskFault, and is safe to retry.
  */
 export async function truncateFiles(disk: Disk, scanner: HeaderScanner, dir: string, offset: Offset): Promise<void> {
-  const { segments, snapshotOffsets } = settleFiles(disk, dir);
+  await truncateSegments(disk, scanner, dir, offset);
+  if (settleFiles(disk, dir).changed) await disk.syncDirectoryLater(dir);
+}
+
+async function truncateSegments(disk: Disk, scanner: HeaderScanner, dir: string, offset: Offset): Promise<void> {
+  const { segments, snapshotOffsets } = listForTruncation(disk, dir);
   const holder = segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? segments[0];
   if (holder === undefined) return;
   const { baseOffset } = holder;
@@ -51,15 +57,16 @@ export async function truncateFiles(disk: Disk, scanner: HeaderScanner, dir: str
 
 /** Where the log would end after `truncateFiles`. Throws DiskFault. */
 export function endAfterTruncation(disk: Disk, scanner: HeaderScanner, dir: string, offset: Offset): Offset {
-  const holder = settleFiles(disk, dir).segments.findLast(({ baseOffset }) => baseOffset <= offset);
+  const holder = listForTruncation(disk, dir).segments.findLast(({ baseOffset }) => baseOffset <= offset);
   return holder === undefined ? (0 as Offset) : positionOf(disk, scanner, dir, holder.baseOffset, offset).endOffset;
 }
 
 /** Deletes the segments of a closed log, newest first, with its snapshots and epochs. The directory remains. */
 export async function removeSegments(disk: Disk, dir: string): Promise<void> {
-  const { segments, snapshotOffsets } = settleFiles(disk, dir);
+  const { segments, snapshotOffsets } = listForTruncation(disk, dir);
   for (const offset of snapshotOffsets) disk.remove(segmentPath(dir, offset, SNAPSHOT_SUFFIX));
   for (const { baseOffset } of segments.toReversed()) await removeSegment(disk, dir, baseOffset);
+  settleFiles(disk, dir);
   // A stale checkpoint would attribute its last epoch to the offset at which the log restarts.
   disk.remove(`${dir}/${EPOCH_CHECKPOINT_FILE}`);
   await disk.syncDirectoryLater(dir);

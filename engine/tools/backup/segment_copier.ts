@@ -11,6 +11,7 @@ import type { Repository } from "./repository.ts";
 import { Unsteady } from "./unsteady.ts";
 import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
+import { isZeros } from "../../core/base/zeros.ts";
 
 /** A larger batch is a chunk of its own. */
 const CHUNK_BYTES = 4 * 1024 * 1024;
@@ -134,7 +135,7 @@ export class SegmentCopier {
 
   /** Returns null if no valid batch starts at `position`. */
   #readRun(file: PinnedFile, position: number, length = CHUNK_BYTES): Run | null {
-    if (isZero(file.read(position, BATCH_HEADER_BYTES))) return null;
+    if (isZeros(file.read(position, BATCH_HEADER_BYTES))) return null;
     const scan = this.#scan;
     const bytes = file.read(position, length);
     let [end, lastBatchAt, endOffset] = [0, 0, 0];
@@ -147,7 +148,7 @@ export class SegmentCopier {
       end += scan.stoppedAt;
     }
     const next = bytes.subarray(end, end + BATCH_HEADER_BYTES);
-    const isBeforeZeros = next.length === BATCH_HEADER_BYTES && isZero(next);
+    const isBeforeZeros = next.length === BATCH_HEADER_BYTES && isZeros(next);
     if (end > 0) return { bytes: bytes.subarray(0, end), lastBatchAt, endOffset, isBeforeZeros };
     const isLarger = result === SCAN_PARTIAL && scan.neededBytes > length;
     return isLarger ? this.#readRun(file, position, scan.neededBytes) : null;
@@ -183,13 +184,9 @@ function stillHas(file: PinnedFile, batch: SavedSegment["lastBatch"]): boolean {
 /** The batches may be followed by preallocated zeros or, in the last segment, by a partly written batch. */
 function mayEndAt(file: PinnedFile, position: number, isLast: boolean): boolean {
   const header = file.read(position, BATCH_HEADER_BYTES);
-  if (isZero(header)) return true;
+  if (isZeros(header)) return true;
   if (!isLast) return false;
   if (header.length < BATCH_HEADER_BYTES) return true;
   const next = position + Math.max(batchBytesOf(header, 0), BATCH_HEADER_BYTES);
-  return isZero(file.read(next, BATCH_HEADER_BYTES));
-}
-
-function isZero(bytes: Uint8Array): boolean {
-  return bytes.every((byte) => byte === 0);
+  return isZeros(file.read(next, BATCH_HEADER_BYTES));
 }

@@ -25,6 +25,8 @@ export interface Salvaged {
   readonly lost: readonly { readonly firstOffset: number; readonly lastOffset: number }[];
   /** The first offsets of the transactions that were aborted because their outcome is lost. */
   readonly abortedTransactions: readonly number[];
+  /** Likewise, but the gap had no offset left for their marker. Each ends with its producer's next marker. */
+  readonly undecidedTransactions: readonly number[];
   readonly endOffset: number;
   /** Records from `endOffset` on may be lost too, and their offsets are assigned again. */
   readonly isEndUnknown: boolean;
@@ -63,10 +65,13 @@ export function salvageLog(
   removeFrom(log, from, names.OFFSET_INDEX_SUFFIX);
   rebuildIndexes(environment, log, endOffset);
   replaceDamageNote(disk, dir, { ...note, durableOffset: endOffset, isEndUnknown: false });
-  const undecided = gaps.flatMap(markersIn).filter(({ outcome }) => outcome === "unknown");
+  const written = new Set(gaps.flatMap(markersIn));
+  const aborted = [...written].filter(({ outcome }) => outcome === "unknown");
+  const undecided = gaps.flatMap(({ markers }) => markers).filter((marker) => !written.has(marker));
   return {
     lost,
-    abortedTransactions: undecided.map(({ firstOffset }) => firstOffset),
+    abortedTransactions: aborted.map(({ firstOffset }) => firstOffset),
+    undecidedTransactions: undecided.map(({ firstOffset }) => firstOffset),
     endOffset,
     isEndUnknown: damage.isEndUnknown,
     keptIn: disk.exists(keptIn) ? keptIn : null,

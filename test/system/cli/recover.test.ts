@@ -105,6 +105,20 @@ test.each([false, true])("a removed directory is reported and accepted (opened m
   await printed(["check", dir]);
 });
 
+test("--partition can name a removed directory", async () => {
+  const dir = await written(true);
+  rmSync(join(dir, "orders-0"), { recursive: true });
+  expect((await millrace(["recover", "--accept-loss", "--partition", "orders-0", dir])).code).toBe(0);
+  expect(await use(dir)).toEqual([[40, "new"]]);
+});
+
+test("the metadata of one cluster does not decide about the directory of another", async () => {
+  const [one, other] = [await written(true), await written(true)];
+  truncateSync(join(other, "orders-0", SEGMENT), 70);
+  expect((await millrace(["recover", "--accept-loss", one, other])).error).toContain("different nodes");
+  await expect(use(other)).rejects.toMatchObject(DAMAGED);
+});
+
 test("no loss is accepted in a directory that is in use, or for a partition that is not there", async () => {
   const dir = await written(true);
   await using _ = await openDatabase(dir);

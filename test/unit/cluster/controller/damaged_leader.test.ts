@@ -12,6 +12,7 @@ test.each([
   ["and then gives way to the most complete", [damaged(10), intact(7), intact(9)], 2, 3],
   ["unless it may have committed alone", [damaged(10), intact(7), intact(9)], 1, null],
   ["or with another damaged replica", [damaged(10), damaged(10), intact(9)], 2, null],
+  ["or with one whose disk is empty now", [damaged(10), intact(0), intact(9)], 2, null],
   ["which does not matter if a replica reaches its end", [damaged(10), damaged(10), intact(10)], 2, 3],
   ["nobody leads if all are damaged", [damaged(10), damaged(10), damaged(10)], 2, null],
 ])("%s", (_, logs, minIsr, expected) => {

@@ -95,6 +95,69 @@ test.each(LOSSES)("after a clean stop, %s", async (_, lose, first, last) => {
   expect<number>(world.log.logEndOffset).toBe(24);
 });
 
+test.each(LOSSES)("an interrupted repair leaves no hole if %s", async (_, lose, first) => {
+  const world = await threeSegments();
+  await world.stop();
+  lose(world);
+  world.disk.settle();
+  await expect(world.start()).rejects.toThrow(LogDamaged);
+  const states: LivedDirectory[] = [];
+  world.disk.plan = () => {
+    states.push(world.on(world.disk.crash({})), world.on(world.disk.kill()));
+    return "go";
+  };
+  await world.run(world.directory.setAsideDamage("t", 0));
+  expect(states.length).toBeGreaterThan(10);
+  for (const state of states) {
+    await state.start().catch(() => state.run(state.directory.setAsideDamage("t", 0)));
+    expect(state.stored).toEqual(without(world, first, 23));
+  }
+});
+
+describe("a record whose value is a valid batch", () => {
+  async function nested() {
+    const world = await new LivedDirectory("files").start();
+    await world.append();
+    const inner = Buffer.from(makeBatch(["inner"]));
+    inner.writeBigInt64BE(50n);
+    const value = Buffer.concat([inner, Buffer.from("the end")]);
+    await appended(world.log, makeBatch([{ key: null, value }])).settled;
+    return world;
+  }
+
+  test("does not make a torn tail look like damage", async () => {
+    const world = await nested();
+    world.disk = world.disk.kill();
+    world.disk.file(world.segments[0]!).truncate(Buffer.from(contentOf(world)[0]!).indexOf("the end"));
+    expect((await world.start()).stored).toEqual(world.records);
+  });
+
+  test("is not salvaged as a batch of its own", async () => {
+    const world = await nested();
+    await world.stop();
+    flipIn(world, "the end");
+    expect(world.recover(true)[0]!.salvaged!.lost).toEqual([{ firstOffset: 2, lastOffset: 2 }]);
+    expect((await world.start()).stored).toEqual(world.records);
+  });
+});
+
+test("a batch that is verified in pieces is salvaged", async () => {
+  const world = new LivedDirectory("files");
+  world.config = { ...world.config, maxMessageBytes: 10 << 20 };
+  await (await world.start()).append();
+  await appended(world.log, makeBatch(["x".repeat(9 << 20)])).settled;
+  await world.stop();
+  flipIn(world, "<1>");
+  expect(world.recover(true)[0]!.salvaged!.lost).toEqual([{ firstOffset: 0, lastOffset: 1 }]);
+});
+
+test.each([8, 9, 10, 11])("a wrong bit in byte %d, a batch's length, costs no other batch", async (byte) => {
+  const world = await threeSegments();
+  await world.stop();
+  world.disk.flip(world.segments[1]!, byte, 4);
+  expect(world.recover(true)[0]!.salvaged!.lost).toEqual([{ firstOffset: 8, lastOffset: 9 }]);
+});
+
 test.each([0, 5])("a wrong bit in byte %d of the last batch's offset is found, and costs no record", async (byte) => {
   const world = await threeSegments();
   await world.stop();
@@ -177,6 +240,18 @@ describe("one flipped bit, which no checkpoint covers", () => {
     }
   });
 
+  test("leaves no stray directory behind while the disk is too full to set it aside", async () => {
+    const world = await flipped();
+    const { directory, disk } = world;
+    const before = contentOf(world);
+    disk.plan = ({ kind, path }) => (kind === "write" && /-stray\/.*log$/.test(path) ? "ENOSPC" : "go");
+    await expect(world.run(directory.setAsideDamage("t", 0))).rejects.toThrow("ENOSPC");
+    expect([contentOf(world), disk.list(DATA).filter((name) => name.endsWith("-stray"))]).toEqual([before, []]);
+    disk.plan = () => "go";
+    await world.run(directory.setAsideDamage("t", 0));
+    expect(world.stored).toEqual(without(world, 10, 23));
+  });
+
   test("is set aside with all later records before a replica fetches them again", async () => {
     const world = await flipped();
     const { directory, disk } = world;
@@ -227,6 +302,19 @@ test("an abort that is lost with its transaction index does not become a commit"
   for (const kind of ["log", "index", "timeindex", "txnindex"]) world.disk.remove(stem + kind);
   expect(world.recover(true)[0]!.salvaged!.abortedTransactions).toEqual([0]);
   expect(readSeen((await world.start()).log, "committed").map(({ value }) => value)).toEqual(["1"]);
+});
+
+test("a transaction whose marker does not fit the gap is reported", async () => {
+  const world = await new LivedDirectory("files").start();
+  const data = (producerId: number) => makeBatch(["a"], { producerId, baseSequence: 0, attributes: TRANSACTIONAL_BIT });
+  for (const batch of [data(7), data(8), marker(8, 0, true), marker(7, 0, false)]) {
+    await world.log.roll();
+    await appended(world.log, batch, "coordinator").settled;
+  }
+  await world.stop();
+  const stem = world.segments[2]!.slice(0, -3);
+  for (const kind of ["log", "index", "timeindex", "txnindex"]) world.disk.remove(stem + kind);
+  expect(world.recover(true)[0]!.salvaged).toMatchObject({ abortedTransactions: [0], undecidedTransactions: [1] });
 });
 
 describe("a journal", () => {

@@ -1,0 +1,17 @@
+import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { findMetadataDir } from "./directory_problems.ts";
+
+/** Null: none of the directories has a readable metadata log. */
+export function imageIn(disk: Disk, dirs: readonly string[]): MetadataImage | null {
+  const dir = findMetadataDir(disk, dirs);
+  try {
+    return dir === null ? null : loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
+  } catch (error) {
+    if (error instanceof DataDirectoryError) return null;
+    throw error;
+  }
+}
