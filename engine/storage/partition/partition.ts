@@ -248,9 +248,10 @@ export class Partition {
   /** What one replica alone had stored was committed; of several, only what was known to be. */
   #share(recalled: Offset | null): Offset {
     if (this.#sharedHighWatermark === null) {
-      const { logStartOffset, stableOffset } = this.#log;
+      const { localStartOffset, stableOffset } = this.#log;
       const known = Math.min(recalled ?? stableOffset, stableOffset);
-      this.#sharedHighWatermark = Math.max(known, logStartOffset) as Offset;
+      // Retention deletes only committed records, also where the object store keeps them.
+      this.#sharedHighWatermark = Math.max(known, localStartOffset) as Offset;
       this.#log.shareCommits();
     }
     return this.#sharedHighWatermark;
@@ -344,9 +345,9 @@ export class Partition {
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.shareCommits();
-    const { logEndOffset, logStartOffset } = log;
+    const { localStartOffset, logEndOffset } = log;
     const highWatermark = Math.min(this.#sharedHighWatermark, logEndOffset);
-    this.#sharedHighWatermark = Math.max(highWatermark, logStartOffset) as Offset;
+    this.#sharedHighWatermark = Math.max(highWatermark, localStartOffset) as Offset;
     log.commitTo(this.#sharedHighWatermark);
     if (this.#role.kind === "leading") this.#begin(this.#role.options, this.#sharedHighWatermark);
   }

@@ -6,6 +6,7 @@ import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_to
 import { StoreNotes } from "../../../engine/cluster/tier/store_notes.ts";
 import { recoveryRequest, storedTopics } from "../../../engine/cluster/tier/stored_topics.ts";
 import { DirectTransfers } from "../../../engine/cluster/tier/transfers.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 
 function offloaded(seed: number, replicas = [1, 2], configs = {}, properties = {}): TierHarness {
   const harness = new TierHarness(seed, replicas, configs, properties);
@@ -222,4 +223,27 @@ test("a new cluster recovers a topic from the store, and aborts the transaction 
   harness.node(harness.leader).kill();
   harness.write(1, "new");
   expect(harness.read(0, { committed: true })).toEqual(harness.written);
+});
+
+test("a leader with a stale high watermark checkpoint does not make a diverging follower drop its log", () => {
+  const properties = { "replica.high.watermark.checkpoint.interval.ms": "3600000" };
+  const harness = offloaded(1, [1, 2], { "min.insync.replicas": "2" }, properties);
+  for (const id of [2, 1]) harness.node(id).kill();
+  harness.world.wait(harness.node(1).start());
+  const { localStartOffset } = harness.log;
+  const { leaderEpoch: currentLeaderEpoch } = harness.partition("t");
+  const partitions = [
+    { partition: 0, currentLeaderEpoch, fetchOffset: 61, lastFetchedEpoch: 0, partitionMaxBytes: 700 },
+  ];
+  const request = {
+    replicaId: 2,
+    maxWaitMs: 0,
+    minBytes: 0,
+    topics: [{ topic: "t", partitions }],
+    forgottenTopicsData: [],
+  };
+  const { responses } = harness.call(1, { request: fetchRequest, response: fetchResponse }, request, 12);
+  expect(responses[0]!.partitions).toMatchObject([
+    { errorCode: 0, divergingEpoch: { endOffset: 60 }, highWatermark: localStartOffset },
+  ]);
 });
