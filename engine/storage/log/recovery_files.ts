@@ -79,7 +79,10 @@ export function finishReplacements(disk: Disk, dir: string, notes: string[] = []
   const abandoned = indexesOfDeleted(found);
   for (const file of abandoned) remove(file, "there is no log file with it");
   found = found.filter((file) => !abandoned.includes(file));
-  for (const file of inState(DELETED_SUFFIX)) remove(file, "its deletion was under way"); // A
+  // Segments go before their indexes, for `indexesOfDeleted` after another crash.
+  const rank = ({ kind }: NamedFile): number => Number(kind !== LOG_SUFFIX);
+  const marked = inState(DELETED_SUFFIX).sort((one, other) => rank(one) - rank(other));
+  for (const file of marked) remove(file, "its deletion was under way"); // A
   const cleaned = inState(CLEANED_SUFFIX);
   const cleanedFrom = Math.min(...cleaned.map((file) => file.baseOffset));
   const swaps: NamedFile[] = [];
@@ -124,9 +127,13 @@ function namesOf(files: readonly NamedFile[]): SegmentNames {
   return { bases, orphans, snapshots: ofKind(files, SNAPSHOT_SUFFIX) };
 }
 
+/** Kafka and earlier releases rename a segment before its index. */
 function indexesOfDeleted(found: readonly NamedFile[]): NamedFile[] {
-  const deleted = new Set(ofKind(found.filter(({ state }) => state === DELETED_SUFFIX), LOG_SUFFIX));
+  const marked = found.filter(({ state }) => state === DELETED_SUFFIX);
+  const deleted = new Set(ofKind(marked, LOG_SUFFIX));
   if (deleted.size === 0) return [];
+  // If the deleted segment has its own index, the other index is of the segment that compaction put in its place.
+  for (const base of ofKind(marked, OFFSET_INDEX_SUFFIX)) deleted.delete(base);
   for (const base of ofKind(found.filter(({ state }) => state !== DELETED_SUFFIX), LOG_SUFFIX)) deleted.delete(base);
   const indexes = found.filter(({ kind, state }) => kind === OFFSET_INDEX_SUFFIX && state === "");
   return indexes.filter(({ baseOffset }) => deleted.has(baseOffset));

@@ -203,7 +203,8 @@ export class SealedSegment implements ReadableSegment {
    * a DiskFault ended it.
    */
   *markDeleted(disk: Disk): Steps {
-    for (const file of this.files) {
+    // The offset index goes first, because recovery takes one without its segment for the trace of a loss.
+    for (const file of [this.files.offsetIndex, ...this.files]) {
       if (!file.path.endsWith(DELETED_SUFFIX)) yield* this.#rename(disk, file, file.path + DELETED_SUFFIX);
     }
   }

@@ -8,7 +8,7 @@ import { checkVerdicts } from "../../../../engine/tools/inspect/check_verdicts.t
 import { readSeen } from "../../../support/clean_harness.ts";
 import { DATA } from "../../../support/directory_harness.ts";
 import { LivedDirectory } from "../../../support/lived_directory.ts";
-import { appended, makeBatch, marker, openLog } from "../../../support/log_harness.ts";
+import { NOW, appended, makeBatch, marker, openLog } from "../../../support/log_harness.ts";
 import { checkErrors } from "../../../support/check_errors.ts";
 
 const JOURNAL = `${DATA}/millrace.journal`;
@@ -202,6 +202,35 @@ test("a first segment that no checkpoint covers is missed after a kill", async (
   const world = await threeSegments();
   (world.disk = world.disk.kill()).remove(world.segments[0]!);
   await expect(world.start()).rejects.toThrow("offsets 0 to 7");
+});
+
+describe("while the files that a compaction replaced wait for their removal", () => {
+  async function compacted() {
+    const world = await threeSegments();
+    world.log.configure((world.config = { ...world.config, cleanupPolicy: ["compact", "delete"] }));
+    await world.run(world.directory.cleaner.compact(world.log));
+    expect(world.disk.exists(`${world.segments[0]}.deleted`)).toBe(true);
+    return world;
+  }
+
+  test("the loss of the new segment is found", async () => {
+    const world = await compacted();
+    (world.disk = world.disk.kill()).remove(world.segments[0]!);
+    await expect(world.start()).rejects.toThrow("offsets 0 to 15");
+  });
+
+  test("a kill during its deletion is no damage", async () => {
+    const world = await compacted();
+    const states: LivedDirectory[] = [];
+    world.disk.plan = () => {
+      states.push(world.on(world.disk.kill()));
+      return "go";
+    };
+    world.log.deleteRecordsBefore(16 as never);
+    await world.run(world.log.retention.enforce(NOW, world.log.stableOffset));
+    expect([world.segments.length, states.length > 2]).toEqual([1, true]);
+    for (const state of states) expect<number>((await state.start()).log.logEndOffset).toBe(24);
+  });
 });
 
 test("a log whose file is put back opens again", async () => {
