@@ -7,6 +7,7 @@ import { Consumer } from "@platformatic/kafka";
 import { type Admin, Kafka, logLevel, type Producer } from "kafkajs";
 import { hasProgram, Program } from "../../support/programs/process.ts";
 import { type BrokerUnderTest, eventually, startBrokerUnderTest } from "../../support/clients/suite_broker.ts";
+import { createKnownTopic } from "../../support/clients/kafkajs_topics.ts";
 
 const PARTITIONS = 6;
 const PER_PARTITION = 10;
@@ -138,7 +139,7 @@ describe("groups", () => {
     test.skipIf(!isThere)(name, async () => {
       const topic = `g-${name.replace(/[^a-z]/gi, "")}`;
       const groupId = `${topic}-group`;
-      await admin.createTopics({ topics: [{ topic, numPartitions: PARTITIONS, replicationFactor: 1 }] });
+      await createKnownTopic(broker, admin, { topic, numPartitions: PARTITIONS, replicationFactor: 1 });
       await produce(topic);
       const first = await start(broker.address, groupId, topic);
       await all(1, first);

@@ -26,6 +26,7 @@ import {
   startBrokerUnderTest,
 } from "../../support/clients/suite_broker.ts";
 import { PartitionReader } from "../../support/clients/platformatic_reader.ts";
+import { createKnownTopic } from "../../support/clients/kafkajs_topics.ts";
 
 /** KafkaJS brings gzip alone, the others are plugged in. */
 const PLUGS: Record<Exclude<Codec, "none">, [(bytes: Buffer) => Buffer, (bytes: Buffer) => Buffer]> = {
@@ -95,7 +96,7 @@ describe("KafkaJS", () => {
     broker.kind === "kafka" ? eventually(read, holds) : read();
 
   const createTopic = (topic: string, numPartitions = 1): Promise<boolean> =>
-    admin.createTopics({ topics: [{ topic, numPartitions, replicationFactor: 1 }] });
+    createKnownTopic(broker, admin, { topic, numPartitions, replicationFactor: 1 });
 
   for (const codec of CODECS) {
     test(`produces ${codec}`, async () => {
@@ -161,7 +162,7 @@ describe("KafkaJS", () => {
   test("creates, describes, grows, alters, trims and deletes topics", async () => {
     const configEntries = [{ name: "retention.ms", value: "123456" }];
     const topic = { topic: "k-admin", numPartitions: 2, replicationFactor: 1, configEntries };
-    expect(await admin.createTopics({ topics: [topic] })).toBe(true);
+    expect(await createKnownTopic(broker, admin, topic)).toBe(true);
     expect(await admin.createTopics({ topics: [topic] })).toBe(false); // it exists
     expect(await admin.listTopics()).toContain("k-admin");
 
@@ -196,7 +197,7 @@ describe("KafkaJS", () => {
     await admin.deleteTopics({ topics: ["k-admin"] });
     const isGone = (names: string[]): boolean => !names.includes("k-admin");
     expect(await told(() => admin.listTopics(), isGone)).not.toContain("k-admin");
-    expect(await admin.createTopics({ topics: [{ ...topic, numPartitions: 1 }] })).toBe(true);
+    expect(await createKnownTopic(broker, admin, { ...topic, numPartitions: 1 })).toBe(true);
     expect((await admin.fetchTopicOffsets("k-admin"))).toEqual([{ partition: 0, offset: "0", low: "0", high: "0" }]);
   });
 

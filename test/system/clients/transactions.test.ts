@@ -4,6 +4,7 @@ import { Consumer, Producer as PlatformaticProducer, stringDeserializers, string
 import { type Admin, Kafka, type Producer, logLevel } from "kafkajs";
 import { Program } from "../../support/programs/process.ts";
 import { type BrokerUnderTest, eventually, startBrokerUnderTest } from "../../support/clients/suite_broker.ts";
+import { createKnownTopic } from "../../support/clients/kafkajs_topics.ts";
 
 /** Ends the reading: written last, outside any transaction. */
 const END = "the end";
@@ -27,7 +28,7 @@ describe("transactions", () => {
   }, 180_000);
 
   const createTopic = (topic: string) =>
-    admin.createTopics({ topics: [{ topic, numPartitions: 1, replicationFactor: 1 }] });
+    createKnownTopic(broker, admin, { topic, numPartitions: 1, replicationFactor: 1 });
 
   async function writeEnd(topic: string): Promise<void> {
     const plain = kafka.producer();
