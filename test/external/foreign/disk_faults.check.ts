@@ -193,7 +193,7 @@ const FATAL_CALLS = [
   { call: "write", most: 300 },
 ] as const;
 const NTH = [1, 2, 3, 5, 8, 13, 25];
-const NTH_RANDOM_COUNT = 4;
+const NTH_RANDOM_COUNT = Number(process.env["MILLRACE_ROUNDS"] ?? 4);
 const CODE_OF_SIGKILL = 128 + 9;
 
 describe.skipIf(WHY_NO_STRACE !== null)("death at the Nth call", () => {

@@ -11,11 +11,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { javaCommand, obtainJava } from "../conformance/java/obtain.ts";
 import { formatKafka, Kafka } from "../../support/kafka/kafka.ts";
-import { MAIN, Millrace, problemsIn } from "../../support/programs/millrace.ts";
+import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
 import { freePort, Program } from "../../support/programs/process.ts";
 import { SeededRandom, seedFromEnvironment } from "../../support/programs/seeded_random.ts";
 import { type Serving, type ServingKind, servingKind } from "../../support/programs/serving.ts";
 import { until } from "../../support/programs/until.ts";
+import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
 
 const KIND = servingKind();
 const KILLS = Number(process.env["MILLRACE_KILLS"] ?? 100);
@@ -76,7 +77,7 @@ class Target {
   /** Starts and kills before it serves, or soon after. */
   async killEarly(afterMs: number): Promise<void> {
     if (KIND === "kafka") return;
-    const program = Program.start([process.execPath, MAIN, "serve", "--dir", this.dataDir, ...this.#args()]);
+    const program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--dir", this.dataDir, ...this.#args()]);
     await Bun.sleep(afterMs);
     await program.kill();
   }

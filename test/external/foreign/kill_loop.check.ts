@@ -9,12 +9,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Load } from "../../support/programs/load.ts";
-import { MAIN, problemsIn } from "../../support/programs/millrace.ts";
+import { problemsIn } from "../../support/programs/millrace.ts";
 import { Program } from "../../support/programs/process.ts";
 import { SeededRandom, seedFromEnvironment } from "../../support/programs/seeded_random.ts";
 import { prepareDirectory, serveDirectory, type Serving, servingKind } from "../../support/programs/serving.ts";
 import { TopicHistory } from "../../support/programs/topic_history.ts";
 import { until } from "../../support/programs/until.ts";
+import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
 
 const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 200);
 const KIND = servingKind();
@@ -27,7 +28,7 @@ const FULL_EVERY = 25;
 
 /** Starts the broker and kills it before it is ready, somewhere in its recovery. */
 async function killWhileStarting(dataDir: string, afterMs: number, args: readonly string[]): Promise<void> {
-  const program = Program.start([process.execPath, MAIN, "serve", "--port", "0", "--dir", dataDir, ...args]);
+  const program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--port", "0", "--dir", dataDir, ...args]);
   await Bun.sleep(afterMs);
   await program.kill();
 }

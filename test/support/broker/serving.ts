@@ -5,8 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { until } from "./harness.ts";
-
-const MAIN = join(import.meta.dir, "../../../engine/cli/main.ts");
+import { SERVER_ENTRY } from "../programs/server_entry.ts";
 
 export class Serving {
   readonly process: Subprocess<"ignore", "pipe", "pipe">;
@@ -14,7 +13,7 @@ export class Serving {
   error = "";
 
   constructor(args: readonly string[]) {
-    this.process = Bun.spawn([process.execPath, MAIN, "serve", ...args], {
+    this.process = Bun.spawn([process.execPath, SERVER_ENTRY, "serve", ...args], {
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",

@@ -11,10 +11,11 @@ import { featuresCommand } from "../../../engine/cli/admin/cluster/features.ts";
 import { quorumCommand } from "../../../engine/cli/admin/cluster/quorum.ts";
 import { topicsCommand } from "../../../engine/cli/admin/topics/topics.ts";
 import type { DescribedQuorum } from "../../../engine/cluster/client/described_quorum.ts";
-import { MAIN, millrace } from "../cli/harness.ts";
+import { millrace } from "../cli/harness.ts";
 import type { Outcome } from "../cli/harness.ts";
 import { Program, freePort } from "../programs/process.ts";
 import { eventually } from "./nodes.ts";
+import { SERVER_ENTRY } from "../programs/server_entry.ts";
 
 export const TIMEOUT_MS = 300_000;
 
@@ -55,7 +56,7 @@ export class Machine {
   readonly address = `127.0.0.1:${this.port}`;
   readonly dir: string;
   /** `command` launches Millrace. `login` holds the authentication flags for client commands. */
-  command: readonly string[] = [process.execPath, MAIN];
+  command: readonly string[] = [process.execPath, SERVER_ENTRY];
   login: readonly string[] = [];
   program: Program | null = null;
 

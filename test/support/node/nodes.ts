@@ -11,10 +11,10 @@ import { formatProperties } from "../../../engine/core/config/properties.ts";
 import type { Fields, InputOfFields, Message, ValueOfFields } from "../../../engine/core/wire/schema.ts";
 import { Program, freePort } from "../programs/process.ts";
 import { checkErrors, requireNoErrors } from "../check_errors.ts";
+import { SERVER_ENTRY } from "../programs/server_entry.ts";
 
 /** The third-party nodes in test/external/foreign use the same ID. */
 export const CLUSTER_ID = "bWlsbHJhY2UtZ29sZGVuLQ";
-const MAIN = join(import.meta.dir, "../../../engine/cli/main.ts");
 /** This timeout only guards against hangs. */
 const READY_MS_MAX = 300_000;
 const LOOK_MS = 20;
@@ -130,7 +130,7 @@ export class WholeNode {
 
   /** Resolves when the node reports that it is ready. */
   async start(flags: readonly string[] = []): Promise<void> {
-    this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.config, ...flags]);
+    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.config, ...flags]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 

@@ -2,8 +2,9 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka, type KafkaOptions, kafkaTool } from "../kafka/kafka.ts";
-import { MAIN, millrace } from "./millrace.ts";
+import { millrace } from "./millrace.ts";
 import { Program, freePorts } from "./process.ts";
+import { SERVER_ENTRY } from "./server_entry.ts";
 
 export const CONTROLLER_ID = 100;
 
@@ -128,7 +129,7 @@ export class Member {
 
   /** Resolves when the broker reports that it is ready. */
   async start(): Promise<void> {
-    this.#program = Program.start([process.execPath, MAIN, "serve", "--config", this.#config]);
+    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.#config]);
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 

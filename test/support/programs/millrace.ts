@@ -4,6 +4,7 @@
 import { join } from "node:path";
 import { Program, type RunResult, run } from "./process.ts";
 import { checkErrors, requireNoErrors } from "../check_errors.ts";
+import { SERVER_ENTRY } from "./server_entry.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 export const MAIN = join(ROOT, "engine/cli/main.ts");
@@ -28,7 +29,7 @@ export class Millrace {
   static async start(options: ServeOptions): Promise<Millrace> {
     const command = [
       ...(options.wrapper ?? []),
-      ...[process.execPath, MAIN, "serve", ...(options.hasListeners === true ? [] : ["--port", "0"]), "--dir", options.dataDir],
+      ...[process.execPath, SERVER_ENTRY, "serve", ...(options.hasListeners === true ? [] : ["--port", "0"]), "--dir", options.dataDir],
       ...(options.args ?? []),
     ];
     const program = Program.start(command, options.env === undefined ? {} : { env: options.env });

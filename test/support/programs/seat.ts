@@ -3,9 +3,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { KAFKA_CLUSTER_ID, Kafka } from "../kafka/kafka.ts";
 import { type Controller, brokerProperties } from "./kafka_cluster.ts";
-import { MAIN, millrace } from "./millrace.ts";
+import { millrace } from "./millrace.ts";
 import { Program, freePort } from "./process.ts";
 import type { ServingKind } from "./serving.ts";
+import { SERVER_ENTRY } from "./server_entry.ts";
 
 /** This timeout only guards against hangs. */
 const READY_MS_MAX = 300_000;
@@ -76,7 +77,7 @@ export class Seat {
   }
 
   async #startMillrace(): Promise<Running> {
-    const program = Program.start([process.execPath, MAIN, "serve", "--config", this.#config]);
+    const program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.#config]);
     await program.waitFor(/^millrace ready/m, READY_MS_MAX);
     return {
       get pid() {

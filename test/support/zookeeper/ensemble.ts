@@ -6,6 +6,7 @@ import { cacheDir, fetchJars } from "../kafka/kafka.ts";
 import { JAVA } from "../programs/java.ts";
 import { Program, freePorts } from "../programs/process.ts";
 import { fourLetters } from "./client.ts";
+import { SERVER_ENTRY } from "../programs/server_entry.ts";
 
 export type Kind = "millrace" | "apache";
 
@@ -25,7 +26,7 @@ export class Ensemble {
   readonly programs: Program[] = [];
   /** The implementation that the next `start` runs. */
   kind: Kind;
-  entry = join(import.meta.dir, "../../../engine/cli/main.ts");
+  entry = SERVER_ENTRY;
 
   constructor(kind: Kind, count: number, settings: Readonly<Record<string, string | number>> = {}) {
     const ports = freePorts(3 * count);

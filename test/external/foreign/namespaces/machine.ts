@@ -8,11 +8,10 @@ import { PowerCutMachine } from "../../../support/programs/block_device.ts";
 import { MAIN } from "../../../support/programs/millrace.ts";
 import { Program, mustRun, run } from "../../../support/programs/process.ts";
 import { Namespace, hostOf } from "./network.ts";
+import { SERVER_ENTRY } from "../../../support/programs/server_entry.ts";
 
 export const PORT = 9092;
 export const CONTROLLER_PORT = 9093;
-/** MILLRACE_ENTRY can name a bundle, which needs less CPU to start. */
-const ENTRY = process.env["MILLRACE_ENTRY"] ?? MAIN;
 const LEFT_FOR_ROOM = /has left the quorum.*(ENOSPC|full|space)/;
 const LOG_KEPT = 200_000;
 
@@ -77,7 +76,7 @@ export class Machine {
   }
 
   #serve({ inside }: Namespace): Program {
-    return Program.start([...inside, process.execPath, ENTRY, "serve", "--config", this.#config]);
+    return Program.start([...inside, process.execPath, SERVER_ENTRY, "serve", "--config", this.#config]);
   }
 
   freeze(): void {
