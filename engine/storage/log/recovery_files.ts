@@ -127,7 +127,7 @@ function namesOf(files: readonly NamedFile[]): SegmentNames {
   return { bases, orphans, snapshots: ofKind(files, SNAPSHOT_SUFFIX) };
 }
 
-/** Kafka and earlier releases rename a segment before its index. */
+/** A deletion renames the segment before its index. */
 function indexesOfDeleted(found: readonly NamedFile[]): NamedFile[] {
   const marked = found.filter(({ state }) => state === DELETED_SUFFIX);
   const deleted = new Set(ofKind(marked, LOG_SUFFIX));

@@ -203,8 +203,10 @@ export class SealedSegment implements ReadableSegment {
    * a DiskFault ended it.
    */
   *markDeleted(disk: Disk): Steps {
-    // The offset index goes first, because recovery takes one without its segment for the trace of a loss.
-    for (const file of [this.files.offsetIndex, ...this.files]) {
+    const { log, offsetIndex } = this.files;
+    // A compaction may have left this name. Recovery would then take a crash between the renames for a lost segment.
+    if (!log.path.endsWith(DELETED_SUFFIX)) yield* step.remove(disk.file(offsetIndex.path + DELETED_SUFFIX));
+    for (const file of this.files) {
       if (!file.path.endsWith(DELETED_SUFFIX)) yield* this.#rename(disk, file, file.path + DELETED_SUFFIX);
     }
   }
