@@ -80,7 +80,7 @@ export class DamagingOutage {
   remedyRefusal(error: Error): boolean {
     const path = this.#damaged.at(-1)?.path ?? "";
     // Only a controller can tell that the cluster id is wrong.
-    if (!(error instanceof DataDirectoryError) && !error.message.includes("belongs to another cluster")) return false;
+    if (!(error instanceof DataDirectoryError) && !/belongs? to another cluster/.test(error.message)) return false;
     if (path === META_PROPERTIES) this.victim.format(numberedId(810 + this.#damaged.length));
     else if (error.message.startsWith(`${path} is damaged: delete it`)) this.victim.disk.remove(path);
     else return false;

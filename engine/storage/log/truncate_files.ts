@@ -98,8 +98,9 @@ function positionOf(
     let endOffset = baseOffset;
     scanner.start(file, from < size ? from : 0, size);
     while (scanner.next()) {
-      if (scanner.lastOffset >= offset) return { bytes: scanner.position, endOffset };
-      endOffset = (scanner.lastOffset + 1) as Offset;
+      // The batch at `offset` may be the damaged one, whose header can claim anything.
+      if (endOffset >= offset || scanner.lastOffset >= offset) return { bytes: scanner.position, endOffset };
+      endOffset = Math.max(endOffset, scanner.lastOffset + 1) as Offset;
     }
     // Bytes after the last complete batch are preallocated or torn, so they are truncated too.
     return { bytes: scanner.nextPosition, endOffset };

@@ -1,7 +1,7 @@
 /** What a start, the tools and `recover --accept-loss` make of damage. life_cycle.test.ts varies the history. */
 import { describe, expect, test } from "bun:test";
 import { batchesIn } from "../../../../engine/core/model/batch_run.ts";
-import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
+import { LAST_OFFSET_DELTA_AT, TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import { journaledRuns } from "../../../../engine/storage/journal/journaled_runs.ts";
 import { LogDamaged, verdictOn } from "../../../../engine/storage/log/verdict.ts";
 import { checkVerdicts } from "../../../../engine/tools/inspect/check_verdicts.ts";
@@ -112,6 +112,18 @@ test.each(LOSSES)("an interrupted repair leaves no hole if %s", async (_, lose, 
     await state.start().catch(() => state.run(state.directory.setAsideDamage("t", 0)));
     expect(state.stored).toEqual(without(world, first, 23));
   }
+});
+
+test("a repair takes no offset from the header of the damaged batch", async () => {
+  const world = await threeSegments();
+  await world.checkpoint();
+  await world.stop();
+  const position = lastBatchAt(world);
+  world.disk.file(world.segments[2]!).write([Uint8Array.of(0x80)], position + LAST_OFFSET_DELTA_AT);
+  await expect(world.start()).rejects.toThrow("offsets 22 to 23");
+  await world.run(world.directory.setAsideDamage("t", 0));
+  expect(Buffer.from(world.disk.readAll(`${DATA}/recovery-point-offset-checkpoint`)!).toString()).toEndWith("t 0 22\n");
+  expect(world.disk.fileSize(world.segments[2]!)).toBe(position);
 });
 
 describe("a record whose value is a valid batch", () => {
