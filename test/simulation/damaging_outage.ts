@@ -17,6 +17,7 @@ import { damageFile } from "./file_damage.ts";
 import type { FileDamage } from "./file_damage.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 import type { WholeNode } from "./whole_node.ts";
+import { planElections } from "../../engine/cluster/controller/plan_reassignments.ts";
 
 export interface OutageOptions {
   readonly cluster: WholeCluster;
@@ -29,6 +30,8 @@ export interface OutageOptions {
 type Shutdown = "kill" | "power cut" | "stop";
 
 const DOWN_MS_MAX = 3_000;
+/** By then the other replicas are back and have reported their logs. */
+const OPERATOR_MS = 30_000;
 const POLL_MS = 50;
 const META_PROPERTIES = `${DATA_DIR}/meta.properties`;
 
@@ -69,6 +72,7 @@ export class DamagingOutage {
       else await node.stop();
     }
     const mustBeLast = this.#damage(how);
+    if (this.#damaged.at(-1)!.path === META_PROPERTIES) this.#electLater();
     const others = nodes.filter((node) => node !== this.victim);
     for (const node of nodes) {
       const delayMs = chance.is(0.6) ? 0 : chance.below(DOWN_MS_MAX);
@@ -85,6 +89,23 @@ export class DamagingOutage {
     else if (error.message.startsWith(`${path} is damaged: delete it`)) this.victim.disk.remove(path);
     else return false;
     return true;
+  }
+
+  /** A partition whose last leader returns with another directory id waits for an operator's election. */
+  #electLater(): void {
+    const { cluster, tell } = this.#options;
+    const outages = this.#damaged.length;
+    cluster.world.time.after(OPERATOR_MS, () => {
+      if (this.#damaged.length > outages) return;
+      const waiting = [...cluster.image.topics()].flatMap(({ name: topic, partitions }) =>
+        partitions.flatMap(({ eligibleLeaderReplicas, isr, lastKnownElr }, partitionIndex) =>
+          isr.length + eligibleLeaderReplicas.length + lastKnownElr.length === 0 ? [{ topic, partitionIndex }] : [],
+        ),
+      );
+      if (waiting.length === 0) return;
+      tell(`unclean election of ${waiting.length} partitions`);
+      void cluster.active!.controller!.role.require().change((context) => planElections(context, waiting, "unclean"));
+    });
   }
 
   #startAfter(node: WholeNode, delayMs: number, others: readonly WholeNode[]): void {
