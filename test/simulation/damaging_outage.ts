@@ -18,6 +18,7 @@ import type { FileDamage } from "./file_damage.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 import type { WholeNode } from "./whole_node.ts";
 import { planElections } from "../../engine/cluster/controller/plan_reassignments.ts";
+import { readReceipts } from "../../engine/storage/journal/receipts.ts";
 
 export interface OutageOptions {
   readonly cluster: WholeCluster;
@@ -126,8 +127,8 @@ export class DamagingOutage {
     const { harm, kind, path, position } = damage;
     this.#damaged.push(damage);
     watch.forgetEnds();
-    // After a kill, the journal's receipts tell which logs lack records, and recovery must not open those.
-    if (kind !== "journal" || how !== "kill") watch.crashing(null);
+    // Recovery must notice the loss of a block that has a receipt, and open no log that lacks its records.
+    if (kind !== "journal" || how !== "kill" || !isReceipted(intact, damage)) watch.crashing(null);
     tell(`${name}: ${harm} at ${position} of ${path}`);
     // Damage that the check does not report stays, and must be harmless.
     if (escapesRecovery(intact, damage, how) && isReported(intact, disk, dirname(path))) {
@@ -152,6 +153,10 @@ function escapesRecovery(intact: SimulatedDisk, { harm, kind, path, position }: 
   if (harm !== "missing") return isBelowRecoveryScan(intact, path, position);
   // Retention or compaction may have been deleting it.
   return how === "power cut" && (segmentsBeside(intact, path)[0] === path || !path.includes(`/${TOPIC}-`));
+}
+
+function isReceipted(intact: SimulatedDisk, { path, position }: FileDamage): boolean {
+  return position < (readReceipts(intact, path)?.durableBytes ?? 0);
 }
 
 function isReported(intact: SimulatedDisk, damaged: SimulatedDisk, dir: string): boolean {

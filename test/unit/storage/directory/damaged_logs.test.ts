@@ -10,6 +10,7 @@ import { DATA } from "../../../support/directory_harness.ts";
 import { LivedDirectory } from "../../../support/lived_directory.ts";
 import { NOW, appended, makeBatch, marker, openLog } from "../../../support/log_harness.ts";
 import { checkErrors } from "../../../support/check_errors.ts";
+import { readReceipts } from "../../../../engine/storage/journal/receipts.ts";
 
 const JOURNAL = `${DATA}/millrace.journal`;
 const BREAK = { segment: "", position: 0, reason: "", laterOffset: 0, isBitFlip: false };
@@ -383,6 +384,19 @@ describe("a journal", () => {
     world.disk = world.disk.kill();
     expect(world.recover(true)).toMatchObject([{ topic: "t", salvaged: { endOffset: 2, isEndUnknown: true } }]);
     expect((await world.start()).stored).toEqual(without(world, 2, 3));
+  });
+
+  test("that is cut may have lost more blocks than its receipts list", async () => {
+    const world = await new LivedDirectory("write-behind").start();
+    const other = () => world.directory.openLog("u", 0, world.topicId, world.config);
+    await world.append(2);
+    for (let count = 0; count < 2; count++) await world.run(appended(other(), makeBatch(["u"])).settled);
+    const receipts = world.disk.readAll(`${JOURNAL}/0.receipts`)!;
+    const { durableBytes } = readReceipts(world.disk, `${JOURNAL}/0`)!;
+    await world.append();
+    (world.disk = world.disk.crash({})).install(`${JOURNAL}/0.receipts`, receipts);
+    world.disk.file(`${JOURNAL}/0`).truncate(durableBytes - 4096);
+    await expect(world.start()).rejects.toThrow("may lack offsets from 4 on");
   });
 
   test.each([1, 3, 8])("of an earlier release leaves %d batches of a replica's successor alone", async (batches) => {
