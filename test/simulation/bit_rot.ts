@@ -76,7 +76,7 @@ function flip(node: Machine, topic: string, index: number, hit: [number, number]
       told: `a bit flips on ${node.name}, in ${logPath} at byte ${at - start} of offset ${first}`,
       isChecksummed: at - start >= CRC_AT,
       explains: (error) =>
-        error.startsWith(`${node.name} ${log.dir}/`) &&
+        [`${log.dir}/`, `${log.dir}: ${logPath} `].some((place) => error.startsWith(`${node.name} ${place}`)) &&
         node.disk.exists(logPath) &&
         (node.store?.partitions.openedAt(topic, index)?.log.logStartOffset ?? 0) > last,
       isOver: () => {
