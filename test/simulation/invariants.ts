@@ -8,6 +8,7 @@ import type { Rot } from "./bit_rot.ts";
 import type { Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
+import { readSeen } from "../support/clean_harness.ts";
 
 /** The observed history of one partition. */
 interface Past {
@@ -65,7 +66,7 @@ export class Invariants {
       const ofNode = node.watch.whatIsWrong(cluster.world.time.nowMs);
       if (ofNode !== null) throw new Violation(`broker ${node.id}: ${ofNode}`);
       for (const partition of node.store?.partitions.opened() ?? []) {
-        const wrong = this.#whatIsWrong(node, partition, image);
+        const wrong = this.#whatIsWrong(node, partition, image, nodes);
         if (wrong === null) continue;
         throw new Violation(
           `broker ${node.id}, ${partition.topic}-${partition.index} in epoch ${partition.leaderEpoch}: ${wrong}`,
@@ -74,7 +75,7 @@ export class Invariants {
     }
   }
 
-  #whatIsWrong(node: Machine, partition: Partition, image: MetadataImage): string | null {
+  #whatIsWrong(node: Machine, partition: Partition, image: MetadataImage, nodes: readonly Machine[]): string | null {
     const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
@@ -82,7 +83,7 @@ export class Invariants {
     if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed))
       return null;
     // A replica that starts over is temporarily empty. InSyncHasAll checks that it is not electable then.
-    if (highWatermark < replica.committed && log.sizeBytes > 0)
+    if (highWatermark < replica.committed && log.sizeBytes > 0 && !isCompactedAway(nodes, partition, replica.committed))
       return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
@@ -126,6 +127,24 @@ function newestImage({ image, nodes }: WholeCluster): MetadataImage {
     if (store !== null && store.image.position.offset > newest.position.offset) newest = store.image;
   }
   return newest;
+}
+
+/**
+ * A replica that copied a compacted log does not know an epoch whose records are all gone. As leader it makes a lagging
+ * follower truncate those records, which later ones have replaced.
+ */
+function isCompactedAway(nodes: readonly Machine[], { highWatermark, index, topic }: Partition, upTo: number): boolean {
+  return nodes.some(({ store }) => {
+    const peer = store?.partitions.openedAt(topic, index);
+    if (
+      peer == null ||
+      peer.highWatermark <= upTo ||
+      !peer.log.isOpen ||
+      !peer.log.config.cleanupPolicy.includes("compact")
+    )
+      return false;
+    return readSeen(peer.log).every(({ offset }) => offset < highWatermark || offset >= upTo);
+  });
 }
 
 function mayBeElected({ id }: Machine, { index, topicId }: Partition, image: MetadataImage): boolean {
