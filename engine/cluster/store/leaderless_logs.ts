@@ -34,5 +34,7 @@ function endOf({ epochs, logEndOffset, recovery }: Log): Pick<LogReport, "endOff
   const written = epochs.entries.filter(({ startOffset }) => startOffset < logEndOffset);
   const isEmptied = written.length === 0 && recovery.deletedSegments + recovery.truncatedBytes > 0;
   if (isEmptied) return { endOffset: logEndOffset, epochs: [{ epoch: EMPTIED_EPOCH, startOffset: logEndOffset }] };
-  return { endOffset: logEndOffset, epochs: written.slice(-EPOCHS_MAX) };
+  // A log whose records are all deleted needs an epoch too, or a shorter last leader would assign its offsets again.
+  const known = written.length === 0 && logEndOffset > 0 ? epochs.entries.slice(0, 1) : written;
+  return { endOffset: logEndOffset, epochs: known.slice(-EPOCHS_MAX) };
 }

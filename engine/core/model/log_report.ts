@@ -8,7 +8,7 @@ export interface LogReport {
   readonly leaderEpoch: number;
   /** -1: the log is not open, or is impaired. */
   readonly endOffset: number;
-  /** The log's latest leader epochs that have records, oldest first. */
+  /** The log's latest leader epochs that have records, oldest first; the last one if all records are deleted. */
   readonly epochs: readonly { readonly epoch: number; readonly startOffset: number }[];
   /** The replica had records, and its directory was gone when the broker started. */
   readonly isLost: boolean;
