@@ -76,14 +76,19 @@ export function damage(node: WholeNode, chance: Chance): string {
   return `${told}; it is found, and the folder removed`;
 }
 
-/** Whether the next start skips a part of the segment's sector at `position`. */
-export function isBelowRecoveryScan(disk: SimulatedDisk, path: string, position: number): boolean {
+/** Whether the next start skips a part of the segment's sector (or other unit) at `position`. */
+export function isBelowRecoveryScan(
+  disk: SimulatedDisk,
+  path: string,
+  position: number,
+  unitBytes = SECTOR_BYTES,
+): boolean {
   if (disk.exists(`${DATA_DIR}/${CLEAN_SHUTDOWN_FILE}`)) return true;
   const folder = path.split("/").at(-2)!;
   const { partition, topic } = parsePartitionDirectory(folder)!;
   const scanFrom = recoveryStart(disk, topic, partition, disk.list(`${DATA_DIR}/${folder}`));
   const bytes = disk.readAll(path)!;
-  const hit = [...batchesIn(bytes, 0, bytes.length)].find(({ end }) => end > position - (position % SECTOR_BYTES));
+  const hit = [...batchesIn(bytes, 0, bytes.length)].find(({ end }) => end > position - (position % unitBytes));
   return hit !== undefined && baseOffsetOf(bytes, hit.start) < scanFrom;
 }
 

@@ -136,7 +136,7 @@ export class DamagingOutage {
       giveUpReplica(disk, dirname(path));
       return true;
     }
-    const isRecent = kind === "segment" && !isBelowRecoveryScan(intact, path, position);
+    const isRecent = kind === "segment" && !isBelowRecoveryScan(intact, path, position, harm === "cut" ? 1 : undefined);
     if (isRecent && looksNeverWritten(intact, disk, path)) {
       disk.remove(`${DATA_DIR}/${CRASH_NOTE_FILE}`);
       return true;
