@@ -7,7 +7,7 @@ import type { Finding, PartitionName } from "../../tools/salvage/recover_directo
 import type { Flags } from "../shell/command.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
-import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { removedPartitions } from "./removed_partitions.ts";
 import { imageIn } from "./stored_image.ts";
 
@@ -49,7 +49,7 @@ function isOrWasIn(disk: Disk, dirs: readonly string[], name: string): boolean {
 }
 
 function ownerOf(disk: Disk, dir: string): string {
-  const { meta } = inspectDirectory(disk, dir, { clusterId: null, nodeId: null });
+  const { meta } = inspectDirectory(disk, dir, ANY_NODE);
   return `${meta?.clusterId} ${meta?.nodeId}`;
 }
 

@@ -3,7 +3,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { METADATA_LOG_DIRECTORY, partitionDirectoryName } from "../../storage/log/directory_names.ts";
-import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { ReadOnlyLog } from "../../storage/log/read_only_log.ts";
 import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
@@ -50,7 +50,7 @@ export class ReadOnlyPartition {
   static open(options: ReadOnlyOptions): ReadOnlyPartition {
     const { disk, index, topic: name } = options;
     const dir = disk.realPath(options.dir);
-    const { meta } = inspectDirectory(disk, dir, { clusterId: null, nodeId: null });
+    const { meta } = inspectDirectory(disk, dir, ANY_NODE);
     if (meta === null) {
       throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
     }

@@ -42,6 +42,8 @@ export interface ExpectedIdentity {
   readonly mayAdopt?: boolean;
 }
 
+export const ANY_NODE: ExpectedIdentity = { clusterId: null, nodeId: null };
+
 /** What replaceFile calls a file that is not in place yet. */
 const TEMPORARY_SUFFIX = ".tmp";
 

@@ -6,7 +6,7 @@ import {
   ZNODE_LOG_DIRECTORY,
   parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
-import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../../storage/log/partition_metadata.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -47,7 +47,7 @@ export class LiveNode {
     if (first === undefined) {
       throw new UsageError(`${paths.join(", ")}: no metadata log: name all data directories of the node`);
     }
-    const meta = inspectDirectory(disk, first, { clusterId: null, nodeId: null }).meta!;
+    const meta = inspectDirectory(disk, first, ANY_NODE).meta!;
     this.clusterId = meta.clusterId!;
     this.nodeId = meta.nodeId!;
     this.directories = [...new Set([first, ...paths])].map((path) => ({
@@ -124,5 +124,5 @@ export class LiveNode {
 
 /** A single `millrace zookeeper` has no metadata log. */
 function isZooKeeperAlone(disk: Disk, [path]: readonly string[]): boolean {
-  return inspectDirectory(disk, path!, { clusterId: null, nodeId: null }).meta?.clusterId === ENSEMBLE_ID;
+  return inspectDirectory(disk, path!, ANY_NODE).meta?.clusterId === ENSEMBLE_ID;
 }

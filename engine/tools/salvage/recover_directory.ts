@@ -8,7 +8,7 @@ import type { Depth } from "../../storage/directory/stored_verdicts.ts";
 import { CRASH_NOTE_FILE, partitionDirectoryName, suffixedDirectoryName } from "../../storage/log/directory_names.ts";
 import { finishReplacements } from "../../storage/log/recovery_files.ts";
 import type { LogDamaged } from "../../storage/log/verdict.ts";
-import { inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import { salvageLog } from "./salvage_log.ts";
 import type { Salvaged } from "./salvage_log.ts";
@@ -35,8 +35,6 @@ export interface DirectoryRecovery {
   readonly onProgress: (done: number, total: number) => void;
   readonly onFinding: (finding: Finding) => void;
 }
-
-const ANY_NODE = { clusterId: null, nodeId: null };
 
 /** Replays the journal and reaches a verdict on every partition. Throws DataDirectoryError, DiskFault. */
 export function recoverDirectory(recovery: DirectoryRecovery): void {
