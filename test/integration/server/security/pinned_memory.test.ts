@@ -87,8 +87,11 @@ test("quotas keep no long client ids", async () => {
   );
   expect(
     await keptMib(async () => {
-      for (const clientId of names("id", 1_000, 30_000))
+      // One id at a time: the collector scans the stack conservatively, and could keep the test's own list of them.
+      for (let index = 0; index < 1_000; index++) {
+        const clientId = `id-${index}-`.padEnd(30_000, "x");
         (await Client.connect({ host: "127.0.0.1", port: running.port, clientId })).close();
+      }
     }),
   ).toBeLessThan(15);
 }, 60_000);
