@@ -183,6 +183,10 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     inode.install(bytes);
     directory.entries.set(name, inode);
     directory.durable.set(name, inode);
+    // A pending change of this name would put the previous file back at the next directory sync.
+    for (const change of this.#changes) {
+      change.entries = change.entries.filter((entry) => entry.directory !== directory || entry.name !== name);
+    }
     this.#found.clear();
   }
 

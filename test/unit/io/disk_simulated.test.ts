@@ -343,3 +343,10 @@ test("the same workload passes the same points", () => {
     ]
   `);
 });
+
+test("an installed file replaces one whose name is not durable yet", () => {
+  const disk = freshDisk();
+  disk.file("/d/new").create();
+  disk.install("/d/new", Uint8Array.of(7));
+  expect([...disk.crash(ALL).readAll("/d/new")!]).toEqual([7]);
+});
