@@ -19,6 +19,7 @@ export const MEMBER_SETTINGS: MemberSettings = {
   responseBytesMax: 1 << 20,
   partitionBytesMax: 1 << 18,
   backoffMs: 200,
+  streamWindowBytes: 1 << 20,
 };
 export const SESSION_MS = 1_500;
 
@@ -27,6 +28,8 @@ export interface ClusterOptions extends MachineOptions {
   readonly tuning?: Tuning;
   /** These apply to every broker. */
   readonly properties?: Readonly<Record<string, string>>;
+  /** These brokers neither offer nor open replication streams, like Apache Kafka's. */
+  readonly fetchingBrokers?: readonly number[];
   /** Simulates an older cluster that has no other feature. The default is the current feature levels. */
   readonly metadataVersion?: number | undefined;
   /** Every broker has a second data directory, on a disk of its own. */

@@ -40,6 +40,27 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "if (true) {",
     also: { file: "engine/cluster/replication/replica_fetcher.ts", right: "partition.unsettled();", wrong: "null;" },
   },
+  "stream-early-ack": {
+    what: "a follower acknowledges a frame before the fsync",
+    file: "engine/cluster/replication/follower.ts",
+    right: "return this.#partition.log.stableOffset;",
+    wrong: "return this.#partition.log.writtenOffset;",
+  },
+  "stream-old-epoch": {
+    what: "a follower appends a frame of a leader epoch that has ended",
+    file: "engine/cluster/replication/stream/follower_stream.ts",
+    right: "return partition.isFollowing(partition.leaderEpoch) &&",
+    wrong: "return",
+    also: { file: "engine/cluster/replication/fetch_lanes.ts", right: "this.#stream?.forget(partition);", wrong: "" },
+    isOfSequenceOnly: true,
+  },
+  "stream-truncation": {
+    what: "a leader truncates with a frame in flight, leads again, and counts that frame's ack for other records",
+    file: "engine/cluster/replication/stream/partition_feed.ts",
+    right: "if (this.#partition.leadership !== leadership || this.#partition.isGone) return false;",
+    wrong: "",
+    isOfSequenceOnly: true,
+  },
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
     file: "engine/storage/partition/leadership.ts",

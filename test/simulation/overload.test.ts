@@ -51,26 +51,3 @@ test.each(["commit", "os"])(
     harness.until(() => !leader.broker!.memory.requestMemory.isPressed);
   },
 );
-
-test("followers fetch a partition with large responses over a connection of its own, while that lasts", () => {
-  const harness = new WholeHarness({ properties: { "replica.fetch.max.bytes": "20000" } });
-  const { caller, cluster, world } = harness;
-  for (const name of ["heavy", "light"]) harness.createTopic(name, [1, 2, 3]);
-  const leader = cluster.nodes[0]!;
-  const fetchersAfter = (pauseMs: number, bytes: number): number => {
-    world.wait(caller.pause(pauseMs));
-    const topicData = [
-      { name: "heavy", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(bytes) }]) }] },
-    ];
-    const client = world.connect(leader.name);
-    world.wait(
-      client.call({ request: produceRequest, response: produceResponse }, { acks: -1, timeoutMs: 1_000, topicData }, 9),
-    );
-    world.wait(caller.pause(1_050));
-    return [...leader.broker!.connections()].filter(({ calls }) => calls.some(({ api }) => api.name === "Fetch"))
-      .length;
-  };
-  expect([fetchersAfter(2_000, 10), fetchersAfter(0, 15_000), fetchersAfter(0, 10), fetchersAfter(10_000, 10)]).toEqual(
-    [2, 4, 4, 2],
-  );
-});

@@ -40,7 +40,7 @@ import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
 import { DamagingOutage } from "./damaging_outage.ts";
 import { Swarm } from "./swarm.ts";
-import { drawProperties, drawTuning } from "./thresholds.ts";
+import { drawFetchingBrokers, drawProperties, drawTuning } from "./thresholds.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -195,6 +195,7 @@ class Story {
         ...(losesMemory && { "flush.mode": "os" }),
         ...drawProperties(this.#world),
       },
+      fetchingBrokers: drawFetchingBrokers(this.#world),
       tuning: drawTuning(this.#world),
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),

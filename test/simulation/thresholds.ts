@@ -40,7 +40,7 @@ export function drawTuning(world: World): Tuning {
   return {
     journal: { ...start, ...sizes, ...journal },
     logs: { thresholds, ...draw(world, { unrememberedBytesMax: [DEFAULT, DEFAULT, 16 * KIB] }) },
-    fetcher: draw(world, { bulkMs: [DEFAULT, 200], syncWaitMsMax: [DEFAULT, 1] }),
+    fetcher: draw(world, { syncWaitMsMax: [DEFAULT, 1] }),
   };
 }
 
@@ -50,7 +50,7 @@ export function drawProperties(world: World): Record<string, string> {
     "memory.budget.bytes": [String(16 * KIB * KIB), String(KIB * KIB * KIB)],
     // One batch fills a write queue, and connections are metered all the time.
     "queued.max.request.bytes": [DEFAULT, DEFAULT, "400"],
-    // A few batches make a large response, which moves a partition to another lane.
+    // A few batches fill a response, or a stream's window.
     "replica.fetch.max.bytes": [DEFAULT, DEFAULT, "400"],
     "replica.fetch.response.max.bytes": [DEFAULT, DEFAULT, DEFAULT, "1000"],
     "max.incremental.fetch.session.cache.slots": [DEFAULT, DEFAULT, DEFAULT, "1"],
@@ -61,6 +61,11 @@ export function drawProperties(world: World): Record<string, string> {
     "log.index.interval.bytes": [DEFAULT, "100"],
     "log.segment.delete.delay.ms": [DEFAULT, "500"],
   });
+}
+
+/** Half of the runs mix streams with brokers that only fetch. */
+export function drawFetchingBrokers(world: World): readonly number[] {
+  return draw(world, { fetchingBrokers: [[], [], [], [1], [2], [2, 3]] }).fetchingBrokers!;
 }
 
 type Drawn<Choices extends Record<string, readonly unknown[]>> = {

@@ -198,6 +198,7 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
           "controller.quorum.auto.join.enable": "true",
         }
       : { "controller.quorum.voters": voting.map((each) => `${each.id}@${addressOf(each)}`).join() }),
+    ...(options.fetchingBrokers?.includes(seat.id) === true && { "replica.stream.enable": "false" }),
     ...options.properties,
   };
 }

@@ -29,6 +29,8 @@ import type { Credentials } from "./sasl_login.ts";
 import { Writer } from "../../core/wire/writer.ts";
 import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
+import { PUSH_CORRELATION_ID } from "../../core/wire/own_tags.ts";
+import { readInt32 } from "../../core/base/int64.ts";
 
 /** A request and the response that belongs to it, as declared in wire/api. */
 export interface Call<Q extends Fields, S extends Fields> {
@@ -71,6 +73,11 @@ interface Waiting {
   readonly headerVersion: number;
 }
 
+export interface Subscriber<Value> {
+  readonly onMessage: (value: Value) => void;
+  readonly onEnd: (error: Error) => void;
+}
+
 export { ConnectionLost };
 
 /**
@@ -102,6 +109,7 @@ export class Client {
   #lost: Error | null = null;
   /** It has sent requests without a response, which only an orderly close delivers. */
   #hasTold = false;
+  #subscriber: Subscriber<Reader> | null = null;
   #leaveLifetime: Cancel | undefined;
 
   private constructor(options: ClientOptions) {
@@ -286,6 +294,16 @@ export class Client {
     this.#send(request, version, value, this.#nextCorrelationId++);
   }
 
+  /** Receives the flexible messages that the broker pushes. Throws if the connection has ended. */
+  subscribe<S extends Fields>(message: Message<S>, version: number, subscriber: Subscriber<ValueOfFields<S>>): void {
+    if (this.#lost !== null) throw this.#lost;
+    const onMessage = (reader: Reader): void => {
+      decodeFrom(responseHeader, 1, reader);
+      subscriber.onMessage(decodeFrom(message, version, reader));
+    };
+    this.#subscriber = { onMessage, onEnd: subscriber.onEnd };
+  }
+
   /** Resolves when everything sent has left this process; rejects when the connection is gone. */
   async drained(): Promise<void> {
     while (this.#lost === null && this.#stream!.pendingBytes > 0) await this.#stream!.drained();
@@ -304,7 +322,7 @@ export class Client {
 
   /** Requests in flight fail, and are not delivered afterwards. */
   close(): void {
-    if (this.#waiting.size > 0 && !this.#hasTold) this.#abort(null);
+    if (this.#subscriber !== null || (this.#waiting.size > 0 && !this.#hasTold)) this.#abort(null);
     else this.#stream?.close();
   }
 
@@ -361,6 +379,9 @@ export class Client {
 
   #answer(frame: Frame): void {
     const reader = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);
+    if (this.#subscriber !== null && readInt32(frame.bytes, frame.start) === PUSH_CORRELATION_ID) {
+      return this.#subscriber.onMessage(reader);
+    }
     const { correlationId } = decodeFrom(responseHeader, 0, reader);
     const waiting = this.#waiting.get(correlationId);
     if (waiting === undefined) throw new Error(`a response without a request: ${correlationId}`);
@@ -382,5 +403,6 @@ export class Client {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const one of waiting) one.failed(this.#lost);
+    this.#subscriber?.onEnd(this.#lost);
   }
 }

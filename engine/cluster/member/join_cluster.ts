@@ -40,6 +40,7 @@ import type { Store } from "../store/store.ts";
 import { openMember } from "../store/store_opening.ts";
 import type { Joined, Joining, StoreOptions } from "../store/store_parts.ts";
 import { metadataLogSettings, registeredEndpoints } from "../store/store_settings.ts";
+import { memoryBudget } from "../../io/memory_budget.ts";
 
 export interface JoinOptions extends StoreOptions {
   readonly dialer: Dialer;
@@ -321,5 +322,12 @@ function memberSettings(config: BrokerConfig): MemberSettings {
     responseBytesMax: memberNumber(config, "replica.fetch.response.max.bytes"),
     partitionBytesMax: memberNumber(config, "replica.fetch.max.bytes"),
     backoffMs: memberNumber(config, "replica.fetch.backoff.ms"),
+    streamWindowBytes: streamWindowBytes(config),
   };
+}
+
+/** A stream never waits for more records, so only fetches can honour replica.fetch.min.bytes. */
+function streamWindowBytes(config: BrokerConfig): number | null {
+  if (!config.flag("replica.stream.enable") || memberNumber(config, "replica.fetch.min.bytes") > 1) return null;
+  return Math.min(memberNumber(config, "replica.fetch.response.max.bytes"), memoryBudget(config).responseBytes);
 }

@@ -4,9 +4,11 @@ import { legacyBytesOf } from "../../io/codecs/legacy_message.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import {
+  BATCH_HEADER_BYTES,
   MAGIC_AT,
   MAGIC_V2,
   baseOffsetOf,
+  batchBytesOf,
   lastOffsetOf,
   leaderEpochOf,
   magicOf,
@@ -64,6 +66,14 @@ export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: Cop
   if (baseOffsetOf(bytes, end) <= lastOffset) return false;
   const next = epochOfCopied(bytes, end);
   return isUsual || next === NO_EPOCH || next < latestEpoch || (latestEpoch < epoch && epoch <= next);
+}
+
+/** Where the batch at `start` ends. Null unless it is whole, of the current epoch, and starts at the log's end. */
+export function endOfNextBatch(bytes: Uint8Array, start: number, log: CopyingLog): number | null {
+  if (start + BATCH_HEADER_BYTES > bytes.length || baseOffsetOf(bytes, start) !== log.logEndOffset) return null;
+  if (epochOfCopied(bytes, start) !== log.leaderEpoch) return null;
+  const size = batchBytesOf(bytes, start);
+  return size >= BATCH_HEADER_BYTES && start + size <= bytes.length ? start + size : null;
 }
 
 /** The log message of a follower that is stuck at a damaged batch. */

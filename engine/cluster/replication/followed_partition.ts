@@ -3,6 +3,9 @@ import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_truncation.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { PartitionWaiter } from "../../storage/partition/partition.ts";
+import type { Client } from "../client/client.ts";
 
 /** The offsets in a leader's fetch response. */
 export interface LeaderOffsets {
@@ -17,6 +20,10 @@ export interface FollowedPartition extends FollowerLog {
   readonly index: number;
   readonly leaderEpoch: LeaderEpoch;
   readonly logStartOffset: Offset;
+  /** The leader may count on every record below it. */
+  readonly durableOffset: Offset;
+  /** According to this node's metadata. */
+  readonly isInSync: boolean;
   /** The replica is outside the ISR and below the leader's high watermark, so no producer waits for it. */
   readonly isBehind: boolean;
   /** Whether the partition still follows this leader in this epoch. */
@@ -26,6 +33,10 @@ export interface FollowedPartition extends FollowerLog {
    * result is null. Throws KafkaError for invalid records, or DiskFault.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
+  /** Appends batches of this epoch that continue the log exactly. Returns false at the first one that it cannot. */
+  takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean;
+  /** Reports every change of the offsets or the role. */
+  watch(waiter: PartitionWaiter): Cancel;
   /** Completes when the log no longer needs the arrays passed to `take`. */
   written(): Soon<void>;
   /**
@@ -38,4 +49,11 @@ export interface FollowedPartition extends FollowerLog {
   beginAnew(offset: Offset): Promise<void>;
   /** Drops the log and continues after a segment in remote storage. */
   beginFromRemote(leader: TieredLeader): Promise<void>;
+}
+
+/** Lets the connection reuse the buffer of `records` when no log needs it any more. */
+export function giveBackOnceWritten(client: Client, records: Uint8Array, takers: FollowedPartition[]): void {
+  const writes = takers.map((partition) => partition.written()).filter((write) => write instanceof Promise);
+  if (writes.length === 0) client.giveBack(records);
+  else void Promise.all(writes).then(() => client.giveBack(records));
 }

@@ -11,12 +11,13 @@ import type { CopyRate } from "../metadata/configs/copy_rate.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
-import type { Partition } from "../../storage/partition/partition.ts";
-import { copiedSpans, damageText, epochOfCopied, isInOrder } from "./batch_order.ts";
+import type { Partition, PartitionWaiter } from "../../storage/partition/partition.ts";
+import { copiedSpans, damageText, endOfNextBatch, epochOfCopied, isInOrder } from "./batch_order.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
+import type { Cancel } from "../../io/clock.ts";
 
 /** The truncation operations of the data directory. */
 export interface LogTruncator {
@@ -93,6 +94,14 @@ export class Follower implements FollowedPartition {
     return this.#partition.highWatermark;
   }
 
+  get durableOffset(): Offset {
+    return this.#partition.log.stableOffset;
+  }
+
+  get isInSync(): boolean {
+    return this.#options.isInSync();
+  }
+
   get isBehind(): boolean {
     return this.logEndOffset < this.#leaderHighWatermark && !this.#options.isInSync();
   }
@@ -145,6 +154,22 @@ export class Follower implements FollowedPartition {
       return andThen(this.written(), () => (isAhead ? this.#throttle() : undefined)) ?? null;
     }
     return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
+  }
+
+  takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean {
+    if (records !== null) this.#options.rate.copied(this, records.length);
+    for (let at = 0; records !== null && at < records.length;) {
+      const end = endOfNextBatch(records, at, this);
+      if (end === null || !this.#partition.replicate([records.subarray(at, end)]).ok) return false;
+      at = end;
+    }
+    this.#leaderHighWatermark = leader.highWatermark;
+    this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
+    return true;
+  }
+
+  watch(waiter: PartitionWaiter): Cancel {
+    return this.#partition.wait(waiter);
   }
 
   written(): Soon<void> {

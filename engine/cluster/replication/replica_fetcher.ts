@@ -20,6 +20,7 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
+import { giveBackOnceWritten } from "./followed_partition.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { truncationOffset, rangeStep } from "./log_truncation.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
@@ -31,8 +32,8 @@ export interface FetcherSettings {
   readonly responseBytesMax: number;
   readonly partitionBytesMax: number;
   readonly backoffMs: number;
-  /** How long a partition stays in the bulk lane after a large response. */
-  readonly bulkMs?: number;
+  /** What one leader may stream before it is durable here. Null: this node only fetches. */
+  readonly streamWindowBytes: number | null;
   /** Overrides SYNC_WAIT_MS_MAX. */
   readonly syncWaitMsMax?: number;
 }
@@ -48,8 +49,6 @@ export interface FetcherOptions {
   /** Connects to the leader's current address. Rejects if it is unreachable. */
   readonly connect: () => Promise<Client>;
   readonly lostLeaders: LostLeaders;
-  /** Reports the size of the partition's records in a response. */
-  readonly received?: (partition: FollowedPartition, bytes: number) => void;
   /** Called when the partition's response is processed, so that another fetcher may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
@@ -89,6 +88,8 @@ const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
 const SWEEP_MS = 1_000;
+/** A firewall may have dropped a connection that was unused for longer, without telling either side. */
+const UNUSED_MS_MAX = 10_000;
 const FETCH = { request: fetchRequest, response: fetchResponse };
 export const TRUNCATION_MESSAGE = "truncated records that the leader does not have";
 
@@ -120,6 +121,8 @@ export class ReplicaFetcher {
   #wake: (() => void) | null = null;
   readonly #lifetime: Lifetime;
   #isRunning = false;
+  #unusedSinceMs = Infinity;
+  #isStreamOffered = false;
   /** The last backoff; 0 after a successful response. */
   #backoffMs = 0;
 
@@ -130,6 +133,11 @@ export class ReplicaFetcher {
 
   get isIdle(): boolean {
     return this.#followed.size === 0;
+  }
+
+  /** According to the leader's last response. */
+  get isStreamOffered(): boolean {
+    return this.#isStreamOffered;
   }
 
   has(partition: FollowedPartition): boolean {
@@ -177,6 +185,13 @@ export class ReplicaFetcher {
     this.#resume();
   }
 
+  /** The next fetch opens a new connection. */
+  disconnect(): void {
+    this.#client?.close();
+    this.#client = null;
+    this.#session.reset();
+  }
+
   #resume(): void {
     this.#wake?.();
     if (this.#isRunning || this.#lifetime.isStopped) return;
@@ -185,6 +200,8 @@ export class ReplicaFetcher {
   }
 
   async #run(): Promise<void> {
+    const { clock } = this.#options;
+    if (clock.monotonicMs() - this.#unusedSinceMs > UNUSED_MS_MAX) this.disconnect();
     while (!this.#lifetime.isStopped && this.#followed.size > 0) {
       const dueMs = this.#updateSession();
       if (this.#session.isEmpty) {
@@ -202,6 +219,7 @@ export class ReplicaFetcher {
       }
     }
     this.#isRunning = false;
+    this.#unusedSinceMs = clock.monotonicMs();
   }
 
   /** Returns the time until the first postponed partition is due. */
@@ -255,9 +273,7 @@ export class ReplicaFetcher {
       logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
     this.#backoffMs = this.#longer(this.#backoffMs);
-    this.#client?.close();
-    this.#client = null;
-    this.#session.reset();
+    this.disconnect();
   }
 
   async #connect(): Promise<void> {
@@ -292,6 +308,7 @@ export class ReplicaFetcher {
       throw new KafkaError(errorCode, `the leader responds to fetches with ${errorName(errorCode)}`);
     }
     this.#backoffMs = 0;
+    this.#isStreamOffered = response.offersStream;
     this.#session.responded(response.sessionId);
     const syncs: Promise<void>[] = [];
     const takers: FollowedPartition[] = [];
@@ -305,7 +322,6 @@ export class ReplicaFetcher {
         if (part.records !== null && part.records.length > 0) {
           this.#moveToEnd(followed);
           takers.push(followed.partition);
-          this.#options.received?.(followed.partition, part.records.length);
         }
         const sync = this.#take(followed, part);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
@@ -518,12 +534,6 @@ export class ReplicaFetcher {
   #longer(backoffMs: number): number {
     return Math.max(1, nextBackoffMs(backoffMs, BACKOFF_MS_FIRST, this.#options.settings.backoffMs));
   }
-}
-
-function giveBackOnceWritten(client: Client, records: Uint8Array, takers: FollowedPartition[]): void {
-  const writes = takers.map((partition) => partition.written()).filter((write) => write instanceof Promise);
-  if (writes.length === 0) client.giveBack(records);
-  else void Promise.all(writes).then(() => client.giveBack(records));
 }
 
 /** An empty log cannot diverge, and what it remembers of deleted records may differ from the leader's. */

@@ -5,5 +5,5 @@ import type { LogEnvironmentOptions } from "../../storage/segment/log_environmen
 export interface Tuning {
   readonly journal?: Partial<JournalSettings>;
   readonly logs?: Pick<LogEnvironmentOptions, "thresholds" | "unrememberedBytesMax">;
-  readonly fetcher?: { readonly bulkMs?: number; readonly syncWaitMsMax?: number };
+  readonly fetcher?: { readonly syncWaitMsMax?: number };
 }

@@ -18,7 +18,11 @@ export type Probe =
   | "truncation under a held tail"
   | "follower restarts its log"
   | "follower starts behind remote segments"
-  | "partition leaves the bulk lane"
+  | "partition enters a stream"
+  | "leader detaches a partition from a stream"
+  | "stalled partition leaves the stream"
+  | "frame arrives for a partition that has left the stream"
+  | "stream window is full"
   | "partition enters the far lane"
   | "Raft snapshot fetched in pieces"
   | "Raft log truncated or replaced";

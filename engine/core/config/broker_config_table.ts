@@ -116,6 +116,7 @@ const DEFINITIONS = [
   define("producer.id.expiration.check.interval.ms", "int", "600000", "How often to check for expired producer ids.", { check: atLeast(1), internal: true }),
   define("producer.id.expiration.ms", "int", "86400000", "How long the state of an idle producer is kept, in milliseconds.", { check: atLeast(1), update: "cluster-wide" }),
   define("replica.high.watermark.checkpoint.interval.ms", "long", "5000", "How often high watermarks and recovery points are written, in milliseconds."),
+  define("replica.stream.enable", "boolean", "true", "Millrace only: leaders stream appends to in-sync followers. If false, this node replicates by fetches only.", { internal: true }),
   define("socket.listen.backlog.size", "int", "512", "The length of the accept queue, subject to the operating system's limit.", { check: atLeast(1) }),
   define("socket.receive.buffer.bytes", "int", "-1", "SO_RCVBUF of a connection; -1 uses the OS default."),
   define("socket.request.max.bytes", "int", "104857600", "The largest request; a longer one closes the connection.", { check: atLeast(1) }),

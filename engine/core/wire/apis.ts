@@ -135,6 +135,7 @@ export const APIS: readonly Api[] = [
 export const OWN_APIS: readonly Api[] = [
   api(1000, "RegistryForward", "0", "0+", BROKER, () => require("./api/1000_registry_forward.ts")),
   api(1001, "ReplicaDigests", "0", "0+", BROKER, () => require("./api/1001_replica_digests.ts")),
+  api(1002, "ReplicaStream", "0", "0+", BROKER, () => require("./api/1002_replica_stream.ts")),
 ];
 
 const byKey: (Api | undefined)[] = [];

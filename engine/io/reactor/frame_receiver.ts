@@ -21,9 +21,9 @@ export class FrameReceiver {
   /** The long frame that is being received, with its prefix. */
   #long: Uint8Array | null = null;
   #filled = 0;
-  /** The last long frame's buffer, reused as allocating costs more than filling. Weak, so idle followers free it. */
-  #memory: WeakRef<ArrayBufferLike> | null = null;
-  #isMemoryFree = false;
+  /** Buffers are reused, as allocating costs more than filling. Weak, so that idle followers free them. */
+  readonly #free: WeakRef<ArrayBufferLike>[] = [];
+  readonly #lent = new WeakSet<ArrayBufferLike>();
   /** The bytes still to arrive of a frame that is forwarded incrementally. */
   #passing = 0;
   /** A partially received length prefix. */
@@ -57,16 +57,13 @@ export class FrameReceiver {
 
   /** Releases a forwarded frame's buffer for the next long frame. Call once, with any view of the frame. */
   giveBack(bytes: Uint8Array): void {
-    if (bytes.buffer === this.#memory?.deref()) this.#isMemoryFree = true;
+    if (this.#lent.delete(bytes.buffer)) this.#free.push(new WeakRef(bytes.buffer));
   }
 
   #memoryFor(frameBytes: number): Uint8Array {
-    let memory = this.#isMemoryFree ? this.#memory?.deref() : undefined;
-    this.#isMemoryFree = false;
-    if (memory === undefined || memory.byteLength < frameBytes) {
-      memory = Buffer.allocUnsafeSlow(frameBytes).buffer;
-      this.#memory = new WeakRef(memory);
-    }
+    let memory = this.#free.pop()?.deref();
+    if (memory === undefined || memory.byteLength < frameBytes) memory = Buffer.allocUnsafeSlow(frameBytes).buffer;
+    this.#lent.add(memory);
     return Buffer.from(memory, 0, frameBytes);
   }
 

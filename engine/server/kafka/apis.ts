@@ -63,7 +63,7 @@ export const SERVED_APIS: readonly ServedApi[] = [
   lazy("DeleteRecords", () => require("./handlers/delete_records.ts")),
   lazy("InitProducerId", () => require("./handlers/init_producer_id.ts")),
   lazy("OffsetForLeaderEpoch", () => require("./handlers/offset_for_leader_epoch.ts")),
-  lazy("AddPartitionsToTxn", () => require("./handlers/add_partitions_to_txn.ts")),
+  { ...lazy("AddPartitionsToTxn", () => require("./handlers/add_partitions_to_txn.ts")), isPipelined: true },
   lazy("AddOffsetsToTxn", () => require("./handlers/add_offsets_to_txn.ts")),
   lazy("EndTxn", () => require("./handlers/end_txn.ts")),
   { ...lazy("WriteTxnMarkers", () => require("./handlers/write_txn_markers.ts")), isPipelined: true },
@@ -106,6 +106,7 @@ export const SERVED_APIS: readonly ServedApi[] = [
 export const OWN_SERVED_APIS: readonly ServedApi[] = [
   { ...lazy("RegistryForward", () => require("./handlers/registry_forward.ts")), isPipelined: true },
   lazy("ReplicaDigests", () => require("./handlers/replica_digests.ts")),
+  { ...lazy("ReplicaStream", () => require("./handlers/replica_stream.ts")), isPipelined: true },
 ];
 
 /** `load` gives the module that exports the handler. */

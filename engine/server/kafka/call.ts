@@ -153,6 +153,7 @@ export interface Caller {
   /** See Connection. Absent: the request came in an envelope. */
   appended?(call: NodeCall): void;
   giveBackBytes?(): void;
+  push?(call: NodeCall): void;
   /** The call has its reply. */
   answered(call: NodeCall): void;
   /** Takes up no other request for so long. What is asked already is answered. */

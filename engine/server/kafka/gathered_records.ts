@@ -31,6 +31,16 @@ export class GatheredRecords {
     }
     return this.#scratch.subarray(start, this.#byteCount);
   }
+
+  /** For records that were just written: one read finds out whether they are cached, and copies them. */
+  recentRecordsOf(range: FileRange): Uint8Array | FileHole {
+    const { file, length, position } = range;
+    const start = this.#byteCount;
+    const fits = length <= SMALL_FETCH_BYTES_MAX && start + length <= this.#scratch.length;
+    if (!fits || file.readCached(this.#scratch, start, length, position) < length) return new FileHole([range], length);
+    this.#byteCount += length;
+    return this.#scratch.subarray(start, this.#byteCount);
+  }
 }
 
 function isResident({ file, position, length }: FileRange): boolean {

@@ -91,6 +91,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
   #takenUpBytes = 0;
   /** The last call taken up is not a pipelined one (C2). */
   #isBarrier = false;
+  #isStreaming = false;
   #isPaused = false;
   /** The splitter may have whole frames left. */
   #hasFrames = false;
@@ -306,6 +307,12 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.#planRun();
   }
 
+  /** Like `interject`, for a stream that limits its own backlog. Its acks must not wait behind its frames (C3). */
+  push(call: Call): void {
+    this.#isStreaming = true;
+    this.interject(call);
+  }
+
   #planRun(): void {
     if (this.#isRunning || this.#runPlanned) return;
     this.#runPlanned = true;
@@ -436,8 +443,8 @@ export abstract class Connection<Call extends Exchange = Exchange>
   }
 
   #mayTakeUp(): boolean {
-    return this.#mutedUntil === 0 && this.inFlight < REQUESTS_IN_FLIGHT_MAX && !this.#sender.isBlocked &&
-      this.#sender.queuedBytes < CONNECTION_ANSWER_BYTES_MAX;
+    return this.#mutedUntil === 0 && this.inFlight < REQUESTS_IN_FLIGHT_MAX &&
+      (this.#isStreaming || !this.#sender.isBlocked) && this.#sender.queuedBytes < CONNECTION_ANSWER_BYTES_MAX;
   }
 
   /** C2. */

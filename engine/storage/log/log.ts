@@ -67,6 +67,8 @@ import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { VerificationGuard } from "../segment/verification.ts";
 import type { Writeback } from "./unwritten_pages.ts";
 import type { Evidence } from "./verdict.ts";
+import { findBatchRange } from "./batch_range.ts";
+import type { BatchRange } from "./batch_range.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
@@ -740,6 +742,12 @@ export class Log {
       mayWait,
       opener: mayWait || !this.#environment.disk.hasThreads ? undefined : this.#environment.disk,
     });
+  }
+
+  /** Written batches from exactly `from` on. See findBatchRange. */
+  batchRange(from: Offset, maxBytes: number, previous: BatchRange | null): BatchRange | null {
+    const request = { from, upTo: this.#commit.writtenOffset, maxBytes, previous };
+    return findBatchRange(this.damage.intactFrom(from), this.#environment.scanner, request);
   }
 
   /** Of the producer snapshots, ascending. */

@@ -20,6 +20,7 @@ import { INT64_MAX } from "../../base/int64.ts";
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import {
   array,
+  bool,
   int16,
   int32,
   int64,
@@ -142,5 +143,7 @@ export const fetchResponse = message({
       { versions: "16+", tag: 0 },
     ),
     history: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
+    /** Tells a follower that this leader serves ReplicaStream. */
+    offersStream: bool({ versions: "12+", default: false, tag: OWN_TAGS_FROM + 1, ignorable: true }),
   }),
 });

@@ -25,6 +25,8 @@ export const ACCESS = {
   RegistryForward: IN_HANDLER,
   // DESCRIBE on the cluster, and READ on the topic.
   ReplicaDigests: IN_HANDLER,
+  // CLUSTER_ACTION, checked for every request and every frame.
+  ReplicaStream: IN_HANDLER,
   // Clients need these before they have authenticated.
   ApiVersions: FREE,
   SaslHandshake: FREE,

@@ -435,7 +435,8 @@ class FetchCall implements Reply {
     const responses = this.#answerTopics();
     const isHinted = call.version >= LEADER_ENDPOINTS_SINCE && this.#planned.some(isMisled);
     const nodeEndpoints = isHinted ? leadersOf(call, this.#leaders()) : NOWHERE_ELSE;
-    const value = { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints };
+    const offersStream = this.#replicaId >= 0 && call.services.store.config.flag("replica.stream.enable");
+    const value = { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints, offersStream };
     encodeInto(writer, fetchResponse, call.version, value);
   }
 

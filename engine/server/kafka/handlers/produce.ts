@@ -63,6 +63,7 @@ import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
 import type { WriteQueue } from "../write_queues.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
+import { ignore } from "../../../io/async/wait.ts";
 
 /** acks=all: every replica that is in sync has to have it. */
 const ALL = -1;
@@ -129,6 +130,7 @@ class ProduceCall implements Reply, SettlementWaiter {
   #acknowledged: Promise<void>[] | null = null;
   /** The leader's own writes. Null: memory is not short, or the response does not wait for followers. */
   readonly #writes: Promise<void>[] | null;
+  #earlyVerdicts: Promise<Verdicts> | null = null;
   #isDone = false;
 
   constructor(call: Call, request: PiecedProduceRequest) {
@@ -142,6 +144,11 @@ class ProduceCall implements Reply, SettlementWaiter {
     const { caller, services: { access } } = this.#call;
     const request = access === null ? asked : this.#allowedOf(asked, access.rightsOf(this.#call));
     this.#call.write = "queued";
+    // Only the appends need the connection's order, so the round trips to the coordinator overlap.
+    if (caller.produceHold !== null && request.transactionalId !== null) {
+      const verdicts = verifyTransaction(this.#call, request, this.#deadline);
+      if (verdicts instanceof Promise) (this.#earlyVerdicts = verdicts).catch(ignore);
+    }
     const appended = caller.produceHold === null
       ? this.#queueAndAppend(request, NO_QUEUES)
       : caller.produceHold.then(() => this.#queueAndAppend(request, NO_QUEUES));
@@ -224,7 +231,7 @@ class ProduceCall implements Reply, SettlementWaiter {
   /** Null: everything is appended already. Otherwise it is when the promise resolves. */
   #verifyAndAppend(request: PiecedProduceRequest): Promise<void> | null {
     if (request.transactionalId === null) return this.#appendAll(request, null);
-    const verdicts = verifyTransaction(this.#call, request, this.#deadline);
+    const verdicts = this.#earlyVerdicts ?? verifyTransaction(this.#call, request, this.#deadline);
     if (!(verdicts instanceof Promise)) return this.#appendAll(request, verdicts);
     return verdicts.then((told) => this.#appendAll(request, told) ?? undefined);
   }

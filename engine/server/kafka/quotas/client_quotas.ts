@@ -21,7 +21,7 @@ const FORGET_EVERY_MS = 10_000;
 
 const PRODUCE = 0;
 /** Brokers send these, so `charge` does not throttle them. Consumer fetches are charged with their response. */
-const EXEMPT: ReadonlySet<string> = new Set(["WriteTxnMarkers", "Fetch"]);
+const EXEMPT: ReadonlySet<string> = new Set(["WriteTxnMarkers", "Fetch", "ReplicaStream"]);
 
 interface Limited<Meter> {
   readonly limit: number;

@@ -1,0 +1,264 @@
+import { probe } from "../../../core/base/probes.ts";
+import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
+import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Client } from "../../client/client.ts";
+import { giveBackOnceWritten } from "../followed_partition.ts";
+import type { FollowedPartition, LeaderOffsets } from "../followed_partition.ts";
+
+type Request = InputOf<typeof replicaStreamRequest>;
+type Frame = ValueOf<typeof replicaStreamResponse>;
+
+export interface FollowerStreamOptions {
+  readonly clock: Clock;
+  readonly nodeId: number;
+  readonly brokerEpoch: () => number;
+  readonly windowBytes: number;
+  readonly partitionBytesMax: number;
+  /** The partition has left the stream, and must be fetched again. */
+  readonly handBack: (partition: FollowedPartition) => void;
+  /** Called once, before all partitions are handed back, but not after `close`. */
+  readonly onEnd: (error: Error) => void;
+}
+
+interface Streamed {
+  readonly handle: number;
+  readonly partition: FollowedPartition;
+  readonly stopWatching: Cancel;
+  /** Where the leader's next records start. */
+  endOffset: Offset;
+  ackedOffset: Offset;
+  ackedLogStart: Offset;
+  /** The last heartbeat found it waiting for the disk, and nothing has become durable since. */
+  isSlow: boolean;
+}
+
+const STREAM = { request: replicaStreamRequest, response: replicaStreamResponse };
+const VERSION = 0;
+const HEARTBEAT_MS = 500;
+/** Smaller frames have no receive buffer of their own. */
+const REUSED_BYTES_MIN = 48 * 1024;
+
+/**
+ * FollowerStream: appends the frames of one leader, and acknowledges in one request all that an fsync made durable.
+ * Acks name offsets, not frames, so that a slow disk delays only its own partitions.
+ *
+ * Invariants:
+ *  R1  an ack covers only records that are as durable as `flush.mode` requires
+ *  R2  frames for a partition that has left are dropped, so its fetcher may truncate it at once
+ *  R3  the stream ends with the broker epoch in which it began
+ *
+ * Owner: FetchLanes. Errors: none; any surprise hands the partition back, and the fetcher reports what is wrong.
+ */
+export class FollowerStream {
+  readonly #client: Client;
+  readonly #options: FollowerStreamOptions;
+  readonly #brokerEpoch: number;
+  readonly #byHandle = new Map<number, Streamed>();
+  readonly #byPartition = new Map<FollowedPartition, Streamed>();
+  readonly #moved = new Set<Streamed>();
+  readonly #stopHeartbeats: Cancel;
+  #attached: Request["attached"][number][] = [];
+  #detached: number[] = [];
+  #receipts = 0;
+  #nextHandle = 0;
+  #unackedCount = 0;
+  #isFlushPlanned = false;
+  #isBeating = false;
+  #isClosed = false;
+
+  constructor(client: Client, options: FollowerStreamOptions) {
+    this.#client = client;
+    this.#options = options;
+    this.#brokerEpoch = options.brokerEpoch();
+    client.subscribe(replicaStreamResponse, VERSION, {
+      onMessage: (frame) => this.#receive(frame),
+      onEnd: (error) => this.#end(error),
+    });
+    this.#stopHeartbeats = options.clock.every(HEARTBEAT_MS, () => this.#beat());
+  }
+
+  /** The whole log must be durable (R1), and no fetch for it in flight. */
+  attach(partition: FollowedPartition): void {
+    const { epochs, index, leaderEpoch, logEndOffset: offset, logStartOffset, topicId } = partition;
+    const handle = this.#nextHandle++;
+    const streamed: Streamed = {
+      handle,
+      partition,
+      stopWatching: partition.watch({ onProgress: () => this.#progressed(streamed) }),
+      endOffset: offset,
+      ackedOffset: offset,
+      ackedLogStart: logStartOffset,
+      isSlow: false,
+    };
+    this.#byHandle.set(handle, streamed);
+    this.#byPartition.set(partition, streamed);
+    const lastEpoch = epochs.latestEpoch;
+    this.#attached.push({ handle, topicId, partition: index, leaderEpoch, lastEpoch, offset, logStartOffset });
+    this.#planFlush();
+  }
+
+  forget(partition: FollowedPartition): void {
+    const streamed = this.#byPartition.get(partition);
+    if (streamed === undefined) return;
+    streamed.stopWatching();
+    if (streamed.ackedOffset < streamed.endOffset) this.#unackedCount--;
+    this.#byPartition.delete(partition);
+    this.#byHandle.delete(streamed.handle); // R2
+    this.#moved.delete(streamed);
+    this.#detached.push(streamed.handle);
+    this.#planFlush();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stopHeartbeats();
+    for (const partition of this.#byPartition.keys()) this.forget(partition);
+    this.#client.close();
+  }
+
+  #end(error: Error): void {
+    if (this.#isClosed) return;
+    const partitions = [...this.#byPartition.keys()];
+    this.close();
+    this.#options.onEnd(error);
+    for (const partition of partitions) this.#options.handBack(partition);
+  }
+
+  #handBack({ partition }: Streamed): void {
+    this.forget(partition);
+    this.#options.handBack(partition);
+  }
+
+  #receive({ detached, entries, wantsReceipt }: Frame): void {
+    const takers: FollowedPartition[] = [];
+    let lastRecords: Uint8Array | null = null;
+    let bytes = 0;
+    if (wantsReceipt) {
+      this.#receipts++;
+      this.#planFlush();
+    }
+    for (const entry of entries) {
+      const streamed = this.#byHandle.get(entry.handle);
+      const records = entry.records as Uint8Array | null;
+      if (streamed === undefined) probe("frame arrives for a partition that has left the stream");
+      else this.#append(streamed, records, entry as unknown as LeaderOffsets);
+      if (streamed === undefined || records === null) continue;
+      takers.push(streamed.partition);
+      lastRecords = records;
+      bytes += records.length;
+    }
+    if (bytes >= REUSED_BYTES_MIN) giveBackOnceWritten(this.#client, lastRecords!, takers);
+    for (const handle of detached) {
+      const streamed = this.#byHandle.get(handle);
+      if (streamed !== undefined) this.#handBack(streamed);
+    }
+  }
+
+  #append(streamed: Streamed, records: Uint8Array | null, leader: LeaderOffsets): void {
+    const { ackedOffset, endOffset, partition } = streamed;
+    if (!isCurrent(streamed) || !partition.takeStreamed(records, leader)) return this.#handBack(streamed);
+    streamed.endOffset = partition.logEndOffset;
+    if (ackedOffset === endOffset && streamed.endOffset > endOffset) this.#unackedCount++;
+  }
+
+  #progressed(streamed: Streamed): void {
+    const { ackedLogStart, ackedOffset, partition } = streamed;
+    const isSame = partition.durableOffset === ackedOffset && partition.logStartOffset === ackedLogStart;
+    if (isSame && partition.isFollowing(partition.leaderEpoch)) return;
+    this.#moved.add(streamed);
+    this.#planFlush();
+  }
+
+  #planFlush(): void {
+    if (this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    queueMicrotask(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    if (!this.#checkEpoch()) return;
+    const request = this.#takeRequest(false);
+    this.#isFlushPlanned = false;
+    this.#client.tell(replicaStreamRequest, request, VERSION);
+  };
+
+  /** R3. Returns whether the stream is still open. */
+  #checkEpoch(): boolean {
+    if (this.#options.brokerEpoch() !== this.#brokerEpoch) {
+      this.#end(new KafkaError(ErrorCode.STALE_BROKER_EPOCH, "this broker has registered again"));
+    }
+    return !this.#isClosed;
+  }
+
+  #takeRequest(isHeartbeat: boolean): Request {
+    const acks: Request["acks"][number][] = [];
+    for (const streamed of this.#moved) {
+      if (isCurrent(streamed)) acks.push(this.#acknowledge(streamed));
+      else this.#handBack(streamed);
+    }
+    const { nodeId, partitionBytesMax, windowBytes } = this.#options;
+    const request = {
+      replicaId: nodeId,
+      replicaEpoch: this.#brokerEpoch,
+      windowBytes,
+      partitionMaxBytes: partitionBytesMax,
+      isHeartbeat,
+      receipts: this.#receipts,
+      attached: this.#attached,
+      acks,
+      detached: this.#detached,
+    };
+    this.#moved.clear();
+    this.#receipts = 0;
+    this.#attached = [];
+    this.#detached = [];
+    return request;
+  }
+
+  #acknowledge(streamed: Streamed): Request["acks"][number] {
+    const { durableOffset: offset, logStartOffset } = streamed.partition; // R1
+    if (offset > streamed.ackedOffset) {
+      streamed.isSlow = false;
+      if (offset === streamed.endOffset) this.#unackedCount--;
+    }
+    streamed.ackedOffset = offset;
+    streamed.ackedLogStart = logStartOffset;
+    return { handle: streamed.handle, offset, logStartOffset };
+  }
+
+  /** While a heartbeat has no response, the client's deadline measures the leader's silence. */
+  #beat(): void {
+    if (!this.#checkEpoch()) return;
+    if (this.#unackedCount > 0) this.#handBackStalled();
+    if (this.#isBeating) return;
+    this.#isBeating = true;
+    this.#client.call(STREAM, this.#takeRequest(true), VERSION).then(
+      (response) => {
+        const errorCode = response.errorCode as ErrorCode;
+        this.#isBeating = false;
+        if (errorCode !== ErrorCode.NONE) this.#end(new KafkaError(errorCode, errorName(errorCode)));
+      },
+      (error: Error) => this.#end(error),
+    );
+  }
+
+  /** The partitions of a stalled or full disk would otherwise fill the window that they share with healthy ones. */
+  #handBackStalled(): void {
+    for (const streamed of this.#byHandle.values()) {
+      if (streamed.isSlow) {
+        probe("stalled partition leaves the stream");
+        this.#handBack(streamed);
+      }
+      streamed.isSlow = streamed.ackedOffset < streamed.endOffset;
+    }
+  }
+}
+
+/** A failed write takes the log's end back. */
+function isCurrent({ endOffset, partition }: Streamed): boolean {
+  return partition.isFollowing(partition.leaderEpoch) && partition.logEndOffset === endOffset;
+}

@@ -1,0 +1,210 @@
+import { probe } from "../../../core/base/probes.ts";
+import type { LeaderEpoch, MonotonicMs, Offset } from "../../../core/model/offsets.ts";
+import type { replicaStreamRequest } from "../../../core/wire/api/1002_replica_stream.ts";
+import type { ValueOf } from "../../../core/wire/schema.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { PartitionFeed } from "./partition_feed.ts";
+import type { FeedOwner, FrameEntry, WindowShare } from "./partition_feed.ts";
+import { TransitWindow } from "./transit_window.ts";
+
+export type StreamRequest = ValueOf<typeof replicaStreamRequest>;
+type Attachment = StreamRequest["attached"][number];
+
+export interface PlannedFrame {
+  readonly wantsReceipt: boolean;
+  readonly entries: readonly FrameEntry[];
+  readonly detached: readonly number[];
+}
+
+export interface LeaderStreamOptions {
+  readonly clock: Clock;
+  readonly findPartition: (topicId: Uuid, index: number) => Partition | undefined;
+  /** How long a new high watermark or log start offset waits for a frame with records. */
+  readonly offsetsDelayMs: number;
+  /** Asks for one call of `takeFrames`, as soon as the connection can send. */
+  readonly onReady: () => void;
+}
+
+/** A partition with no more than this unacknowledged is light, and overtakes the others. */
+const LIGHT_BYTES_MAX = 128 * 1024;
+/** A frame takes no more entries once it has this size, because a follower processes only whole frames. */
+const FRAME_BYTES = 512 * 1024;
+
+/**
+ * LeaderStream: plans the frames for one follower.
+ *
+ *   partition moves -> changed -- light --> the next frame
+ *                              `-> backlog -- in turns, within the transit window --> bulk frames
+ *
+ * Invariants:
+ *  S1  an ack counts only for the leadership in which its handle was attached, and only for what was sent
+ *  S2  each share of the window is exceeded by one range at most
+ *
+ * Owner: the follower's connection. Errors: none; any surprise detaches the partition, and the follower fetches it.
+ */
+export class LeaderStream implements FeedOwner {
+  readonly brokerId: number;
+  readonly brokerEpoch: number;
+  heardAtMs = -Infinity as MonotonicMs;
+  readonly #options: LeaderStreamOptions;
+  readonly #rangeBytesMax: number;
+  /** The shares are separate, so that neither kind of partition can starve the other. */
+  readonly #light: WindowShare;
+  readonly #bulk: WindowShare;
+  readonly #transit: TransitWindow;
+  readonly #feeds = new Map<number, PartitionFeed>();
+  readonly #changed = new Set<PartitionFeed>();
+  readonly #backlog = new Set<PartitionFeed>();
+  #detached: number[] = [];
+  #isReady = false;
+  #cancelDelay: Cancel | null = null;
+
+  constructor(first: StreamRequest, options: LeaderStreamOptions) {
+    const windowBytes = Math.max(1, first.windowBytes);
+    this.brokerId = first.replicaId;
+    this.brokerEpoch = first.replicaEpoch;
+    this.#options = options;
+    this.#rangeBytesMax = Math.min(first.partitionMaxBytes, windowBytes, FRAME_BYTES);
+    this.#light = { freeBytes: Math.floor(windowBytes / 4) };
+    this.#bulk = { freeBytes: windowBytes - this.#light.freeBytes };
+    this.#transit = new TransitWindow(this.#bulk.freeBytes);
+  }
+
+  receive({ acks, attached, detached, receipts }: StreamRequest): void {
+    this.heardAtMs = this.#options.clock.monotonicMs();
+    if (receipts > 0) this.#transit.received(receipts, this.heardAtMs);
+    for (const attachment of attached) this.#attach(attachment);
+    for (const { handle, logStartOffset, offset } of acks) {
+      const feed = this.#feeds.get(handle);
+      if (feed === undefined) continue;
+      if (feed.isValid && offset <= feed.sentOffset) feed.acknowledge(offset as Offset, logStartOffset as Offset);
+      else this.#detach(handle); // S1
+    }
+    for (const handle of detached) this.#remove(handle);
+    if (this.#maySendBulk) this.#ready();
+  }
+
+  moved(feed: PartitionFeed): void {
+    const isUrgent = !feed.isValid || (feed.hasRecords && !this.#backlog.has(feed));
+    if (!isUrgent && !feed.hasNewOffsets) return;
+    this.#changed.add(feed);
+    if (isUrgent) this.#ready();
+    else this.#cancelDelay ??= this.#options.clock.after(this.#options.offsetsDelayMs, this.#delayEnded);
+  }
+
+  /** The caller must send them all, in order. */
+  takeFrames(): PlannedFrame[] {
+    const frames: PlannedFrame[] = [];
+    const entries = this.#takeLight();
+    if (entries.length > 0 || this.#detached.length > 0) {
+      frames.push({ wantsReceipt: false, entries, detached: this.#detached });
+      this.#detached = [];
+    }
+    if (this.#maySendBulk) frames.push({ wantsReceipt: true, entries: this.#takeBulk(), detached: [] });
+    this.#isReady = false;
+    if (this.#changed.size > 0 || this.#detached.length > 0 || this.#maySendBulk) this.#ready();
+    return frames;
+  }
+
+  close(): void {
+    this.#cancelDelay?.();
+    for (const handle of this.#feeds.keys()) this.#remove(handle);
+  }
+
+  get #maySendBulk(): boolean {
+    return this.#backlog.size > 0 && this.#bulk.freeBytes > 0 && this.#transit.isOpen;
+  }
+
+  readonly #delayEnded = (): void => {
+    this.#cancelDelay = null;
+    if (this.#changed.size > 0) this.#ready();
+  };
+
+  #ready(): void {
+    if (this.#isReady) return;
+    this.#isReady = true;
+    this.#options.onReady();
+  }
+
+  #takeLight(): FrameEntry[] {
+    const entries: FrameEntry[] = [];
+    let bytes = 0;
+    for (const feed of this.#changed) {
+      if (bytes >= FRAME_BYTES) break;
+      this.#changed.delete(feed);
+      if (!feed.isValid) {
+        this.#detach(feed.handle);
+        continue;
+      }
+      const roomBytes = Math.min(LIGHT_BYTES_MAX - feed.unackedBytes, this.#light.freeBytes);
+      const mayBeLight = roomBytes > 0 && feed.hasRecords && !this.#backlog.has(feed);
+      const range = mayBeLight ? feed.nextRange(this.#rangeBytesMax) : null;
+      if (range !== null && range.length <= roomBytes) {
+        entries.push(feed.send(range, this.#light));
+        bytes += range.length;
+      } else if (feed.hasNewOffsets) {
+        entries.push(feed.send(null, this.#light));
+      }
+      if (feed.hasRecords) this.#backlog.add(feed);
+    }
+    return entries;
+  }
+
+  #takeBulk(): FrameEntry[] {
+    const entries: FrameEntry[] = [];
+    let bytes = 0;
+    for (const feed of this.#backlog) {
+      const range = feed.isValid ? feed.nextRange(this.#rangeBytesMax) : null;
+      if (range === null) {
+        this.#detach(feed.handle);
+        continue;
+      }
+      entries.push(feed.send(range, this.#bulk));
+      bytes += range.length;
+      this.#backlog.delete(feed);
+      if (feed.hasRecords) this.#backlog.add(feed);
+      if (bytes >= FRAME_BYTES || this.#bulk.freeBytes <= 0) break; // S2
+    }
+    if (this.#bulk.freeBytes <= 0) probe("stream window is full");
+    this.#transit.sent(bytes, this.#options.clock.monotonicMs());
+    return entries;
+  }
+
+  #attach(attachment: Attachment): void {
+    const { handle, logStartOffset, offset } = attachment;
+    const partition = this.#options.findPartition(attachment.topicId, attachment.partition);
+    if (partition === undefined || this.#feeds.has(handle) || !matches(partition, attachment)) {
+      return this.#detach(handle);
+    }
+    const feed = new PartitionFeed(this, handle, partition, offset as Offset);
+    this.#feeds.set(handle, feed);
+    feed.acknowledge(offset as Offset, logStartOffset as Offset);
+    this.moved(feed);
+  }
+
+  #detach(handle: number): void {
+    probe("leader detaches a partition from a stream");
+    this.#remove(handle);
+    this.#detached.push(handle);
+    this.#ready();
+  }
+
+  #remove(handle: number): void {
+    const feed = this.#feeds.get(handle);
+    if (feed === undefined) return;
+    this.#feeds.delete(handle);
+    this.#changed.delete(feed);
+    this.#backlog.delete(feed);
+    feed.close();
+  }
+}
+
+/** Whether this node leads in the follower's epoch, and the follower's log is a prefix of its own. */
+function matches(partition: Partition, { lastEpoch, leaderEpoch, offset }: Attachment): boolean {
+  if (partition.leadership === null || partition.isGone || partition.leaderEpoch !== leaderEpoch) return false;
+  const end = partition.endOffsetFor(lastEpoch as LeaderEpoch);
+  const { localStartOffset, writtenOffset } = partition.log;
+  return end?.epoch === lastEpoch && offset >= localStartOffset && offset <= Math.min(end.endOffset, writtenOffset);
+}

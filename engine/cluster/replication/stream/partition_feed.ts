@@ -1,0 +1,130 @@
+import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
+import type { MonotonicMs, Offset } from "../../../core/model/offsets.ts";
+import type { Cancel } from "../../../io/clock.ts";
+import type { BatchRange } from "../../../storage/log/batch_range.ts";
+import type { FetchSource, Leadership } from "../../../storage/partition/leadership.ts";
+import type { Partition, PartitionWaiter } from "../../../storage/partition/partition.ts";
+import { PendingRead } from "../../../storage/segment/pending_read.ts";
+
+/** A part of the follower's window. Bytes count from when they are sent until they are durable there. */
+export interface WindowShare {
+  freeBytes: number;
+}
+
+export interface FrameEntry {
+  readonly handle: number;
+  readonly partition: Partition;
+  readonly highWatermark: Offset;
+  readonly logStartOffset: Offset;
+  readonly range: BatchRange | null;
+}
+
+export interface FeedOwner {
+  readonly brokerId: number;
+  readonly brokerEpoch: number;
+  readonly heardAtMs: MonotonicMs;
+  moved(feed: PartitionFeed): void;
+}
+
+/** The leader's cursor in one partition for one follower. It holds file positions, never records. */
+export class PartitionFeed implements FetchSource, PartitionWaiter {
+  readonly handle: number;
+  readonly #owner: FeedOwner;
+  readonly #partition: Partition;
+  /** A new epoch or a replaced log brings a new one. */
+  readonly #leadership: Leadership;
+  readonly #unacked: { readonly range: BatchRange; readonly share: WindowShare }[] = [];
+  #stopWatching: Cancel | null;
+  #unackedBytes = 0;
+  #sentOffset: Offset;
+  #sentRange: BatchRange | null = null;
+  #sentHighWatermark = -1;
+  #sentLogStart = -1;
+
+  constructor(owner: FeedOwner, handle: number, partition: Partition, offset: Offset) {
+    this.handle = handle;
+    this.#owner = owner;
+    this.#partition = partition;
+    this.#leadership = partition.leadership!;
+    this.#sentOffset = offset;
+    this.#stopWatching = partition.wait(this);
+  }
+
+  get askedAtMs(): MonotonicMs {
+    return this.#stopWatching === null ? (-Infinity as MonotonicMs) : this.#owner.heardAtMs;
+  }
+
+  /** Also false once a fetch has reported the follower's offset: the follower may have abandoned this connection. */
+  get isValid(): boolean {
+    const { brokerId } = this.#owner;
+    const leadership = this.#leadership;
+    if (this.#partition.leadership !== leadership || this.#partition.isGone) return false;
+    return leadership.isr.includes(brokerId) && leadership.isReportedBy(brokerId, this);
+  }
+
+  get sentOffset(): Offset {
+    return this.#sentOffset;
+  }
+
+  get unackedBytes(): number {
+    return this.#unackedBytes;
+  }
+
+  /** Only written records count, because the log assigns the offsets of a failed write again in the same epoch. */
+  get hasRecords(): boolean {
+    return this.#sentOffset < this.#partition.log.writtenOffset;
+  }
+
+  get hasNewOffsets(): boolean {
+    const { highWatermark, log } = this.#partition;
+    return highWatermark !== this.#sentHighWatermark || log.logStartOffset !== this.#sentLogStart;
+  }
+
+  onProgress(): void {
+    this.#owner.moved(this);
+  }
+
+  /** Null if the records are cold, damaged or deleted. The fetch path handles all of these. */
+  nextRange(maxBytes: number): BatchRange | null {
+    try {
+      return this.#partition.log.batchRange(this.#sentOffset, maxBytes, this.#sentRange);
+    } catch (error) {
+      if (error instanceof PendingRead || error instanceof KafkaError || error instanceof DiskFault) return null;
+      throw error;
+    }
+  }
+
+  send(range: BatchRange | null, share: WindowShare): FrameEntry {
+    const partition = this.#partition;
+    const highWatermark = (this.#sentHighWatermark = partition.highWatermark);
+    const logStartOffset = (this.#sentLogStart = partition.log.logStartOffset);
+    if (range !== null) {
+      this.#sentRange = range;
+      this.#sentOffset = range.endOffset;
+      this.#unacked.push({ range, share });
+      this.#unackedBytes += range.length;
+      share.freeBytes -= range.length;
+    }
+    return { handle: this.handle, partition, highWatermark, logStartOffset, range };
+  }
+
+  acknowledge(offset: Offset, logStartOffset: Offset): void {
+    const { brokerEpoch, brokerId } = this.#owner;
+    this.#release(offset);
+    this.#partition.fetchedBy({ source: this, brokerId, brokerEpoch, offset, logStartOffset });
+  }
+
+  close(): void {
+    this.#stopWatching?.();
+    this.#stopWatching = null;
+    this.#release(this.#sentOffset);
+  }
+
+  #release(upTo: Offset): void {
+    while (this.#unacked.length > 0 && this.#unacked[0]!.range.endOffset <= upTo) {
+      const { range, share } = this.#unacked.shift()!;
+      this.#unackedBytes -= range.length;
+      share.freeBytes += range.length;
+    }
+  }
+}
