@@ -114,7 +114,7 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     expect(harness.world.wait(answered).responses[0]!.partitionResponses[0]!.errorCode).toBe(0);
   },
   "late-fetch": () => {
-    const harness = new ClusterHarness(1, 2);
+    const harness = new ClusterHarness(1, 2, {}, { fetchingBrokers: [2] });
     harness.createTopic("t", [[1, 2]], { "min.insync.replicas": "2" });
     harness.produce("t", "a");
     holdBack(harness, "n2", FETCH_KEY);
@@ -158,9 +158,13 @@ export const OPERATION_SEQUENCES: Readonly<Record<string, () => void>> = {
     expect(committedValues(harness.node(2).store!.partitions.find("strict", 0)!)).toEqual(["v"]);
   },
   "starved-follower": () => {
-    // No response is large enough to move its partition to another connection.
     const sizes = { "replica.fetch.max.bytes": "4000000", "replica.fetch.response.max.bytes": "1048576" };
-    const harness = new ClusterHarness(1, 2, { "max.incremental.fetch.session.cache.slots": "0", ...sizes });
+    const harness = new ClusterHarness(
+      1,
+      2,
+      { "max.incremental.fetch.session.cache.slots": "0", ...sizes },
+      { fetchingBrokers: [2] },
+    );
     harness.createTopic("t", [
       [1, 2],
       [1, 2],

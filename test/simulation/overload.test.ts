@@ -9,13 +9,19 @@ import { PORT } from "./world.ts";
 
 const [PRODUCERS, BATCHES] = [40, 10];
 
-test.each(["commit", "os"])(
-  "in flush.mode=%s a backlog of many times the allowed lag is acknowledged, and the ISR stays",
-  (mode) => {
+test.each([
+  ["commit", "true"],
+  ["commit", "false"],
+  ["os", "true"],
+])(
+  "with flush.mode=%s and replica.stream.enable=%s a backlog of many times the allowed lag is acknowledged, and the ISR stays",
+  (mode, streams) => {
     const properties = {
       "flush.mode": mode,
       "queued.max.request.bytes": "65536",
       "replica.fetch.max.bytes": "1",
+      "replica.fetch.response.max.bytes": "1",
+      "replica.stream.enable": streams,
       "replica.lag.time.max.ms": "6000",
     };
     const harness = new WholeHarness({ properties, syncMsMax: 20 });
