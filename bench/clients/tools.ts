@@ -46,7 +46,7 @@ export const TOOL_NAMES = [
   "zstd-producer",
 ];
 
-const TLS = [
+export const TLS = [
   "security.protocol=SSL",
   "ssl.truststore.type=PEM",
   `ssl.truststore.location=${certificatePath("authority")}`,

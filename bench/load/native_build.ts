@@ -8,12 +8,12 @@ import { homedir } from "node:os";
 import { basename, join } from "node:path";
 
 const BENCH_DIR = join(import.meta.dir, "..");
-const SOURCE_DIRS = ["floors", "load"] as const;
+const SOURCE_DIRS = ["floors", "load", "zones"] as const;
 const FLAGS = ["-O3", "-march=native", "-pthread", "-Wall", "-Wno-unused-function"] as const;
 
 export type Program =
   | "produce" | "fetch" | "fdatasync" | "touch_memory" | "evict" | "generator"
-  | "tls_generator" | "tls_handshakes";
+  | "tls_generator" | "tls_handshakes" | "delay_proxy" | "delay_packets";
 
 export function cacheDir(): string {
   const root = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");

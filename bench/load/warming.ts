@@ -5,7 +5,7 @@ import { taskTime } from "./machine.ts";
 /** JIT thread names of the JVM and JavaScriptCore, as Linux truncates them. */
 const COMPILERS = /^(C[12] Compiler|JITWorker)/;
 /** A fraction of one core. */
-const COMPILING_SHARE_MAX = 0.05;
+export const COMPILING_SHARE_MAX = 0.05;
 
 /** Cumulative CPU time, kept per thread because compiler threads start and exit. */
 export type CompilerTimes = ReadonlyMap<string, number>;
@@ -23,10 +23,14 @@ export function compilerTimes(pid: number): CompilerTimes {
   return times;
 }
 
-export function isWarm(before: CompilerTimes, after: CompilerTimes, betweenMs: number): boolean {
+export function compiledMsBetween(before: CompilerTimes, after: CompilerTimes): number {
   let compiledMs = 0;
   for (const [id, ms] of after) compiledMs += ms - (before.get(id) ?? 0);
-  return compiledMs <= COMPILING_SHARE_MAX * betweenMs;
+  return compiledMs;
+}
+
+export function isWarm(before: CompilerTimes, after: CompilerTimes, betweenMs: number): boolean {
+  return compiledMsBetween(before, after) <= COMPILING_SHARE_MAX * betweenMs;
 }
 
 /** Repeats `load`, which takes `loadMs`, until the JIT is nearly idle. Returns false if it is still busy. */

@@ -2,6 +2,7 @@
 import { kafkaCommand, kafkaFormatCommand } from "../../engine/cli/bench/kafka_side.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { CLUSTER_ID, ask, eventually } from "../../test/support/node/nodes.ts";
+import { mustRun } from "../../test/support/programs/process.ts";
 import { kafkaLibrary } from "../load/targets.ts";
 import { TIMEOUT_MS } from "./trio.ts";
 import type { Kind } from "./trio.ts";
@@ -31,5 +32,17 @@ export async function kafkaKind(): Promise<Kind> {
       ),
     format: (file) => kafkaFormatCommand(libs, file),
     serve: (file) => kafkaCommand(libs, file).toSpliced(1, 0, logging),
+  };
+}
+
+/** Millrace as users start it. */
+export async function launchedKind(launcher: string): Promise<Kind> {
+  // The first start builds the bundle, which three nodes would otherwise do at once.
+  await mustRun(["node", launcher, "--version"]);
+  const kind = millraceKind(launcher, {});
+  return {
+    ...kind,
+    format: (file) => kind.format(file).with(0, "node"),
+    serve: (file) => [...kind.serve(file).with(0, "node"), "--page-port", "off"],
   };
 }

@@ -1,0 +1,197 @@
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
+
+/** Runs Kafka's clients for clients.ts. Input lines are "start" with tab-separated settings, "begin" and "end". */
+public class Workload {
+  private static final long WAIT_MS_MAX = 90_000;
+
+  private final Map<String, String> settings = new HashMap<>();
+  private final Map<String, Object> properties = new HashMap<>();
+  private final List<Thread> threads = new ArrayList<>();
+  private final Latencies acks = new Latencies();
+  private final Latencies arrivals = new Latencies();
+  private final AtomicInteger errors = new AtomicInteger();
+  private final CountDownLatch firstAck = new CountDownLatch(1);
+  private CountDownLatch connected;
+  private volatile boolean running = true;
+  private volatile boolean measuring;
+  private long beganAt;
+
+  public static void main(String[] arguments) throws Exception {
+    // A load that has lost a thread would report a wrong rate.
+    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
+      error.printStackTrace();
+      Runtime.getRuntime().halt(1);
+    });
+    var input = new BufferedReader(new InputStreamReader(System.in));
+    Workload load = null;
+    int replies = 0;
+    for (String line; (line = input.readLine()) != null; ) {
+      String reply = "ok";
+      switch (line) {
+        case "begin" -> load.begin();
+        case "end" -> reply = load.end();
+        default -> {
+          load = new Workload(line);
+          load.start();
+        }
+      }
+      System.out.println("reply " + replies++ + " " + reply);
+    }
+    System.exit(0);
+  }
+
+  private Workload(String line) {
+    for (String word : line.split("\t")) {
+      String[] pair = word.split("=", 2);
+      if (pair.length < 2) continue;
+      if (pair[0].contains(".")) properties.put(pair[0], pair[1]);
+      else settings.put(pair[0], pair[1]);
+    }
+  }
+
+  private int number(String name, int fallback) {
+    return settings.containsKey(name) ? Integer.parseInt(settings.get(name)) : fallback;
+  }
+
+  private void start() throws Exception {
+    for (int count = 0; count < number("consumers", 0); count++) {
+      int index = count;
+      threads.add(new Thread(() -> consume(index)));
+    }
+    for (int count = 0; count < number("producers", 1); count++) {
+      int index = count;
+      threads.add(new Thread(() -> produce(index)));
+    }
+    connected = new CountDownLatch(threads.size());
+    threads.forEach(Thread::start);
+    if (!connected.await(WAIT_MS_MAX, TimeUnit.MILLISECONDS)) throw new TimeoutException("connecting");
+    if (!firstAck.await(WAIT_MS_MAX, TimeUnit.MILLISECONDS)) throw new TimeoutException("the first ack");
+  }
+
+  private void begin() {
+    beganAt = System.nanoTime();
+    measuring = true;
+  }
+
+  private String end() throws Exception {
+    measuring = false;
+    running = false;
+    double seconds = (System.nanoTime() - beganAt) / 1e9;
+    for (Thread thread : threads) {
+      thread.join(WAIT_MS_MAX);
+      if (thread.isAlive()) throw new TimeoutException("closing a client");
+    }
+    return "{\"recordsPerSecond\":" + acks.count / seconds + ",\"errors\":" + errors
+        + acks.jsonFields("ack") + arrivals.jsonFields("endToEnd") + "}";
+  }
+
+  private void consume(int index) {
+    var consumer = new KafkaConsumer<>(properties, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    var own = new ArrayList<TopicPartition>();
+    for (int partition = index; partition < number("partitions", 1); partition += number("consumers", 1)) {
+      own.add(new TopicPartition(settings.get("topic"), partition));
+    }
+    consumer.assign(own);
+    own.forEach(consumer::position);
+    connected.countDown();
+    while (running) {
+      for (var record : consumer.poll(Duration.ofMillis(100))) {
+        if (measuring) arrivals.addSince(ByteBuffer.wrap(record.value()).getLong());
+      }
+    }
+    consumer.close();
+  }
+
+  private void produce(int index) {
+    var config = new HashMap<>(properties);
+    int perTransaction = number("transaction", 0);
+    if (perTransaction > 0) config.put("transactional.id", "load-" + index);
+    var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+    producer.partitionsFor(settings.get("topic"));
+    if (perTransaction > 0) producer.initTransactions();
+    connected.countDown();
+    var source = new Source(producer);
+    while (running) {
+      if (perTransaction == 0) {
+        source.send();
+      } else {
+        producer.beginTransaction();
+        for (int sent = 0; sent < perTransaction; sent++) source.send();
+        producer.commitTransaction();
+      }
+    }
+    // Draining a full buffer would take seconds.
+    producer.close(Duration.ofMillis(100));
+  }
+
+  private void acknowledged(long sentAt, Exception error) {
+    if (!running) return;
+    if (error != null) errors.incrementAndGet();
+    else if (measuring) acks.addSince(sentAt);
+    else firstAck.countDown();
+  }
+
+  /** One producer's records. With a rate, latency counts from the scheduled time, to avoid coordinated omission. */
+  private class Source {
+    private final KafkaProducer<byte[], byte[]> producer;
+    private final Random random = new Random();
+    private final String topic = settings.get("topic");
+    private final boolean keyed = settings.containsKey("keys");
+    private final byte[] value = new byte[number("size", 1024)];
+    private final long gapNanos;
+    private long dueAt;
+
+    Source(KafkaProducer<byte[], byte[]> producer) {
+      this.producer = producer;
+      int rate = number("rate", 0);
+      gapNanos = rate == 0 ? 0 : 1_000_000_000L * number("producers", 1) / rate;
+      dueAt = System.nanoTime() + (long) (random.nextDouble() * gapNanos);
+      random.nextBytes(value);
+    }
+
+    void send() {
+      long sentAt = gapNanos == 0 ? System.nanoTime() : awaitTurn();
+      ByteBuffer.wrap(value).putLong(sentAt);
+      byte[] key = keyed ? ByteBuffer.allocate(Long.BYTES).putLong(random.nextLong()).array() : null;
+      producer.send(new ProducerRecord<>(topic, key, value), (metadata, error) -> acknowledged(sentAt, error));
+    }
+
+    private long awaitTurn() {
+      dueAt += gapNanos;
+      while (dueAt > System.nanoTime()) LockSupport.parkNanos(dueAt - System.nanoTime());
+      return dueAt;
+    }
+  }
+
+  private static class Latencies {
+    private int[] micros = new int[1 << 16];
+    private int count;
+
+    synchronized void addSince(long nanos) {
+      if (count == micros.length) micros = Arrays.copyOf(micros, 2 * count);
+      micros[count++] = (int) ((System.nanoTime() - nanos) / 1000);
+    }
+
+    synchronized String jsonFields(String name) {
+      if (count == 0) return "";
+      Arrays.sort(micros, 0, count);
+      return ",\"" + name + "P50Ms\":" + micros[count / 2] / 1e3
+          + ",\"" + name + "P99Ms\":" + micros[(int) (count * 0.99)] / 1e3;
+    }
+  }
+}

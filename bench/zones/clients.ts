@@ -1,0 +1,74 @@
+/** Drives the Java clients and rdkafka_performance through the phases of a slice. */
+import { join } from "node:path";
+import { certificatePath } from "../../test/support/certificates.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { TLS } from "../clients/tools.ts";
+import { TIMEOUT_MS } from "../nodes/trio.ts";
+import type { Row, Workload } from "./rows.ts";
+
+export interface ClientFigures {
+  readonly recordsPerSecond: number;
+  readonly errors: number;
+  readonly ackP50Ms?: number;
+  readonly ackP99Ms?: number;
+  readonly endToEndP50Ms?: number;
+  readonly endToEndP99Ms?: number;
+}
+
+interface RunningLoad {
+  /** Starts the measured window. */
+  begin(): Promise<void>;
+  /** Ends the window and the load. */
+  end(): Promise<ClientFigures>;
+}
+
+/** Starts a load, and resolves when records are being acknowledged. */
+type Client = (row: Row, servers: string, topic: string) => Promise<RunningLoad>;
+export type Clients = Readonly<Record<Workload["client"], Client>>;
+
+/** All slices share one JVM, so that the clients stay warm. */
+export function javaClient(libs: string): Client {
+  const command = ["java", "-Xms1G", "-Xmx1G", "-XX:-UsePerfData", "-cp", `${libs}/*`];
+  let jvm: Program | undefined;
+  let requests = 0;
+  const ask = async (...words: readonly string[]): Promise<string> => {
+    jvm ??= Program.start([...command, join(import.meta.dir, "Workload.java")], { stdin: "pipe" });
+    jvm.write(`${words.join("\t")}\n`);
+    return (await jvm.waitFor(new RegExp(`^reply ${requests++} (.*)\n`, "m"), TIMEOUT_MS))[1]!;
+  };
+  return async ({ isTls, workload: { partitions, recordBytes, settings } }, servers, topic) => {
+    const job = [`bootstrap.servers=${servers}`, `topic=${topic}`, `partitions=${partitions}`, `size=${recordBytes}`];
+    await ask("start", ...job, ...settings.split(" "), ...(isTls ? TLS : []));
+    return {
+      begin: async () => void (await ask("begin")),
+      end: async () => JSON.parse(await ask("end")) as ClientFigures,
+    };
+  };
+}
+
+const RDKAFKA_TLS = ["security.protocol=ssl", `ssl.ca.location=${certificatePath("authority")}`];
+const STATUS = /(\d+) delivered \(offset -?\d+, (\d+) failed\) in (\d+)ms/g;
+
+/** The window lies between two status lines, so it excludes connecting. The tool has no latency percentiles. */
+export function rdkafkaClient(executable: string): Client {
+  return async ({ isTls, workload: { recordBytes, settings } }, servers, topic) => {
+    const properties = [...settings.split(" "), ...(isTls ? RDKAFKA_TLS : [])].flatMap((pair) => ["-X", pair]);
+    const job = ["-b", servers, "-t", topic, "-s", String(recordBytes), "-i", "100"];
+    const program = Program.start(["stdbuf", "-oL", executable, "-P", ...job, ...properties]);
+    const status = (): { delivered: number; failed: number; ms: number } => {
+      const [, delivered, failed, ms] = [...program.output.matchAll(STATUS)].at(-1)!;
+      return { delivered: Number(delivered), failed: Number(failed), ms: Number(ms) };
+    };
+    await program.waitFor(/ [1-9]\d* delivered.*\n/, TIMEOUT_MS);
+    let first = status();
+    return {
+      begin: async () => void (first = status()),
+      end: async () => {
+        if (program.hasExited) throw new Error(`rdkafka_performance exited:\n${program.output.slice(-2_000)}`);
+        const { delivered, failed, ms } = status();
+        await program.kill();
+        return { recordsPerSecond: ((delivered - first.delivered) * 1_000) / (ms - first.ms), errors: failed };
+      },
+    };
+  };
+}

@@ -1,0 +1,78 @@
+/** The command line of zones.ts. */
+import { parseArgs } from "node:util";
+import { UsageError } from "../../engine/core/model/errors.ts";
+import { WORKLOADS, parseRows } from "./rows.ts";
+import type { Row } from "./rows.ts";
+import { parseSides } from "./sides.ts";
+import type { Timing } from "./slice.ts";
+
+const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets]...] [options]      without rows: every workload at 2 ms
+  workloads          ${[...WORKLOADS.keys()].join(" ")}
+  @0                 plain loopback
+  :tls               the clients use TLS
+  :packets           delay packets below TCP, where socket buffers count, instead of bytes in a proxy
+  --sides A,B,...    millrace, os, kafka, kafka-tuned, or the path of a checkout (default millrace,kafka,kafka-tuned);
+                     ratios are the first side divided by each other side
+  --rounds N         slices of each side in a row (default 3)
+  --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
+  --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
+  --warm-millrace N  the same for each other side (default 60)
+  --tls              TLS in every row, for clients and for replication
+  --json             every sample as one JSON document; the tables go to stderr`;
+
+export interface Options extends Timing {
+  readonly rows: readonly Row[];
+  readonly sides: readonly string[];
+  readonly rounds: number;
+  readonly warmKafkaSeconds: number;
+  readonly warmMillraceSeconds: number;
+  readonly isAllTls: boolean;
+  readonly isJson: boolean;
+}
+
+/** Exits after --help or a mistake. */
+export function readOptions(): Options {
+  try {
+    return parseOptions();
+  } catch (error) {
+    console.error(`${(error as Error).message}\n\n${USAGE}`);
+    return process.exit(2);
+  }
+}
+
+function parseOptions(): Options {
+  const { positionals, values } = parseArgs({
+    allowPositionals: true,
+    options: {
+      sides: { type: "string", default: "millrace,kafka,kafka-tuned" },
+      rounds: { type: "string", default: "3" },
+      seconds: { type: "string", default: "5" },
+      lead: { type: "string", default: "1.5" },
+      "warm-kafka": { type: "string", default: "600" },
+      "warm-millrace": { type: "string", default: "60" },
+      tls: { type: "boolean", default: false },
+      json: { type: "boolean", default: false },
+      help: { type: "boolean", default: false },
+    },
+  });
+  if (values.help) {
+    console.log(USAGE);
+    process.exit(0);
+  }
+  const number = (name: keyof typeof values, min: number): number => {
+    const value = Number(values[name]);
+    if (Number.isFinite(value) && value >= min) return value;
+    throw new UsageError(`--${name} ${values[name]}: give a number of at least ${min}`);
+  };
+  return {
+    rows: parseRows(positionals, values.tls),
+    sides: parseSides(values.sides),
+    rounds: Math.ceil(number("rounds", 1)),
+    seconds: number("seconds", 0.5),
+    leadSeconds: number("lead", 0),
+    warmKafkaSeconds: number("warm-kafka", 0),
+    warmMillraceSeconds: number("warm-millrace", 0),
+    isAllTls: values.tls,
+    isJson: values.json,
+  };
+}

@@ -1,0 +1,113 @@
+/** Medians and paired ratios of a row, and their text. */
+import { median } from "../../engine/cli/bench/statistics.ts";
+import { tableText } from "../../engine/cli/shell/table.ts";
+import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { ratioOf } from "../pairs.ts";
+import type { Path, Row } from "./rows.ts";
+import type { Sample } from "./slice.ts";
+import { JIT_PERCENT_MAX } from "./warm_up.ts";
+import type { WarmUp } from "./warm_up.ts";
+
+type Metric = Exclude<keyof Sample, "errors">;
+
+const LABELS: Readonly<Record<Metric, string>> = {
+  recordsPerSecond: "records/s",
+  megabytesPerSecond: "MB/s",
+  ackP50Ms: "ack-p50",
+  ackP99Ms: "ack-p99",
+  endToEndP50Ms: "e2e-p50",
+  endToEndP99Ms: "e2e-p99",
+  cpuMicrosPerRecord: "CPU-us",
+  loopMicrosPerRecord: "loop-us",
+  jitPercent: "JIT%",
+  busyPercent: "busy%",
+  stealPercent: "steal%",
+};
+const METRICS = Object.keys(LABELS) as Metric[];
+const COMPARED = ["recordsPerSecond", "ackP50Ms", "ackP99Ms", "cpuMicrosPerRecord", "loopMicrosPerRecord"] as const;
+const PATH_TEXTS: Readonly<Record<Path, string>> = {
+  proxy: "delay in a proxy",
+  packets: "delay below TCP",
+  direct: "plain loopback",
+};
+
+export const LEGEND = `Three nodes, replication factor 3, acks=all, min.insync.replicas=2. Millrace fsyncs; os and Kafka do not.
+Medians; latency in ms. CPU-us and loop-us (per record) and JIT% (of one core) are sums over the nodes.
+A ratio is followed by its range over the rounds.`;
+
+interface Ratio {
+  readonly median: number;
+  readonly min: number;
+  readonly max: number;
+}
+
+interface SideResult {
+  readonly name: string;
+  readonly samples: readonly Sample[];
+  readonly medians: Readonly<Record<string, number>>;
+  readonly errors: number;
+  readonly isWarm: boolean;
+  /** The first side divided by this one. */
+  readonly ratios: Readonly<Record<string, Ratio>>;
+}
+
+export interface RowResult extends Row {
+  readonly sides: readonly SideResult[];
+}
+
+export function resultOf(row: Row, names: readonly string[], taken: readonly (readonly Sample[])[]): RowResult {
+  const sides = taken.map((samples, at) => ({
+    name: names[at]!,
+    samples,
+    medians: Object.fromEntries(METRICS.map((metric) => [metric, median(valuesOf(samples, metric))])),
+    errors: samples.reduce((sum, { errors }) => sum + errors, 0),
+    isWarm: median(valuesOf(samples, "jitPercent")) <= JIT_PERCENT_MAX,
+    ratios: Object.fromEntries(
+      COMPARED.map((metric) => [metric, ratioWithRange(valuesOf(taken[0]!, metric), valuesOf(samples, metric))]),
+    ),
+  }));
+  return { ...row, sides };
+}
+
+function valuesOf(samples: readonly Sample[], metric: Metric): number[] {
+  return samples.map((sample) => sample[metric] ?? Number.NaN);
+}
+
+function ratioWithRange(ours: readonly number[], theirs: readonly number[]): Ratio {
+  const rounds = ours.map((value, round) => value / theirs[round]!);
+  return { median: ratioOf(ours, theirs).median, min: Math.min(...rounds), max: Math.max(...rounds) };
+}
+
+export function rowText({ isTls, path, sides, title }: RowResult): string {
+  const figures = tableText(
+    ["side", ...Object.values(LABELS), "errors"],
+    sides.map(({ errors, medians, name }) => [name, ...METRICS.map((key) => shortNumber(medians[key]!)), `${errors}`]),
+  );
+  const ratios = tableText(
+    [`${sides[0]!.name} /`, ...COMPARED.map((metric) => LABELS[metric])],
+    sides.slice(1).map((side) => [side.name, ...COMPARED.map((metric) => ratioText(side.ratios[metric]!))]),
+  );
+  const warnings = sides
+    .filter(({ isWarm }) => !isWarm)
+    .map(({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${JIT_PERCENT_MAX})\n`);
+  const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""})\n`;
+  return [head, figures, sides.length > 1 ? ratios : "", ...warnings].join("");
+}
+
+function ratioText(ratio: Ratio): string {
+  if (!Number.isFinite(ratio.median)) return "-";
+  return `${ratio.median.toFixed(2)} (${ratio.min.toFixed(2)}-${ratio.max.toFixed(2)})`;
+}
+
+function curveText(samples: readonly Sample[], metric: Metric): string {
+  return [LABELS[metric], ...valuesOf(samples, metric).map(shortNumber)].join(" ");
+}
+
+export function samplesText(samples: readonly Sample[]): string {
+  return `${curveText(samples, "recordsPerSecond")}; ${curveText(samples, "jitPercent")}`;
+}
+
+export function warmUpText(name: string, { curves, isWarm, seconds }: WarmUp): string {
+  const lines = Object.entries(curves).map(([title, samples]) => `  ${title}: ${samplesText(samples)}\n`);
+  return `${name} is ${isWarm ? "warm" : "NOT WARM"} after ${Math.round(seconds)} s of warm-up\n${lines.join("")}`;
+}

@@ -1,0 +1,128 @@
+/** The clusters that are compared, and their topics. */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { SystemMachineWatch } from "../../engine/cli/bench/machine_watch.ts";
+import { UsageError } from "../../engine/core/model/errors.ts";
+import { certificatePath } from "../../test/support/certificates.ts";
+import { deleteTopic } from "../load/admin.ts";
+import { kafkaKind, launchedKind } from "../nodes/kinds.ts";
+import { Trio } from "../nodes/trio.ts";
+import { KEYS } from "../security/sides.ts";
+import type { Properties } from "../security/sides.ts";
+import type { Row } from "./rows.ts";
+
+const MIB = 2 ** 20;
+/** For each replica. A larger topic is replaced, which bounds disk use and spares the writeback of its data. */
+const TOPIC_BYTES_MAX = 128 * MIB;
+
+const PROPERTIES: Readonly<Record<string, Properties>> = {
+  millrace: {},
+  os: { "flush.mode": "os" },
+  kafka: {},
+  "kafka-tuned": {
+    "num.replica.fetchers": "4",
+    "replica.fetch.max.bytes": String(8 * MIB),
+    "replica.fetch.response.max.bytes": String(32 * MIB),
+    // -1 lets Linux grow the buffers. An explicit size is capped by net.core.rmem_max, often at 208 KiB.
+    "replica.socket.receive.buffer.bytes": "-1",
+    "socket.receive.buffer.bytes": "-1",
+    "socket.send.buffer.bytes": "-1",
+  },
+};
+
+const TLS_PROPERTIES = {
+  none: {},
+  clients: KEYS,
+  all: {
+    ...KEYS,
+    "inter.broker.listener.name": "SSL",
+    "ssl.truststore.type": "PEM",
+    "ssl.truststore.location": certificatePath("authority"),
+  },
+};
+
+export function isKafka(name: string): boolean {
+  return name === "kafka" || name === "kafka-tuned";
+}
+
+export function parseSides(text: string): string[] {
+  const names = text.split(",");
+  const unknown = names.find((name) => name === "" || !existsSync(launcherOf(name)));
+  if (unknown === undefined) return names;
+  throw new UsageError(`--sides ${unknown}: write ${Object.keys(PROPERTIES).join(", ")}, or the path of a checkout`);
+}
+
+function launcherOf(name: string): string {
+  return resolve(Object.hasOwn(PROPERTIES, name) ? join(import.meta.dir, "../..") : name, "engine/cli/launcher.mjs");
+}
+
+export class Side {
+  readonly name: string;
+  readonly properties: Properties;
+  /** The brokers themselves, which may be children of the launcher. */
+  pids: readonly number[] = [];
+  readonly #trio: Trio;
+  /** By partition count. */
+  readonly #topics = new Map<number, { readonly name: string; bytes: number }>();
+  #topicCount = 0;
+
+  static async format(name: string, tls: keyof typeof TLS_PROPERTIES): Promise<Side> {
+    const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
+    const properties = {
+      "offsets.topic.replication.factor": "3",
+      "transaction.state.log.replication.factor": "3",
+      "transaction.state.log.min.isr": "2",
+      ...PROPERTIES[name],
+    };
+    const trio = await Trio.format({ ...kind, properties: { ...properties, ...TLS_PROPERTIES[tls] } });
+    return new Side(name, properties, trio);
+  }
+
+  private constructor(name: string, properties: Properties, trio: Trio) {
+    this.name = name;
+    this.properties = properties;
+    this.#trio = trio;
+  }
+
+  ports(isTls: boolean): readonly number[] {
+    return isTls ? this.#trio.tlsPorts : this.#trio.nodes.map(({ port }) => port);
+  }
+
+  async start(): Promise<void> {
+    await this.#trio.makeWhole();
+    const machine = new SystemMachineWatch();
+    this.pids = await Promise.all(
+      this.#trio.nodes.map(async ({ pid }) => {
+        const children = (await Bun.file(`/proc/${pid}/task/${pid}/children`).text()).trim();
+        return machine.commandLine(pid).includes("launcher.mjs") ? Number(children) : pid;
+      }),
+    );
+    // A broker outlives its killed launcher for a moment, and would write while its directory is being removed.
+    process.prependListener("exit", () => {
+      for (const pid of this.pids) if (machine.commandLine(pid).includes(this.#trio.dir)) process.kill(pid, "SIGKILL");
+    });
+  }
+
+  /** Returns the row's topic once all ISRs are full and the leaders are spread evenly. */
+  async topicFor({ workload: { partitions } }: Row): Promise<string> {
+    const dead = this.#trio.nodes.find(({ pid }) => !existsSync(`/proc/${pid}`));
+    if (dead !== undefined) throw new Error(`${this.name}: node ${dead.id} exited\n${dead.log.slice(-2_000)}`);
+    if (!this.#topics.has(partitions)) {
+      const name = `load-${this.#topicCount++}`;
+      await this.#trio.spread(name, partitions);
+      this.#topics.set(partitions, { name, bytes: 0 });
+    }
+    await this.#trio.makeWhole();
+    return this.#topics.get(partitions)!.name;
+  }
+
+  async noteWritten(row: Row, records: number): Promise<void> {
+    const { partitions, recordBytes } = row.workload;
+    const topic = this.#topics.get(partitions)!;
+    topic.bytes += records * recordBytes;
+    if (topic.bytes <= TOPIC_BYTES_MAX) return;
+    await deleteTopic(this.#trio.leader.port, topic.name);
+    this.#topics.delete(partitions);
+    await this.topicFor(row);
+  }
+}

@@ -1,0 +1,37 @@
+/** Runs the workloads that will be measured until the JIT compilers are nearly idle. */
+import { COMPILING_SHARE_MAX } from "../load/warming.ts";
+import type { Row } from "./rows.ts";
+import type { Sample, Timing } from "./slice.ts";
+
+/** The limit of the single-node benchmarks, for each of three nodes. */
+export const JIT_PERCENT_MAX = 3 * (100 * COMPILING_SHARE_MAX);
+const SLICE_SECONDS_MAX = 8;
+/** Short slices let even a short warm-up run each workload about this often. */
+const PASSES = 3;
+
+export interface WarmUp {
+  readonly isWarm: boolean;
+  readonly seconds: number;
+  /** By workload, in the order taken. */
+  readonly curves: Readonly<Record<string, readonly Sample[]>>;
+}
+
+export async function warmUp(
+  rows: readonly Row[],
+  secondsMax: number,
+  measure: (row: Row, timing: Timing) => Promise<Sample>,
+): Promise<WarmUp> {
+  const loads = [...new Map(rows.map((row) => [row.isTls ? `${row.name}:tls` : row.name, row]))];
+  const seconds = Math.max(1, Math.min(SLICE_SECONDS_MAX, secondsMax / PASSES / loads.length));
+  const startedAt = performance.now();
+  const elapsed = (): number => (performance.now() - startedAt) / 1_000;
+  const curves: Record<string, Sample[]> = {};
+  let quietSlices = 0;
+  for (let slice = 0; quietSlices < loads.length && elapsed() < secondsMax; slice++) {
+    const [title, row] = loads[slice % loads.length]!;
+    const sample = await measure({ ...row, title }, { leadSeconds: 0, seconds });
+    (curves[title] ??= []).push(sample);
+    quietSlices = sample.jitPercent <= JIT_PERCENT_MAX ? quietSlices + 1 : 0;
+  }
+  return { isWarm: quietSlices === loads.length, seconds: elapsed(), curves };
+}
