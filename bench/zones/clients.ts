@@ -36,9 +36,11 @@ export function javaClient(libs: string): Client {
     jvm.write(`${words.join("\t")}\n`);
     return (await jvm.waitFor(new RegExp(`^reply ${requests++} (.*)\n`, "m"), TIMEOUT_MS))[1]!;
   };
-  return async ({ isTls, workload: { partitions, recordBytes, settings } }, servers, topic) => {
+  return async ({ isTls, path, workload: { partitions, recordBytes, settings } }, servers, topic) => {
     const job = [`bootstrap.servers=${servers}`, `topic=${topic}`, `partitions=${partitions}`, `size=${recordBytes}`];
-    await ask("start", ...job, ...settings.split(" "), ...(isTls ? TLS : []));
+    // The client's default buffers would limit every side to the same 256 KiB per round trip.
+    const buffers = path === "packets" ? ["send.buffer.bytes=-1", "receive.buffer.bytes=-1"] : [];
+    await ask("start", ...job, ...buffers, ...settings.split(" "), ...(isTls ? TLS : []));
     return {
       begin: async () => void (await ask("begin")),
       end: async () => JSON.parse(await ask("end")) as ClientFigures,

@@ -23,11 +23,11 @@ export class Network {
   async use(path: Path, rttMs: number): Promise<boolean> {
     const isNew = path !== this.#path;
     if (isNew) {
-      const previous = this.#delay;
-      if (this.#path === "proxy") await this.#redirect("-D");
+      await this.#delay?.kill();
       this.#delay = path === "direct" ? null : await (path === "proxy" ? this.#startProxy() : this.#startDevice());
+      // Last, because followers see the proxy's connections close only while their addresses are translated.
+      if (this.#path === "proxy") await this.#redirect("-D");
       this.#path = path;
-      await previous?.kill();
     }
     this.check();
     this.#delay?.write(`${Math.round((rttMs * 1_000) / 2)}\n`);

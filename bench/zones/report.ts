@@ -27,7 +27,7 @@ const METRICS = Object.keys(LABELS) as Metric[];
 const COMPARED = ["recordsPerSecond", "ackP50Ms", "ackP99Ms", "cpuMicrosPerRecord", "loopMicrosPerRecord"] as const;
 const PATH_TEXTS: Readonly<Record<Path, string>> = {
   proxy: "delay in a proxy",
-  packets: "delay below TCP",
+  packets: "delay below TCP, client socket buffers sized by Linux",
   direct: "plain loopback",
 };
 
@@ -59,7 +59,9 @@ export function resultOf(row: Row, names: readonly string[], taken: readonly (re
   const sides = taken.map((samples, at) => ({
     name: names[at]!,
     samples,
-    medians: Object.fromEntries(METRICS.map((metric) => [metric, median(valuesOf(samples, metric))])),
+    medians: Object.fromEntries(
+      METRICS.map((metric) => [metric, median(valuesOf(samples, metric).filter(Number.isFinite))]),
+    ),
     errors: samples.reduce((sum, { errors }) => sum + errors, 0),
     isWarm: median(valuesOf(samples, "jitPercent")) <= JIT_PERCENT_MAX,
     ratios: Object.fromEntries(
@@ -74,7 +76,7 @@ function valuesOf(samples: readonly Sample[], metric: Metric): number[] {
 }
 
 function ratioWithRange(ours: readonly number[], theirs: readonly number[]): Ratio {
-  const rounds = ours.map((value, round) => value / theirs[round]!);
+  const rounds = ours.map((value, round) => value / theirs[round]!).filter(Number.isFinite);
   return { median: ratioOf(ours, theirs).median, min: Math.min(...rounds), max: Math.max(...rounds) };
 }
 
@@ -89,9 +91,14 @@ export function rowText({ isTls, path, sides, title }: RowResult): string {
   );
   const warnings = sides
     .filter(({ isWarm }) => !isWarm)
-    .map(({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${JIT_PERCENT_MAX})\n`);
+    .map(
+      ({ name, samples }) => `${name} is NOT WARM: ${curveText(samples, "jitPercent")} (limit ${JIT_PERCENT_MAX})\n`,
+    );
+  const stalls = sides
+    .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))
+    .map(({ name }) => `${name} STALLED: a slice without any ack is missing from its latency and CPU figures\n`);
   const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""})\n`;
-  return [head, figures, sides.length > 1 ? ratios : "", ...warnings].join("");
+  return [head, figures, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 
 function ratioText(ratio: Ratio): string {
