@@ -3,6 +3,8 @@ import { SMALL_FETCH_BYTES_MAX } from "../net/broker_limits.ts";
 import { FileHole } from "../net/exchange.ts";
 
 const NO_RECORDS = new Uint8Array(0);
+/** The sender copies a larger range from a file's tail straight to the socket, which saves two copies. */
+const TAIL_BYTES_MAX = 2048;
 
 /**
  * Records of an answer: small ranges are read now, or were when they were looked for, and are sent with its
@@ -36,7 +38,8 @@ export class GatheredRecords {
   recentRecordsOf(range: FileRange): Uint8Array | FileHole {
     const { file, length, position } = range;
     const start = this.#byteCount;
-    const fits = length <= SMALL_FETCH_BYTES_MAX && start + length <= this.#scratch.length;
+    const isInTail = file.tail !== null && position >= file.tail.from;
+    const fits = length <= (isInTail ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX) && start + length <= this.#scratch.length;
     if (!fits || file.readCached(this.#scratch, start, length, position) < length) return new FileHole([range], length);
     this.#byteCount += length;
     return this.#scratch.subarray(start, this.#byteCount);

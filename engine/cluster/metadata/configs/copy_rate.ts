@@ -26,6 +26,7 @@ interface Replica {
  */
 export class CopyRate {
   readonly #side: "leader" | "follower";
+  readonly #rateName: string;
   readonly #node: ThrottledNode;
   readonly #clock: Clock;
   #rate = 0;
@@ -34,6 +35,7 @@ export class CopyRate {
 
   constructor(side: "leader" | "follower", node: ThrottledNode, clock: Clock) {
     this.#side = side;
+    this.#rateName = `${side}.replication.throttled.rate`;
     this.#node = node;
     this.#clock = clock;
   }
@@ -52,7 +54,7 @@ export class CopyRate {
 
   #isThrottled({ index, topic }: Replica): boolean {
     const { config, image, nodeId } = this.#node;
-    const text = config.effectiveText(`${this.#side}.replication.throttled.rate`);
+    const text = config.effectiveText(this.#rateName);
     if (text === null) return false;
     this.#useRate(Number(text), this.#clock.monotonicMs());
     const configs = image.configs(ConfigResourceType.TOPIC, topic);

@@ -21,7 +21,7 @@ export interface PlannedFrame {
 export interface LeaderStreamOptions {
   readonly clock: Clock;
   readonly findPartition: (topicId: Uuid, index: number) => Partition | undefined;
-  /** How long a new high watermark or log start offset waits for a frame with records. */
+  /** A new high watermark or log start offset waits for a frame with records for up to twice this time. */
   readonly offsetsDelayMs: number;
   /** Asks for one call of `takeFrames`, as soon as the connection can send. */
   readonly onReady: () => void;
@@ -59,6 +59,8 @@ export class LeaderStream implements FeedOwner {
   readonly #backlog = new Set<PartitionFeed>();
   #detached: number[] = [];
   #isReady = false;
+  /** Since the last delay ended. */
+  #hasSent = false;
   #cancelDelay: Cancel | null = null;
 
   constructor(first: StreamRequest, options: LeaderStreamOptions) {
@@ -104,6 +106,7 @@ export class LeaderStream implements FeedOwner {
     }
     if (this.#maySendBulk) frames.push({ wantsReceipt: true, entries: this.#takeBulk(), detached: [] });
     this.#isReady = false;
+    this.#hasSent = true;
     if (this.#changed.size > 0 || this.#detached.length > 0 || this.#maySendBulk) this.#ready();
     return frames;
   }
@@ -118,8 +121,14 @@ export class LeaderStream implements FeedOwner {
   }
 
   readonly #delayEnded = (): void => {
+    const { clock, offsetsDelayMs } = this.#options;
+    const hasSent = this.#hasSent;
     this.#cancelDelay = null;
-    if (this.#changed.size > 0) this.#ready();
+    this.#hasSent = false;
+    if (this.#changed.size === 0) return;
+    // While frames are flowing, the next one will carry the offsets.
+    if (hasSent) this.#cancelDelay = clock.after(offsetsDelayMs, this.#delayEnded);
+    else this.#ready();
   };
 
   #ready(): void {

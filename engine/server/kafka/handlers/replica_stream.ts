@@ -14,7 +14,7 @@ import { Call, MessageReply } from "../call.ts";
 import type { Caller, Reply, ServedApi } from "../call.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 
-const OFFSETS_DELAY_MS = 50;
+const OFFSETS_DELAY_MS = 25;
 /** Consumers that read from followers wait for the high watermark. */
 const READ_OFFSETS_DELAY_MS = 1;
 
