@@ -48,6 +48,8 @@ confidence interval. A and B are addresses, or these brokers, started locally wi
       kfake, kfake-memory     franz-go's broker, on disk or in memory; needs Go to build it once
 If a C compiler is available, a minimal C server runs as a baseline ("floor" in the report). Each slice
 lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.
+With --nodes 3, millrace and kafka run as clusters with replication factor 3 and acks=all. Each slice then
+has 2s of warm-up, and there is no baseline.
 
 Batches are encoded once, so requests differ in little more than their correlation ID. Requests that are due
 at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged
@@ -62,6 +64,7 @@ Workloads: ${workloadLines()}
 Examples:
   millrace bench produce --workload 1-topic-16-partitions-1kb --connections 4
   millrace bench latency --rate 10000 --html latency.html
+  millrace bench compare millrace kafka --nodes 3 --rtt-ms 20
   millrace bench compare millrace kafka --load fetch --html fetch.html`,
   run: bench,
 };

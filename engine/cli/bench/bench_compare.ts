@@ -1,6 +1,8 @@
 /** `millrace bench compare A B`: slices of two brokers in turn, and of the floor below both. */
 import { join } from "node:path";
 import { BenchSession } from "./bench_session.ts";
+import { CLUSTER_FLAGS, clusterShapeOf } from "./cluster_shape.ts";
+import type { ClusterShape } from "./cluster_shape.ts";
 import { FLOOR, calibrationMs, compareSides, touchMemory } from "./compare.ts";
 import type { RejectRule, SideFacts } from "./compare.ts";
 import { openFloor } from "./floor.ts";
@@ -11,6 +13,7 @@ import type { LoadPlan } from "./plan.ts";
 import { compareHtml } from "./report_compare_html.ts";
 import { compareText, countText, leadsOf, sliceText } from "./report_compare.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
+import { startCluster } from "./started_cluster.ts";
 import { parseDurationMs } from "../shell/units.ts";
 import { SystemProcessHost } from "./process_host.ts";
 import { connectLoad } from "../../io/bun/load_socket.ts";
@@ -23,6 +26,7 @@ import { securityOf } from "../shell/connection_flags.ts";
 
 export const COMPARE_FLAGS: Record<string, Flag> = {
   "load": { kind: "text", value: "LOAD", help: "compare: load to run (default produce)" },
+  ...CLUSTER_FLAGS,
   "pairs": { kind: "text", value: "N", help: "compare: number of valid slice pairs (default 10)" },
   "first-warm-up": {
     kind: "text",
@@ -52,6 +56,8 @@ export const COMPARE_FLAGS: Record<string, Flag> = {
 /** Slices are short, and alternate: neither side has the better minute. */
 const SLICE_MS = 2000;
 const SLICE_WARMUP_MS = 500;
+/** A Kafka follower that learns of a new topic before its leader does backs off for a second. */
+const CLUSTER_WARMUP_MS = 2000;
 const PAIRS = 10;
 const FIRST_WARMUP_MS = 5_000;
 /** A JVM compiles for about a minute before it is itself. */
@@ -75,7 +81,7 @@ interface Opened {
 
 export async function compare(flags: Flags, names: readonly string[], terminal: Terminal): Promise<number> {
   const [first, second] = checkedNames(flags, names);
-  const plan = comparedPlan(flags);
+  const { plan, cluster } = withCluster(comparedPlan(flags), flags, names);
   checkPage(flags);
   const facts = runFacts();
   const host = new SystemProcessHost();
@@ -99,22 +105,22 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
     for (const name of [first, second]) {
       if (world.interrupted.aborted) throw new UsageError("interrupted");
       if (terminal.interactive) progress(`opening ${name}`);
-      const opened: Opened = { side: await openSide(name, starting), session: null };
+      const side = await (cluster === null ? openSide(name, starting) : startCluster(name, cluster, starting));
+      const opened: Opened = { side, session: null };
       open.push(opened);
-      const { side } = opened;
       const own: LoadPlan = side.flushesAsStarted ? { ...plan, flush: "broker" } : plan;
       const topicConfigs = plan.kind === "fetch" ? {} : without(SLICE_TOPIC, side.refusedConfigs);
-      const reached = side.commandLine === null ? world : inTheClear;
+      const reached = side.commandLine === null ? world : { ...inTheClear, nodePids: side.nodePids };
       opened.session = await BenchSession.open(own, side.address, { ...reached, topicConfigs });
     }
-    if (!flags.switch("no-floor")) {
+    if (cluster === null && !flags.switch("no-floor")) {
       floor = await openFloor(plan, open[0]!.session!.batch, { ...inTheClear, host, sources: FLOOR_SOURCES });
     }
     const sides = [factsOf(open[0]!.side), factsOf(open[1]!.side)] as const;
     const firstWarmupMs = firstWarmupOf(flags, names);
     progress(`warming up, ${firstWarmupMs / 1000} s each`);
     const pairs = flags.number("pairs", 1) ?? PAIRS;
-    const comparison = await compareSides({
+    const measured = await compareSides({
       plan,
       sides,
       floor: floor?.facts ?? null,
@@ -128,6 +134,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
       onSlice: (slice, done) =>
         progress(`[${done}/${pairs} pairs]${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
     });
+    const comparison = cluster === null ? measured : { ...measured, cluster };
     const json = (): string => `${JSON.stringify({ facts, comparison, leads: leadsOf(comparison) })}\n`;
     terminal.out(flags.switch("json") ? json() : compareText(comparison, facts));
     writePage(flags, () => compareHtml(comparison, facts));
@@ -167,6 +174,17 @@ function comparedPlan(flags: Flags): LoadPlan {
     durationMs: flags.has("duration") ? plan.durationMs : SLICE_MS,
     flush: flags.has("flush") || plan.flush === "commit" ? plan.flush : "os",
   };
+}
+
+function withCluster(
+  plan: LoadPlan,
+  flags: Flags,
+  names: readonly string[],
+): { plan: LoadPlan; cluster: ClusterShape | null } {
+  const cluster = clusterShapeOf(flags, names, plan);
+  if (cluster === null) return { plan, cluster };
+  const warmupMs = flags.has("warm-up") ? plan.warmupMs : CLUSTER_WARMUP_MS;
+  return { plan: { ...plan, acks: -1, replicationFactor: cluster.nodes, warmupMs }, cluster };
 }
 
 function firstWarmupOf(flags: Flags, names: readonly string[]): number {

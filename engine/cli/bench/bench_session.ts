@@ -28,6 +28,8 @@ export interface SessionOptions extends LoadWorld {
   readonly topicConfigs: Readonly<Record<string, string>>;
   /** Absent: in the clear. `connect` keeps to the same. */
   readonly security?: ClientSecurity;
+  /** The processes of all nodes, if they are known. */
+  readonly nodePids?: readonly number[] | undefined;
 }
 
 /** A fill keeps so many batches under way. */
@@ -100,7 +102,9 @@ export class BenchSession {
     const countStored = async (): Promise<number> =>
       (await endOffsets(this.#cluster, topics)).reduce((sum, end) => sum + end, 0);
     const versions = versionsOf(this.#cluster);
-    const about = { address: this.#address, pid: this.#leaderOf(topics), versions, countStored };
+    const { nodePids } = this.#options;
+    const pid = nodePids?.[0] ?? this.#leaderOf(topics);
+    const about = { address: this.#address, pid, nodePids, versions, countStored };
     return runLoad(plan, { ...about, topics, batch, storedBatches }, this.#options);
   }
 
@@ -131,7 +135,8 @@ export class BenchSession {
     const fill: LoadPlan = {
       ...this.#plan,
       kind: "produce",
-      acks: 1,
+      // End offsets count only replicated records.
+      acks: (this.#plan.replicationFactor ?? 1) > 1 ? -1 : 1,
       connections: 1,
       inFlight: FILL_IN_FLIGHT,
       rate: null,

@@ -62,7 +62,7 @@ export async function createBenchTopics(
   const names = namesOf(plan, tag);
   const choices = FLUSH_CONFIGS[plan.flush];
   for (const [index, choice] of choices.entries()) {
-    const refused = await create(cluster, names, plan.partitions, { ...configs, ...choice });
+    const refused = await create(cluster, names, plan, { ...configs, ...choice });
     if (refused === null) {
       const places = await ledPlaces(cluster, plan, names, clock);
       return { names, places, configs: { ...choice, ...(await toldConfigs(cluster, names[0]!, plan)) } };
@@ -86,7 +86,7 @@ async function toldConfigs(cluster: Cluster, topic: string, plan: LoadPlan): Pro
 async function create(
   cluster: Cluster,
   names: readonly string[],
-  partitions: number,
+  { partitions, replicationFactor = 1 }: LoadPlan,
   configs: Readonly<Record<string, string>>,
 ): Promise<KafkaError | null> {
   const call = { request: createTopicsRequest, response: createTopicsResponse };
@@ -94,7 +94,7 @@ async function create(
     topics: names.map((name) => ({
       name,
       numPartitions: partitions,
-      replicationFactor: 1,
+      replicationFactor,
       assignments: [],
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
     })),

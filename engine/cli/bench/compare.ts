@@ -1,4 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
+import type { ClusterShape } from "./cluster_shape.ts";
 import type { MachineWatch } from "./machine_watch.ts";
 import type { ProcessHost } from "./process_host.ts";
 import type { Crc32c } from "../../core/model/records.ts";
@@ -44,6 +45,8 @@ export interface SideFacts {
 
 export interface Comparison {
   readonly plan: LoadPlan;
+  /** Present if the sides were started as clusters. */
+  readonly cluster?: ClusterShape;
   readonly sides: readonly [SideFacts, SideFacts];
   /** Measured in the same rounds; null: there is none for this load or on this machine. */
   readonly floor: SideFacts | null;

@@ -7,7 +7,7 @@ import type { Side, StartOptions } from "./started_broker.ts";
 export const KAFKA_VERSION = "4.3.1";
 export const KAFKA_JAVA = ["-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"];
 /** Kafka's own default; any will do for one run. */
-const KAFKA_CLUSTER_ID = "bWlsbHJhY2UtYmVuY2gtMQ";
+export const KAFKA_CLUSTER_ID = "bWlsbHJhY2UtYmVuY2gtMQ";
 
 const KAFKA_POM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>

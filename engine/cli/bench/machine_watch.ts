@@ -94,6 +94,18 @@ export class SystemMachineWatch implements MachineWatch {
   }
 }
 
+/** Returns null if the usage of any process is unknown. */
+export function totalUsage(machine: MachineWatch, pids: readonly number[]): ProcessUsage | null {
+  const total = { cpuSeconds: 0, residentBytes: 0 };
+  for (const pid of pids) {
+    const usage = machine.processUsage(pid);
+    if (usage === null) return null;
+    total.cpuSeconds += usage.cpuSeconds;
+    total.residentBytes += usage.residentBytes;
+  }
+  return total;
+}
+
 /** The first line of /proc/stat; null for a text without it. */
 export function parseMachineUsage(text: string): MachineUsage | null {
   const match = /^cpu\s+([\d ]+)/m.exec(text);

@@ -14,6 +14,8 @@ export interface LoadPlan {
   readonly topics: number;
   /** Of each topic. */
   readonly partitions: number;
+  /** Defaults to 1. */
+  readonly replicationFactor?: number;
   readonly recordBytes: number;
   /** Of a batch before compression; a fetch asks for one such batch at a time. */
   readonly batchBytes: number;

@@ -1,3 +1,4 @@
+import { clusterLines } from "./cluster_shape.ts";
 import { FLOOR, ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideFacts, SideIndex, Slice } from "./compare.ts";
 import { conditionNotes } from "./conditions_text.ts";
@@ -126,6 +127,7 @@ export function compareText(comparison: Comparison, facts: RunFacts): string {
     ...leadLines(comparison),
     "",
     planText(comparison.plan),
+    ...clusterLines(comparison.cluster),
     ...sideLines(comparison),
     countText(comparison),
     ruleText(comparison.rule),

@@ -1,3 +1,4 @@
+import { clusterLines } from "./cluster_shape.ts";
 import { ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideIndex } from "./compare.ts";
 import { figuresOf } from "./load_result.ts";
@@ -28,6 +29,7 @@ export function compareHtml(comparison: Comparison, facts: RunFacts): string {
     tilesHtml(tilesOf(comparison)),
     ...[...warningLines(comparison), ...leadLines(comparison)].map((line) => paragraph(line)),
     paragraph(planText(comparison.plan)),
+    ...clusterLines(comparison.cluster).map((line) => paragraph(line)),
     paragraph(`A is ${one.name}, B is ${other.name}. ${machineText(facts)}.`),
     plotsHtml([
       roundsPlot(comparison, names),

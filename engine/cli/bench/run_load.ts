@@ -2,6 +2,7 @@ import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
 import { within } from "../../io/async/wait.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { ConnectLoad } from "../../io/bun/load_socket.ts";
+import { totalUsage } from "./machine_watch.ts";
 import type { MachineUsage, MachineWatch, ProcessUsage } from "./machine_watch.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
@@ -45,6 +46,8 @@ export interface LoadTarget {
   /** For a fetch load: batches that every place holds. */
   readonly storedBatches: number;
   readonly pid: number | null;
+  /** If present, usage is the sum over these processes. */
+  readonly nodePids?: readonly number[] | undefined;
 }
 
 /** A broker that answers nothing for so long will not. */
@@ -243,10 +246,10 @@ class Load {
 
   #edge(): Edge {
     const { machine } = this.#world;
-    const { pid } = this.#target;
+    const { pid, nodePids } = this.#target;
     return {
       own: machine.ownCpuSeconds(),
-      broker: pid === null ? null : machine.processUsage(pid),
+      broker: pid === null ? null : totalUsage(machine, nodePids ?? [pid]),
       machine: machine.machineUsage(),
     };
   }

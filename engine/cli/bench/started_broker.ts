@@ -14,6 +14,8 @@ export interface Side {
   /** From its start to its first answer. */
   readonly startMs: number | null;
   readonly program: ChildProgram | null;
+  /** The processes of a cluster that was started here. */
+  readonly nodePids?: readonly number[];
   /** It syncs as it was told at its start: topics need not say so, and cannot. */
   readonly flushesAsStarted: boolean;
   /** Topic configs that it does not know. */
@@ -72,7 +74,7 @@ export async function startBroker(
     host.removeDirectory(dir);
   };
   try {
-    await ready(name, program, address, clock);
+    await ready(name, [program], address, clock);
   } catch (error) {
     program.signal("SIGKILL");
     await stop();
@@ -83,15 +85,21 @@ export async function startBroker(
   return { ...about, flushesAsStarted: false, refusedConfigs: [] };
 }
 
-/** Asks until it names a broker. */
-async function ready(name: string, program: ChildProgram, address: string, clock: Clock): Promise<void> {
+/** Asks until it names a broker for each of the programs. */
+export async function ready(
+  name: string,
+  programs: readonly ChildProgram[],
+  address: string,
+  clock: Clock,
+): Promise<void> {
   const deadline = clock.monotonicMs() + READY_MS_MAX;
   for (;;) {
-    if (program.hasExited) {
+    const program = programs.find(({ hasExited }) => hasExited);
+    if (program !== undefined) {
       await program.exited;
       throw new UsageError(`${name} ended as soon as it was started: ${lastLine(program.output)}`);
     }
-    if (await namesBroker(address, clock)) return;
+    if ((await countBrokers(address, clock)) >= programs.length) return;
     if (clock.monotonicMs() > deadline) {
       throw new UsageError(`${name} was not ready in ${READY_MS_MAX / 1000} s`);
     }
@@ -99,18 +107,18 @@ async function ready(name: string, program: ChildProgram, address: string, clock
   }
 }
 
-async function namesBroker(address: string, clock: Clock): Promise<boolean> {
+async function countBrokers(address: string, clock: Clock): Promise<number> {
   try {
     const cluster = await Cluster.connect(address, "millrace-bench", clock);
     try {
       const call = { request: metadataRequest, response: metadataResponse };
       const { brokers } = await cluster.any(call, { topics: [] });
-      return brokers.length > 0;
+      return brokers.length;
     } finally {
       cluster.close();
     }
   } catch {
-    return false; // not yet: whoever asked tells when it takes too long
+    return 0; // not yet: whoever asked tells when it takes too long
   }
 }
 

@@ -63,6 +63,22 @@ describe("bench", () => {
     const [one, other] = comparison.slices.map((slice: { result: { target: { pid: number } } }) => slice.result.target.pid);
     expect(one).not.toBe(other);
   });
+
+  test("compares clusters with a round trip, and states the conditions", async () => {
+    const html = join(world.root, "clusters.html");
+    const args = "compare millrace millrace --nodes 3 --rtt-ms 2 --partitions 3 --connections 3 --pairs 1 " +
+      "--duration 300ms --warm-up 10ms --first-warm-up 10ms --steal-max 100 --foreign-max 100 --slower-max 9999 " +
+      "--no-touch --json";
+    const { comparison } = JSON.parse(await printed(["bench", ...args.split(" "), "--html", html]));
+    expect(comparison).toMatchObject({
+      cluster: { nodes: 3, minInSyncReplicas: 2, rttMs: 2 },
+      plan: { acks: -1, replicationFactor: 3 },
+      floor: null,
+      pairs: 1,
+    });
+    expect(comparison.slices.at(-1).result).toMatchObject({ target: { nodes: 3 }, check: { problem: null } });
+    expect(readFileSync(html, "utf8")).toMatch(/replication factor 3.*round trip of 2 ms/s);
+  });
 });
 
 describe("Ctrl-C ends a comparison in one line and leaves nothing", () => {
@@ -109,6 +125,17 @@ describe("bench refuses in one line:", () => {
   test("flags of the other kind", async () => {
     expect(await refused("produce", "--pairs", "3")).toContain("--pairs is for `millrace bench compare`");
     expect(await refused("compare", "millrace", "kafka", "--records", "3")).toContain("--records is not for compare");
+  });
+
+  test.each([
+    ["kfake --nodes 3", "kfake does not replicate"],
+    ["127.0.0.1:1 --nodes 3", "127.0.0.1:1 is not started by this command"],
+    ["millrace --nodes 2", "give 1 or 3"],
+    ["millrace --rtt-ms 20", "--rtt-ms needs --nodes 3"],
+    ["millrace --nodes 3 --rtt-ms 201", "give at most 200"],
+    ["millrace --nodes 3 --acks 1", "give --acks all"],
+  ])("a comparison with %s", async (args, reason) => {
+    expect(await refused("compare", "millrace", ...args.split(" "))).toContain(reason);
   });
 
   test("a comparison of what is not there", async () => {
