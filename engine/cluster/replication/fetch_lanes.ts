@@ -116,7 +116,8 @@ export class FetchLanes {
 
   #streamEnded(error: Error): void {
     const { clock, leaderId, logger, lostLeaders, settings } = this.#options;
-    logger.info("a replication stream ended: its partitions are fetched", { leaderId, reason: error.message });
+    const reason = (error.cause instanceof Error ? error.cause : error).message;
+    logger.info("a replication stream ended: its partitions are fetched", { leaderId, reason });
     this.#stream = null;
     this.#connectAtMs = clock.monotonicMs() + settings.backoffMs;
     // A fetcher with a request in flight notices a lost leader by itself.
