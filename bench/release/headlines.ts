@@ -12,7 +12,11 @@ interface Headline {
 }
 
 const HEADLINES: readonly Headline[] = [
-  { scenario: "produce-256k", figure: "megabytesPerSecond", title: "produce, 256 KiB batches, no fsync, one connection" },
+  {
+    scenario: "produce-256k",
+    figure: "megabytesPerSecond",
+    title: "produce, 256 KiB batches, no fsync, one connection",
+  },
   { scenario: "produce-256k-16p", figure: "megabytesPerSecond", title: "the same, 16 connections and partitions" },
   { scenario: "fetch-1m", figure: "megabytesPerSecond", title: "fetch throughput, 1 MiB responses, one consumer" },
   { scenario: "fetch-16k-100", figure: "requestsPerSecond", title: "fetch requests, 16 KiB responses, 100 consumers" },
