@@ -2,6 +2,8 @@
  * Creates and deletes topics on any Kafka broker: CreateTopics 4, DeleteTopics 3, Metadata 4 and ListOffsets 2,
  * versions that are not flexible, encoded by hand so that every peer is prepared the same way.
  */
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
+
 const API_LIST_OFFSETS = 2;
 const API_METADATA = 3;
 const API_CREATE_TOPICS = 19;
@@ -87,7 +89,9 @@ export async function createTopic(port: number, topic: TopicSpec): Promise<void>
 export async function deleteTopic(port: number, name: string): Promise<void> {
   const body = new Writer().int32(1).string(name).int32(TIMEOUT_MS);
   const error = firstError(await call(port, API_DELETE_TOPICS, 3, body));
-  if (error !== 0) throw new Error(`deleting topic ${name}: error code ${error}`);
+  // A busy Kafka broker may forward the request twice, and report that the second one found no topic.
+  const isGone = error === 0 || error === ErrorCode.UNKNOWN_TOPIC_ID || error === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
+  if (!isGone) throw new Error(`deleting topic ${name}: error code ${error}`);
 }
 
 /** Brokers that Metadata names. */
