@@ -39,7 +39,8 @@ export class GatheredRecords {
     const { file, length, position } = range;
     const start = this.#byteCount;
     const isInTail = file.tail !== null && position >= file.tail.from;
-    const fits = length <= (isInTail ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX) && start + length <= this.#scratch.length;
+    const bytesMax = isInTail ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
+    const fits = length <= bytesMax && start + length <= this.#scratch.length;
     if (!fits || file.readCached(this.#scratch, start, length, position) < length) return new FileHole([range], length);
     this.#byteCount += length;
     return this.#scratch.subarray(start, this.#byteCount);

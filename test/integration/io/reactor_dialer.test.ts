@@ -54,7 +54,7 @@ describe("a receiver of frames", () => {
     expect(joined(handedOn).equals(stream)).toBe(true);
   });
 
-  test("puts a long frame where the last one was only when that was given back, and has room", () => {
+  test("puts a long frame where an earlier one was only when that was given back, and has room", () => {
     const handedOn: Uint8Array[] = [];
     const receiver = new FrameReceiver((bytes) => handedOn.push(bytes));
     const receive = (length: number) => {
@@ -72,7 +72,7 @@ describe("a receiver of frames", () => {
     receiver.giveBack(receive(LONG));
     receive(LONG + 1);
     const memories = handedOn.map(({ buffer }) => buffer);
-    expect(memories.map((memory) => memories.indexOf(memory))).toEqual([0, 1, 1, 3, 4]);
+    expect(memories.map((memory) => memories.indexOf(memory))).toEqual([0, 1, 1, 0, 4]);
   });
 
   test("hands on what no frame can begin with, for its reader to refuse", () => {

@@ -18,6 +18,7 @@ const OFFSETS_DELAY_MS = 25;
 /** Consumers that read from followers wait for the high watermark. */
 const READ_OFFSETS_DELAY_MS = 1;
 
+const DENIED = "a replication stream needs CLUSTER_ACTION";
 const STREAMS = new WeakMap<Caller, LeaderStream>();
 
 export const replicaStream: ServedApi = {
@@ -35,8 +36,6 @@ export const replicaStream: ServedApi = {
     call.answer(new MessageReply(replicaStreamResponse, { errorCode, wantsReceipt: false, entries: [], detached: [] }));
   },
 };
-
-const DENIED = "a replication stream needs CLUSTER_ACTION";
 
 function isAllowed(call: Call): boolean {
   return call.services.access?.rightsOf(call).allow(ACT_IN_CLUSTER) ?? true;
