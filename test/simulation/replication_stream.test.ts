@@ -152,3 +152,51 @@ test("a transaction of several produce requests takes six and a half round trips
   harness.setRoundTrip(RTT);
   expect(times(3, transact).at(-1)).toBeCloseTo(6.5, 0);
 });
+
+test("a follower honours a flush.messages that is set while it streams", () => {
+  const harness = new StreamHarness({ "flush.mode": "os" });
+  harness.createStreamed("t");
+  const log = harness.logAt(3, "t");
+  log.configure({ ...log.config, flushMessages: 1 });
+  harness.node(3).stallDisk(300);
+  harness.world.wait(harness.producer("t")(10));
+  expect<number>(log.syncedOffset).toBe(4);
+  expect(harness.warm("t")).toBe(0);
+});
+
+test("the partitions of a hung disk do not get a window each", () => {
+  const sizes = { "replica.fetch.response.max.bytes": "400000", "replica.fetch.max.bytes": "1" };
+  const harness = new StreamHarness({ ...PATIENT, ...sizes });
+  const topics = ["a", "b", "c"];
+  for (const topic of topics) harness.createStreamed(topic, [1, 2]);
+  harness.node(2).stallDisk(30_000, "everything");
+  for (const topic of topics) {
+    const send = harness.producer(topic, 1);
+    harness.world.wait(Promise.all(times(30, () => send(20_000))));
+    harness.world.time.advance(3_000);
+  }
+  const sent = topics.map((topic) => harness.replicaAt(1, topic).traffic.replicationBytesOut);
+  expect(sent.map((bytes) => bytes > 50_000)).toEqual([true, false, false]);
+});
+
+test("a held transactional request is verified again for a partition that has appeared meanwhile", () => {
+  const harness = new StreamHarness({ ...PATIENT, "transaction.state.log.num.partitions": "1" });
+  const { world } = harness;
+  harness.createTopic("old", [[1]]);
+  harness.createTopic(STATE_TOPIC, [[2]]);
+  const { who } = new TransactionSteps(harness, "x");
+  const leader = world.connect("n1");
+  const write = async (sequences: Record<string, number>) => {
+    const topicData = Object.entries(sequences).map(([name, baseSequence]) => {
+      const records = makeBatch(["value"], { ...who, baseSequence, attributes: TRANSACTIONAL_BIT });
+      return { name, partitionData: [{ index: 0, records }] };
+    });
+    const request = { transactionalId: "x", acks: -1, timeoutMs: 5_000, topicData };
+    return (await leader.call(PRODUCE, request, 12)).responses.map((topic) => topic.partitionResponses[0]!.errorCode);
+  };
+  harness.node(2).freeze(1_000);
+  const written = Promise.all([write({ old: 0 }), write({ old: 1, new: 0 })]);
+  world.time.advance(50);
+  harness.createTopic("new", [[1]]);
+  expect(world.wait(written)).toEqual([[0], [0, 0]]);
+});

@@ -82,7 +82,8 @@ export class FetchLanes {
     const { leaderEpoch } = partition;
     if (settings.streamWindowBytes === null || !partition.isFollowing(leaderEpoch)) return false;
     if (partition.epochs.latestEpoch !== leaderEpoch || partition.durableOffset < partition.logEndOffset) return false;
-    return partition.isInSync && clock.monotonicMs() >= this.#streamAtMs.get(partition)!;
+    const isStalled = this.#stream?.isStalled(partition.disk) === true;
+    return partition.isStreamable && !isStalled && clock.monotonicMs() >= this.#streamAtMs.get(partition)!;
   }
 
   async #connect(): Promise<void> {

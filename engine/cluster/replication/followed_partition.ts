@@ -1,6 +1,6 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
-import type { Soon } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_truncation.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -22,8 +22,9 @@ export interface FollowedPartition extends FollowerLog {
   readonly logStartOffset: Offset;
   /** The leader may count on every record below it. */
   readonly durableOffset: Offset;
-  /** According to this node's metadata. */
-  readonly isInSync: boolean;
+  /** It is in the ISR according to this node's metadata, and a stream can honour its flush settings. */
+  readonly isStreamable: boolean;
+  readonly disk: Disk;
   /** The replica is outside the ISR and below the leader's high watermark, so no producer waits for it. */
   readonly isBehind: boolean;
   /** Whether the partition still follows this leader in this epoch. */
@@ -33,7 +34,7 @@ export interface FollowedPartition extends FollowerLog {
    * result is null. Throws KafkaError for invalid records, or DiskFault.
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
-  /** Appends batches of this epoch that continue the log exactly. Returns false at the first one that it cannot. */
+  /** Appends batches of this epoch that continue the log exactly. False: it could not. Throws as `take` does. */
   takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean;
   /** Reports every change of the offsets or the role. */
   watch(waiter: PartitionWaiter): Cancel;

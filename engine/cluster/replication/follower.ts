@@ -3,7 +3,7 @@ import type { Lifetime } from "../../io/async/lifetime.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ignore } from "../../io/async/wait.ts";
-import type { Soon } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { EpochHistory } from "../../storage/log/epoch_history.ts";
 import type { Log } from "../../storage/log/log.ts";
@@ -18,6 +18,8 @@ import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
 import type { Cancel } from "../../io/clock.ts";
+import { INT64_MAX } from "../../core/base/int64.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 
 /** The truncation operations of the data directory. */
 export interface LogTruncator {
@@ -98,8 +100,18 @@ export class Follower implements FollowedPartition {
     return this.#partition.log.stableOffset;
   }
 
-  get isInSync(): boolean {
-    return this.#options.isInSync();
+  get isStreamable(): boolean {
+    return this.#options.isInSync() && !this.#syncsByCount;
+  }
+
+  /** The ack of some appends then waits for an fsync that the stable offset does not show. */
+  get #syncsByCount(): boolean {
+    const { config } = this.#partition.log;
+    return config.flushMessages < INT64_MAX && !durabilityOf(config).syncsBeforeAck;
+  }
+
+  get disk(): Disk {
+    return this.#partition.log.disk;
   }
 
   get isBehind(): boolean {
@@ -157,6 +169,7 @@ export class Follower implements FollowedPartition {
   }
 
   takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean {
+    if (this.#syncsByCount) return false;
     if (records !== null) this.#options.rate.copied(this, records.length);
     for (let at = 0; records !== null && at < records.length;) {
       const end = endOfNextBatch(records, at, this);

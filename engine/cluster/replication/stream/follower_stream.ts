@@ -1,6 +1,6 @@
 import { probe } from "../../../core/base/probes.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
-import { KafkaError } from "../../../core/model/errors.ts";
+import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
@@ -8,6 +8,7 @@ import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Client } from "../../client/client.ts";
 import { giveBackOnceWritten } from "../followed_partition.ts";
 import type { FollowedPartition, LeaderOffsets } from "../followed_partition.ts";
+import type { Disk } from "../../../io/disk.ts";
 
 type Request = InputOf<typeof replicaStreamRequest>;
 type Frame = ValueOf<typeof replicaStreamResponse>;
@@ -44,7 +45,7 @@ const REUSED_BYTES_MIN = 48 * 1024;
 
 /**
  * FollowerStream: appends the frames of one leader, and acknowledges in one request all that an fsync made durable.
- * Acks name offsets, not frames, so that a slow disk delays only its own partitions.
+ * Acks name offsets, not frames, so that they never wait for another partition's disk.
  *
  * Invariants:
  *  R1  an ack covers only records that are as durable as `flush.mode` requires
@@ -60,6 +61,8 @@ export class FollowerStream {
   readonly #byHandle = new Map<number, Streamed>();
   readonly #byPartition = new Map<FollowedPartition, Streamed>();
   readonly #moved = new Set<Streamed>();
+  /** For each stalled disk, a partition that was waiting for it. */
+  readonly #stalls = new Map<Disk, Streamed>();
   readonly #stopHeartbeats: Cancel;
   #attached: Request["attached"][number][] = [];
   #detached: number[] = [];
@@ -75,7 +78,8 @@ export class FollowerStream {
     this.#options = options;
     this.#brokerEpoch = options.brokerEpoch();
     client.subscribe(replicaStreamResponse, VERSION, {
-      onMessage: (frame) => this.#receive(frame),
+      // Inside the client, a failed assertion of the log would pass for a lost connection.
+      onMessage: (frame) => queueMicrotask(() => this.#receive(frame)),
       onEnd: (error) => this.#end(error),
     });
     this.#stopHeartbeats = options.clock.every(HEARTBEAT_MS, () => this.#beat());
@@ -99,6 +103,14 @@ export class FollowerStream {
     const lastEpoch = epochs.latestEpoch;
     this.#attached.push({ handle, topicId, partition: index, leaderEpoch, lastEpoch, offset, logStartOffset });
     this.#planFlush();
+  }
+
+  isStalled(disk: Disk): boolean {
+    const witness = this.#stalls.get(disk);
+    if (witness === undefined) return false;
+    if (isCurrent(witness) && witness.partition.durableOffset === witness.ackedOffset) return true;
+    this.#stalls.delete(disk);
+    return false;
   }
 
   forget(partition: FollowedPartition): void {
@@ -160,7 +172,7 @@ export class FollowerStream {
 
   #append(streamed: Streamed, records: Uint8Array | null, leader: LeaderOffsets): void {
     const { ackedOffset, endOffset, partition } = streamed;
-    if (!isCurrent(streamed) || !partition.takeStreamed(records, leader)) return this.#handBack(streamed);
+    if (!isCurrent(streamed) || !tryTake(partition, records, leader)) return this.#handBack(streamed);
     streamed.endOffset = partition.logEndOffset;
     if (ackedOffset === endOffset && streamed.endOffset > endOffset) this.#unackedCount++;
   }
@@ -249,12 +261,24 @@ export class FollowerStream {
   /** The partitions of a stalled or full disk would otherwise fill the window that they share with healthy ones. */
   #handBackStalled(): void {
     for (const streamed of this.#byHandle.values()) {
-      if (streamed.isSlow) {
+      if (streamed.isSlow && isCurrent(streamed)) this.#stalls.set(streamed.partition.disk, streamed);
+    }
+    for (const streamed of this.#byHandle.values()) {
+      if (streamed.isSlow || this.isStalled(streamed.partition.disk)) {
         probe("stalled partition leaves the stream");
         this.#handBack(streamed);
       }
       streamed.isSlow = streamed.ackedOffset < streamed.endOffset;
     }
+  }
+}
+
+function tryTake(partition: FollowedPartition, records: Uint8Array | null, leader: LeaderOffsets): boolean {
+  try {
+    return partition.takeStreamed(records, leader);
+  } catch (error) {
+    if (error instanceof KafkaError || error instanceof DiskFault) return false;
+    throw error;
   }
 }
 

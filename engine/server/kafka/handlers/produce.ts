@@ -231,7 +231,9 @@ class ProduceCall implements Reply, SettlementWaiter {
   /** Null: everything is appended already. Otherwise it is when the promise resolves. */
   #verifyAndAppend(request: PiecedProduceRequest): Promise<void> | null {
     if (request.transactionalId === null) return this.#appendAll(request, null);
-    const verdicts = this.#earlyVerdicts ?? verifyTransaction(this.#call, request, this.#deadline);
+    const verify = (early?: Verdicts): Verdicts | Promise<Verdicts> =>
+      verifyTransaction(this.#call, request, this.#deadline, early);
+    const verdicts = this.#earlyVerdicts?.then(verify) ?? verify();
     if (!(verdicts instanceof Promise)) return this.#appendAll(request, verdicts);
     return verdicts.then((told) => this.#appendAll(request, told) ?? undefined);
   }

@@ -55,12 +55,14 @@ interface Asked {
  *   D  the log has the transaction open: append
  *   E  the coordinator has to be asked; with its answer and the guard, append
  *
- * Not a promise unless there is a case E, which is REQUEST_TIMED_OUT at `deadlineMs`.
+ * Not a promise unless there is a case E, which is REQUEST_TIMED_OUT at `deadlineMs`. An `early` verdict on the
+ * same request saves the question, if it is a refusal or the log still holds its guard.
  */
 export function verifyTransaction(
   call: Call,
   request: PiecedProduceRequest,
   deadlineMs: number,
+  early: Verdicts = ALL_UNVERIFIED,
 ): Verdicts | Promise<Verdicts> {
   const isAdding = call.version >= ADDS_SINCE_VERSION;
   const { config } = call.services.store;
@@ -77,10 +79,15 @@ export function verifyTransaction(
   const verdicts = new VerdictMap();
   const asked: Asked[] = [];
   for (const { partition, ...batch } of batches) {
+    const known = early.of(partition);
+    if (known.errorCode !== ErrorCode.NONE) {
+      verdicts.set(partition, known);
+      continue;
+    }
     const guard = partition.startVerification(batch, isAdding);
     const isRefused = !(guard instanceof VerificationGuard);
     if (isRefused) verdicts.set(partition, refused(guard.errorCode, guard.message)); // C
-    else if (guard === ONGOING_ONLY) verdicts.set(partition, granted(guard)); // D
+    else if (guard === ONGOING_ONLY || guard === known.guard) verdicts.set(partition, granted(guard)); // D
     else asked.push({ partition, guard });
   }
   if (asked.length === 0) return verdicts;
