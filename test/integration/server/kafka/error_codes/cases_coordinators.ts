@@ -26,6 +26,7 @@ const PROPERTIES = {
 /**
  * A clock on which every look costs time, and what begins in the background never does. While it is held,
  * ticks do not end, until waiting for a load has been given up, which is at once.
+ * Real time does not count: a pause of the process would end a connection's turn, and its request would never be read.
  */
 class HeldClock extends SystemClock {
   isHeld = false;
@@ -34,7 +35,7 @@ class HeldClock extends SystemClock {
 
   override monotonicMs(): ReturnType<SystemClock["monotonicMs"]> {
     const perLook = 3;
-    return (super.monotonicMs() + perLook * this.#looks++) as ReturnType<SystemClock["monotonicMs"]>;
+    return (perLook * this.#looks++) as ReturnType<SystemClock["monotonicMs"]>;
   }
 
   override after(delayMs: number, action: () => void): Cancel {
