@@ -1,15 +1,14 @@
 import { readInt32 } from "../../core/base/int64.ts";
+import { REUSED_FRAME_BYTES_MIN } from "../tcp_stream.ts";
 
 /** The size of a frame's length prefix. */
 const PREFIX_BYTES = 4;
-/** If fewer bytes of a response are missing, a dedicated buffer costs more than it saves. */
-const DIRECT_BYTES_MIN = 32 * 1024;
 /** Longer frames are not preallocated, because a peer may declare a length and never send the data. */
 const DIRECT_FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * FrameReceiver: forwards a stream of frames as it arrives, except that it assembles a long, incomplete frame and
- * forwards it in one piece.
+ * FrameReceiver: forwards a stream of frames as it arrives, except that it assembles a long frame in a reusable
+ * buffer and forwards it in one piece.
  *
  *   received  | frame | frame | long fra|     `missing`, then `filled`  |
  *   handed on | frame | frame |         | long frame .................. |
@@ -33,7 +32,7 @@ export class FrameReceiver {
     this.#handOn = handOn;
   }
 
-  /** Takes ownership of `bytes`. `missing` must be null. */
+  /** Copies `bytes`. `missing` must be null. */
   received(bytes: Uint8Array): void {
     this.#split(this.#withPrefix(bytes));
   }
@@ -78,6 +77,7 @@ export class FrameReceiver {
   }
 
   #split(bytes: Uint8Array): void {
+    let from = 0;
     let at = Math.min(this.#passing, bytes.length);
     this.#passing -= at;
     while (at < bytes.length) {
@@ -88,16 +88,19 @@ export class FrameReceiver {
       }
       const frameBytes = PREFIX_BYTES + readInt32(bytes, at);
       const missing = frameBytes - left;
-      if (missing >= DIRECT_BYTES_MIN && frameBytes <= DIRECT_FRAME_BYTES_MAX) {
+      if (frameBytes >= REUSED_FRAME_BYTES_MIN && frameBytes <= DIRECT_FRAME_BYTES_MAX) {
+        if (at > from) this.#handOn(bytes.slice(from, at));
+        this.#filled = Math.min(left, frameBytes);
         this.#long = this.#memoryFor(frameBytes);
-        this.#long.set(bytes.subarray(at));
-        this.#filled = left;
-        break;
+        this.#long.set(bytes.subarray(at, at + this.#filled));
+        from = at += this.#filled;
+        if (missing <= 0) this.filled();
+        continue;
       }
       // A negative length closes the connection, so the bytes after it are not parsed.
       this.#passing = frameBytes < PREFIX_BYTES ? Infinity : Math.max(0, missing);
       at = this.#passing > 0 ? bytes.length : at + frameBytes;
     }
-    if (at > 0) this.#handOn(at === bytes.length ? bytes : bytes.subarray(0, at));
+    if (at > from) this.#handOn(bytes.slice(from, at));
   }
 }

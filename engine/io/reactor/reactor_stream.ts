@@ -3,6 +3,7 @@ import type { Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
 import { addressBytes } from "../../core/base/ip_address.ts";
 import { NetError } from "../net.ts";
+import { REUSED_FRAME_BYTES_MIN } from "../tcp_stream.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { FrameReceiver } from "./frame_receiver.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
@@ -39,7 +40,9 @@ export class ReactorStream implements TcpStream, Member {
     this.#reactor = reactor;
     this.#fd = fd;
     this.#events = events;
-    this.#receiver = new FrameReceiver((bytes) => events.onData(bytes));
+    this.#receiver = new FrameReceiver((bytes) => {
+      if (this.#stops === null) events.onData(bytes);
+    });
     this.#slot = reactor.join(this, fd, false);
     this.#slot.limitReads(READ_BYTES_MAX);
     this.#lane = reactor.loop;
@@ -71,7 +74,7 @@ export class ReactorStream implements TcpStream, Member {
   // Receiving
 
   onData(slab: Slab, at: number, count: number): void {
-    this.#guarded(() => this.#receiver.received(slab.bytes!.slice(at, at + count)));
+    this.#guarded(() => this.#receiver.received(slab.bytes!.subarray(at, at + count)));
     const { missing } = this.#receiver;
     if (missing === null || this.#stops !== null) return;
     this.#slot.setTarget(missing);
@@ -97,7 +100,7 @@ export class ReactorStream implements TcpStream, Member {
   }
 
   giveBack(bytes: Uint8Array): void {
-    if (bytes.buffer.byteLength > READ_BYTES_MAX) setImmediate(() => this.#receiver.giveBack(bytes));
+    if (bytes.buffer.byteLength >= REUSED_FRAME_BYTES_MIN) setImmediate(() => this.#receiver.giveBack(bytes));
   }
 
   // Sending

@@ -75,6 +75,19 @@ describe("a receiver of frames", () => {
     expect(memories.map((memory) => memories.indexOf(memory))).toEqual([0, 1, 1, 0, 4]);
   });
 
+  test("keeps nothing of the array that it was given, and reuses memory for a frame that arrives whole", () => {
+    const stream = joined([frameOf(10, 1), frameOf(20_000, 2), frameOf(10, 3)]);
+    const handedOn: Uint8Array[] = [];
+    const receiver = new FrameReceiver((bytes) => handedOn.push(bytes));
+    const slab = new Uint8Array(stream);
+    receiver.received(slab);
+    slab.fill(0);
+    expect(joined(handedOn).equals(stream)).toBe(true);
+    receiver.giveBack(handedOn[1]!);
+    receiver.received(frameOf(15_000, 4));
+    expect(handedOn[3]!.buffer).toBe(handedOn[1]!.buffer);
+  });
+
   test("hands on what no frame can begin with, for its reader to refuse", () => {
     const handedOn: Uint8Array[] = [];
     const receiver = new FrameReceiver((bytes) => handedOn.push(bytes));
