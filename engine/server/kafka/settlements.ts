@@ -28,6 +28,8 @@ interface Group {
  */
 export class Settlements {
   readonly #groups = new Map<Promise<void>, Group>();
+  /** Requests that wait for followers. Their partitions call them directly, so only their deadlines are kept here. */
+  readonly replicating = new Set<SettlementWaiter>();
 
   /** Promises that are waited for. */
   get size(): number {
@@ -56,6 +58,7 @@ export class Settlements {
   }
 
   sweep(now: MonotonicMs): void {
+    for (const waiter of this.replicating) waiter.onSweep(now);
     for (const group of this.#groups.values()) {
       for (const waiter of group.waiters) waiter.onSweep(now);
     }

@@ -365,6 +365,11 @@ export class Log {
     this.#tail.listener = listener;
   }
 
+  /** Called when a failed write has taken the log's end back, before any offset is assigned again. One listener. */
+  onUndone(listener: (error: Error) => void): void {
+    this.#tail.onUndone = listener;
+  }
+
   /** See LogTail: the partition knows of other replicas, and says what is committed. */
   shareCommits(): void {
     this.#tail.shareCommits();

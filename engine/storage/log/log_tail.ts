@@ -87,6 +87,7 @@ export interface AcceptedBatch {
  * Owner: one Log. Concurrency: the log's queue runs one job at a time. Errors: DiskFault as a value.
  */
 export class LogTail implements StagedTail {
+  onUndone: ((error: Error) => void) | null = null;
   readonly #environment: LogEnvironment;
   readonly #segments: LogSegments;
   readonly #commit: GroupCommit;
@@ -379,18 +380,19 @@ export class LogTail implements StagedTail {
 
   /** Back to the last written byte (T3). */
   #undo(cause: unknown): void {
+    const reason = cause instanceof Error ? cause : new Error(String(cause));
     this.#queue.cancel(cause);
-    this.#rejectUnwritten(cause);
+    this.#rejectUnwritten(reason);
     this.#endOffset = this.#commit.writtenOffset;
     this.#producers.rollback();
     this.#epochs.restore(this.#writtenEpochs);
     if (this.#startOffset > 0) this.#epochs.truncateFromStart(this.#startOffset);
     this.#segments.forgetUnwritten();
+    this.onUndone?.(reason);
   }
 
-  #rejectUnwritten(cause: unknown): void {
+  #rejectUnwritten(reason: Error): void {
     const writes = this.#writes.splice(0);
-    const reason = cause instanceof Error ? cause : new Error(String(cause));
     for (const { group } of writes) group?.reject(reason);
     this.#group?.reject(reason);
     this.#group = null;

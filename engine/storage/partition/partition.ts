@@ -21,6 +21,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { CommitWaiters } from "./commit_waiters.ts";
+import type { OnCommitted } from "./commit_waiters.ts";
 import { Leadership } from "./leadership.ts";
 import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
 import type { RemotePart, RemoteRead } from "./remote_part.ts";
@@ -128,7 +129,12 @@ export class Partition {
     this.topicId = log.topicId;
     this.index = log.partition;
     this.#leaderEpoch = leaderEpoch;
+    this.#listenTo(log);
+  }
+
+  #listenTo(log: Log): void {
     log.onStable(() => this.#logMoved());
+    log.onUndone((error) => this.#commits.rejectBeyond(this.#log.logEndOffset, error));
   }
 
   /** Another one after a cut. */
@@ -293,8 +299,9 @@ export class Partition {
     if (this.#role.kind !== "leading") return;
     const { leadership, options } = this.#role;
     if (!leadership.hasFollower(follower.brokerId)) return;
-    const isNews = leadership.fetched(follower, this.logEnds);
-    this.#advance();
+    const ends = this.logEnds;
+    const isNews = leadership.fetched(follower, ends);
+    if (leadership.advance(ends)) this.#commitTo(leadership.highWatermark);
     if (isNews) this.#wake();
     if (leadership.isr.includes(follower.brokerId)) return;
     if (leadership.isStuck(follower.brokerId)) this.#log.damage.suspect(follower.offset);
@@ -311,7 +318,14 @@ export class Partition {
   committed(appended: Appended): Promise<void> {
     if (this.leadership === null) return appended.settled;
     if (appended.lastOffset < this.#sharedHighWatermark!) return SETTLED;
-    return this.#commits.wait(appended, () => this.#log.logEndOffset);
+    return this.#commits.wait(appended);
+  }
+
+  /** Like `committed`, for a leader that has followers. The callback may run before this returns. */
+  whenCommitted(appended: Appended, onCommitted: OnCommitted): void {
+    assert(this.leadership !== null, "only a leader waits for followers", this.topic, this.index);
+    if (appended.lastOffset < this.#sharedHighWatermark!) onCommitted(null);
+    else this.#commits.add(appended, onCommitted);
   }
 
   /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */
@@ -341,7 +355,7 @@ export class Partition {
     assert(log.topicId === this.topicId && log.partition === this.index, "a log of another partition");
     this.#log.producers.orphanGuards();
     this.#log = log;
-    log.onStable(() => this.#logMoved());
+    this.#listenTo(log);
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.shareCommits();

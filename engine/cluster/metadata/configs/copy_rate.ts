@@ -29,6 +29,8 @@ export class CopyRate {
   readonly #rateName: string;
   readonly #node: ThrottledNode;
   readonly #clock: Clock;
+  /** A config never changes, and a stream asks for every batch. */
+  #configWithoutRate: ThrottledNode["config"] | null = null;
   #rate = 0;
   /** When all that was copied would have been copied at the rate. */
   #paidUntilMs = 0;
@@ -54,8 +56,12 @@ export class CopyRate {
 
   #isThrottled({ index, topic }: Replica): boolean {
     const { config, image, nodeId } = this.#node;
+    if (config === this.#configWithoutRate) return false;
     const text = config.effectiveText(this.#rateName);
-    if (text === null) return false;
+    if (text === null) {
+      this.#configWithoutRate = config;
+      return false;
+    }
     this.#useRate(Number(text), this.#clock.monotonicMs());
     const configs = image.configs(ConfigResourceType.TOPIC, topic);
     const names = configs.get(`${this.#side}.replication.throttled.replicas`)?.split(",") ?? [];

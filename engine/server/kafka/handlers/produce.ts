@@ -41,7 +41,7 @@ import {
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { SETTLED } from "../../../storage/log/append_result.ts";
-import type { AppendResult } from "../../../storage/log/append_result.ts";
+import type { AppendResult, Appended } from "../../../storage/log/append_result.ts";
 import { produceRequest, produceResponse } from "../../../core/wire/api/00_produce.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
@@ -107,6 +107,7 @@ interface PartitionAnswer {
   currentLeader?: { leaderId: number; leaderEpoch: number };
   /** Not for the wire: what the answer waits for. */
   settled: Promise<void> | null;
+  isReplicating: boolean;
 }
 
 interface TopicAnswer {
@@ -122,8 +123,9 @@ class ProduceCall implements Reply, SettlementWaiter {
   readonly #responses: TopicAnswer[] = [];
   /** Appends of batches that are unpacked first. */
   #prepared: Promise<void>[] | null = null;
-  /** Appends that are not durable yet. */
-  #pending = 0;
+  /** Appends that are not durable or not committed yet, plus one until all of them are counted. */
+  #pending = 1;
+  #waitsForFollowers = false;
   /** Who hears of which, once one has failed: then there may be thousands. */
   #bySettled: Map<Promise<void> | null, PartitionAnswer[]> | null = null;
   /** Those that are over while others are not: a timeout is not theirs. */
@@ -336,7 +338,7 @@ class ProduceCall implements Reply, SettlementWaiter {
     if (this.#isDone || now < this.#deadline || this.#acks === 0) return this.#isDone;
     const acknowledged = new Set([null, SETTLED, ...this.#acknowledged ?? []]);
     for (const answer of this.#answers()) {
-      if (!acknowledged.has(answer.settled)) {
+      if (answer.isReplicating || !acknowledged.has(answer.settled)) {
         fail(answer, ErrorCode.REQUEST_TIMED_OUT, "not durable within the request's timeout");
       }
     }
@@ -389,7 +391,8 @@ class ProduceCall implements Reply, SettlementWaiter {
     if (appended.ok) {
       answer.baseOffset = appended.baseOffset;
       answer.logAppendTimeMs = appended.logAppendTimeMs;
-      answer.settled = this.#acks === ALL ? partition.committed(appended) : appended.settled;
+      if (this.#acks === ALL && partition.leadership !== null) this.#waitForFollowers(answer, partition, appended);
+      else answer.settled = appended.settled;
       return;
     }
     fail(answer, appended.errorCode, appended.message);
@@ -399,6 +402,17 @@ class ProduceCall implements Reply, SettlementWaiter {
         batchIndexErrorMessage: message,
       }));
     }
+  }
+
+  #waitForFollowers(answer: PartitionAnswer, partition: Partition, appended: Appended): void {
+    answer.isReplicating = this.#waitsForFollowers = true;
+    this.#pending++;
+    partition.whenCommitted(appended, (error) => {
+      if (this.#isDone) return;
+      answer.isReplicating = false;
+      if (error !== null) this.#failAppends([answer], error);
+      if (--this.#pending === 0) this.#finish();
+    });
   }
 
   async #takeLater(
@@ -439,8 +453,9 @@ class ProduceCall implements Reply, SettlementWaiter {
         settlements.wait(settled, this);
       }
     }
-    if (this.#pending === 0) this.#finish();
-    else if (this.#writes !== null) this.#giveBackAfter(this.#writes);
+    if (--this.#pending === 0) return this.#finish();
+    if (this.#waitsForFollowers) settlements.replicating.add(this);
+    if (this.#writes !== null) this.#giveBackAfter(this.#writes);
   }
 
   /** A request that waits only for followers needs no memory. A failed write is reported in the response. */
@@ -453,6 +468,7 @@ class ProduceCall implements Reply, SettlementWaiter {
 
   #finish(): void {
     this.#isDone = true;
+    if (this.#waitsForFollowers) this.#call.services.settlements.replicating.delete(this);
     if (this.#hasErrors()) this.#noteRefusals();
     if (this.#acks === 0) this.#endUnanswered();
     this.#call.answer(this.#acks === 0 ? NO_ANSWER : this);
@@ -485,12 +501,16 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   #failSettled(settled: Promise<void>, error: unknown): void {
+    this.#bySettled ??= Map.groupBy(this.#answers(), (answer) => answer.settled);
+    this.#failAppends(this.#bySettled.get(settled) ?? [], error);
+  }
+
+  #failAppends(answers: readonly PartitionAnswer[], error: unknown): void {
     this.#call.isDoneWithBytes = false; // a leader that was replaced may not have written them yet
     const isKnown = error instanceof KafkaError;
     const { logger } = this.#call.services;
     if (!isKnown) logger.error(`an append failed: ${describeError(error)}`);
-    this.#bySettled ??= Map.groupBy(this.#answers(), (answer) => answer.settled);
-    for (const answer of this.#bySettled.get(settled) ?? []) {
+    for (const answer of answers) {
       const errorCode = isKnown ? error.errorCode : ErrorCode.UNKNOWN_SERVER_ERROR;
       fail(answer, errorCode, isKnown ? error.message : null);
     }
@@ -546,6 +566,7 @@ function emptyAnswer(index: number): PartitionAnswer {
     logAppendTimeMs: -1,
     logStartOffset: -1,
     settled: null,
+    isReplicating: false,
   };
 }
 
