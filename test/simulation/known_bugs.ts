@@ -57,7 +57,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "stream-truncation": {
     what: "a leader truncates with a frame in flight, leads again, and counts that frame's ack for other records",
     file: "engine/cluster/replication/stream/partition_feed.ts",
-    right: "if (this.#partition.leadership !== leadership || this.#partition.isGone) return false;",
+    right: "if (this.partition.leadership !== leadership || this.partition.isGone) return false;",
     wrong: "",
     isOfSequenceOnly: true,
   },

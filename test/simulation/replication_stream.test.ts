@@ -1,5 +1,6 @@
 /** All times are simulated, so round trips can be counted exactly. */
 import { expect, test } from "bun:test";
+import { ErrorCode } from "../../engine/core/model/error_code.ts";
 import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../engine/core/wire/api/1002_replica_stream.ts";
 import { makeBatch } from "../support/log_harness.ts";
@@ -120,6 +121,62 @@ test.each([
   client.tell(replicaStreamRequest, { ...follower, isHeartbeat: false, receipts: 0, attached, acks, detached: [] }, 0);
   harness.until(() => detached.includes(7), 1_000);
   expect<number>(harness.replicaAt(1).highWatermark).toBe(3);
+});
+
+/** A connection that acts as follower 2, which is frozen. */
+function ownFollower(properties = {}) {
+  const harness = new StreamHarness({ ...PATIENT, ...properties });
+  harness.createTopic("t", [[1, 2]]);
+  harness.warm("t");
+  harness.node(2).freeze(30_000);
+  const [client, detached] = [harness.world.connect("n1"), [] as number[]];
+  client.subscribe(replicaStreamResponse, 0, { onMessage: (frame) => detached.push(...frame.detached), onEnd() {} });
+  const follower = { replicaId: 2, replicaEpoch: 2 ** 40, windowBytes: 1_000, partitionMaxBytes: 1_000, receipts: 0 };
+  const { topicId } = harness.replicaAt(1);
+  const place = { topicId, partition: 0, leaderEpoch: 0, lastEpoch: 0, offset: 3, logStartOffset: 0 };
+  const requestOf = (handles: number[]) => {
+    const attached = handles.map((handle) => ({ ...place, handle }));
+    return { ...follower, isHeartbeat: true, attached, acks: [], detached: [] };
+  };
+  const call = { request: replicaStreamRequest, response: replicaStreamResponse };
+  const attach = (handles: number[]) => harness.world.wait(client.call(call, requestOf(handles), 0)).errorCode;
+  return { attach, detached, harness };
+}
+
+test("a partition that is attached again loses its earlier handle", () => {
+  const { attach, detached, harness } = ownFollower();
+  expect(attach([1, 2, 3])).toBe(0);
+  harness.until(() => detached.length === 2, 1_000);
+  expect(detached).toEqual([1, 2]);
+});
+
+test("a leader with replica.stream.enable=false refuses a stream", () => {
+  const { attach } = ownFollower({ "replica.stream.enable": "false" });
+  expect(attach([1])).toBe(ErrorCode.UNSUPPORTED_VERSION);
+});
+
+test("a request that waits for a frozen follower times out for that partition only", () => {
+  const harness = new StreamHarness(PATIENT);
+  harness.createStreamed("frozen", [1, 2]);
+  harness.createStreamed("healthy", [1, 3]);
+  harness.node(2).freeze(10_000);
+  const topicData = ["frozen", "healthy"].map((name) => ({
+    name,
+    partitionData: [{ index: 0, records: makeBatch(["value"]) }],
+  }));
+  const { world } = harness;
+  const { responses } = world.wait(world.connect("n1").call(PRODUCE, { acks: -1, timeoutMs: 1_000, topicData }, 9));
+  expect(responses.map((topic) => topic.partitionResponses[0]!.errorCode)).toEqual([ErrorCode.REQUEST_TIMED_OUT, 0]);
+});
+
+test("a leader whose write fails does not acknowledge it when another record gets its offset", () => {
+  const harness = new StreamHarness(PATIENT);
+  harness.createStreamed("t");
+  let failures = 0;
+  harness.node(1).disk.plan = ({ kind, path }) =>
+    kind === "write" && /t-0.*\.log$/.test(path) && failures++ === 0 ? "ENOSPC" : "go";
+  expect(() => harness.world.wait(harness.producer("t")(10))).toThrow(`error ${ErrorCode.KAFKA_STORAGE_ERROR}`);
+  expect<number>(harness.logAt(1, "t").logEndOffset).toBe(3);
 });
 
 test("a transaction of several produce requests takes six and a half round trips", () => {

@@ -162,8 +162,8 @@ export interface Caller {
   abort(reason: string): void;
   /** Of its principal, once somebody asked; null without an authorizer. */
   rights: Rights | null;
-  /** What of the client ends with its connection: called once, when that is closed. */
-  onceClosed: (() => void) | null;
+  /** Calls `action` once, when the connection has closed. It replaces an earlier action of the same owner. */
+  onceClosed(owner: string, action: () => void): void;
 }
 
 /** How the client of one connection says who he is. */
@@ -355,9 +355,7 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
     api,
     isPipelined: false,
     serve(call, frame, bodyAt) {
-      const whole = joinFrame(frame);
-      const at = whole === frame ? bodyAt : bodyAt - frame.start;
-      const asked = decode(request, call.version, whole.bytes, at, whole.end);
+      const asked = decodeBody(request, call, frame, bodyAt);
       const { access } = call.services;
       const answer = access === null ? handle(asked, call) : access.serve(asked, call, handle);
       const send = (value: AnswerOf<Message<R>>) => {
@@ -368,6 +366,17 @@ function declaredApi<Q extends Fields, R extends Fields, S extends NodeServices>
       else send(answer);
     },
   };
+}
+
+/** Takes the arguments of `ServedApi.serve`. Throws WireError. */
+export function decodeBody<Q extends Fields>(
+  request: Message<Q>,
+  call: NodeCall,
+  frame: Frame,
+  bodyAt: number,
+): ValueOfFields<Q> {
+  const whole = joinFrame(frame);
+  return decode(request, call.version, whole.bytes, whole === frame ? bodyAt : bodyAt - frame.start, whole.end);
 }
 
 function tellRefusal({ api, caller, clientId, services }: NodeCall, answer: object, request: object): void {

@@ -74,7 +74,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       brokerHeartbeatRequest,
       brokerHeartbeatResponse,
       (request, { caller }) => {
-        caller.onceClosed = () => void watch.suspect(request.brokerId);
+        caller.onceClosed("broker session", () => void watch.suspect(request.brokerId));
         return orCode(async () => ({ errorCode: ErrorCode.NONE, ...(await heartbeat(role, request)) }), {
           shouldShutDown: false,
         });

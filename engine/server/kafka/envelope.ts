@@ -66,7 +66,7 @@ function callerFor(
     login: null,
     produceHold: null,
     rights: null,
-    onceClosed: null,
+    onceClosed: () => {},
     answered: responded,
     abort: () => responded(null),
     mute: () => {}, // the forwarding broker throttles the client

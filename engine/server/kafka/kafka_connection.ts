@@ -28,7 +28,7 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
   login: Login | null = null;
   produceHold: Promise<void> | null = null;
   rights: Rights | null = null;
-  onceClosed: (() => void) | null = null;
+  #closeActions: Map<string, () => void> | null = null;
   readonly #dispatcher: Dispatcher;
   /** The client id of the last request. */
   #clientId: string | null = null;
@@ -37,6 +37,10 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
     super(host, socket);
     this.endpoint = endpoint;
     this.#dispatcher = dispatcher;
+  }
+
+  onceClosed(owner: string, action: () => void): void {
+    (this.#closeActions ??= new Map()).set(owner, action);
   }
 
   override laneOf(head: Uint8Array): LaneKey {
@@ -63,8 +67,8 @@ export class KafkaConnection extends Connection<NodeCall> implements Caller {
   }
 
   protected override onClosed(): void {
-    this.onceClosed?.();
-    this.onceClosed = null;
+    for (const action of this.#closeActions?.values() ?? []) action();
+    this.#closeActions = null;
     this.#dispatcher.closed?.();
   }
 }

@@ -5,6 +5,7 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
+import { REUSED_FRAME_BYTES_MIN } from "../../../io/tcp_stream.ts";
 import type { Client } from "../../client/client.ts";
 import { giveBackOnceWritten } from "../followed_partition.ts";
 import type { FollowedPartition, LeaderOffsets } from "../followed_partition.ts";
@@ -40,8 +41,6 @@ interface Streamed {
 const STREAM = { request: replicaStreamRequest, response: replicaStreamResponse };
 const VERSION = 0;
 const HEARTBEAT_MS = 500;
-/** Smaller frames have no receive buffer of their own. */
-const REUSED_BYTES_MIN = 48 * 1024;
 
 /**
  * FollowerStream: appends the frames of one leader, and acknowledges in one request all that an fsync made durable.
@@ -68,7 +67,6 @@ export class FollowerStream {
   #detached: number[] = [];
   #receipts = 0;
   #nextHandle = 0;
-  #unackedCount = 0;
   #isFlushPlanned = false;
   #isBeating = false;
   #isClosed = false;
@@ -117,7 +115,6 @@ export class FollowerStream {
     const streamed = this.#byPartition.get(partition);
     if (streamed === undefined) return;
     streamed.stopWatching();
-    if (streamed.ackedOffset < streamed.endOffset) this.#unackedCount--;
     this.#byPartition.delete(partition);
     this.#byHandle.delete(streamed.handle); // R2
     this.#moved.delete(streamed);
@@ -163,7 +160,7 @@ export class FollowerStream {
       lastRecords = records;
       bytes += records.length;
     }
-    if (bytes >= REUSED_BYTES_MIN) giveBackOnceWritten(this.#client, lastRecords!, takers);
+    if (bytes >= REUSED_FRAME_BYTES_MIN) giveBackOnceWritten(this.#client, lastRecords!, takers);
     for (const handle of detached) {
       const streamed = this.#byHandle.get(handle);
       if (streamed !== undefined) this.#handBack(streamed);
@@ -171,10 +168,9 @@ export class FollowerStream {
   }
 
   #append(streamed: Streamed, records: Uint8Array | null, leader: LeaderOffsets): void {
-    const { ackedOffset, endOffset, partition } = streamed;
+    const { partition } = streamed;
     if (!isCurrent(streamed) || !tryTake(partition, records, leader)) return this.#handBack(streamed);
     streamed.endOffset = partition.logEndOffset;
-    if (ackedOffset === endOffset && streamed.endOffset > endOffset) this.#unackedCount++;
   }
 
   #progressed(streamed: Streamed): void {
@@ -233,10 +229,7 @@ export class FollowerStream {
 
   #acknowledge(streamed: Streamed): Request["acks"][number] {
     const { durableOffset: offset, logStartOffset } = streamed.partition; // R1
-    if (offset > streamed.ackedOffset) {
-      streamed.isSlow = false;
-      if (offset === streamed.endOffset) this.#unackedCount--;
-    }
+    if (offset > streamed.ackedOffset) streamed.isSlow = false;
     streamed.ackedOffset = offset;
     streamed.ackedLogStart = logStartOffset;
     return { handle: streamed.handle, offset, logStartOffset };
@@ -245,7 +238,7 @@ export class FollowerStream {
   /** While a heartbeat has no response, the client's deadline measures the leader's silence. */
   #beat(): void {
     if (!this.#checkEpoch()) return;
-    if (this.#unackedCount > 0) this.#handBackStalled();
+    this.#handBackStalled();
     if (this.#isBeating) return;
     this.#isBeating = true;
     this.#client.call(STREAM, this.#takeRequest(true), VERSION).then(

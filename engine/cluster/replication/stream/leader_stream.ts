@@ -25,12 +25,16 @@ export interface LeaderStreamOptions {
   readonly offsetsDelayMs: number;
   /** Asks for one call of `takeFrames`, as soon as the connection can send. */
   readonly onReady: () => void;
+  /** The owner must close the connection. */
+  readonly onOverrun: () => void;
 }
 
 /** A partition with no more than this unacknowledged is light, and overtakes the others. */
 const LIGHT_BYTES_MAX = 128 * 1024;
 /** A frame takes no more entries once it has this size, because a follower processes only whole frames. */
 const FRAME_BYTES = 512 * 1024;
+/** More than one follower has partitions, and it attaches one again only after it has read of the detach. */
+const UNSENT_DETACHES_MAX = 1 << 18;
 
 /**
  * LeaderStream: plans the frames for one follower.
@@ -41,6 +45,7 @@ const FRAME_BYTES = 512 * 1024;
  * Invariants:
  *  S1  an ack counts only for the leadership in which its handle was attached, and only for what was sent
  *  S2  each share of the window is exceeded by one range at most
+ *  S3  a partition has one handle at most, and the memory of a stream is bounded whatever the follower sends
  *
  * Owner: the follower's connection. Errors: none; any surprise detaches the partition, and the follower fetches it.
  */
@@ -55,6 +60,7 @@ export class LeaderStream implements FeedOwner {
   readonly #bulk: WindowShare;
   readonly #transit: TransitWindow;
   readonly #feeds = new Map<number, PartitionFeed>();
+  readonly #byPartition = new Map<Partition, PartitionFeed>();
   readonly #changed = new Set<PartitionFeed>();
   readonly #backlog = new Set<PartitionFeed>();
   #detached: number[] = [];
@@ -85,7 +91,8 @@ export class LeaderStream implements FeedOwner {
       else this.#detach(handle); // S1
     }
     for (const handle of detached) this.#remove(handle);
-    if (this.#maySendBulk) this.#ready();
+    if (this.#detached.length > UNSENT_DETACHES_MAX) this.#options.onOverrun(); // S3
+    else if (this.#maySendBulk) this.#ready();
   }
 
   moved(feed: PartitionFeed): void {
@@ -187,8 +194,11 @@ export class LeaderStream implements FeedOwner {
     if (partition === undefined || this.#feeds.has(handle) || !matches(partition, attachment)) {
       return this.#detach(handle);
     }
+    const earlier = this.#byPartition.get(partition);
+    if (earlier !== undefined) this.#detach(earlier.handle); // S3
     const feed = new PartitionFeed(this, handle, partition, offset as Offset);
     this.#feeds.set(handle, feed);
+    this.#byPartition.set(partition, feed);
     feed.acknowledge(offset as Offset, logStartOffset as Offset);
     this.moved(feed);
   }
@@ -204,6 +214,7 @@ export class LeaderStream implements FeedOwner {
     const feed = this.#feeds.get(handle);
     if (feed === undefined) return;
     this.#feeds.delete(handle);
+    this.#byPartition.delete(feed.partition);
     this.#changed.delete(feed);
     this.#backlog.delete(feed);
     feed.close();

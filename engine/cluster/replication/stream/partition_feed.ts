@@ -29,8 +29,8 @@ export interface FeedOwner {
 /** The leader's cursor in one partition for one follower. It holds file positions, never records. */
 export class PartitionFeed implements FetchSource, PartitionWaiter {
   readonly handle: number;
+  readonly partition: Partition;
   readonly #owner: FeedOwner;
-  readonly #partition: Partition;
   /** A new epoch or a replaced log brings a new one. */
   readonly #leadership: Leadership;
   readonly #unacked: { readonly range: BatchRange; readonly share: WindowShare }[] = [];
@@ -44,7 +44,7 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   constructor(owner: FeedOwner, handle: number, partition: Partition, offset: Offset) {
     this.handle = handle;
     this.#owner = owner;
-    this.#partition = partition;
+    this.partition = partition;
     this.#leadership = partition.leadership!;
     this.#sentOffset = offset;
     this.#stopWatching = partition.wait(this);
@@ -58,7 +58,7 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   get isValid(): boolean {
     const { brokerId } = this.#owner;
     const leadership = this.#leadership;
-    if (this.#partition.leadership !== leadership || this.#partition.isGone) return false;
+    if (this.partition.leadership !== leadership || this.partition.isGone) return false;
     return leadership.isr.includes(brokerId) && leadership.isReportedBy(brokerId, this);
   }
 
@@ -72,11 +72,11 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
 
   /** Only written records count, because the log assigns the offsets of a failed write again in the same epoch. */
   get hasRecords(): boolean {
-    return this.#sentOffset < this.#partition.log.writtenOffset;
+    return this.#sentOffset < this.partition.log.writtenOffset;
   }
 
   get hasNewOffsets(): boolean {
-    const { highWatermark, log } = this.#partition;
+    const { highWatermark, log } = this.partition;
     return highWatermark !== this.#sentHighWatermark || log.logStartOffset !== this.#sentLogStart;
   }
 
@@ -87,7 +87,7 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   /** Null if the records are cold, damaged or deleted. The fetch path handles all of these. */
   nextRange(maxBytes: number): BatchRange | null {
     try {
-      return this.#partition.log.batchRange(this.#sentOffset, maxBytes, this.#sentRange);
+      return this.partition.log.batchRange(this.#sentOffset, maxBytes, this.#sentRange);
     } catch (error) {
       if (error instanceof PendingRead || error instanceof KafkaError || error instanceof DiskFault) return null;
       throw error;
@@ -95,7 +95,7 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   }
 
   send(range: BatchRange | null, share: WindowShare): FrameEntry {
-    const partition = this.#partition;
+    const { partition } = this;
     const highWatermark = (this.#sentHighWatermark = partition.highWatermark);
     const logStartOffset = (this.#sentLogStart = partition.log.logStartOffset);
     if (range !== null) {
@@ -111,7 +111,7 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   acknowledge(offset: Offset, logStartOffset: Offset): void {
     const { brokerEpoch, brokerId } = this.#owner;
     this.#release(offset);
-    this.#partition.fetchedBy({ source: this, brokerId, brokerEpoch, offset, logStartOffset });
+    this.partition.fetchedBy({ source: this, brokerId, brokerEpoch, offset, logStartOffset });
   }
 
   close(): void {

@@ -38,12 +38,11 @@ import { ANSWER_NOW, parkFetch } from "../../../storage/partition/fetch_wait.ts"
 import type { FetchPlan, Isolation, Partition } from "../../../storage/partition/partition.ts";
 import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../../core/wire/api/01_fetch.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { decode, encodeInto } from "../../../core/wire/codec.ts";
-import { joinFrame } from "../../../core/wire/frame_splitter.ts";
+import { encodeInto } from "../../../core/wire/codec.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
 import type { Rights } from "../../security/authorizer.ts";
-import { failCall } from "../call.ts";
+import { decodeBody, failCall } from "../call.ts";
 import type { Call, Caller, Reply, ServedApi } from "../call.ts";
 import { checkLeaderEpoch, checkReplicaEpoch, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
@@ -83,9 +82,7 @@ export const fetch: ServedApi = {
   isPipelined: true,
   serve(call, frame, bodyAt) {
     call.holdsBytes = false;
-    const whole = joinFrame(frame);
-    const at = whole === frame ? bodyAt : bodyAt - frame.start;
-    const request = decode(fetchRequest, call.version, whole.bytes, at, whole.end);
+    const request = decodeBody(fetchRequest, call, frame, bodyAt);
     new FetchCall(call, request).begin();
   },
 };

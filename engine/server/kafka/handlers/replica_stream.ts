@@ -1,16 +1,15 @@
 /** ReplicaStream (1002): connects a LeaderStream to a follower's connection. It needs a replica fetch's rights. */
 import { LeaderStream } from "../../../cluster/replication/stream/leader_stream.ts";
 import type { PlannedFrame, StreamRequest } from "../../../cluster/replication/stream/leader_stream.ts";
-import { ErrorCode } from "../../../core/model/error_code.ts";
+import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { decode, encodeInto } from "../../../core/wire/codec.ts";
-import { joinFrame } from "../../../core/wire/frame_splitter.ts";
+import { encodeInto } from "../../../core/wire/codec.ts";
 import { PUSH_CORRELATION_ID } from "../../../core/wire/own_tags.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
 import { NO_ANSWER } from "../../net/exchange.ts";
 import { ACT_IN_CLUSTER } from "../../security/needs.ts";
-import { Call, MessageReply } from "../call.ts";
+import { Call, MessageReply, decodeBody } from "../call.ts";
 import type { Caller, Reply, ServedApi } from "../call.ts";
 import { GatheredRecords } from "../gathered_records.ts";
 
@@ -25,17 +24,20 @@ export const replicaStream: ServedApi = {
   api: findApi(replicaStreamRequest.apiKey)!,
   isPipelined: false,
   serve(call, frame, bodyAt) {
-    const whole = joinFrame(frame);
-    const at = whole === frame ? bodyAt : bodyAt - frame.start;
-    const request = decode(replicaStreamRequest, call.version, whole.bytes, at, whole.end);
-    const errorCode = isAllowed(call) ? ErrorCode.NONE : ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
+    const request = decodeBody(replicaStreamRequest, call, frame, bodyAt);
+    const errorCode = refusalOf(call);
     call.holdsBytes = false;
     if (errorCode === ErrorCode.NONE) (STREAMS.get(call.caller) ?? open(call, request)).receive(request);
-    else if (!request.isHeartbeat) return call.caller.abort(DENIED);
+    else if (!request.isHeartbeat) return call.caller.abort(`a replication stream is refused: ${errorName(errorCode)}`);
     if (!request.isHeartbeat) return call.answer(NO_ANSWER);
     call.answer(new MessageReply(replicaStreamResponse, { errorCode, wantsReceipt: false, entries: [], detached: [] }));
   },
 };
+
+function refusalOf(call: Call): ErrorCode {
+  if (!isAllowed(call)) return ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
+  return call.services.store.config.flag("replica.stream.enable") ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION;
+}
 
 function isAllowed(call: Call): boolean {
   return call.services.access?.rightsOf(call).allow(ACT_IN_CLUSTER) ?? true;
@@ -50,13 +52,10 @@ function open(first: Call, request: StreamRequest): LeaderStream {
     findPartition: (topicId, index) => store.partitions.findById(topicId, index),
     offsetsDelayMs: hasReaders ? READ_OFFSETS_DELAY_MS : OFFSETS_DELAY_MS,
     onReady: () => caller.push!(push),
+    onOverrun: () => caller.abort("a follower keeps attaching partitions, and reads no frames"),
   });
   const push: FramePush = new FramePush(first, stream);
-  const { onceClosed } = caller;
-  caller.onceClosed = (): void => {
-    onceClosed?.();
-    stream.close();
-  };
+  caller.onceClosed("replication stream", () => stream.close());
   STREAMS.set(caller, stream);
   return stream;
 }

@@ -23,11 +23,10 @@ import type {
 } from "../../coordinators/share/share_sessions.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../../core/wire/api/78_share_fetch.ts";
 import { findApi } from "../../../core/wire/apis.ts";
-import { decode, encodeInto } from "../../../core/wire/codec.ts";
-import { joinFrame } from "../../../core/wire/frame_splitter.ts";
+import { encodeInto } from "../../../core/wire/codec.ts";
 import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
-import { failCall } from "../call.ts";
+import { decodeBody, failCall } from "../call.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { leadersOf, whyMissing } from "../cluster_view.ts";
 import { GatheredRecords } from "../gathered_records.ts";
@@ -54,9 +53,7 @@ export const shareFetch: ServedApi = {
   api: findApi(shareFetchRequest.apiKey)!,
   isPipelined: false,
   serve(call, frame, bodyAt) {
-    const whole = joinFrame(frame);
-    const at = whole === frame ? bodyAt : bodyAt - frame.start;
-    const request = decode(shareFetchRequest, call.version, whole.bytes, at, whole.end);
+    const request = decodeBody(shareFetchRequest, call, frame, bodyAt);
     new ShareFetchCall(call, request).run().catch((error: unknown) => failCall(call, error));
   },
 };
@@ -149,7 +146,7 @@ class ShareFetchCall implements Reply {
       : shares.sessions.goOn(groupId, memberId, shareSessionEpoch);
     if (session === null) return ErrorCode.SHARE_SESSION_LIMIT_REACHED;
     if (typeof session === "number" || shareSessionEpoch === FINAL_EPOCH) return session;
-    caller.onceClosed = () => shares.endConnection(caller);
+    caller.onceClosed("share sessions", () => shares.endConnection(caller));
     for (const { partitions, topicId } of topics) {
       for (const { partitionIndex } of partitions) session.add({ topicId, partition: partitionIndex }, true);
     }
