@@ -1,0 +1,163 @@
+/**
+ * Power cuts of three nodes that stream under load, each on a device of its own. After a cut of all three, the leader
+ * stays off until a follower has replaced it, so only the followers' fsyncs count.
+ *
+ *   MILLRACE_ROUNDS=20 MILLRACE_SEED=... bun test ./test/external/foreign/cluster_power_cut.check.ts
+ */
+import { afterAll, expect, test } from "bun:test";
+import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../../engine/core/wire/api/19_create_topics.ts";
+import { electLeadersRequest, electLeadersResponse } from "../../../engine/core/wire/api/43_elect_leaders.ts";
+import { WholeNode, eventually } from "../../support/node/nodes.ts";
+import { PowerCutMachine, whyNoPowerCuts } from "../../support/programs/block_device.ts";
+import { Load } from "../../support/programs/load.ts";
+import { millrace } from "../../support/programs/millrace.ts";
+import { Program, freePorts, mustRun } from "../../support/programs/process.ts";
+import { SeededRandom, seedFromEnvironment } from "../../support/programs/seeded_random.ts";
+import { until } from "../../support/programs/until.ts";
+import { scrape } from "../../support/scrape.ts";
+
+const ROUNDS = Number(process.env["MILLRACE_ROUNDS"] ?? 20);
+const WHY_NOT = whyNoPowerCuts();
+if (WHY_NOT !== null) console.error(`skipped: power cuts of a cluster: ${WHY_NOT}`);
+
+const IDS = [1, 2, 3];
+const TOPICS = [
+  { name: "rolled", partitions: 1, configs: { "segment.bytes": "1048576" } },
+  // So many that their fsyncs go through the journal.
+  { name: "many", partitions: 8, configs: {} },
+];
+
+class Host {
+  readonly machine = new PowerCutMachine();
+  readonly metricsPort = freePorts(1)[0]!;
+  readonly node: WholeNode;
+
+  constructor(id: number, controllerPorts: readonly number[]) {
+    const place = { id, port: freePorts(1)[0]!, controllerPort: controllerPorts[id - 1]! };
+    const properties = {
+      "controller.quorum.voters": controllerPorts.map((port, at) => `${at + 1}@127.0.0.1:${port}`).join(),
+      "controller.listener.names": "CONTROLLER",
+      "broker.heartbeat.interval.ms": "500",
+      "broker.session.timeout.ms": "6000",
+      "auto.leader.rebalance.enable": "false",
+      "min.insync.replicas": "2",
+    };
+    this.node = new WholeNode(this.machine.mountPoint, { ...place, role: "broker,controller" }, properties);
+  }
+
+  start(): Promise<void> {
+    return this.node.start(["--metrics-port", String(this.metricsPort)]);
+  }
+
+  async partitions() {
+    const topics = TOPICS.map(({ name }) => ({ name }));
+    const response = await this.node.ask(metadataRequest, metadataResponse, { topics, allowAutoTopicCreation: false });
+    return response.topics.flatMap((topic) => topic.partitions);
+  }
+
+  async streamHeartbeats(): Promise<number> {
+    const series = [...(await scrape(this.metricsPort))];
+    return series.find(([name]) => /requests_total.*ReplicaStream/.test(name))?.[1] ?? 0;
+  }
+}
+
+async function cutPower(hosts: readonly Host[]): Promise<void> {
+  // A stopped process starts no fsync while the other devices are copied.
+  for (const { node } of hosts) node.signal("SIGSTOP");
+  for (const { machine } of hosts) machine.copyDevice();
+  await Promise.all(hosts.map(({ node }) => node.kill()));
+  for (const { machine } of hosts) machine.switchOn();
+}
+
+async function createTopics({ node }: Host): Promise<void> {
+  const topics = TOPICS.map(({ configs, name, partitions }) => ({
+    name,
+    numPartitions: -1,
+    replicationFactor: -1,
+    assignments: Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, brokerIds: IDS })),
+    configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
+  }));
+  const created = await node.ask(createTopicsRequest, createTopicsResponse, { topics, timeoutMs: 60_000 });
+  expect(created.topics.map(({ errorCode }) => errorCode)).toEqual([0, 0]);
+}
+
+/** Waits until the first host leads every partition with a full ISR. */
+async function makeWhole(first: Host): Promise<void> {
+  await eventually(async () => {
+    const partitions = await first.partitions();
+    if (partitions.length === 0 || partitions.some(({ isrNodes }) => isrNodes.length < IDS.length)) return false;
+    if (partitions.every(({ leaderId }) => leaderId === 1)) return true;
+    await first.node.ask(electLeadersRequest, electLeadersResponse, { electionType: 0, topicPartitions: null });
+    return false;
+  }, Boolean);
+}
+
+/** A replica that has lost power is not eligible, so the operator has to ask for an unclean election. */
+async function electAmongFollowers(follower: Host): Promise<void> {
+  await eventually(async () => {
+    await follower.node.ask(electLeadersRequest, electLeadersResponse, { electionType: 1, topicPartitions: null });
+    const partitions = await follower.partitions();
+    return partitions.length > 0 && partitions.every(({ leaderId }) => leaderId > 1);
+  }, Boolean);
+}
+
+async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<void> {
+  const [first, followers] = [hosts[0]!, hosts.slice(1)];
+  const sizes = { inFlightMax: 5, recordsPerBatchMax: 20, valueBytesMax: 2_000, pauseMs: 1 };
+  const load = new Load({ topics: TOPICS, idempotentProducers: 2, plainProducers: 0, random, ...sizes });
+  const moreRecords = (count: number) => {
+    const wanted = load.acknowledgedRecords + count;
+    return until(`${count} more acknowledged records`, () => load.acknowledgedRecords >= wanted);
+  };
+  for (const { machine } of hosts) await mustRun(["sync", "--file-system", machine.mountPoint]);
+  await Promise.all(hosts.map((host) => host.start()));
+  await createTopics(first);
+  await makeWhole(first);
+  for (let round = 0; round < ROUNDS; round++) {
+    const running = load.run(first.node.port);
+    await moreRecords(random.between(500, 3_000));
+    if (round % 2 === 1) {
+      const follower = followers[random.between(0, 1)]!;
+      await cutPower([follower]);
+      await moreRecords(500);
+      await follower.start();
+      await makeWhole(first);
+    }
+    const heartbeats = await first.streamHeartbeats();
+    await until("the followers stream", async () => (await first.streamHeartbeats()) >= heartbeats + 2);
+    await moreRecords(random.between(1, 1_000));
+    await cutPower(hosts);
+    await running;
+
+    await Promise.all(followers.map((host) => host.start()));
+    await electAmongFollowers(followers[0]!);
+    await first.start();
+    await makeWhole(first);
+    await load.settle(first.node.port);
+    expect(await load.verify(first.node.port, round === ROUNDS - 1), `round ${round}`).toEqual([]);
+    console.error(`cut ${round + 1}/${ROUNDS}, ${load.acknowledgedRecords} records acknowledged`);
+  }
+  const compare = () => millrace(["cluster", "compare", "--bootstrap-server", `127.0.0.1:${first.node.port}`]);
+  // Exit code 1: a replica lags.
+  expect(await eventually(compare, ({ code }) => code !== 1)).toMatchObject({ code: 0 });
+}
+
+afterAll(Program.killAll);
+
+test.skipIf(WHY_NOT !== null)(
+  `${ROUNDS} power cuts of a cluster lose no acknowledged record`,
+  async () => {
+    const seed = seedFromEnvironment();
+    console.error(`seed ${seed}`);
+    const controllerPorts = freePorts(IDS.length);
+    const hosts = IDS.map((id) => new Host(id, controllerPorts));
+    try {
+      await checkCuts(hosts, new SeededRandom(seed));
+    } finally {
+      await Promise.all(hosts.map(({ node }) => node.kill()));
+      for (const { machine } of hosts) machine.remove();
+    }
+  },
+  3_600_000,
+);
