@@ -70,6 +70,14 @@ async function cutPower(hosts: readonly Host[]): Promise<void> {
   for (const { machine } of hosts) machine.switchOn();
 }
 
+/** An fsync is otherwise so fast that a cut would hardly ever fall between a premature ack and its end. */
+async function stopWithHungDevices(hosts: readonly Host[], hangMs: number): Promise<void> {
+  using hung = new DisposableStack();
+  for (const { machine } of hosts) hung.use(machine.hang());
+  await Bun.sleep(hangMs);
+  for (const { node } of hosts) node.signal("SIGSTOP");
+}
+
 async function createTopics({ node }: Host): Promise<void> {
   const topics = TOPICS.map(({ configs, name, partitions }) => ({
     name,
@@ -127,6 +135,7 @@ async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<
     const heartbeats = await first.streamHeartbeats();
     await until("the followers stream", async () => (await first.streamHeartbeats()) >= heartbeats + 2);
     await moreRecords(random.between(1, 1_000));
+    await stopWithHungDevices(followers, random.between(200, 400));
     await cutPower(hosts);
     await running;
 

@@ -111,6 +111,12 @@ export class PowerCutMachine {
     mustRunNow("cp", "--reflink=always", this.#image(this.#generation), this.#image(this.#generation + 1));
   }
 
+  /** Writes to the device wait, and so does `copyDevice`. */
+  hang(): Disposable {
+    mustRunNow("fsfreeze", "--freeze", this.#outer);
+    return { [Symbol.dispose]: () => mustRunNow("fsfreeze", "--unfreeze", this.#outer) };
+  }
+
   /** Goes on with the copy, as a machine that was switched on again. Nothing may run on the mount. */
   switchOn(): void {
     this.#unmount();
