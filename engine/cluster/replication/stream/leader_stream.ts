@@ -91,9 +91,8 @@ export class LeaderStream implements FeedOwner {
       else this.#detach(handle); // S1
     }
     for (const handle of detached) this.#remove(handle);
-    if (this.#detached.length > UNSENT_DETACHES_MAX)
-      this.#options.onOverrun(); // S3
-    else if (this.#maySendBulk) this.#ready();
+    if (this.#detached.length > UNSENT_DETACHES_MAX) return this.#options.onOverrun(); // S3
+    if (this.#maySendBulk) this.#ready();
   }
 
   moved(feed: PartitionFeed): void {
