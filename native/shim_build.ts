@@ -247,8 +247,9 @@ function isPrivateDirectory(directory: string): boolean {
   let stat;
   try {
     stat = lstatSync(directory);
+    accessSync(directory, constants.R_OK);
   } catch {
-    return false; // missing, or below something that is no directory
+    return false; // missing, unreadable, or below something that is no directory
   }
   if (!stat.isDirectory()) return false;
   const ownerIsTrusted = stat.uid === 0 || stat.uid === process.getuid!();

@@ -184,6 +184,20 @@ describe.skipIf(!ON_LINUX_X64)("choice of the native build", () => {
     }
   });
 
+  test("a cache that only root may read is passed over", async () => {
+    const installation = new Installation();
+    mkdirSync(join(installation.cache, "millrace"), { recursive: true });
+    chmodSync(join(installation.cache, "millrace"), 0);
+    chmodSync(base, 0o755);
+    const script = `
+      import { loadNative } from ${JSON.stringify(join(installation.root, "native/native.ts"))};
+      if (process.getuid() === 0) process.setuid(65534);
+      console.log(loadNative().build);`;
+    const child = Bun.spawn([process.execPath, "-e", script], { env: installation.env });
+    expect(await new Response(child.stdout).text()).toBe("tcc\n");
+    chmodSync(join(installation.cache, "millrace"), 0o700);
+  });
+
   test("a compiler that fails is passed over, and says why when asked for", async () => {
     const installation = new Installation().addCompiler('echo "x.c:1: error: no such luck" >&2; exit 3');
     expect(await installation.pick()).toContain("tcc true native build cc skipped");
