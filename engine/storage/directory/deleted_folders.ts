@@ -60,6 +60,7 @@ export class DeletedFolders {
       logger.error("a deleted topic's directories remain", { topic, reason: error.message });
     };
     const left: DoomedFolder[] = [];
+    const renamed: DoomedFolder[] = [];
     for (const folder of folders) {
       const { from, log, to } = folder;
       await log?.quiet();
@@ -69,13 +70,16 @@ export class DeletedFolders {
           continue;
         }
         await disk.renameSoon(from, to);
-        this.add(to, log);
+        this.#keep(to, log);
+        renamed.push(folder);
       } catch (error) {
         log?.closeFiles();
         if (left.push(folder) === 1) failed(error);
       }
     }
     await disk.syncDirectoryLater(dir).catch(failed);
+    // Not earlier: a crash could bring a folder back under its live name, without some of its files.
+    for (const { log, to } of renamed) this.#removeLater(to, log);
     return left;
   }
 
@@ -91,8 +95,16 @@ export class DeletedFolders {
 
   /** Schedules the removal of a folder that already has its `-delete` name. */
   add(path: string, log: Log | null): void {
+    this.#keep(path, log);
+    this.#removeLater(path, log);
+  }
+
+  #keep(path: string, log: Log | null): void {
     log?.movedTo(path);
     this.#renamed.set(path, log);
+  }
+
+  #removeLater(path: string, log: Log | null): void {
     const delayMs = log?.config.fileDeleteDelayMs ?? this.#options.delayMs;
     this.#lifetime.after(delayMs, () => void this.remove(path));
   }
