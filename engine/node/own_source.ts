@@ -32,6 +32,10 @@ export class OwnSource implements MetadataSource {
     node.quorum.onLeader(reportLeader);
     // A restarted node remembers the last leader, and gets no event unless that changes.
     reportLeader(node.quorum.leaderId, node.quorum.epoch);
+    // A node that has lost its snapshot remembers the leader's id, but learns its address only as it catches up.
+    node.quorum.onImage(() => {
+      if (leader.address === null) reportLeader(node.quorum.leaderId, node.quorum.epoch);
+    });
   }
 
   get image(): MetadataImage {
