@@ -2,9 +2,6 @@
  * The client's side of a TCP connection: bytes in, bytes out, one end. What the socket does not take
  * at once is kept here and sent when it drains, so `write` never loses a byte.
  */
-/** Giving a smaller response back saves less than it costs. */
-export const REUSED_FRAME_BYTES_MIN = 8 * 1024;
-
 export interface TcpStream {
   /** Keeps the array until it is sent. After the end: no effect. */
   write(bytes: Uint8Array): void;
@@ -34,3 +31,6 @@ export interface Dialer {
   /** Rejects with an error whose `code` says why: ECONNREFUSED, ETIMEDOUT ... */
   connect(host: string, port: number, events: TcpEvents): Promise<TcpStream>;
 }
+
+/** Giving a smaller response back saves less than it costs. */
+export const REUSED_FRAME_BYTES_MIN = 8 * 1024;

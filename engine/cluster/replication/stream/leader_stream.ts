@@ -33,7 +33,7 @@ export interface LeaderStreamOptions {
 const LIGHT_BYTES_MAX = 128 * 1024;
 /** A frame takes no more entries once it has this size, because a follower processes only whole frames. */
 const FRAME_BYTES = 512 * 1024;
-/** More than one follower has partitions, and it attaches one again only after it has read of the detach. */
+/** This exceeds any follower's partition count, so only a follower that reads no frames reaches it. */
 const UNSENT_DETACHES_MAX = 1 << 18;
 
 /**
