@@ -51,7 +51,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/stream/follower_stream.ts",
     right: "return partition.isFollowing(partition.leaderEpoch) &&",
     wrong: "return",
-    also: { file: "engine/cluster/replication/fetch_lanes.ts", right: "this.#stream?.forget(partition);", wrong: "" },
+    also: { file: "engine/cluster/replication/fetch_lanes.ts", right: "this.#light.forget(partition);", wrong: "" },
     isOfSequenceOnly: true,
   },
   "stream-truncation": {

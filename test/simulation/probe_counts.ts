@@ -27,6 +27,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "follower restarts its log": SHORT,
   "follower starts behind remote segments": SHORT,
   "partition enters a stream": SHORT,
+  "partition changes its stream": SHORT,
   "leader detaches a partition from a stream": SHORT,
   "stalled partition leaves the stream": SHORT,
   "frame arrives for a partition that has left the stream": SHORT,

@@ -44,6 +44,26 @@ test("a light partition overtakes the backlog of a heavy one on a slow link", ()
   expect(Math.max(...waits) * bytesPerMs).toBeLessThan(2_200_000);
 });
 
+test("a heavy partition moves to a connection of its own, and back once it is light", () => {
+  const harness = new StreamHarness(PATIENT);
+  const bytesPerMs = 10_000;
+  for (const topic of ["heavy", "light"]) harness.createStreamed(topic, [1, 2]);
+  harness.setRoundTrip(2);
+  harness.world.network.stateOf("n2").bytesPerMs = bytesPerMs;
+  const [heavy, light] = [harness.producer("heavy", 1), harness.producer("light")];
+  harness.world.wait(Promise.all(times(60, () => heavy(500_000))));
+  harness.until(() => harness.logAt(2, "heavy").logEndOffset > 20, 5_000);
+  const waits = times(6, () => harness.world.wait(light(10)));
+  expect(harness.logAt(2, "heavy").logEndOffset).toBeLessThan(63);
+  expect(Math.max(...waits) * bytesPerMs).toBeLessThan(100_000);
+
+  harness.until(() => harness.logAt(2, "heavy").logEndOffset === 63, 5_000);
+  expect(harness.warm("heavy")).toBe(0);
+  harness.world.time.advance(10_000);
+  expect(harness.warm("heavy")).toBe(1);
+  expect(harness.logAt(2, "heavy").sizeBytes).toBe(harness.logAt(1, "heavy").sizeBytes);
+});
+
 test.each(["frozen", "stalled"])("a %s follower is sent one window, leaves the ISR, and returns", (fault) => {
   const harness = new StreamHarness({
     "replica.fetch.response.max.bytes": "200000",
@@ -225,7 +245,11 @@ test("the partitions of a hung disk do not get a window each", () => {
   const sizes = { "replica.fetch.response.max.bytes": "400000", "replica.fetch.max.bytes": "1" };
   const harness = new StreamHarness({ ...PATIENT, ...sizes });
   const topics = ["a", "b", "c"];
-  for (const topic of topics) harness.createStreamed(topic, [1, 2]);
+  for (const topic of topics) {
+    harness.createTopic(topic, [[1, 2]]);
+    // With this limit every partition is heavy, so it enters both streams in turn.
+    expect(harness.warm(topic) + harness.warm(topic)).toBe(2);
+  }
   harness.node(2).stallDisk(30_000, "everything");
   for (const topic of topics) {
     const send = harness.producer(topic, 1);

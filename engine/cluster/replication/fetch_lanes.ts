@@ -1,17 +1,22 @@
 import { probe } from "../../core/base/probes.ts";
-import { KafkaError } from "../../core/model/errors.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
-import { FollowerStream } from "./stream/follower_stream.ts";
+import { StreamLane } from "./stream/stream_lane.ts";
+
+/** A partition is heavy if one frame brings it this much, or a quarter of a smaller `replica.fetch.max.bytes`. */
+const HEAVY_BYTES = 256 * 1024;
+/** A change of stream drops the frames in flight, so it should be rare. */
+const HEAVY_MS = 10_000;
 
 /**
- * FetchLanes: follows one leader. Partitions that lag far behind use a separate connection, so that a record that a
- * producer waits for never shares a response with megabytes of backlog.
+ * FetchLanes: follows one leader. Partitions that lag far behind, and heavy ones, use separate connections, so that a
+ * light partition's record does not wait behind their megabytes.
  *
  *   follow -> near -- a response leaves it behind --> far -- it has all that is committed --> near
  *             near -- in sync, has fetched records, and the leader offers it --> stream -- any surprise --> near
+ *             stream, light or heavy -- the partition's weight changes --> near
  *
  * Invariant: a partition is in one lane, and leaves a fetcher only when nothing is in flight for it.
  *
@@ -22,18 +27,19 @@ export class FetchLanes {
   readonly #near: ReplicaFetcher;
   /** These connect when they are first needed. */
   readonly #far: ReplicaFetcher;
-  #stream: FollowerStream | null = null;
-  /** Infinity from an attempt until it fails, or its stream ends. */
-  #connectAtMs = -Infinity;
+  readonly #light: StreamLane;
+  readonly #heavy: StreamLane;
   /** Every partition, with the earliest time at which it may enter the stream. */
   readonly #streamAtMs = new Map<FollowedPartition, number>();
-  #isStopped = false;
+  readonly #heavyUntilMs = new Map<FollowedPartition, number>();
 
   constructor(options: FetcherOptions) {
     const took = (partition: FollowedPartition): void => this.#sort(partition);
     this.#options = options;
     this.#near = new ReplicaFetcher({ ...options, took });
     this.#far = new ReplicaFetcher({ ...options, took });
+    this.#light = this.#newStreamLane();
+    this.#heavy = this.#newStreamLane();
   }
 
   get isIdle(): boolean {
@@ -49,14 +55,25 @@ export class FetchLanes {
     this.#streamAtMs.delete(partition);
     this.#near.forget(partition);
     this.#far.forget(partition);
-    this.#stream?.forget(partition);
+    this.#heavyUntilMs.delete(partition);
+    this.#light.forget(partition);
+    this.#heavy.forget(partition);
   }
 
   stop(): void {
-    this.#isStopped = true;
     this.#near.stop();
     this.#far.stop();
-    this.#stream?.close();
+    this.#light.stop();
+    this.#heavy.stop();
+  }
+
+  #newStreamLane(): StreamLane {
+    const lane: StreamLane = new StreamLane(this.#options, {
+      took: (partition, bytes) => this.#weigh(partition, bytes, lane),
+      handBack: (partition) => this.#takeBack(partition),
+      onEnd: (error) => this.#streamEnded(error),
+    });
+    return lane;
   }
 
   #sort(partition: FollowedPartition): void {
@@ -69,10 +86,11 @@ export class FetchLanes {
       wanted.follow(partition);
     } else if (current.isStreamOffered && this.#mayStream(partition)) {
       // The fetcher keeps the partition until the stream is connected, so that no ack waits for a handshake.
-      if (this.#stream === null) return void this.#connect();
+      const stream = this.#laneOf(partition).open();
+      if (stream === null) return;
       probe("partition enters a stream");
       current.forget(partition);
-      this.#stream.attach(partition);
+      stream.attach(partition);
     }
   }
 
@@ -82,31 +100,26 @@ export class FetchLanes {
     const { leaderEpoch } = partition;
     if (settings.streamWindowBytes === null || !partition.isFollowing(leaderEpoch)) return false;
     if (partition.epochs.latestEpoch !== leaderEpoch || partition.durableOffset < partition.logEndOffset) return false;
-    const isStalled = this.#stream?.isStalled(partition.disk) === true;
+    const isStalled = this.#light.isStalled(partition.disk) || this.#heavy.isStalled(partition.disk);
     return partition.isStreamable && !isStalled && clock.monotonicMs() >= this.#streamAtMs.get(partition)!;
   }
 
-  async #connect(): Promise<void> {
-    const { brokerEpoch, clock, connect, leaderId, logger, nodeId, settings } = this.#options;
-    if (clock.monotonicMs() < this.#connectAtMs) return;
-    this.#connectAtMs = Infinity;
-    try {
-      const client = await connect();
-      if (this.#isStopped) return client.close();
-      this.#stream = new FollowerStream(client, {
-        clock,
-        nodeId,
-        brokerEpoch,
-        windowBytes: settings.streamWindowBytes!,
-        partitionBytesMax: settings.partitionBytesMax,
-        handBack: (partition) => this.#takeBack(partition),
-        onEnd: (error) => this.#streamEnded(error),
-      });
-    } catch (error) {
-      if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
-      logger.debug("cannot open a replication stream", { leaderId, reason: error.message });
-      this.#connectAtMs = clock.monotonicMs() + settings.backoffMs;
-    }
+  #laneOf(partition: FollowedPartition): StreamLane {
+    const untilMs = this.#heavyUntilMs.get(partition);
+    if (untilMs === undefined) return this.#light;
+    if (this.#options.clock.monotonicMs() < untilMs) return this.#heavy;
+    this.#heavyUntilMs.delete(partition);
+    return this.#light;
+  }
+
+  #weigh(partition: FollowedPartition, bytes: number, current: StreamLane): void {
+    const { clock, settings } = this.#options;
+    const isHeavy = bytes >= Math.min(HEAVY_BYTES, settings.partitionBytesMax / 4);
+    if (isHeavy) this.#heavyUntilMs.set(partition, clock.monotonicMs() + HEAVY_MS);
+    if (this.#laneOf(partition) === current) return;
+    probe("partition changes its stream");
+    current.forget(partition);
+    this.#near.follow(partition);
   }
 
   #takeBack(partition: FollowedPartition): void {
@@ -116,11 +129,7 @@ export class FetchLanes {
   }
 
   #streamEnded(error: Error): void {
-    const { clock, leaderId, logger, lostLeaders, settings } = this.#options;
-    const reason = (error.cause instanceof Error ? error.cause : error).message;
-    logger.info("a replication stream ended: its partitions are fetched", { leaderId, reason });
-    this.#stream = null;
-    this.#connectAtMs = clock.monotonicMs() + settings.backoffMs;
+    const { leaderId, lostLeaders } = this.#options;
     // A fetcher with a request in flight notices a lost leader by itself.
     if (!this.#near.isIdle || !(error instanceof ConnectionLost)) return;
     lostLeaders.add(leaderId);

@@ -19,6 +19,7 @@ export type Probe =
   | "follower restarts its log"
   | "follower starts behind remote segments"
   | "partition enters a stream"
+  | "partition changes its stream"
   | "leader detaches a partition from a stream"
   | "stalled partition leaves the stream"
   | "frame arrives for a partition that has left the stream"

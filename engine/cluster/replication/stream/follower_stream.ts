@@ -14,16 +14,21 @@ import type { Disk } from "../../../io/disk.ts";
 type Request = InputOf<typeof replicaStreamRequest>;
 type Frame = ValueOf<typeof replicaStreamResponse>;
 
-export interface FollowerStreamOptions {
+export interface StreamOwner {
+  /** The partition has appended this many bytes of one frame. The owner may take it out of the stream. */
+  readonly took: (partition: FollowedPartition, bytes: number) => void;
+  /** The partition has left the stream, and must be fetched again. */
+  readonly handBack: (partition: FollowedPartition) => void;
+  /** Called once, before all partitions are handed back, but not after `close`. */
+  readonly onEnd: (error: Error) => void;
+}
+
+export interface FollowerStreamOptions extends StreamOwner {
   readonly clock: Clock;
   readonly nodeId: number;
   readonly brokerEpoch: () => number;
   readonly windowBytes: number;
   readonly partitionBytesMax: number;
-  /** The partition has left the stream, and must be fetched again. */
-  readonly handBack: (partition: FollowedPartition) => void;
-  /** Called once, before all partitions are handed back, but not after `close`. */
-  readonly onEnd: (error: Error) => void;
 }
 
 interface Streamed {
@@ -51,7 +56,7 @@ const HEARTBEAT_MS = 500;
  *  R2  frames for a partition that has left are dropped, so its fetcher may truncate it at once
  *  R3  the stream ends with the broker epoch in which it began
  *
- * Owner: FetchLanes. Errors: none; any surprise hands the partition back, and the fetcher reports what is wrong.
+ * Owner: StreamLane. Errors: none; any surprise hands the partition back, and the fetcher reports what is wrong.
  */
 export class FollowerStream {
   readonly #client: Client;
@@ -171,6 +176,7 @@ export class FollowerStream {
     const { partition } = streamed;
     if (!isCurrent(streamed) || !tryTake(partition, records, leader)) return this.#handBack(streamed);
     streamed.endOffset = partition.logEndOffset;
+    if (records !== null) this.#options.took(partition, records.length);
   }
 
   #progressed(streamed: Streamed): void {

@@ -1,0 +1,73 @@
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { Disk } from "../../../io/disk.ts";
+import { ConnectionLost } from "../../client/connection_lost.ts";
+import type { FollowedPartition } from "../followed_partition.ts";
+import type { FetcherOptions } from "../replica_fetcher.ts";
+import { FollowerStream } from "./follower_stream.ts";
+import type { StreamOwner } from "./follower_stream.ts";
+
+/** StreamLane: one stream from a leader. It connects when it is needed, and after a failure not before a backoff. */
+export class StreamLane {
+  readonly #options: FetcherOptions;
+  readonly #owner: StreamOwner;
+  #stream: FollowerStream | null = null;
+  /** Infinity from an attempt until it fails, or its stream ends. */
+  #connectAtMs = -Infinity;
+  #isStopped = false;
+
+  constructor(options: FetcherOptions, owner: StreamOwner) {
+    this.#options = options;
+    this.#owner = owner;
+  }
+
+  /** Null until the lane is connected. The call starts an attempt. */
+  open(): FollowerStream | null {
+    if (this.#stream === null) void this.#connect();
+    return this.#stream;
+  }
+
+  isStalled(disk: Disk): boolean {
+    return this.#stream?.isStalled(disk) === true;
+  }
+
+  forget(partition: FollowedPartition): void {
+    this.#stream?.forget(partition);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#stream?.close();
+  }
+
+  async #connect(): Promise<void> {
+    const { brokerEpoch, clock, connect, leaderId, logger, nodeId, settings } = this.#options;
+    if (clock.monotonicMs() < this.#connectAtMs) return;
+    this.#connectAtMs = Infinity;
+    try {
+      const client = await connect();
+      if (this.#isStopped) return client.close();
+      this.#stream = new FollowerStream(client, {
+        ...this.#owner,
+        clock,
+        nodeId,
+        brokerEpoch,
+        windowBytes: settings.streamWindowBytes!,
+        partitionBytesMax: settings.partitionBytesMax,
+        onEnd: (error) => this.#ended(error),
+      });
+    } catch (error) {
+      if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
+      logger.debug("cannot open a replication stream", { leaderId, reason: error.message });
+      this.#connectAtMs = clock.monotonicMs() + settings.backoffMs;
+    }
+  }
+
+  #ended(error: Error): void {
+    const { clock, leaderId, logger, settings } = this.#options;
+    const reason = (error.cause instanceof Error ? error.cause : error).message;
+    logger.info("a replication stream ended: its partitions are fetched", { leaderId, reason });
+    this.#stream = null;
+    this.#connectAtMs = clock.monotonicMs() + settings.backoffMs;
+    this.#owner.onEnd(error);
+  }
+}
