@@ -34,6 +34,8 @@ const TEST_TIMEOUT_MS = 300_000;
 const TIMEOUT_MULTIPLIER = 2;
 /** They measure time or processor use, or need one thing to happen before another: nothing else runs beside them. */
 const ALONE = ["0025", "0038", "0053", "0055", "0118"];
+/** They need a broker that does not respond at once. See slow_send.c. */
+const SLOW_SEND = ["0115"];
 /** They start a Java program as well. */
 const JAVA = ["0098"];
 /** Scripts with the names of Kafka's that run our commands. */
@@ -44,8 +46,6 @@ interface Context {
   readonly options: RunOptions;
   readonly choice: TestChoice;
   readonly conf: string;
-  /** The library that gives every topic one replica. */
-  readonly oneReplica: string;
   /** A folder that looks like an installation of Kafka: bin/ and libs/. */
   readonly kafkaPath: string;
   readonly hasJava: boolean;
@@ -63,9 +63,9 @@ export async function runTests(
   const processes = planProcesses(readDeclaredTests().filter((test) => choice.has(test)), choice.inParts)
     .flatMap((process) => wantedPart(process, options.wants) ?? [])
     .map((process) => (choice.oneReplica === true ? { ...process, oneReplica: true } : process));
-  const oneReplica = join(options.workDir, "one_replica.so");
-  if (processes.some((process) => process.oneReplica)) {
-    await mustRun(["gcc", "-shared", "-fPIC", "-o", oneReplica, join(import.meta.dir, "one_replica.c"), "-ldl"]);
+  for (const name of new Set(processes.flatMap(preloadsOf))) {
+    const library = join(options.workDir, `${name}.so`);
+    await mustRun(["gcc", "-shared", "-fPIC", "-o", library, join(import.meta.dir, `${name}.c`), "-ldl"]);
   }
   const kafkaPath = join(options.workDir, "kafka");
   mkdirSync(kafkaPath);
@@ -73,10 +73,15 @@ export async function runTests(
   const libraries = kafkaLibraries();
   if (libraries !== null) symlinkSync(libraries, join(kafkaPath, "libs"));
   const hasJava = libraries !== null && hasProgram("javac");
-  const context: Context = { broker, options, choice, conf, oneReplica, kafkaPath, hasJava };
+  const context: Context = { broker, options, choice, conf, kafkaPath, hasJava };
   const work = (process: TestProcess) => runTestProcess(process, context);
   await inParallel(processes.filter(({ number }) => !ALONE.includes(number)), options.jobs, work);
   await inParallel(processes.filter(({ number }) => ALONE.includes(number)), 1, work);
+}
+
+/** The names of the C files in this folder that the process loads before librdkafka. */
+function preloadsOf({ number, oneReplica }: TestProcess): string[] {
+  return [...(oneReplica ? ["one_replica"] : []), ...(SLOW_SEND.includes(number) ? ["slow_send"] : [])];
 }
 
 async function runTestProcess(process: TestProcess, context: Context): Promise<void> {
@@ -103,9 +108,11 @@ async function runTestProcess(process: TestProcess, context: Context): Promise<v
 }
 
 function environment(
-  { number, subtest, oneReplica }: TestProcess,
-  { broker, choice, conf, oneReplica: library, kafkaPath }: Context,
+  process: TestProcess,
+  { broker, choice, conf, kafkaPath, options }: Context,
 ): Record<string, string | undefined> {
+  const { number, subtest } = process;
+  const preloads = preloadsOf(process).map((name) => join(options.workDir, `${name}.so`));
   return {
     TESTS: number,
     TEST_KAFKA_VERSION: KAFKA_VERSION,
@@ -119,7 +126,7 @@ function environment(
     // Where it is set, librdkafka takes its time.
     CI: undefined,
     ...(subtest === null ? {} : { SUBTESTS: subtest }),
-    ...(oneReplica ? { LD_PRELOAD: library } : {}),
+    ...(preloads.length > 0 ? { LD_PRELOAD: preloads.join(":") } : {}),
   };
 }
 
