@@ -775,7 +775,7 @@ export class LogDirectory {
     try {
       return await this.#closeCleanly(brokerEpoch, othersClosed);
     } finally {
-      this.#environment.syncer.stop();
+      await this.#environment.syncer.stop();
       this.#disk.closeIdle();
       this.#lock.unlinkAndRelease();
     }
@@ -792,14 +792,14 @@ export class LogDirectory {
     // A start can fail after the background work has begun, which must not outlive the lock.
     for (const work of [this.#upkeep, this.#scrubber, this.#cleaner]) void work.stop();
     this.#environment.stall.stop();
-    this.#environment.syncer.stop();
+    void this.#environment.syncer.stop();
     try {
       if (isUnchanged && this.wasCleanlyClosed) {
         const marker = formatCleanShutdown({ brokerEpoch: this.previousBrokerEpoch });
         this.#disk.replaceFile(`${this.dir}/${CLEAN_SHUTDOWN_FILE}`, marker);
       }
     } finally {
-      this.#environment.syncer.stop();
+      void this.#environment.syncer.stop();
       this.#disk.closeIdle();
       // `pageCache` names the lock file, so a new one would be another page cache.
       if (keepsPageCache) this.#lock.release();

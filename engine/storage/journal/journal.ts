@@ -126,6 +126,8 @@ export class Journal implements Syncer {
   /** The file that is written and the one that settles or is void; null while there is no journal. */
   #pair: { current: JournalFile; other: JournalFile } | null = null;
   #settling: Promise<void> | null = null;
+  /** The latest removal for idleness. */
+  #removing: Promise<void> | null = null;
   #generation = 0;
   #stopLooking: Cancel | null = null;
   #isUsed = false;
@@ -200,12 +202,13 @@ export class Journal implements Syncer {
     await this.#alone(() => this.#remove());
   }
 
-  stop(): void {
+  stop(): Soon<void> {
     this.#isClosed = true;
     this.#isStopped = true;
     this.#files.stop();
     this.#writeBehind.stop();
     this.#stopLooking?.();
+    return this.#removing?.catch(ignore);
   }
 
   // One thing at a time
@@ -395,12 +398,13 @@ export class Journal implements Syncer {
     const wasUsed = this.#isUsed;
     this.#isUsed = false;
     if (wasUsed || this.#isClosed) return;
-    this.retire().then(() => this.#alone(() => this.#remove())).catch(ignore);
+    this.retire().then(() => this.#alone(() => (this.#removing = this.#remove()))).catch(ignore);
   }
 
   async #remove(): Promise<void> {
     const { dir, disk } = this.#options;
     const pair = this.#pair;
+    if (this.#isStopped) return;
     if (pair !== null) {
       if (!pair.current.isVoid || !pair.other.isVoid) return;
       this.#pair = null;

@@ -101,8 +101,11 @@ export interface Syncer {
   release(dir: string): Soon<void>;
   /** All logs are closed, and their files synced: leaves nothing behind. Rejects with a DiskFault. */
   close(): Promise<void>;
-  /** Touches nothing from here on, whoever opens the directory next. What there is waits for that one. */
-  stop(): void;
+  /**
+   * Touches nothing from here on, whoever opens the directory next. What there is waits for that one.
+   * Completes when no removal of a journal is in flight, which could hit the successor's.
+   */
+  stop(): Soon<void>;
 }
 
 /** What a segment needs for write-behind. */

@@ -107,3 +107,30 @@ test("what comes while the journal goes is as durable as before and after", asyn
   expect(removedFirst).toBeGreaterThan(0);
   expect(removedFirst).toBeLessThan(60);
 });
+
+test("an unclean close keeps the lock until an idle journal's removal has ended", async () => {
+  const { clock, directory, disk } = await world();
+  const removal = Promise.withResolvers<void>();
+  const removeLater = disk.removeLater.bind(disk);
+  let isRemoving = false;
+  disk.removeLater = async (path) => {
+    isRemoving ||= path === JOURNAL;
+    if (path === JOURNAL) await removal.promise;
+    await removeLater(path);
+  };
+  for (let look = 0; look < 2; look++) {
+    clock.advance(1_000);
+    await microtasks();
+  }
+  expect(isRemoving).toBe(true);
+  let isClosed = false;
+  const closed = directory.close(undefined, false).then(() => (isClosed = true));
+  for (let turn = 0; turn < 10; turn++) {
+    clock.endTick();
+    await microtasks();
+  }
+  expect(isClosed).toBe(false);
+  removal.resolve();
+  await closed;
+  expect(disk.exists(JOURNAL)).toBe(false);
+});
