@@ -6,6 +6,7 @@ import { dirname } from "node:path";
 import { isZeros } from "../../engine/core/base/zeros.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { DataDirectoryError } from "../../engine/core/model/errors.ts";
+import { readRunNote } from "../../engine/storage/directory/run_note.ts";
 import { CRASH_NOTE_FILE } from "../../engine/storage/log/directory_names.ts";
 import { numberedId } from "../support/images.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
@@ -152,7 +153,14 @@ function escapesRecovery(intact: SimulatedDisk, { harm, kind, path, position }: 
   if (kind !== "segment" || harm === "cut") return false;
   if (harm !== "missing") return isBelowRecoveryScan(intact, path, position);
   // Retention or compaction may have been deleting it.
-  return how === "power cut" && (segmentsBeside(intact, path)[0] === path || !path.includes(`/${TOPIC}-`));
+  const mayBeUnordered = how === "power cut" || (how === "kill" && !hasRecovered(intact));
+  return mayBeUnordered && (segmentsBeside(intact, path)[0] === path || !path.includes(`/${TOPIC}-`));
+}
+
+/** A node that is killed before it has recovered all logs from a power cut still has that cut behind it. */
+function hasRecovered(intact: SimulatedDisk): boolean {
+  const disk = intact.kill();
+  return readRunNote(disk, DATA_DIR, disk.lock(`${DATA_DIR}/probe.lock`)!).isInPageCache;
 }
 
 function isReceipted(intact: SimulatedDisk, { path, position }: FileDamage): boolean {
