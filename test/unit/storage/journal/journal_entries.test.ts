@@ -118,7 +118,7 @@ test("an unclean close keeps the lock until an idle journal's removal has ended"
     if (path === JOURNAL) await removal.promise;
     await removeLater(path);
   };
-  for (let look = 0; look < 2; look++) {
+  for (let look = 0; look < 20 && !isRemoving; look++) {
     clock.advance(1_000);
     await microtasks();
   }
