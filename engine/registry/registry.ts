@@ -25,6 +25,7 @@ import { Authorizer } from "../server/security/authorizer.ts";
 import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import { Permissions } from "./api/permissions.ts";
+import { confirmLeader } from "./confirm_leader.ts";
 import { IdValidation } from "./id_validation.ts";
 import { Pacer } from "./pacer.ts";
 import { RegistryShard, errorResponse } from "./registry_shard.ts";
@@ -148,7 +149,11 @@ export class Registry implements RegistryService {
       throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, `${SCHEMAS_TOPIC} is being loaded again`);
     }
     const rights = caller && this.#authorizer?.rightsOf(caller.principal, caller.host);
+    const { leaderEpoch } = shard;
     const response = await shard.respond(request, new Permissions(rights ?? null)).catch(unlessRepeatable(request));
+    // A deserializer gives up on an unknown id, so a leader that was replaced must not report one.
+    if (response.status === 404 && request.path.startsWith("/schemas/ids/"))
+      await confirmLeader(this.#parts.store, this.#lifetime, leaderEpoch);
     if (caller !== null) this.#log(request, caller, response);
     return response;
   }

@@ -55,6 +55,10 @@ export class RegistryShard {
     this.#endOffset = parts.partition.log.logEndOffset;
   }
 
+  get leaderEpoch(): number {
+    return this.#parts.partition.leaderEpoch;
+  }
+
   /** False after another writer has appended, as it can while the topic is not the registry's. */
   get isCurrent(): boolean {
     return this.#endOffset === this.#parts.partition.log.logEndOffset;

@@ -316,6 +316,13 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: "if (!shown.isCommitted) await",
     wrong: "if (false) await",
   },
+  "replaced-registry-leader": {
+    what: "a registry leader that has not heard of its successor says that the successor's schemas do not exist",
+    file: "engine/registry/confirm_leader.ts",
+    right: "if (peers === null) return;",
+    wrong: "return;",
+    isOfSequenceOnly: true,
+  },
   "stale-journal-entry": {
     what: "replay writes the bytes of a removed replica into its successor",
     file: "engine/storage/journal/journal.ts",

@@ -60,6 +60,19 @@ export const REGISTRY_SEQUENCES: Readonly<Record<string, () => void>> = {
     expect(register(harness, 2, "other")).toBe(id);
     expect(status).not.toBe(200);
   },
+  "replaced-registry-leader": () => {
+    const harness = registryHarness();
+    const { network, time } = harness.world;
+    const unknown = register(harness, 1, "first") + 1;
+    expect(harness.world.wait(send(harness, 1, "GET", `/schemas/ids/${unknown}`)).status).toBe(404);
+    network.cut("controller", "n1");
+    harness.reassign(SCHEMAS_TOPIC, [2, 3]);
+    harness.until(() => harness.node(2).store!.image.topic(SCHEMAS_TOPIC)!.partitions[0]!.leader === 2);
+    const id = register(harness, 2, "second");
+    const response = send(harness, 1, "GET", `/schemas/ids/${id}`);
+    time.after(100, () => network.mendAll());
+    expect(harness.world.wait(response).status).toBe(200);
+  },
   "second-registry": () => {
     const harness = registryHarness();
     const id = register(harness, 2, "ours");
