@@ -30,6 +30,9 @@ export function parseQuorumState(bytes: Uint8Array): QuorumState {
     throw new DataDirectoryError("DAMAGED", `${QUORUM_STATE_FILE} of the metadata log is not JSON`, error);
   }
   const version = fields["data_version"];
+  if (typeof version !== "number") {
+    throw new DataDirectoryError("DAMAGED", `${QUORUM_STATE_FILE} of the metadata log has no data_version`);
+  }
   if (version !== 0 && version !== 1) {
     throw new DataDirectoryError("NEWER_FORMAT", `${QUORUM_STATE_FILE} has the unknown version ${version}`);
   }

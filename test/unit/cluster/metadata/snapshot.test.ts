@@ -118,7 +118,7 @@ describe("quorum-state", () => {
     expect(new TextDecoder().decode(back)).toBe(second);
   });
 
-  test.each([["{", "DAMAGED"], ["{}", "NEWER_FORMAT"], ['{"data_version":2}', "NEWER_FORMAT"], ['{"data_version":0}', "DAMAGED"]])(
+  test.each([["{", "DAMAGED"], ["{}", "DAMAGED"], ['{"data_version":2}', "NEWER_FORMAT"], ['{"data_version":0}', "DAMAGED"]])(
     "refuses %s", (text, code) => {
       expect(codeOf(() => parseQuorumState(new TextEncoder().encode(text)))).toBe(code);
     });
