@@ -3,6 +3,7 @@
  * copy in the ISR, so none may be lost.
  */
 import { dirname } from "node:path";
+import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
 import { isZeros } from "../../engine/core/base/zeros.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { DataDirectoryError } from "../../engine/core/model/errors.ts";
@@ -74,7 +75,9 @@ export class DamagingOutage {
       else await node.stop();
     }
     const mustBeLast = this.#damage(how);
-    if (this.#damaged.at(-1)!.path === META_PROPERTIES) this.#electLater();
+    const { kind, path } = this.#damaged.at(-1)!;
+    if (path === META_PROPERTIES) this.#electLater(hasNoCandidate);
+    if (kind === "journal") this.#electLater(isOfflineInReassignment);
     const others = nodes.filter((node) => node !== this.victim);
     for (const node of nodes) {
       const delayMs = chance.is(0.6) ? 0 : chance.below(DOWN_MS_MAX);
@@ -93,16 +96,14 @@ export class DamagingOutage {
     return true;
   }
 
-  /** A partition whose last leader returns with another directory id waits for an operator's election. */
-  #electLater(): void {
+  /** Runs the election that the manual prescribes for partitions that wait for an operator. */
+  #electLater(isWaiting: (partition: PartitionImage) => boolean): void {
     const { cluster, tell } = this.#options;
     const outages = this.#damaged.length;
     cluster.world.time.after(OPERATOR_MS, () => {
       if (this.#damaged.length > outages) return;
       const waiting = [...cluster.image.topics()].flatMap(({ name: topic, partitions }) =>
-        partitions.flatMap(({ eligibleLeaderReplicas, isr, lastKnownElr }, partitionIndex) =>
-          isr.length + eligibleLeaderReplicas.length + lastKnownElr.length === 0 ? [{ topic, partitionIndex }] : [],
-        ),
+        partitions.flatMap((partition, partitionIndex) => (isWaiting(partition) ? [{ topic, partitionIndex }] : [])),
       );
       if (waiting.length === 0) return;
       tell(`unclean election of ${waiting.length} partitions`);
@@ -145,6 +146,16 @@ export class DamagingOutage {
     const mayLookTorn = (isRecent || kind === "journal") && (how === "power cut" || losesMemory);
     return mayLookTorn || path === META_PROPERTIES;
   }
+}
+
+/** Its last leader has returned with another directory id. */
+function hasNoCandidate({ eligibleLeaderReplicas, isr, lastKnownElr }: PartitionImage): boolean {
+  return isr.length + eligibleLeaderReplicas.length + lastKnownElr.length === 0;
+}
+
+/** The controller counts empty new replicas with the damaged one, so it cannot prove that any replica is complete. */
+function isOfflineInReassignment({ addingReplicas, leader }: PartitionImage): boolean {
+  return leader < 0 && addingReplicas.length > 0;
 }
 
 /** A start reads neither the content of indexes nor the batches below its scan. */
