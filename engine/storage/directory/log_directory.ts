@@ -799,7 +799,6 @@ export class LogDirectory {
         this.#disk.replaceFile(`${this.dir}/${CLEAN_SHUTDOWN_FILE}`, marker);
       }
     } finally {
-      void this.#environment.syncer.stop();
       this.#disk.closeIdle();
       // `pageCache` names the lock file, so a new one would be another page cache.
       if (keepsPageCache) this.#lock.release();
