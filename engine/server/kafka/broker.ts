@@ -39,7 +39,7 @@ import { ReplicationThrottle } from "./replication_throttle.ts";
 import { Settlements } from "./settlements.ts";
 import { sweepTokens } from "./token_sweep.ts";
 import { WriteQueues } from "./write_queues.ts";
-import { peersOf } from "./peer_connections.ts";
+import { peersOf, standingOf } from "./peer_connections.ts";
 import { firstTargetOf } from "../../core/wire/produce_request.ts";
 import type { LaneKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
@@ -136,6 +136,7 @@ export class Broker implements Services {
       router: new Router<Services>(this, [...this.apis, ...OWN_SERVED_APIS]),
       heldMs: (address) => this.#allQuotas?.connectionWaitMs(address) ?? 0,
       peers: peersOf(store),
+      standingOf: (connection) => standingOf(connection, this.access, store.config),
       onSweep: (nowMs) => {
         for (const queue of this.writes.all) queue.sweep(nowMs, stallMs);
         this.settlements.sweep(nowMs);

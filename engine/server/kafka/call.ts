@@ -117,7 +117,7 @@ export interface MutationQuota {
 
 /** Stands before the handlers where not everybody may do everything (access/table.ts). */
 export interface Access {
-  rightsOf(call: NodeCall): Rights;
+  rightsOf(call: Pick<NodeCall, "caller">): Rights;
   /** Gives the handler what is allowed of the request, and answers the rest. */
   serve<Request, Answer, Asked extends NodeCall>(
     request: Request,

@@ -81,6 +81,7 @@ export class Guard implements Dispatcher, Login {
   readonly #socket: Socket;
   readonly #cancelDeadline: Cancel;
   #connection: KafkaConnection | null = null;
+  #mayStay: () => boolean = () => true;
   #state: "greeting" | "tokens" | "bareTokens" | "open" = "greeting";
   #mechanism: Mechanism | null = null;
   #exchange: SaslExchange | null = null;
@@ -99,9 +100,13 @@ export class Guard implements Dispatcher, Login {
     this.#cancelDeadline = gate.sasl === null ? () => {} : this.services.clock.after(LOGIN_MS_MAX, late);
   }
 
-  /** Must be called before the connection receives data. */
-  watch(connection: KafkaConnection): void {
+  /**
+   * Must be called before the connection receives data. `mayStay` is called once the principal is known, and returns
+   * false if it has closed the connection.
+   */
+  watch(connection: KafkaConnection, mayStay: () => boolean): void {
     this.#connection = connection;
+    this.#mayStay = mayStay;
     connection.login = this;
     const { sasl } = this.#gate;
     connection.restrict(sasl && Math.min(sasl.requestBytesMax, SMALL_REQUEST_BYTES_MAX));
@@ -218,7 +223,10 @@ export class Guard implements Dispatcher, Login {
 
   #open(principal: Principal): void {
     this.#exchange = null;
-    if (!this.#hasLoggedIn) this.#connection!.principal = principal;
+    if (!this.#hasLoggedIn) {
+      this.#connection!.principal = principal;
+      if (!this.#mayStay()) return;
+    }
     this.#hasLoggedIn = true;
     this.#admit();
   }
@@ -240,6 +248,7 @@ export class Guard implements Dispatcher, Login {
       }
       this.#connection!.principal = { type: USER, name };
     }
+    if (!this.#mayStay()) return null;
     this.#admit();
     return this.#router.dispatch(connection, frame);
   }

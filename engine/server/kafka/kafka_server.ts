@@ -4,7 +4,7 @@ import type { Listener as ListenerConfig, ListenerSettings } from "../../core/co
 import type { Problem } from "../../core/model/problem.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { ListenOptions, Socket } from "../../io/net.ts";
-import type { ConnectionHost } from "../net/connection.ts";
+import type { Standing } from "../net/reserve.ts";
 import { Server } from "../net/server.ts";
 import type { ServerOptions } from "../net/server.ts";
 import type { Endpoint } from "./call.ts";
@@ -13,13 +13,18 @@ import type { Dispatcher } from "./kafka_connection.ts";
 import type * as ListenerGates from "./listener_gate.ts";
 import type { ListenerGate } from "./listener_gate.ts";
 
-export interface KafkaServerOptions extends Omit<ServerOptions<KafkaConnection>, "connect" | "listeners" | "onSweep"> {
+export interface KafkaServerOptions extends Omit<
+  ServerOptions<KafkaConnection>,
+  "authenticates" | "connect" | "listeners" | "onSweep"
+> {
   /** All listeners of the node, and those of them that this server opens. */
   readonly settings: ListenerSettings;
   readonly opened: readonly ListenerConfig[];
   /** Provides the current configuration and metadata. */
   readonly store: { readonly config: BrokerConfig; readonly image: MetadataImage };
   readonly router: Dispatcher;
+  /** Decides whether an authenticated client keeps a connection that is reserved for `peers`. */
+  readonly standingOf?: (connection: KafkaConnection) => Standing;
   readonly onSweep?: ServerOptions<KafkaConnection>["onSweep"];
 }
 
@@ -47,6 +52,7 @@ export class KafkaServer extends Server<KafkaConnection> {
     super({
       ...options,
       listeners: options.opened.map(({ name }) => name),
+      authenticates: (listener) => gates.get(listener)?.asks === true,
       connect: (host, socket, listener) => connect(options, gates.get(listener), { host, socket, listener }),
       onSweep(nowMs) {
         for (const gate of gates.values()) gate.sweep();
@@ -94,7 +100,7 @@ function gatesOf({ clock, logger, opened, settings, store }: KafkaServerOptions)
 }
 
 interface Arrival {
-  readonly host: ConnectionHost;
+  readonly host: Server<KafkaConnection>;
   readonly socket: Socket;
   readonly listener: string;
 }
@@ -104,7 +110,7 @@ function connect(options: KafkaServerOptions, gate: ListenerGate | undefined, ar
   const guard = gate?.guard(options.router, socket) ?? null;
   const endpoint = endpointOf(options, gate, arrival);
   const connection = new KafkaConnection(host, socket, endpoint, guard ?? options.router);
-  guard?.watch(connection);
+  guard?.watch(connection, () => host.authenticated(connection, options.standingOf ?? (() => "client")));
   return connection;
 }
 

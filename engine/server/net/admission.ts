@@ -7,6 +7,8 @@ import { WAITING_BYTES_MAX, WAITING_MS_TOLD, WAITING_TOLD_MS, WAITING_TOTAL_BYTE
 import { AddressLimits, CreationRate, addressKey } from "./connection_limits.ts";
 import type { ConnectionLimits } from "./connection_limits.ts";
 import { HeldConnection } from "./held_connection.ts";
+import { Reserve } from "./reserve.ts";
+import type { Peers, Standing } from "./reserve.ts";
 import { WaitingConnection } from "./waiting_connection.ts";
 import type { AdmissionQueue } from "./waiting_connection.ts";
 
@@ -14,16 +16,9 @@ import type { AdmissionQueue } from "./waiting_connection.ts";
 export interface AdmittedConnection {
   readonly address: string;
   readonly listener: string;
+  readonly socket: Socket;
   /** It has one of the connections that are reserved for peers, and counts toward no limit. */
   readonly isReserved: boolean;
-}
-
-/** The other nodes of a cluster. */
-export interface Peers {
-  /** Returns the number of connections that peers may need. */
-  connectionsMax(): number;
-  /** Classifies a connection by its first bytes. Returns null if it needs more. */
-  isPeer(start: Uint8Array): boolean | null;
 }
 
 export interface AdmissionOptions {
@@ -40,13 +35,16 @@ export interface AdmissionOptions {
   /** Returns how long to hold a connection from this address before closing it, or 0 to accept it. */
   readonly heldMs?: (address: string) => number;
   readonly peers?: Peers | undefined;
+  /** Whether the listener's clients authenticate, after which the server calls `decide`. */
+  readonly authenticates?: (listener: string) => boolean;
 }
 
 /** The part of the descriptors for connections that may be reserved for peers. */
 const RESERVED_SHARE = 1 / 8;
-/** How long a connection on a reserved descriptor has to show that it is a peer's. */
+/** How long a connection on a reserved descriptor has to send its first request. */
 const PROBATION_MS_MAX = 5_000;
 const NO_DESCRIPTORS = "the process may not open more files";
+const NO_PEER = "a limit is reached, and a client with a broker's client id has not authenticated as a broker";
 
 /** Connections over an address's quota that are held before they are closed; more are closed at once. */
 const HELD_CONNECTIONS_MAX = 1_000;
@@ -64,7 +62,7 @@ const RATE = "max.connection.creation.rate";
  * inter-broker listener obeys only its own limits if there is another listener: an administrator can connect there, and
  * the longest-idle connection is closed instead.
  *
- * A peer that would wait, or find no descriptor, gets a reserved connection when its first request arrives.
+ * A peer that would wait, or find no descriptor, gets a connection of the `Reserve` when its first request arrives.
  *
  * Invariants:
  *  A1  each listener admits connections in FIFO order
@@ -85,9 +83,9 @@ export class Admission implements AdmissionQueue {
   /** Rejections since the last sweep, by reason, so that a flood produces one log line. */
   readonly #rejections = new Map<string, number>();
   readonly #held = new Set<HeldConnection>();
-  /** On reserved descriptors, and not yet known to be peers; the oldest first. */
+  /** On reserved descriptors, and yet to send a first request; the oldest first. */
   readonly #onProbation = new Set<WaitingConnection>();
-  #reservedCount = 0;
+  readonly #reserve = new Reserve();
   #waitLoggedAt = -Infinity;
   #cancelTimer: Cancel | null = null;
   #isAdmitting = false;
@@ -111,8 +109,7 @@ export class Admission implements AdmissionQueue {
   /** The accept callback for `Net`. Null rejects the connection. */
   arrive(socket: Socket, listener: string): SocketHandler | null {
     const queue = this.#queues.get(listener)!;
-    const hasReserve = this.#reservedCount < this.#reservedMax;
-    if (hasReserve && this.#isFull) return this.#putOnProbation(socket, listener);
+    if (this.#hasReserve(listener) && this.#isFull) return this.#putOnProbation(socket, listener);
     if (this.#isRejected(socket.remoteAddress)) return null;
     const heldMs = this.#options.heldMs?.(socket.remoteAddress) ?? 0;
     if (heldMs > 0) return this.#hold(socket, heldMs);
@@ -126,7 +123,10 @@ export class Admission implements AdmissionQueue {
 
   #putOnProbation(socket: Socket, listener: string): SocketHandler {
     const [oldest] = this.#onProbation;
-    if (this.#reservedCount + this.#onProbation.size >= this.#reservedMax) this.#endProbation(oldest!);
+    if (this.#reserve.count + this.#onProbation.size >= this.#reservedMax) {
+      if (oldest === undefined) this.#reserve.closeOldestClaim();
+      else this.#endProbation(oldest);
+    }
     const waiting = new WaitingConnection(this, socket, listener, this.#nowMs);
     this.#onProbation.add(waiting);
     return waiting;
@@ -139,15 +139,30 @@ export class Admission implements AdmissionQueue {
   }
 
   identify(waiting: WaitingConnection, start: Uint8Array): boolean {
-    const isPeer = this.#reservedCount < this.#reservedMax && this.#options.peers!.isPeer(start);
-    if (isPeer === true) {
-      const { listener, socket } = waiting;
-      this.gone(waiting);
-      this.#reservedCount++;
-      const admitted = { address: socket.remoteAddress, listener, isReserved: true };
-      waiting.enter(this.#options.serve(socket, admitted));
-    } else if (isPeer === false && this.#onProbation.has(waiting)) this.#endProbation(waiting);
-    return isPeer !== null;
+    const claims = this.#hasReserve(waiting.listener) && this.#options.peers!.claimsToBePeer(start);
+    if (claims === true) this.#enterReserve(waiting);
+    else if (claims === false && this.#onProbation.has(waiting)) this.#endProbation(waiting);
+    return claims !== null;
+  }
+
+  #enterReserve(waiting: WaitingConnection): void {
+    const { listener, socket } = waiting;
+    this.gone(waiting);
+    if (this.#reserve.count >= this.#reservedMax) this.#reserve.closeOldestClaim();
+    this.#reserve.claim(socket);
+    if (this.#options.authenticates?.(listener) !== true) this.#reserve.decide(socket, "peer", this.#reservedMax);
+    waiting.enter(this.#options.serve(socket, { address: socket.remoteAddress, listener, socket, isReserved: true }));
+  }
+
+  /** Returns whether a reserved connection may stay, now that its client has authenticated. */
+  decide({ socket }: AdmittedConnection, standing: Standing): boolean {
+    const stays = this.#reserve.decide(socket, standing, this.#reservedMax);
+    if (!stays) this.#countRejection(NO_PEER);
+    return stays;
+  }
+
+  #hasReserve(listener: string): boolean {
+    return listener === this.#options.peers?.listener && this.#reserve.keptCount < this.#reservedMax;
   }
 
   get #reservedMax(): number {
@@ -175,7 +190,7 @@ export class Admission implements AdmissionQueue {
   }
 
   left(admitted: AdmittedConnection): void {
-    if (admitted.isReserved) this.#reservedCount--;
+    if (admitted.isReserved) this.#reserve.release(admitted.socket);
     else this.#count(admitted, -1);
     this.#admitWaiting();
   }
@@ -262,7 +277,7 @@ export class Admission implements AdmissionQueue {
   }
 
   #enter(socket: Socket, listener: string): SocketHandler {
-    const admitted = { address: socket.remoteAddress, listener, isReserved: false };
+    const admitted = { address: socket.remoteAddress, listener, socket, isReserved: false };
     this.#ratesByListener.get(listener)!.take();
     if (listener !== this.#sparedListener) this.#rate.take();
     this.#count(admitted, 1);

@@ -10,18 +10,19 @@ import type { AdmissionOptions, AdmittedConnection } from "./admission.ts";
 import { REFUSALS_TOLD_MS, SWEEP_MS } from "./broker_limits.ts";
 import type { Connection, ConnectionHost } from "./connection.ts";
 import { RequestMemory } from "./request_memory.ts";
+import type { Standing } from "./reserve.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 import type { MemoryBudget } from "../../core/config/broker_config_memory.ts";
 
 export interface ServerOptions<Served extends Connection> extends Pick<
   AdmissionOptions,
-  "config" | "heldMs" | "listeners" | "peers"
+  "authenticates" | "config" | "heldMs" | "listeners" | "peers"
 > {
   readonly net: Net;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The protocol: makes the connection that handles the frames of an admitted socket. */
-  readonly connect: (host: ConnectionHost, socket: Socket, listener: string) => Served;
+  readonly connect: (host: Server<Served>, socket: Socket, listener: string) => Served;
   /** The protocol's own periodic work. */
   readonly onSweep: (nowMs: MonotonicMs) => void;
 }
@@ -130,6 +131,14 @@ export class Server<Served extends Connection> implements ConnectionHost {
 
   problems(): Iterable<Problem> {
     return this.#admission.problems();
+  }
+
+  /** Closes a reserved connection whose client turns out to be no peer. Returns whether the connection stays. */
+  authenticated(connection: Served, standingOf: (connection: Served) => Standing): boolean {
+    const admitted = this.#connections.get(connection);
+    if (admitted?.isReserved !== true || this.#admission.decide(admitted, standingOf(connection))) return true;
+    connection.abort("it is reserved for brokers");
+    return false;
   }
 
   // --- ConnectionHost ------------------------------------------------------------------------------

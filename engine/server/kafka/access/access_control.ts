@@ -39,7 +39,7 @@ export class AccessControl implements Access {
     }
   }
 
-  rightsOf({ caller }: NodeCall): Rights {
+  rightsOf({ caller }: Pick<NodeCall, "caller">): Rights {
     // Authentication changes the principal, which invalidates the cached permissions.
     if (caller.rights?.principal === caller.principal) return caller.rights;
     return (caller.rights = this.#authorizer.rightsOf(caller.principal, caller.remoteAddress));

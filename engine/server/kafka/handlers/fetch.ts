@@ -107,6 +107,8 @@ class FetchCall implements Reply {
   readonly #isolation: Isolation;
   /** -1: a consumer asks. */
   readonly #replicaId: number;
+  /** It states a replica id, and its principal may act as a broker. Only that lifts the limits for clients. */
+  readonly #isOfFollower: boolean;
   readonly #brokerEpoch: number;
   /** It may read from a follower. */
   readonly #isNearReader: boolean;
@@ -135,8 +137,9 @@ class FetchCall implements Reply {
     this.#byId = call.version >= TOPIC_IDS_SINCE;
     const isV15 = call.version >= REPLICA_STATE_SINCE;
     this.#replicaId = isV15 ? request.replicaState.replicaId : request.replicaId;
-    call.isOfConsumer = this.#replicaId < 0;
     const isOfFollower = this.#replicaId >= 0 && this.#rights?.has(ACT_IN_CLUSTER) !== false;
+    this.#isOfFollower = isOfFollower;
+    call.isOfConsumer = !isOfFollower;
     this.#context = sessions.open(request, this.#byId, isOfFollower, ({ topic, topicId }) => {
       // A follower may hear of a topic before this node does.
       if (isOfFollower) return topic.length <= TOPIC_NAME_LENGTH_MAX;
@@ -144,7 +147,7 @@ class FetchCall implements Reply {
       return found !== undefined && this.#rights?.has(READ_TOPIC, found.name) !== false;
     });
     this.#brokerEpoch = isV15 ? request.replicaState.replicaEpoch : -1;
-    if (this.#replicaId >= 0) hurryFetchBefore(call);
+    if (isOfFollower) hurryFetchBefore(call);
     this.#isNearReader = this.#replicaId < 0 && call.version >= NEAREST_REPLICA_SINCE;
     this.#rack = this.#isNearReader ? request.rackId : "";
     this.#isolation = this.#replicaId >= 0
@@ -152,7 +155,7 @@ class FetchCall implements Reply {
       : request.isolationLevel === READ_COMMITTED ? "committed" : "uncommitted";
     this.#context.session?.lookAs(this.#isolation, this.#brokerEpoch);
     const maxBytes = Math.min(request.maxBytes, store.config.number("fetch.max.bytes"));
-    const isLimited = quotas !== null && this.#replicaId < 0;
+    const isLimited = quotas !== null && !isOfFollower;
     this.#maxBytes = Math.max(0, isLimited ? Math.min(maxBytes, quotas.fetchBytesMax(call)) : maxBytes);
     this.#minBytes = Math.max(0, Math.min(request.minBytes, this.#maxBytes));
     this.#maxWaitMs = request.maxWaitMs;
@@ -217,7 +220,7 @@ class FetchCall implements Reply {
   get #hasMemoryToPark(): boolean {
     const { memory, parkedPartitions } = this.#call.services;
     const count = this.#planned.length;
-    if (count <= PRESSED_FETCH_PARTITIONS_MAX || this.#replicaId >= 0) return true;
+    if (count <= PRESSED_FETCH_PARTITIONS_MAX || this.#isOfFollower) return true;
     return (parkedPartitions + count) * PARKED_PARTITION_BYTES <= memory.budget.responseBytes;
   }
 
@@ -283,7 +286,7 @@ class FetchCall implements Reply {
   }
 
   get #isPressed(): boolean {
-    return this.#replicaId < 0 && this.#call.services.memory.isResponseMemoryFull;
+    return !this.#isOfFollower && this.#call.services.memory.isResponseMemoryFull;
   }
 
   /** Plans all partitions anew. True when the answer need not wait (A, B, C). */
@@ -432,7 +435,7 @@ class FetchCall implements Reply {
     const responses = this.#answerTopics();
     const isHinted = call.version >= LEADER_ENDPOINTS_SINCE && this.#planned.some(isMisled);
     const nodeEndpoints = isHinted ? leadersOf(call, this.#leaders()) : NOWHERE_ELSE;
-    const offersStream = this.#replicaId >= 0 && call.services.store.config.flag("replica.stream.enable");
+    const offersStream = this.#isOfFollower && call.services.store.config.flag("replica.stream.enable");
     const value = { throttleTimeMs: call.throttleMs, errorCode, sessionId, responses, nodeEndpoints, offersStream };
     encodeInto(writer, fetchResponse, call.version, value);
   }
@@ -440,7 +443,7 @@ class FetchCall implements Reply {
   /** Whether its records are for later. */
   #isThrottled(call: Call): boolean {
     const { quotas } = call.services;
-    if (quotas === null || this.#replicaId >= 0) return false;
+    if (quotas === null || this.#isOfFollower) return false;
     let byteCount = 0;
     for (const { plan } of this.#planned) byteCount += plan?.byteCount ?? 0;
     const waitMs = quotas.chargeFetched(call, byteCount);

@@ -18,6 +18,7 @@ import type { Partition } from "../../../storage/partition/partition.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
+import { ACT_IN_CLUSTER } from "../../security/needs.ts";
 import { servedApi } from "../call.ts";
 import type { AnswerOf, Call } from "../call.ts";
 import { findLed } from "../cluster_view.ts";
@@ -110,7 +111,8 @@ function answerOne(
   if (typeof partition === "number") return failed(asked, partition);
   switch (timestamp) {
     case LATEST: {
-      if (replicaId >= 0) return found(asked, -1, partition.log.logEndOffset, partition.leaderEpoch, call);
+      const isOfFollower = replicaId >= 0 && call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+      if (isOfFollower) return found(asked, -1, partition.log.logEndOffset, partition.leaderEpoch, call);
       if (partition.leadership?.hasReachedEpoch === false) return failed(asked, notAvailable(call));
       const end = isCommitted ? partition.lastStableOffset : partition.highWatermark;
       return found(asked, -1, end, partition.leaderEpoch, call);

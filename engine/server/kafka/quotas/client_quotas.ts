@@ -2,6 +2,7 @@ import type { Clock } from "../../../io/clock.ts";
 import { plainAddress } from "../../../io/net.ts";
 import { sha256 } from "../../../io/crypto/sha256.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import { ACT_IN_CLUSTER } from "../../security/needs.ts";
 import { QuotaRules } from "../../security/quota_rules.ts";
 import type { QuotaKind } from "../../security/quota_rules.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
@@ -20,8 +21,14 @@ const KEY_LENGTH_MAX = 256;
 const FORGET_EVERY_MS = 10_000;
 
 const PRODUCE = 0;
-/** Brokers send these, so `charge` does not throttle them. Consumer fetches are charged with their response. */
-const EXEMPT: ReadonlySet<string> = new Set(["WriteTxnMarkers", "Fetch", "ReplicaStream"]);
+const FETCH = 1;
+const OF_BROKERS: ReadonlySet<string> = new Set(["WriteTxnMarkers", "ReplicaStream"]);
+
+/** Whether `charge` does not throttle the request. Consumer fetches are charged with their response. */
+function isExempt(call: NodeCall): boolean {
+  if (!OF_BROKERS.has(call.api.name)) return call.api.key === FETCH;
+  return call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) !== false;
+}
 
 interface Limited<Meter> {
   readonly limit: number;
@@ -87,7 +94,7 @@ export class ClientQuotas implements Quotas {
       produced.meter.record(call.header.frameBytes, nowMs);
       waitMs = produced.meter.waitMs(produced.limit, nowMs);
     }
-    return EXEMPT.has(call.api.name) ? waitMs : Math.max(waitMs, this.#timeWaitMs(time, nowMs));
+    return isExempt(call) ? waitMs : Math.max(waitMs, this.#timeWaitMs(time, nowMs));
   }
 
   #timeWaitMs(time: Account["time"], nowMs: number): number {

@@ -11,6 +11,7 @@ import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../../engine/core/wire/api/01_fetch.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../../engine/core/wire/api/02_list_offsets.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { deleteTopicsRequest, deleteTopicsResponse } from "../../../../engine/core/wire/api/20_delete_topics.ts";
@@ -355,4 +356,22 @@ describe("a topic that is named twice, without the right,", () => {
     }
     expect([...broker.store.image.topics()].map(({ partitions }) => partitions.length)).toEqual([1]);
   });
+});
+
+test("a replica id shows the uncommitted end of a log only to a principal with ClusterAction", async () => {
+  const { broker, client } = await start();
+  await addTopics(broker, "t");
+  await allow(broker, rule(WRITE, "t"));
+  await produce(client, "t");
+  // A single node commits at once, so this stands in for a follower that lags.
+  const partition = broker.store.partitions.find("t", 0)!;
+  Object.defineProperty(partition, "highWatermark", { value: 0, configurable: true });
+  const topics = [{ name: "t", partitions: [{ partitionIndex: 0, timestamp: -1 }] }];
+  const call = { request: listOffsetsRequest, response: listOffsetsResponse };
+  const end = async () =>
+    (await client.call(call, { replicaId: 2, isolationLevel: 0, topics })).topics[0]!.partitions[0]!.offset;
+  expect(await end()).toBe(0);
+  await allow(broker, rule(Operation.CLUSTER_ACTION, "kafka-cluster", CLUSTER));
+  expect(await end()).toBe(1);
+  Reflect.deleteProperty(partition, "highWatermark");
 });

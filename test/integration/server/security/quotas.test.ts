@@ -14,6 +14,10 @@ import {
   createPartitionsResponse,
 } from "../../../../engine/core/wire/api/37_create_partitions.ts";
 import { shareFetchRequest, shareFetchResponse } from "../../../../engine/core/wire/api/78_share_fetch.ts";
+import { ANONYMOUS } from "../../../../engine/core/model/principal.ts";
+import { writeTxnMarkersRequest } from "../../../../engine/core/wire/api/27_write_txn_markers.ts";
+import { findApi } from "../../../../engine/core/wire/apis.ts";
+import type { NodeCall } from "../../../../engine/server/kafka/call.ts";
 import { LeapingClock } from "../../../support/leaping_clock.ts";
 import { batchOf, startTestBroker, until } from "../../../support/broker/harness.ts";
 import type { TestBroker } from "../../../support/broker/harness.ts";
@@ -155,6 +159,25 @@ test("a client that takes too much of the processor waits for a second at most",
     return throttleTimeMs > 0;
   }, "throttled");
   expect(throttleTimeMs).toBe(1000);
+});
+
+test.each([
+  ["User:ANONYMOUS", 0],
+  ["User:admin", 1000],
+])("with the super user %s, the requests of a broker are throttled for %d ms", async (user, expectedMs) => {
+  const properties = { authorizer: "acl", "super.users": user };
+  const { broker, connect } = await limited({ request_percentage: 0.000_001 }, BUSY, properties);
+  const first = await connect("busy");
+  const listGroups = { request: listGroupsRequest, response: listGroupsResponse };
+  await until(async () => (await first.call(listGroups, {})).throttleTimeMs > 0, "throttled");
+  const request = { replicaId: 2, maxWaitMs: 0, minBytes: 1, maxBytes: MB, topics: [] };
+  const second = await connect("busy");
+  const response = await second.call({ request: fetchRequest, response: fetchResponse }, request, 12);
+  expect(response.throttleTimeMs).toBe(expectedMs);
+  // This response has no throttle time, so the quotas are asked as they are for a response.
+  const caller = { principal: ANONYMOUS, remoteAddress: "127.0.0.1", rights: null };
+  const call = { api: findApi(writeTxnMarkersRequest.apiKey), caller, clientId: "busy", services: broker.broker };
+  expect(broker.broker.quotas!.charge(call as unknown as NodeCall)).toBe(expectedMs);
 });
 
 test("changes of topics over their rate are refused, or done and paid for where clients know no refusal", async () => {

@@ -3,12 +3,14 @@ import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.
 import { SILENT_LOGGER } from "../../../../engine/io/logger.ts";
 import { SYSTEM_BUFFERS } from "../../../../engine/io/net.ts";
 import { SimulatedNet } from "../../../support/simulated/net_simulated.ts";
-import { isPeer } from "../../../../engine/server/kafka/peer_connections.ts";
+import { claimsToBePeer } from "../../../../engine/server/kafka/peer_connections.ts";
 import { Admission } from "../../../../engine/server/net/admission.ts";
+import type { AdmittedConnection } from "../../../../engine/server/net/admission.ts";
 import { ManualClock } from "../../../support/manual_clock.ts";
 
 /** An echo server with descriptors for 16 connections, of which 2 are reserved. */
-function open(properties: [string, string][] = []) {
+function open(properties: [string, string][] = [], { authenticates = false, listener = "A" } = {}) {
+  const served: AdmittedConnection[] = [];
   const [net, clock, { config }] = [new SimulatedNet(), new ManualClock(), parseBrokerConfig(new Map(properties))];
   net.connectionsMax = 16;
   const admission: Admission = new Admission({
@@ -18,13 +20,17 @@ function open(properties: [string, string][] = []) {
     config: () => config!,
     listeners: ["A"],
     closeIdlest() {},
-    peers: { connectionsMax: () => 2, isPeer },
-    serve: (socket, visitor) => ({
-      onData: (bytes) => void socket.write(bytes, 0, bytes.length),
-      onWritable() {},
-      onEnd() {},
-      onClose: () => admission.left(visitor),
-    }),
+    peers: { listener, connectionsMax: () => 2, claimsToBePeer },
+    authenticates: () => authenticates,
+    serve: (socket, visitor) => {
+      served.push(visitor);
+      return {
+        onData: (bytes) => void socket.write(bytes, 0, bytes.length),
+        onWritable() {},
+        onEnd() {},
+        onClose: () => admission.left(visitor),
+      };
+    },
   });
   net.listen({ host: "", port: 1, buffers: SYSTEM_BUFFERS, accept: (socket) => admission.arrive(socket, "A") });
   const arrive = (clientId: string) => {
@@ -36,7 +42,7 @@ function open(properties: [string, string][] = []) {
       state: peer?.isClosed !== false ? "closed" : peer.available === 14 + clientId.length ? "served" : "waits",
     };
   };
-  return { admission, arrive, clock, net };
+  return { admission, arrive, clock, net, served };
 }
 
 test("brokers get in when clients have all other descriptors, also past silent ones", () => {
@@ -61,4 +67,22 @@ test("brokers do not wait for max.connections", () => {
     "served",
     "waits",
   ]);
+});
+
+test("a broker's client id gives nothing on another listener than the brokers'", () => {
+  const { arrive } = open([["max.connections", "1"]], { listener: "B" });
+  expect(["app", "broker-2"].map((id) => arrive(id).state)).toEqual(["served", "waits"]);
+});
+
+test.each([
+  ["max.connections", 1],
+  ["the descriptors", 14],
+])("beyond %s, clients that claim to be brokers and never authenticate keep no broker out", (_, clients) => {
+  const { admission, arrive, served } = open([["max.connections", String(clients)]], { authenticates: true });
+  for (let count = 0; count < clients; count++) arrive("app");
+  const claimants = Array.from({ length: 5 }, () => arrive("broker-7").peer!);
+  const broker = arrive("broker-2");
+  expect([broker.state, admission.decide(served.at(-1)!, "peer")]).toEqual(["served", true]);
+  claimants.push(arrive("broker-7").peer!);
+  expect([claimants.filter(({ isClosed }) => !isClosed).length, broker.peer!.isClosed]).toEqual([1, false]);
 });
