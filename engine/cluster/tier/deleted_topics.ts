@@ -7,6 +7,7 @@ import { removedTopics } from "../metadata/removed_topics.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import type { Catalog } from "./catalog.ts";
 import { deleteSegments } from "./delete_segments.ts";
+import type { DisabledTopics } from "./disabled_topics.ts";
 import { metadataPartitionOf } from "./metadata_records.ts";
 import type { Ownership } from "./ownership.ts";
 import type { SegmentList } from "./segment_list.ts";
@@ -32,14 +33,16 @@ export class DeletedTopics {
   readonly #context: TierContext;
   readonly #catalog: Catalog;
   readonly #ownership: Ownership;
+  readonly #disabled: DisabledTopics;
   readonly #absent = new Map<Uuid, Absent>();
   /** Maps untiered topics that have remote segments, and are not set to delete them, to when they were noticed. */
   #untiered = new Map<string, number>();
 
-  constructor(context: TierContext, catalog: Catalog, ownership: Ownership) {
+  constructor(context: TierContext, catalog: Catalog, ownership: Ownership, disabled: DisabledTopics) {
     this.#context = context;
     this.#catalog = catalog;
     this.#ownership = ownership;
+    this.#disabled = disabled;
   }
 
   sawDeletion({ id, name }: TopicImage): void {
@@ -69,13 +72,15 @@ export class DeletedTopics {
     const failures: KafkaError[] = [];
     const fail = (error: unknown): void => void failures.push(onlyKafkaErrors(error));
     const lists = Map.groupBy(await this.#ledLists(fail), ({ partition }) => partition.topicId);
-    const stored = new Set([...(await notes.topicIds()), ...lists.keys()]);
+    const noted = await notes.topicIds();
+    for (const id of noted) await this.#disabled.examine(id).catch(fail);
+    const stored = new Set([...noted, ...lists.keys()]);
     const [{ image }, sinceMs] = [host, clock.monotonicMs()];
     const fresh = [...stored].filter((id) => image.topicById(id) === undefined && !this.#absent.has(id));
     const removed = removedTopics(host.environment.disk, host.dir, fresh, image.position.offset);
     for (const id of fresh)
       this.#absent.set(id, { name: undefined, state: removed.has(id) ? "deleted" : "unexplained", sinceMs });
-    const tended = new Set(topicsWithCopies(image).map(({ id }) => id));
+    const tended = new Set([...topicsWithCopies(image), ...this.#disabled.topics].map(({ id }) => id));
     const untiered = [...lists.keys()].filter((id) => !tended.has(id)).flatMap((id) => image.topicById(id)?.name ?? []);
     this.#untiered = new Map(untiered.map((name) => [name, this.#untiered.get(name) ?? sinceMs]));
     for (const [id, absent] of this.#absent) {

@@ -31,6 +31,18 @@ export interface TopicNote {
   /** How often the topic was recovered from the store. */
   readonly recoveries: number;
   readonly isDeleted?: boolean;
+  /** A metadata offset at which the topic was tiered. Turning tiering off before it says nothing about the objects. */
+  readonly tieredAt?: number | undefined;
+  /** A user has turned tiering off, and so has asked for the deletion of the topic's objects. */
+  readonly isDisabled?: boolean;
+}
+
+export const REMOTE_STORAGE = "remote.storage.enable";
+export const DELETE_ON_DISABLE = "remote.log.delete.on.disable";
+
+/** Reads the text of a boolean config, from a note or from a metadata record. */
+export function isTrue(text: string | null | undefined): boolean {
+  return text?.trim().toLowerCase() === "true";
 }
 
 export interface PartitionNote {

@@ -15,6 +15,7 @@ import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import { topicsWithCopies } from "../metadata/configs/tiered_topics.ts";
 import { Catalog } from "./catalog.ts";
 import { DeletedTopics } from "./deleted_topics.ts";
+import { DisabledTopics } from "./disabled_topics.ts";
 import { Downloads } from "./downloads.ts";
 import { EmptyLeaders } from "./empty_leaders.ts";
 import type { EmptyLeaderParts } from "./empty_leaders.ts";
@@ -75,6 +76,7 @@ export class Tier {
   readonly #downloads: Downloads;
   readonly #ownership: Ownership;
   readonly #deleted: DeletedTopics;
+  readonly #disabled: DisabledTopics;
   readonly #copiers: Semaphore;
   readonly #cleaners: Semaphore;
   readonly #jobs: Readonly<Record<"own" | "probe" | "sweep" | "takeOver", Job>>;
@@ -100,7 +102,8 @@ export class Tier {
     this.#copiers = permits("remote.log.manager.copier.thread.pool.size");
     this.#cleaners = permits("remote.log.manager.copier.thread.pool.size");
     this.#ownership = new Ownership(context, catalog, (isStrict) => this.#findLacking(isStrict));
-    this.#deleted = new DeletedTopics(context, catalog, this.#ownership);
+    this.#disabled = new DisabledTopics(context, this.#ownership, (id) => this.#ownerOf(id));
+    this.#deleted = new DeletedTopics(context, catalog, this.#ownership, this.#disabled);
     this.emptyLeaders = new EmptyLeaders({ ...parts, context, catalog, downloads: this.#downloads });
     this.#jobs = {
       own: new Job(context, {}, () => this.#ownership.poll()),
@@ -202,18 +205,21 @@ export class Tier {
   #topics(): readonly TopicImage[] {
     const { image } = this.#context.host;
     if (this.#scanned?.image === image) return this.#scanned.topics;
+    const topics = topicsWithCopies(image);
+    const ids = new Set(topics.map(({ id }) => id));
     for (const topic of this.#scanned?.topics ?? []) {
-      if (image.topicById(topic.id) !== undefined) continue;
-      this.#owners.delete(topic.id);
-      this.#deleted.sawDeletion(topic);
+      if (ids.has(topic.id)) continue;
+      if (image.topicById(topic.id) === undefined) this.#deleted.sawDeletion(topic);
       this.#jobs.sweep.wake();
     }
-    return (this.#scanned = { image, topics: topicsWithCopies(image) }).topics;
+    for (const id of this.#owners.keys()) if (image.topicById(id) === undefined) this.#owners.delete(id);
+    this.#disabled.follow(topics);
+    return (this.#scanned = { image, topics }).topics;
   }
 
   /** Opens the partitions that are not open yet. */
   *#replicas(): Generator<ReplicaJobs> {
-    for (const topic of this.#topics()) {
+    for (const topic of [...this.#topics(), ...this.#disabled.topics]) {
       for (const index of topic.partitions.keys()) {
         const partition = this.#context.host.partitions.find(topic.name, index);
         if (partition !== undefined) yield this.#replicaJobs.get(partition)!;

@@ -251,7 +251,7 @@ export class TieredReplica {
     const { all } = await this.#catalog.refresh(this.id);
     await this.#owner().confirm();
     const stillLeads = this.partition.isLed && this.partition.leaderEpoch === leaderEpoch;
-    if (!stillLeads || this.log.config.remoteStorageEnable) return;
+    if (!stillLeads || this.log.config.remoteStorageEnable || !this.#owner().isDisabled) return;
     await notes.partition(this.id).remove();
     await deleteSegments(this.#context, this.#catalog, this.id, all);
     const deleted = new Set(all.map(({ id }) => id));

@@ -9,6 +9,7 @@ import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
 import { TAKE_OVER_ADVICE } from "./ownership.ts";
 import type { Ownership } from "./ownership.ts";
 import { sharedRun } from "./shared_run.ts";
+import { DELETE_ON_DISABLE, REMOTE_STORAGE, isTrue } from "./store_notes.ts";
 import type { TopicNote } from "./store_notes.ts";
 import type { TierContext } from "./tier_context.ts";
 
@@ -26,6 +27,9 @@ export class TopicOwner {
   #takesOver = false;
   /** Null if the topic is unchecked or belongs to another cluster. */
   #checkedAtMs: number | null = null;
+  /** The offset at which the metadata log is known to have turned tiering off. */
+  #disabledAt = -1;
+  #isDisabled = false;
 
   constructor(context: TierContext, ownership: Ownership, topicId: Uuid) {
     this.#context = context;
@@ -36,6 +40,18 @@ export class TopicOwner {
   /** As of the last checks. */
   get isOwner(): boolean {
     return this.#ownership.isOwner && this.#checkedAtMs !== null;
+  }
+
+  /** Whether a user has asked for the deletion of all objects, as of the last check. */
+  get isDisabled(): boolean {
+    return this.#isDisabled;
+  }
+
+  /** Records in the note that the metadata log turns tiering off at `offset`. Resolves to whether that still holds. */
+  async markDisabled(offset: number): Promise<boolean> {
+    this.#disabledAt = offset;
+    await this.confirm();
+    return this.#isDisabled;
   }
 
   /** Resolves to false while the whole node is read-only, which the Tier reports. */
@@ -65,7 +81,7 @@ export class TopicOwner {
   async #update(): Promise<void> {
     const { clock, host, logger, notes } = this.#context;
     const found = await notes.topic(this.#topicId).read();
-    const note = this.#describe();
+    const note = this.#withTiering(this.#describe(), found);
     const isHeir = found?.heir === host.clusterId && found.recoveries === note.recoveries;
     // A read-only recovery leaves a note without an owner, which the topic's first cluster may still claim.
     const isUnclaimed =
@@ -80,14 +96,25 @@ export class TopicOwner {
     }
     // Brokers may have different defaults, and would overwrite each other's.
     const leadsFirst = this.#topic.partitions[0]!.leader === host.nodeId;
-    if (found === null || !isSameData(note, leadsFirst ? found : { ...found, retention: note.retention })) {
+    const retention = leadsFirst ? found?.retention : note.retention;
+    if (found === null || !isSameData(note, { ...found, retention, tieredAt: note.tieredAt })) {
       // A copy with the earlier configs could delete records that are to be kept now.
       if (found !== null) await this.#ownership.renew();
       await notes.topic(this.#topicId).write(note);
     }
     if (!isOurs) logger.warn("took over the remote segments of a topic", { topic: note.name });
     this.#takesOver = false;
+    this.#isDisabled = note.isDisabled === true;
     this.#checkedAtMs = clock.monotonicMs();
+  }
+
+  /** A request to delete the objects outlives the configs that made it, until the topic is tiered again. */
+  #withTiering(note: TopicNote, found: TopicNote | null): TopicNote {
+    if (isTrue(note.configs[REMOTE_STORAGE])) return { ...note, tieredAt: this.#context.host.image.position.offset };
+    const tieredAt = found?.tieredAt;
+    const isDisabled =
+      isTrue(note.configs[DELETE_ON_DISABLE]) || found?.isDisabled === true || this.#disabledAt > (tieredAt ?? -1);
+    return { ...note, tieredAt, ...(isDisabled && { isDisabled }) };
   }
 
   get #topic(): TopicImage {

@@ -116,12 +116,13 @@ export function isOffloaded(config: LogConfig): boolean {
   return config.remoteStorageEnable && !config.remoteLogCopyDisable;
 }
 
-/** The config with the retention that applies to the local disk. */
+/** The config with the retention that applies to the local disk. As in Kafka, it applies with an empty policy too. */
 export function withLocalRetention(config: LogConfig): LogConfig {
   if (!isOffloaded(config)) return config;
   const { localRetentionBytes: bytes, localRetentionMs: ms } = config;
   return {
     ...config,
+    cleanupPolicy: config.cleanupPolicy.length === 0 ? ["delete"] : config.cleanupPolicy,
     retentionBytes: bytes === -2 ? config.retentionBytes : bytes,
     retentionMs: ms === -2 ? config.retentionMs : ms,
   };

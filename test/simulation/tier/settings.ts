@@ -18,3 +18,10 @@ export const TIERED = {
 };
 
 export const isOfSegment = (key: string) => !key.startsWith("millrace/");
+
+/** Null removes an override. */
+export type ConfigChanges = Readonly<Record<string, string | null>>;
+
+export function alterations(configs: ConfigChanges): { name: string; value: string | null; configOperation: number }[] {
+  return Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: value === null ? 1 : 0 }));
+}

@@ -12,7 +12,8 @@ import type { ClusterOptions } from "../cluster.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
 import { SimulatedCodecs } from "../world.ts";
-import { TIERED, TIERING, isOfSegment } from "./settings.ts";
+import { TIERED, TIERING, alterations, isOfSegment } from "./settings.ts";
+import type { ConfigChanges } from "./settings.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -71,9 +72,8 @@ export class TierHarness extends ClusterHarness {
   }
 
   /** Returns the error message, or null on success. */
-  configure(configs: Texts): string | null {
-    const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
-    const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: changes }];
+  configure(configs: ConfigChanges): string | null {
+    const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: alterations(configs) }];
     return this.world.wait(this.cluster.controller.change((context) => planIncrementalAlterConfigs(context, resources)))
       .results[0]!.errorMessage;
   }

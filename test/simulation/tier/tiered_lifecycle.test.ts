@@ -103,6 +103,12 @@ test("tiering is turned off only together with the deletion of its data, and can
   expect(harness.read(localStartOffset)).toEqual(harness.written.slice(localStartOffset));
 });
 
+test("with an empty cleanup.policy, copied segments leave the disk and no record expires", () => {
+  const harness = offloaded(6, [1, 2], { "cleanup.policy": "", "retention.bytes": "500", "retention.ms": "1" });
+  harness.world.time.advance(3_000);
+  expect(harness.read()).toEqual(harness.written);
+});
+
 test("remote.log.copy.disable keeps what is there readable, and copies no more", () => {
   const harness = offloaded(7);
   const stored = harness.storedSegments();

@@ -8,7 +8,8 @@ import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fe
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { makeBatch } from "../../support/log_harness.ts";
 import { SimulatedCodecs, SimulatedNode, World } from "../world.ts";
-import { TIERED, TIERING, isOfSegment } from "./settings.ts";
+import { TIERED, TIERING, alterations, isOfSegment } from "./settings.ts";
+import type { ConfigChanges } from "./settings.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -76,9 +77,8 @@ export class TieredNode extends SimulatedNode {
     return this;
   }
 
-  configure(configs: Texts): void {
-    const changes = Object.entries(configs).map(([name, value]) => ({ name, value, configOperation: 0 }));
-    const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: changes }];
+  configure(configs: ConfigChanges): void {
+    const resources = [{ resourceType: ConfigResourceType.TOPIC, resourceName: "t", configs: alterations(configs) }];
     expect(
       this.world.wait(this.store!.change((context) => planIncrementalAlterConfigs(context, resources)))[0]!
         .errorMessage,
