@@ -24,6 +24,8 @@ export interface TcpEvents {
   onData(bytes: Uint8Array): void;
   /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */
   onEnd(error: Error | null): void;
+  /** Called when the lookup of the host's name begins, and when it ends. */
+  onLookup?(isPending: boolean): void;
 }
 
 /** Whoever connects to others: the system, or a host of a simulated network. */

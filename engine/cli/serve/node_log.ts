@@ -4,6 +4,7 @@ import { loadNative, nativeFailures } from "../../../native/native.ts";
 import type { Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
 import type { Logger } from "../../io/logger.ts";
+import { logSlowLookups } from "../../io/runtime/slow_lookups.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { logChanges } from "../../cluster/metadata/change_lines.ts";
 import type { ControllerNode } from "../../node/controller_node.ts";
@@ -15,7 +16,7 @@ import { releaseVersion } from "../../io/system/version.ts";
 const LINES_OF_A_KIND_MAX = 30;
 const SWEEP_MS = 2_000;
 
-/** Returns a rate-limited logger that all parts of a node share for the lifetime of the process. */
+/** Returns a rate-limited logger that all parts of a node, and its name lookups, share for the process's lifetime. */
 export function withoutFloods(lines: Logger, clock: Clock): Logger {
   const logger = GatheringLogger.over(lines, clock, {
     linesMax: LINES_OF_A_KIND_MAX,
@@ -24,6 +25,7 @@ export function withoutFloods(lines: Logger, clock: Clock): Logger {
   });
   clock.every(SWEEP_MS, () => logger.sweep());
   process.on("exit", () => logger.end());
+  logSlowLookups(logger);
   return logger;
 }
 

@@ -21,6 +21,7 @@ import {
   ConnectionLost,
   HandshakeFailed,
   HostUnknown,
+  LookupTimedOut,
   NoKafkaAnswer,
 } from "./connection_lost.ts";
 import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
@@ -107,6 +108,7 @@ export class Client {
   #receivedBytes = 0;
   #activeAtMs = 0;
   #lost: Error | null = null;
+  #isLookingUp = false;
   /** It has sent requests without a response, which only an orderly close delivers. */
   #hasTold = false;
   #subscriber: Subscriber<Reader> | null = null;
@@ -132,7 +134,8 @@ export class Client {
     const cancel = options.clock?.after(CONNECT_MS_MAX, () => {
       const what = `${options.host}:${options.port} does not respond like a Kafka broker`;
       client.#abort(null);
-      late.reject(new NoKafkaAnswer(what));
+      const lookup = `the lookup of the name ${options.host} gets no answer`;
+      late.reject(client.#isLookingUp ? new LookupTimedOut(lookup) : new NoKafkaAnswer(what));
     });
     client.#leaveLifetime = options.lifetime?.onStop(() => {
       client.#abort(null);
@@ -156,6 +159,9 @@ export class Client {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
         onData: (bytes) => this.#received(bytes),
         onEnd: (error) => this.#ended(error),
+        onLookup: (isPending) => {
+          this.#isLookingUp = isPending;
+        },
       });
     } catch (error) {
       const isUnknown = (error as { syscall?: string }).syscall === "getaddrinfo";

@@ -1,6 +1,6 @@
 /** What to tell a user whose connection failed: the advice depends on how far it got. */
 import type { ClientSecurity } from "./client_security.ts";
-import { ConnectionClosed, HandshakeFailed, HostUnknown, NoKafkaAnswer } from "./connection_lost.ts";
+import { ConnectionClosed, HandshakeFailed, HostUnknown, LookupTimedOut, NoKafkaAnswer } from "./connection_lost.ts";
 import type { ConnectionLost } from "./connection_lost.ts";
 
 const ANOTHER = "name another with --bootstrap-server";
@@ -19,6 +19,7 @@ export function connectFailureText(failures: readonly ConnectionLost[], security
 
 function adviceFor(failure: ConnectionLost, { dialer, login }: ClientSecurity): string | null {
   if (failure instanceof HostUnknown) return ANOTHER;
+  if (failure instanceof LookupTimedOut) return `check the name server, or ${ANOTHER}`;
   if (failure instanceof HandshakeFailed) return handshakeAdvice(failure.message);
   if (failure instanceof NoKafkaAnswer) {
     return `check the port, a firewall on the way, and security.protocol in ${CLIENT_FILE}`;

@@ -7,6 +7,9 @@ export class ConnectionLost extends Error {
 /** It never came to be, because the host's name has no address. */
 export class HostUnknown extends ConnectionLost {}
 
+/** It never came to be, because the lookup of the host's name did not end in time. */
+export class LookupTimedOut extends ConnectionLost {}
+
 /** It never came to be: something accepted it, and the TLS handshake failed. */
 export class HandshakeFailed extends ConnectionLost {}
 

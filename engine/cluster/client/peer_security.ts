@@ -6,7 +6,7 @@ import { Client } from "./client.ts";
 import type { ClientOptions } from "./client.ts";
 import { readClientSecurity } from "./client_security.ts";
 import type { ClientSecurity } from "./client_security.ts";
-import { ConnectionLost, HostUnknown } from "./connection_lost.ts";
+import { ConnectionLost, HostUnknown, LookupTimedOut } from "./connection_lost.ts";
 
 /**
  * The security for connections to other brokers. It uses the key and the `sasl.jaas.config` of this node's inter-broker
@@ -71,7 +71,8 @@ export async function connectPeer(options: ClientOptions, security: ClientSecuri
     return await Client.connect({ ...options, ...security });
   } catch (error) {
     const isRefused = error instanceof KafkaError || error instanceof UsageError || isRefusedByTls(error);
-    if (error instanceof HostUnknown || !(isRefused || error instanceof ConnectionLost)) throw error;
+    const isOfName = error instanceof HostUnknown || error instanceof LookupTimedOut;
+    if (isOfName || !(isRefused || error instanceof ConnectionLost)) throw error;
     const address = formatHostAndPort(options.host, options.port);
     const text = isRefused
       ? `cannot authenticate at ${address}: ${(error as Error).message}`

@@ -3,6 +3,7 @@ import { connectAddress, lookup } from "../bun/tcp.ts";
 import { connectFailure } from "../connect_failure.ts";
 import { NetError } from "../net.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
+import { watchLookup } from "./slow_lookups.ts";
 
 /** Connects to one numeric address. */
 export type ConnectAddress = (address: string, events: TcpEvents) => Promise<TcpStream>;
@@ -29,7 +30,7 @@ export function connectTcp(host: string, port: number, events: TcpEvents): Promi
  * every address of the host has really refused.
  */
 export async function dial(host: string, port: number, events: TcpEvents, connect: ConnectAddress): Promise<TcpStream> {
-  const addresses = NUMERIC_HOST.test(host) ? [host] : await tracked(resolve(host));
+  const addresses = NUMERIC_HOST.test(host) ? [host] : await resolveFor(events, host);
   return dialFirst(addresses, events, (address, own) =>
     tracked(connect(address, own)).catch(async (error: unknown) => {
       if (error instanceof NetError || codeOf(error) !== "ECONNREFUSED") throw error;
@@ -37,6 +38,11 @@ export async function dial(host: string, port: number, events: TcpEvents, connec
       throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
     }),
   );
+}
+
+function resolveFor(events: TcpEvents, host: string): Promise<string[]> {
+  events.onLookup?.(true);
+  return tracked(resolve(host)).finally(() => events.onLookup?.(false));
 }
 
 /** Tries the addresses in order, overlapping slow attempts. Only the first to connect reports to `events`. */
@@ -86,7 +92,7 @@ function settledOrSlow(attempt: Promise<unknown>): Promise<void> {
 }
 
 export async function resolve(host: string): Promise<string[]> {
-  const found = await lookup(host);
+  const found = await watchLookup(host, lookup(host));
   return [...new Set(found.map(({ address }) => address))];
 }
 
