@@ -19,13 +19,14 @@ import type { HostAndPort } from "../core/config/member_config.ts";
 import type { MetadataQuorum } from "../cluster/quorum/metadata_quorum.ts";
 import { QuorumVoter } from "../cluster/quorum/quorum_voter.ts";
 import { checkVersion } from "../cluster/store/store_start.ts";
-import { metadataLogSettings } from "../cluster/store/store_settings.ts";
+import { metadataLogSettings, registeredEndpoints } from "../cluster/store/store_settings.ts";
 import { ControllerMetadata } from "../cluster/member/controller_metadata.ts";
 import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
 import { withDynamicConfigs } from "../cluster/store/served_topics.ts";
 import { ControllerListener } from "../server/kafka/controller_listener.ts";
 import type * as AutoRebalancing from "../cluster/member/auto_rebalancer.ts";
+import { BrokerHolders } from "../cluster/member/broker_holders.ts";
 import { ControllerRole } from "../cluster/member/controller_role.ts";
 import { DeathWatch } from "../cluster/member/death_watch.ts";
 import { InternalCopies } from "../cluster/member/internal_copies.ts";
@@ -91,14 +92,14 @@ export class ControllerNode {
     let configNow = () => config; // until the metadata log is open
     const security = followSecurity(securityTowardsControllers, config, () => configNow());
     const connect = (this.connect = (address) => connectController(options, lifetime, security(), address));
-    const quorum = (this.quorum = openQuorum(options, connect));
+    const quorum = (this.quorum = openQuorum(options, connect, () => role.forked()));
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
-    const rewound = new RewoundMark(environment.disk, dir);
     const role: ControllerRole = (this.role = new ControllerRole({
       ...options,
       ownBrokerId,
-      rewound,
+      rewound: new RewoundMark(environment.disk, dir),
+      isClone: () => quorum.holder.isClone,
       begun: () => watch.lookAtAll(),
       settings: {
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),
@@ -112,13 +113,19 @@ export class ControllerNode {
       },
       firstRecords: () => firstRecords(environment.disk, dir),
     }));
-    const watch = new DeathWatch({
+    const probing = {
       ...options,
       lifetime,
       ownBrokerId,
       role,
       preferredListener: quorumPlace(config).interBrokerListener,
-      image: () => quorum.image,
+    };
+    const watch = new DeathWatch({ ...probing, image: () => quorum.image });
+    const holders = new BrokerHolders({
+      ...probing,
+      watch,
+      ownEndpoints: registeredEndpoints(config, options.hostName),
+      heartbeatMs: memberNumber(config, "broker.heartbeat.interval.ms"),
     });
     // The watch declares dead only brokers that `follow` has reached, so omitting this disables it.
     if (config.flag("fast.failover.enable")) quorum.onImage((image) => watch.follow(image));
@@ -145,7 +152,7 @@ export class ControllerNode {
         endpoints: controllerEndpoints(config, options.hostName),
         features: KNOWN_FEATURES,
       },
-      registered: () => rewound.clear(),
+      registered: () => role.registered(),
       connectLeader: () => this.connectLeader(),
     });
     const { nodeId } = config;
@@ -158,6 +165,7 @@ export class ControllerNode {
         ...controllerApis({
           role,
           watch,
+          holders,
           clusterId,
           controllers: () => Array.from(quorum.controllers, ([id, address]) => ({ id, ...address })),
           leaderId: () => quorum.leaderId,
@@ -224,7 +232,7 @@ function otherControllers({ config, hostName }: ControllerNodeOptions, { control
   return quorumPlace(config).servers.filter(({ host, port }) => host !== own!.host || port !== own!.port);
 }
 
-function openQuorum(options: ControllerNodeOptions, connect: ConnectController): MetadataQuorum {
+function openQuorum(options: ControllerNodeOptions, connect: ConnectController, forked: () => void): MetadataQuorum {
   const { config, dir, wasCleanlyClosed } = options;
   const { servers, voters } = quorumPlace(config);
   const [own] = controllerEndpoints(config, options.hostName);
@@ -250,6 +258,7 @@ function openQuorum(options: ControllerNodeOptions, connect: ConnectController):
       snapshotBytesMax: memberNumber(config, "controller.quorum.fetch.snapshot.max.bytes"),
     },
     connect,
+    forked,
   });
   checkVersion(dir, quorum.image);
   return quorum;

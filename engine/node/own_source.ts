@@ -32,9 +32,12 @@ export class OwnSource implements MetadataSource {
     node.quorum.onLeader(reportLeader);
     // A restarted node remembers the last leader, and gets no event unless that changes.
     reportLeader(node.quorum.leaderId, node.quorum.epoch);
-    // A node that has lost its snapshot remembers the leader's id, but learns its address only as it catches up.
+    // A node that lags may learn the leader's current address only as it catches up.
     node.quorum.onImage(() => {
-      if (leader.address === null) reportLeader(node.quorum.leaderId, node.quorum.epoch);
+      const [known, current] = [leader.address, node.quorum.leaderAddress];
+      const isOutdated =
+        known === null || (current !== null && (current.host !== known.host || current.port !== known.port));
+      if (isOutdated) reportLeader(node.quorum.leaderId, node.quorum.epoch);
     });
   }
 

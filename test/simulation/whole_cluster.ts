@@ -104,14 +104,13 @@ export class WholeCluster {
 
   /** The node's next start has these properties too. */
   reconfigure(node: WholeNode, more: Readonly<Record<string, string>>): void {
-    node.config = configFrom({
-      ...propertiesOf(
-        node.seat,
-        this.controllers.map(({ seat }) => seat),
-        this.#options,
-      ),
-      ...more,
-    });
+    node.config = configFrom({ ...this.propertiesOf(node.seat), ...more });
+  }
+
+  /** `seat` may have a node's ID and other addresses. */
+  propertiesOf(seat: Seat): Record<string, string> {
+    const voting = this.controllers.map((node) => (node.id === seat.id ? seat : node.seat));
+    return propertiesOf(seat, voting, this.#options);
   }
 
   /** Copies of all disks as they are now, on another network and with the same bucket. A snapshot keeps the inodes. */

@@ -104,6 +104,7 @@ export class WholeNode extends Machine {
     copy(DATA_DIR);
     to.settle();
     to.copies = from.copies + Number(kind === "files");
+    to.mounts = from.mounts + 1;
     this.directoryId = directoryId;
   }
 

@@ -26,11 +26,15 @@ Lost may be: topics, configs and rights that were made or changed shortly before
 here yet. Records stay where they are. A partition that has no replica in sync left gets a leader by
 \`millrace elect-leaders --election-type unclean\`, which may lose its last records.
 
-Never start the other controllers again with their old directories: they would be a second cluster. Format
-them first.
+Start other controllers that have their old directories, or restored ones, only while this one runs.
+Otherwise they could form a second cluster.
 
 If there is any hope for the others, wait. Else run this again with --force, on the controller that was in
 touch with them last.
+`;
+
+const NEXT_STEPS = `When it is ready, start the other nodes. Those without cluster properties need --join with a running
+broker's address. For a node without a data directory, add --join and --replace with its ID.
 `;
 
 const ZNODES_WARNING = `This begins the znodes anew with the copy that this stopped node has.
@@ -68,6 +72,7 @@ export async function rescue(flags: Flags, terminal: Terminal): Promise<number> 
   const { nodeId, others } = await keepingAlive(becomeSoleVoter(options));
   const gone = others.length === 0 ? "there was no other" : `${others.join(", ")} are no longer voters`;
   terminal.out(`node ${nodeId} is the only controller: ${gone}. Start it as before.\n`);
+  if (others.length > 0) terminal.out(NEXT_STEPS);
   if (options.disk.exists(`${options.dir}/${ZNODE_LOG_DIRECTORY}`)) {
     terminal.out("The znodes have a quorum of their own: if that is lost too, run this with --znodes.\n");
   }

@@ -87,7 +87,7 @@ export async function joinByProperties(start: NodeStart, at: HostAndPort): Promi
   const isFixed = config.list("controller.quorum.voters").length > 0;
   if (found !== null && isNew) {
     if (replaced === undefined) checkUnused(found, nodeId);
-    else await checkReplaceable(target, found, nodeId);
+    else await checkReplaceable(target, found, nodeId, config.listeners.listeners.length > 0);
     if (replaced === undefined && isFixed && config.listeners.controllers.length > 0) {
       throw new UsageError(`--join: node ${nodeId} is not a voter there: leave out controller.quorum.voters`);
     }
@@ -195,8 +195,8 @@ async function rejoin(start: NodeStart, target: JoinTarget, draft: MemberState, 
   if (found?.leaderId === nodeId) {
     throw new UsageError(`${dir} is of node ${nodeId}, which runs: name a new directory with --dir`);
   }
-  // The first node stays the voter that its properties name.
-  if (before?.servers.length === 0) return { ...draft, servers: [] };
+  // The first node stays the voter that its properties name, until it sees that another node leads.
+  if (before?.servers.length === 0 && (found?.leaderId ?? -1) < 0) return { ...draft, servers: [] };
   const known = knownCluster(dir, nodeId).controllers;
   const servers = [found?.controllers ?? [], known, before?.servers ?? []].find((some) => some.length > 0);
   if (servers === undefined) throw new UsageError(`--join ${target.name}: no node there knows a controller`);

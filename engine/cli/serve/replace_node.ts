@@ -19,10 +19,12 @@ const CHANGE_MS_MAX = 5_000;
 const WARN_AT_ATTEMPT = 60;
 
 /** Rejects with UsageError unless this node can now start empty without endangering the data on other nodes. */
-export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number) {
+export async function checkReplaceable(target: JoinTarget, found: FoundCluster, nodeId: number, isBroker = true) {
   const refuse = (why: string) => new UsageError(`--replace ${nodeId}: ${why}`);
   const broker = found.brokers.find(({ brokerId }) => brokerId === nodeId);
   const voter = found.voters.find(({ id }) => id === nodeId);
+  // A rescue leaves no trace of a dedicated controller.
+  if (broker === undefined && voter === undefined && !isBroker && !hasFixedVoters(found)) return;
   if (broker === undefined && voter === undefined) throw refuse("no such node: `millrace cluster` names all");
   if (broker === undefined ? isFollowing(found, voter!) : !broker.isFenced) {
     throw refuse("that node is in service: stop it, and wait until `millrace cluster` misses it");

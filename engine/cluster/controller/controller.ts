@@ -1,9 +1,9 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/runtime/tls.ts";
+import { unfencedBrokers } from "../metadata/image.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { attempt } from "../metadata/plans/plan.ts";
@@ -11,6 +11,7 @@ import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
 import { planProducerIds } from "../metadata/plans/plan_producer_ids.ts";
 import type { ProducerIdBlock } from "../metadata/plans/plan_producer_ids.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
+import { skipAhead } from "../metadata/rewound.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -75,6 +76,8 @@ export interface ControllerOptions {
   readonly settings: ControllerSettings;
   /** The broker in this process, if any. Its earlier incarnations are known to be dead. */
   readonly ownBrokerId?: number | null;
+  /** See rewound.ts. Absent: 0. */
+  readonly producerIdFloor?: number;
 }
 
 export interface HeartbeatResponse {
@@ -200,6 +203,12 @@ export class Controller {
       throw new KafkaError(attempted.refusal.errorCode, attempted.refusal.errorMessage ?? "refused");
     }
     const planned = attempted.value;
+    const { forgottenEpoch = -1 } = registration;
+    if (planned.isNewIncarnation && forgottenEpoch >= 0) {
+      // The skip comes first, so that the broker never sees a leader epoch below those of its logs.
+      this.#logFailure(this.skipAhead(forgottenEpoch));
+      return this.registerBroker({ ...registration, forgottenEpoch: -1 });
+    }
     if (planned.isNewIncarnation) {
       this.#logs.registered(brokerId, clock.monotonicMs());
       this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
@@ -255,15 +264,32 @@ export class Controller {
     };
   }
 
-  /**
-   * Whether a new process may replace this broker before its session expires. Log directories are locked exclusively,
-   * so a process that holds all of them proves that the previous one has exited.
-   */
-  givesWay(brokerId: number, logDirs: readonly Uuid[]): boolean {
-    const before = this.#options.metadata.latest.brokers.get(brokerId)?.logDirs ?? [];
-    const isOutlived = before.length > 0 && before.every((directory) => logDirs.includes(directory));
-    if (isOutlived) this.#sessions.died(brokerId);
-    return isOutlived;
+  /** The latest registration, which may be uncommitted. */
+  registrationOf(brokerId: number): BrokerImage | undefined {
+    return this.#options.metadata.latest.brokers.get(brokerId);
+  }
+
+  /** Lets a new process register at once. False if the broker has registered or sent a heartbeat since `sinceMs`. */
+  endSession(brokerId: number, epoch: number, sinceMs: MonotonicMs): boolean {
+    if (this.registrationOf(brokerId)?.epoch !== epoch || this.#sessions.wasHeardSince(brokerId, sinceMs)) return false;
+    this.#sessions.died(brokerId);
+    return true;
+  }
+
+  /** After a rewind of the metadata, leaves out the leader epochs and producer IDs that may have been used since. */
+  async skipAhead(usedEpoch = 0): Promise<void> {
+    const { clock, logger, metadata } = this.#options;
+    logger.info("the metadata may have lost changes: leader epochs and producer IDs skip ahead");
+    await Promise.all(skipAhead(metadata.latest, clock.wallMs(), usedEpoch).map((records) => this.#append(records)));
+  }
+
+  /** For a clone of a cluster, whose brokers must not contact the original's at their registered addresses. */
+  async fenceAll(): Promise<void> {
+    const fenced = unfencedBrokers(this.#options.metadata.latest).map(({ id }) => {
+      this.#sessions.died(id);
+      return this.#append(fenceBroker(this.#view(), id));
+    });
+    await Promise.all(fenced);
   }
 
   /**
@@ -314,7 +340,8 @@ export class Controller {
 
   async allocateProducerIds(brokerId: number, brokerEpoch: number): Promise<ProducerIdBlock> {
     const { epoch, id } = this.#requireBroker(brokerId, brokerEpoch);
-    const { block, records } = planProducerIds(this.#options.metadata.latest, { id, epoch });
+    const { metadata, producerIdFloor } = this.#options;
+    const { block, records } = planProducerIds(metadata.latest, { id, epoch }, producerIdFloor);
     await this.#append(records);
     return block;
   }

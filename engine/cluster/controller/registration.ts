@@ -22,6 +22,20 @@ export interface BrokerRegistration {
   readonly logDirs: readonly Uuid[];
   /** The epoch in its clean-shutdown marker; -1: there was none. */
   readonly previousEpoch: number;
+  /** An epoch whose process this one knows to have ended, although not cleanly. Absent or -1: none. */
+  readonly endedEpoch?: number;
+  /** The highest leader epoch in its logs, if it has replicas but no metadata log. Otherwise absent or -1. */
+  readonly forgottenEpoch?: number;
+}
+
+/** Whether the registration names all directories of the registered process. A copy of them does too. */
+export function hasDirectoriesOf(known: BrokerImage, { logDirs }: BrokerRegistration): boolean {
+  return known.logDirs.length > 0 && known.logDirs.every((directory) => logDirs.includes(directory));
+}
+
+/** Whether the new process has proof that the registered one has ended. No copy of a running broker's disk has it. */
+export function hasOutlived(known: BrokerImage, { endedEpoch, previousEpoch }: BrokerRegistration): boolean {
+  return previousEpoch === known.epoch || endedEpoch === known.epoch;
 }
 
 export interface RegistrationContext {

@@ -9,7 +9,7 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import type { EndpointImage, FeatureRange } from "../metadata/image.ts";
+import type { EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { recordsDirectories } from "../metadata/record_versions.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -136,7 +136,7 @@ export class ClusterMember {
   }
 
   /** For openMember. */
-  async join({ directories, directory, directoryId, previousEpoch }: Joining): Promise<Joined> {
+  async join({ directories, directory, directoryId, forgottenEpoch, previousEpoch }: Joining): Promise<Joined> {
     assert(this.#registration === null, "a member joins twice", this.#epoch);
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();
@@ -149,6 +149,7 @@ export class ClusterMember {
       rack,
       logDirs: directories.ids,
       previousEpoch,
+      forgottenEpoch,
     };
     this.#epoch = await this.#register(this.#registration);
     const metadata = await this.#options.followMetadata();
@@ -192,7 +193,8 @@ export class ClusterMember {
   #retractCleanShutdown(): number {
     const { logger, random } = this.#options;
     logger.warn("recovery found damage: this broker registers again, as one that may have lost records");
-    this.#registration = { ...this.#registration!, incarnationId: random.uuid(), previousEpoch: -1 };
+    const epochs = { previousEpoch: -1, endedEpoch: this.#epoch, forgottenEpoch: -1 };
+    this.#registration = { ...this.#registration!, ...epochs, incarnationId: random.uuid() };
     this.#mustRegister = true;
     return this.#epoch;
   }
@@ -247,10 +249,14 @@ export class ClusterMember {
     }
   }
 
-  /**
-   * A dead process's registration can arrive after this one's. No other live process has the same directories and
-   * endpoints.
-   */
+  /** Whether another process serves under this broker's ID, which happens only after this one has been silent. */
+  isReplacedIn({ brokers }: MetadataImage): boolean {
+    const other = brokers.get(this.#options.nodeId);
+    if (other === undefined || other.fenced || this.#epoch < 0) return false;
+    return other.epoch > this.#epoch && other.incarnationId !== this.#registration!.incarnationId;
+  }
+
+  /** A dead process's registration can arrive after this one's. Clients that use its endpoints reach this process. */
   #isDisplaced(): boolean {
     const { brokerId, endpoints, logDirs } = this.#registration!;
     const other = this.#metadata!.image.brokers.get(brokerId);
@@ -284,7 +290,8 @@ export class ClusterMember {
         this.#epoch = await controller.registerBroker(this.#registration!);
         this.#mustRegister = false;
       } else if (this.#isDisplaced()) {
-        this.#epoch = await controller.registerBroker({ ...this.#registration!, previousEpoch: -1 });
+        const epochs = { previousEpoch: -1, endedEpoch: this.#metadata.image.brokers.get(nodeId)!.epoch };
+        this.#epoch = await controller.registerBroker({ ...this.#registration!, ...epochs });
         this.#options.logger.warn("registered again: a previous process had replaced the registration");
       }
       const response = await controller.heartbeat({

@@ -16,7 +16,7 @@ import type { Predecessor } from "../raft/raft_voter.ts";
 import { withDynamicConfigs } from "../store/served_topics.ts";
 import { afterwards } from "../store/store_start.ts";
 import type { RewoundMark } from "../metadata/rewound.ts";
-import { skipAhead } from "../metadata/rewound.ts";
+import { producerIdFloor } from "../metadata/rewound.ts";
 
 export interface ControllerRoleOptions {
   readonly clusterId: string;
@@ -30,6 +30,8 @@ export interface ControllerRoleOptions {
   /** The bootstrap records of a new cluster. */
   readonly firstRecords: () => readonly MetadataRecord[];
   readonly rewound: RewoundMark;
+  /** See HolderCheck. */
+  readonly isClone: () => boolean;
   /** This node has become the active controller. */
   readonly begun: () => void;
 }
@@ -42,9 +44,14 @@ export interface ControllerRoleOptions {
 export class ControllerRole implements LeadershipListener {
   readonly #options: ControllerRoleOptions;
   #active: Controller | null = null;
+  #producerIdFloor: number;
+  /** One skip is enough, because a log can only be rewound while its node is down. */
+  #fork: "none" | "seen" | "skipped" = "none";
+  #isRegistered = false;
 
   constructor(options: ControllerRoleOptions) {
     this.#options = options;
+    this.#producerIdFloor = producerIdFloor(options.clock.wallMs());
   }
 
   /** Null unless this node is the active controller. */
@@ -65,10 +72,15 @@ export class ControllerRole implements LeadershipListener {
     const { config, logger } = this.#options;
     logger.info("this node is the active controller", { epoch });
     if (log.latest.metadataVersion === 0) this.#bootstrap(log);
-    else if (this.#options.rewound.isSet) this.#skipAhead(log);
     const configOf = (image: MetadataImage) => this.configOf(image);
-    this.#active = new Controller({ ...this.#options, metadata: log, configOf });
+    const floor = this.#producerIdFloor;
+    this.#active = new Controller({ ...this.#options, metadata: log, configOf, producerIdFloor: floor });
     this.#active.start();
+    if (this.#options.rewound.isSet || this.#fork === "seen") this.#skipAhead(this.#active);
+    if (this.#options.isClone() && !this.#isRegistered) {
+      logger.warn("this cluster is a copy of one that still runs: its brokers are fenced until they register again");
+      this.#logFailure(this.#active.fenceAll());
+    }
     if (predecessor !== undefined) {
       // Sessions count from the last heartbeat, which was that old on average.
       const ageMs = memberNumber(config, "broker.heartbeat.interval.ms") / 2;
@@ -82,18 +94,36 @@ export class ControllerRole implements LeadershipListener {
     this.#active = null;
   }
 
+  /** An active controller has committed this process's registration, so it has dealt with any rewind or copy. */
+  registered(): void {
+    this.#isRegistered = true;
+    this.#options.rewound.clear();
+  }
+
+  /** A peer has committed metadata that this log lacks. */
+  forked(): void {
+    if (this.#fork !== "none") return;
+    this.#fork = "seen";
+    if (this.#active !== null) this.#skipAhead(this.#active);
+  }
+
   /** Bootstraps a cluster that has no metadata yet. */
   #bootstrap(log: LedLog): void {
     const { config, firstRecords } = this.#options;
+    this.#producerIdFloor = 0;
     const records = [...firstRecords()];
     const image = afterwards(log.latest, records);
     if (hasElr(image)) records.push(...minIsrRecords(image, config));
     this.#logFailure(log.append(records));
   }
 
-  #skipAhead(log: LedLog): void {
-    const appended = Promise.all(skipAhead(log.latest).map((records) => log.append(records)));
-    this.#logFailure(appended.then(() => this.#options.rewound.clear()));
+  #skipAhead(controller: Controller): void {
+    const coversFork = this.#fork === "seen";
+    const skipped = controller.skipAhead().then(() => {
+      if (coversFork) this.#fork = "skipped";
+      this.#options.rewound.clear();
+    });
+    this.#logFailure(skipped);
   }
 
   #logFailure(appended: Promise<unknown>): void {

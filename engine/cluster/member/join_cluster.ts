@@ -9,10 +9,11 @@ import {
   securityTowardsControllers,
 } from "../client/peer_security.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import { ignore } from "../../io/async/wait.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
-import type { EndpointImage, MetadataImage } from "../metadata/image.ts";
+import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { KNOWN_FEATURES } from "../metadata/known_features.ts";
 import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import { cordonReport } from "../controller/plan_directories.ts";
@@ -110,11 +111,13 @@ class ClusterConnection {
   #controller: RemoteController | null = null;
   #assignments: DirectoryAssignments | null = null;
   #repair: EpochRepair | null = null;
+  readonly #replaced = Promise.withResolvers<never>();
 
   constructor(options: JoinOptions, clusterId: string) {
     this.#options = options;
     this.#clusterId = clusterId;
     this.#lifetime = new Lifetime(options.clock);
+    this.#replaced.promise.catch(ignore); // `failed` may not have been read yet
     const { config } = options;
     const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
     this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
@@ -122,7 +125,7 @@ class ClusterConnection {
   }
 
   get failed(): Promise<never> {
-    return this.#source!.failed;
+    return Promise.race([this.#source!.failed, this.#replaced.promise]);
   }
 
   /** openMember unlocks the directory if this rejects, so all writers must have stopped by then. */
@@ -276,7 +279,11 @@ class ClusterConnection {
       close,
     };
     const metadata = new FollowedMetadata(source.image, files);
+    let isReplaced = false;
     source.onCommit((image, delta) => {
+      // The metadata now makes the other process a leader under this node's ID.
+      isReplaced ||= this.member!.isReplacedIn(image);
+      if (isReplaced) return this.#replaced.reject(replacedError(image.brokers.get(nodeId)));
       metadata.take(image, delta);
       directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
     });
@@ -310,6 +317,15 @@ class ClusterConnection {
       security(),
     );
   }
+}
+
+function replacedError(other: BrokerImage | undefined): DataDirectoryError {
+  const places = (other?.endpoints ?? []).map(({ host, port }) => formatHostAndPort(host, port)).join(", ");
+  const advice = "if that is a copy, stop it, and start this node again";
+  return new DataDirectoryError(
+    "FOREIGN",
+    `the broker at ${places} took this node's ID while it was silent: ${advice}`,
+  );
 }
 
 function memberSettings(config: BrokerConfig): MemberSettings {

@@ -1,5 +1,5 @@
 /**
- * Metadata that a restore or a rescue has taken back in time. The cluster gave out producer IDs and leader
+ * Metadata that a restore, a rescue or an old copy has taken back in time. The cluster gave out producer IDs and leader
  * epochs after that point, and logs and clients may still have them. A new producer with such an ID would see
  * its records dropped as duplicates, and nobody follows a leader whose epoch is below one that they know.
  */
@@ -11,8 +11,25 @@ import type { MetadataImage } from "./image.ts";
 import { partitionRecord } from "./image_records.ts";
 import type { MetadataRecord } from "./records.ts";
 
-export const PRODUCER_IDS_SKIPPED = 1_000_000_000;
+const PRODUCER_IDS_SKIPPED = 1_000_000_000;
 export const EPOCHS_SKIPPED = 1000;
+/** A cluster that stays below this rate on average never catches up with `producerIdFloor`. */
+const PRODUCER_IDS_PER_MS = 1000;
+/** Half of the IDs are left, however wrong the clock is. */
+const PRODUCER_ID_FLOOR_MAX = 2 ** 52;
+
+/**
+ * Where producer IDs continue in a metadata log that this process did not begin. A volume snapshot looks like the
+ * original, and can be restored twice, so only the clock keeps its IDs from repeating.
+ */
+export function producerIdFloor(nowMs: number): number {
+  return Math.min(Math.floor(nowMs) * PRODUCER_IDS_PER_MS, PRODUCER_ID_FLOOR_MAX);
+}
+
+/** The next producer ID after a known rewind. It is stored, because Apache Kafka has no floor. */
+export function skippedProducerId({ nextProducerId }: MetadataImage, nowMs: number): number {
+  return Math.max(nextProducerId + PRODUCER_IDS_SKIPPED, producerIdFloor(nowMs));
+}
 
 /** A marker file: no controller has been active since the rewind. The first one appends `skipAhead`. */
 export class RewoundMark {
@@ -46,15 +63,15 @@ export class RewoundMark {
   }
 }
 
-/** The records of each operation. Skipping twice does no harm. */
-export function skipAhead(image: MetadataImage): MetadataRecord[][] {
+/** The records of each operation. `usedEpoch` is a leader epoch that a log has. Skipping twice does no harm. */
+export function skipAhead(image: MetadataImage, nowMs: number, usedEpoch = 0): MetadataRecord[][] {
   const [broker] = image.brokers.values();
   if (broker === undefined) return [];
-  const nextProducerId = image.nextProducerId + PRODUCER_IDS_SKIPPED;
+  const nextProducerId = skippedProducerId(image, nowMs);
   const value = { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId };
   const ofTopics = Array.from(image.topics(), ({ id, partitions }) =>
     partitions.map((partition, index) => {
-      const leaderEpoch = (partition.leaderEpoch + EPOCHS_SKIPPED) as LeaderEpoch;
+      const leaderEpoch = (Math.max(partition.leaderEpoch, usedEpoch) + EPOCHS_SKIPPED) as LeaderEpoch;
       const partitionEpoch = partition.partitionEpoch + EPOCHS_SKIPPED;
       return partitionRecord(id, index, { ...partition, leaderEpoch, partitionEpoch }, image.metadataVersion);
     }),

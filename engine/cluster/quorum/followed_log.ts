@@ -4,7 +4,7 @@ import { scans } from "../../io/scans.ts";
 import { epochCorrections } from "../metadata/epoch_lag.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import { EMPTY_IMAGE } from "../metadata/image.ts";
-import type { MetadataImage } from "../metadata/image.ts";
+import type { ControllerImage, MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { imageDifference } from "../metadata/image_difference.ts";
 import { readRaftBatches } from "../metadata/log/metadata_batch.ts";
@@ -39,6 +39,17 @@ export class FollowedLog extends RaftLog {
   /** Whether the committed log ends inside a metadata transaction. */
   get isInTransaction(): boolean {
     return this.#state.replay.isInTransaction;
+  }
+
+  /** A controller's latest registration, committed or not. At a start, the image has only the snapshot. */
+  registrationOf(id: number): ControllerImage["endpoints"] {
+    let endpoints = this.image.controllers.get(id)?.endpoints ?? [];
+    for (const { records } of readRaftBatches(this.read(this.appliedOffset, Infinity), scans().crc32c)) {
+      for (const { kind, value } of records) {
+        if (kind === "registerController" && value.controllerId === id) endpoints = value.endPoints;
+      }
+    }
+    return endpoints;
   }
 
   /** Corrects the image, and writes a snapshot so that the correction survives a restart. */

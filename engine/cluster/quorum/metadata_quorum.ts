@@ -3,6 +3,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { ReplicaKey } from "../raft/election.ts";
+import type { HolderCheck } from "../raft/holder_check.ts";
 import type { ServerAddress } from "../raft/peers.ts";
 import type { LeaderListener, Predecessor } from "../raft/raft_voter.ts";
 import type { ImageListener } from "./followed_log.ts";
@@ -36,6 +37,7 @@ export interface MetadataQuorum {
   /** False once the leader has been silent for the fetch timeout. */
   readonly hasLiveLeader: boolean;
   readonly epoch: number;
+  readonly holder: Pick<HolderCheck, "isClone" | "isHolder">;
   /** The committed metadata. */
   readonly image: MetadataImage;
   /** Bytes of the log. */

@@ -7,6 +7,7 @@ import { FollowedLog } from "./followed_log.ts";
 import type { ImageListener } from "./followed_log.ts";
 import type { Leader, WriteBatch } from "../raft/leading.ts";
 import type { LeadershipListener, MetadataQuorum } from "./metadata_quorum.ts";
+import type { ServerAddress } from "../raft/peers.ts";
 import { RaftVoter } from "../raft/raft_voter.ts";
 import type { VoterOptions } from "../raft/raft_voter.ts";
 
@@ -39,6 +40,10 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
 
   onLeadership(listener: LeadershipListener): void {
     this.#leadershipListeners.push(listener);
+  }
+
+  protected override formerAddress(): ServerAddress | null {
+    return this.log.registrationOf(this.#options.nodeId)[0] ?? null;
   }
 
   protected override lead(epoch: LeaderEpoch, write: WriteBatch): Leader {

@@ -21,6 +21,7 @@ export interface LogFetch {
   /** The leader responds at once if more than this is committed. */
   readonly highWatermark?: number;
   readonly history?: Uint8Array | null;
+  readonly askedId?: number;
 }
 
 /** The leader does not treat this replica's fetch offset as an acknowledgement. */
@@ -31,7 +32,7 @@ const FETCH = { request: fetchRequest, response: fetchResponse };
 const REPLICA_STATE_SINCE = 15;
 
 export function fetchLog(client: Client, fetch: LogFetch): Promise<FetchResponse> {
-  const { clusterId, highWatermark, history = null, maxBytes, maxWaitMs = 0 } = fetch;
+  const { askedId = -1, clusterId, highWatermark, history = null, maxBytes, maxWaitMs = 0 } = fetch;
   const { directoryId, id: replicaId } = fetch.replica;
   const hasState = client.versionOf(fetchRequest) >= REPLICA_STATE_SINCE;
   const partition = {
@@ -52,6 +53,7 @@ export function fetchLog(client: Client, fetch: LogFetch): Promise<FetchResponse
     topics: [{ topic: METADATA_TOPIC_NAME, topicId: METADATA_TOPIC_ID, partitions: [partition] }],
     forgottenTopicsData: [],
     history,
+    askedId,
   });
 }
 

@@ -30,6 +30,8 @@ export interface FollowingOptions {
   readonly crc32c: Crc32c;
   readonly clusterId: string;
   readonly self: ReplicaKey;
+  /** See HolderCheck. Absent: true. */
+  readonly isHolder?: () => boolean;
   readonly leaderId: number;
   readonly epoch: LeaderEpoch;
   readonly log: RaftLog;
@@ -134,9 +136,10 @@ export class Following {
     if (this.#lifetime.isStopped) return;
     const client = await this.#connected();
     if (this.#lifetime.isStopped) return;
+    const mayAcknowledge = this.#storing === null && this.#options.isHolder?.() !== false; // F1
     const response = await fetchLog(client, {
       clusterId,
-      replica: this.#storing === null ? self : NO_REPLICA, // F1
+      replica: mayAcknowledge ? self : NO_REPLICA,
       leaderEpoch: epoch,
       fetchOffset: log.endOffset, // F1
       lastFetchedEpoch: log.lastEpoch,

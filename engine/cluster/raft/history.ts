@@ -54,6 +54,13 @@ export function relate(one: History, other: History): Relation {
   return isForeign ? "foreign" : "same";
 }
 
+/** Whether both may stem from one log. Unlike `relate`, this also holds after they have forked. */
+export function haveSameOrigin(one: History, other: History): boolean {
+  const [[first], [otherFirst]] = [spansOf(one), spansOf(other)];
+  const beginAlike = first !== undefined && isStamped(first) && first.stamp === otherFirst?.stamp;
+  return beginAlike || relate(one, other) !== "foreign";
+}
+
 /** Nothing is known to be committed on top of the seed. */
 export function hasUnusedSeed({ committed, seedSource }: History): boolean {
   return seedSource !== NO_SEED && committed.length === 1;

@@ -2,7 +2,7 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
-import { hasUnusedSeed, relate } from "./history.ts";
+import { endOf, hasUnusedSeed, haveSameOrigin, relate } from "./history.ts";
 import type { History, Relation } from "./history.ts";
 import { encodeHistory } from "./history_file.ts";
 import type { ServerAddress } from "./peers.ts";
@@ -24,6 +24,8 @@ export interface HistoryGuardOptions {
   /** See VotingFacts. It matters only while the log is empty. Absent: true. */
   readonly mayFound?: boolean;
   readonly voterCount: () => number;
+  /** A peer has committed records that began in this log and are not in it. */
+  readonly forked?: () => void;
   /** A majority of the voters has another history. */
   readonly failed: (error: Error) => void;
 }
@@ -67,9 +69,16 @@ export class HistoryGuard {
   /** A peer that sends no history is known by its cluster id alone. */
   compare(theirs: History | null): Relation {
     if (theirs === null) return "same";
-    const relation = relate(this.#options.log.history.current, theirs);
+    const own = this.#options.log.history.current;
+    const relation = relate(own, theirs);
     if (relation !== "foreign") this.#peerData = Math.max(this.#peerData, dataOf(theirs)) as PeerData;
+    else if (haveSameOrigin(own, theirs)) this.#options.forked?.();
     return relation;
+  }
+
+  /** For a leader: a follower's log diverges from `offset` on. */
+  parted(theirs: History | null, offset: number): void {
+    if (theirs !== null && endOf(theirs.committed) > offset) this.#options.forked?.();
   }
 
   /** Validates the history of a leader or candidate that sent a request. */

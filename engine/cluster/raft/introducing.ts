@@ -23,7 +23,9 @@ export interface IntroducingOptions {
   readonly peers: Peers;
   readonly voters: () => VoterSet;
   /** Whether the node requests to be added as a voter. */
-  readonly joinsAlone: boolean;
+  readonly wantsVote: () => boolean;
+  /** See HolderCheck. */
+  readonly isHolder: () => boolean;
   readonly periodMs: number;
 }
 
@@ -72,7 +74,8 @@ export class Introducing {
   }
 
   #next(): Step {
-    const { joinsAlone, listener, self, voters } = this.#options;
+    const { isHolder, listener, self, voters, wantsVote } = this.#options;
+    if (!isHolder()) return "nothing";
     const set = voters();
     const known = voterOf(set, self.id);
     if (set.version === 0) return known === undefined || this.#isKnown ? "nothing" : "update";
@@ -80,7 +83,7 @@ export class Introducing {
       const isRight = known.listeners.some((each) => isSameData(each, listener));
       return isRight ? "nothing" : "update";
     }
-    if (!joinsAlone) return "nothing";
+    if (!wantsVote()) return "nothing";
     return known === undefined ? "add" : "remove the old one";
   }
 

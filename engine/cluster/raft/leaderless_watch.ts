@@ -54,6 +54,11 @@ export class LeaderlessWatch {
           "this node has no vote before it has copied the log from a leader: start the voters that have " +
             `their data, or if most are lost for good, run \`${rescueCommand}\` on the most recent copy`,
         );
+      } else if (guard.facts.voterStatus === "new" && !guard.facts.isEmpty) {
+        logger.warn(
+          "this node was restored, and calls the other voters at the addresses that it knows: if most of them " +
+            `are lost or have new addresses, stop the most recent copy and run \`${rescueCommand}\` on it`,
+        );
       }
       this.#hasWarned = true;
       this.#warnAfter(WARNING_INTERVAL_MS);

@@ -14,8 +14,8 @@ import type { FollowerPlace } from "./log_agreement.ts";
 import type { ReplicaKey } from "./election.ts";
 import type { RaftLog } from "./raft_log.ts";
 import { ReplicaProgress } from "./replica_progress.ts";
-import { isVoter, voterControls } from "./voter_set.ts";
-import type { VoterSet } from "./voter_set.ts";
+import { isVoter, voterControls, withListeners } from "./voter_set.ts";
+import type { VoterListener, VoterSet } from "./voter_set.ts";
 
 export interface LeadingOptions {
   readonly clock: Clock;
@@ -25,6 +25,8 @@ export interface LeadingOptions {
   readonly epoch: LeaderEpoch;
   /** The current voters. A change takes effect when it is appended. */
   readonly voters: () => VoterSet;
+  /** Where this node listens now. Empty if that is unknown. */
+  readonly listeners: readonly VoterListener[];
   readonly grantingIds: readonly number[];
   /** The leader announces its epoch again to voters that are silent for this long. */
   readonly silenceMs: number;
@@ -106,7 +108,9 @@ export class Leading {
     // The log does not have the voters yet after formatting, or if the node has run alone so far.
     const isFirst = (log.endOffset === 0 || voterIds.length === 1) && voters().version === 1;
     const change = leaderChange(self.id, voterIds, options.grantingIds);
-    this.#writeControls(isFirst ? [change, ...voterControls(voters())] : [change]);
+    // A follower reports a new address to its leader. A sole voter is never a follower.
+    const updated = voterIds.length === 1 ? withListeners(voters(), options.listeners) : voters();
+    this.#writeControls(isFirst ? [change, ...voterControls(updated)] : [change]);
     this.#cancelAnnouncing = clock.every(silenceMs, () => this.#announce());
     this.#announce();
   }

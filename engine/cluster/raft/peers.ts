@@ -35,20 +35,27 @@ export function isRefused(error: unknown): boolean {
 export class Peers {
   readonly #connect: (address: ServerAddress) => Promise<Client>;
   readonly #knownAddress: (id: number) => ServerAddress | null;
-  /** Addresses that peers reported, used if `#knownAddress` has none. */
+  readonly #mayHaveMoved: (id: number) => boolean;
+  /** Addresses that peers reported, used if `#knownAddress` has none or may be outdated. */
   readonly #reportedAddresses = new Map<number, ServerAddress>();
   readonly #clients = new Map<string, Promise<Client>>();
   /** Why the latest connection to each address has failed. */
   readonly #failures = new Map<string, string>();
   #isClosed = false;
 
-  constructor(connect: (address: ServerAddress) => Promise<Client>, addressOf: (id: number) => ServerAddress | null) {
+  constructor(
+    connect: (address: ServerAddress) => Promise<Client>,
+    addressOf: (id: number) => ServerAddress | null,
+    mayHaveMoved: (id: number) => boolean = () => false,
+  ) {
+    this.#mayHaveMoved = mayHaveMoved;
     this.#connect = connect;
     this.#knownAddress = addressOf;
   }
 
   addressOf(id: number): ServerAddress | null {
-    return this.#knownAddress(id) ?? this.#reportedAddresses.get(id) ?? null;
+    const [known, reported = null] = [this.#knownAddress(id), this.#reportedAddresses.get(id)];
+    return this.#mayHaveMoved(id) ? (reported ?? known) : (known ?? reported);
   }
 
   /** Records endpoints from responses and leader announcements. */

@@ -8,6 +8,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
 import { latestVoterIds, spansOf } from "./history.ts";
 import { HistoryGuard } from "./history_guard.ts";
+import { HolderCheck } from "./holder_check.ts";
 import { LeaderlessWatch } from "./leaderless_watch.ts";
 import type { ControlRecord } from "./raft_batch.ts";
 import type { LeaderEpoch, MonotonicMs } from "../../core/model/offsets.ts";
@@ -65,6 +66,8 @@ export interface VoterOptions extends Omit<RaftLogOptions, "onFault" | "replica"
   readonly address?: ServerAddress;
   /** controller.quorum.auto.join.enable */
   readonly joinsAlone?: boolean;
+  /** See HistoryGuard. */
+  readonly forked?: () => void;
   /** False: the quorum is known to exist, so an empty log waits for its leader. */
   readonly mayFound?: boolean;
   /** A leader whose port refuses connections is not taken for dead. */
@@ -109,6 +112,7 @@ const RESIGNATION_MS_MAX = 1000;
  *  V2  one role at a time changes the log: a leader begins only after its work as a follower has finished
  *  V3  a node whose disk has failed leaves the quorum
  *  V4  a node votes and campaigns only as voter_status.ts allows, and accepts no epoch of another history
+ *  V5  a process campaigns, acknowledges and changes its voter record only as the holder of its node ID
  *
  * Owner: a controller, from `start` to `close`. Errors: `failed`.
  */
@@ -120,6 +124,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   readonly #ballots: BallotBox;
   readonly #peers: Peers;
   readonly #guard: HistoryGuard;
+  readonly #holder: HolderCheck;
   readonly #leaderless: LeaderlessWatch;
   readonly #self: ReplicaKey;
   readonly #fixed: VoterSet;
@@ -140,6 +145,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #hastyUntilMs = -Infinity;
   #predecessor: Predecessor | undefined;
   #hasCaughtUp = false;
+  /** The directory is new or restored, and has not been seen with a vote since. */
+  #lacksOwnVote: boolean;
   #timer: Cancel = () => {};
   #cancelStallWatch: Cancel = () => {};
   #cancelAsking: Cancel = () => {};
@@ -164,9 +171,27 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const replica = { ...this.#self, configuredVoterIds: [...voters.keys()] };
     const log = (this.#log = openLog({ ...options, replica, onFault: failed }));
     this.#ballots = new BallotBox(disk, log.folder);
-    const peers = (this.#peers = new Peers(connect, (id) => this.#addressOf(id)));
+    const peers = (this.#peers = new Peers(
+      connect,
+      (id) => this.#addressOf(id),
+      (id) => this.#mayHaveMoved(id),
+    ));
     const voterCount = (): number => this.#voters.voters.length;
     const guard = (this.#guard = new HistoryGuard({ ...options, log, failed, voterCount }));
+    this.#holder = new HolderCheck({
+      ...options,
+      peers,
+      failed,
+      periodMs: options.quorum.fetchMs,
+      history: () => log.history.current,
+      voters: () => this.#voters,
+      addressOf: (id) => this.#addressOf(id),
+      servers: () => this.#otherServers,
+      hasLeader: () => this.hasLiveLeader,
+      heard: (epoch, leaderId) => this.#take({ kind: "heard", epoch, leaderId }),
+      confirmed: () => this.#leadIfUnopposed(),
+    });
+    this.#lacksOwnVote = log.history.voterStatus !== "member";
     this.#leaderless = new LeaderlessWatch({
       ...options,
       guard,
@@ -228,6 +253,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return isVoter(this.#voters, this.#self);
   }
 
+  get holder(): Pick<HolderCheck, "isClone" | "isHolder"> {
+    return this.#holder;
+  }
+
   /** Whether this node has caught up with a leader since its start or its last snapshot download. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
@@ -251,6 +280,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   /** What the state machine does in an epoch that this node leads. */
   protected abstract lead(epoch: LeaderEpoch, write: WriteBatch): Leader;
+
+  /** Where the last process of this directory listened, if the state machine records that. */
+  protected formerAddress(): ServerAddress | null {
+    return null;
+  }
 
   protected get log(): Log {
     return this.#log;
@@ -300,12 +334,19 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#enter(null);
     if (voterStatus === "member" || this.#otherServers.length === 0) this.#peersAsked();
     else this.#cancelAsking = clock.after(fetchMs, () => this.#peersAsked());
+    const former = this.formerAddress();
+    const hasMoved = this.#listeners.every(({ host, port }) => host !== former?.host || port !== former.port);
+    this.#holder.start(hasMoved ? former : null);
   }
 
   /** From now on a new replica may help to found the quorum, unless a peer has data. */
   #peersAsked(): void {
     this.#cancelAsking();
     this.#guard.hasAskedPeers = true;
+    this.#leadIfUnopposed();
+  }
+
+  #leadIfUnopposed(): void {
     const isUnopposed = this.isRunning && this.#isAlone && this.#electorate.mayStand;
     while (isUnopposed && !this.isLeader) this.#take({ kind: "timeout" });
   }
@@ -335,7 +376,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   get #electorate(): Electorate {
     const { voters } = this;
-    return { self: this.#self, voters, mayStand: this.#isNamed && mayStand(this.#guard.facts) }; // V4
+    const isEligible = this.#holder.isHolder && mayStand(this.#guard.facts); // V4, V5
+    return { self: this.#self, voters, mayStand: this.#isNamed && isEligible };
   }
 
   get #isAlone(): boolean {
@@ -349,6 +391,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return listener ?? null;
   }
 
+  /** The log has a leader's current address only from that leader's epoch on. */
+  #mayHaveMoved(id: number): boolean {
+    return this.#voters.version === 1 && id === this.leaderId && this.#log.lastEpoch < this.epoch;
+  }
+
   get #localVoter(): LocalVoter {
     return {
       isRunning: () => this.#state === "running",
@@ -358,6 +405,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       log: this.#log,
       changes: this.#changes,
       guard: this.#guard,
+      holder: this.#holder,
       peers: this.#peers,
       settled: () => this.#settled(),
       take: (event) => this.#take(event),
@@ -576,6 +624,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       stall: this.#options.environment.stall,
       crc32c: this.#crc32c,
       self: this.#self,
+      isHolder: () => this.#holder.isHolder, // V5
       epoch: epoch as LeaderEpoch,
       log: this.#log,
       peers: this.#peers,
@@ -586,7 +635,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
         this.#leaderless.found();
         this.#take({ kind: "served" });
       },
-      caughtUp: (isCaughtUp) => (this.#hasCaughtUp = isCaughtUp),
+      caughtUp: (isCaughtUp) => this.#caughtUp(isCaughtUp),
       interrupted: (_, isDead) => isDead && this.#onLeaderDead(),
       heard: (heardEpoch, id) => this.#take({ kind: "heard", epoch: heardEpoch, leaderId: id }),
       failed: (error) => this.#fail(error),
@@ -601,6 +650,20 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     following.run().catch((error: Error) => this.#fail(error));
   }
 
+  #caughtUp(isCaughtUp: boolean): void {
+    this.#hasCaughtUp = isCaughtUp;
+    if (isCaughtUp && voterOf(this.#voters, this.#self.id) !== undefined) this.#lacksOwnVote = !this.hasVote;
+  }
+
+  /**
+   * Static voters vote with any directory, and a rescue or an upgrade of the quorum must not end that. A directory
+   * that has had a vote does not ask for one again, because an operator has removed it.
+   */
+  #wantsVote(): boolean {
+    const { joinsAlone = false, nodeId, voters } = this.#options;
+    return joinsAlone || (voters.size > 1 && voters.has(nodeId) && this.#lacksOwnVote && this.#hasCaughtUp);
+  }
+
   /** This node's advertised listeners; empty if none is configured. */
   get #listeners(): readonly VoterListener[] {
     const { listenerName, nodeId, voters } = this.#options;
@@ -609,17 +672,15 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #introduce(epoch: number, leaderId: number): Introducing | null {
-    const {
-      joinsAlone = false,
-      quorum: { fetchMs },
-    } = this.#options;
+    const { fetchMs } = this.#options.quorum;
     const [listener] = this.#listeners;
     if (listener === undefined) return null;
     return new Introducing({
       ...this.#options,
       epoch,
       leaderId,
-      joinsAlone,
+      wantsVote: () => this.#wantsVote(),
+      isHolder: () => this.#holder.isHolder, // V5
       listener,
       self: this.#self,
       peers: this.#peers,
@@ -643,6 +704,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     } = this.#options;
     const announcement = this.#ledEpoch(epoch);
     this.#leaderless.found();
+    this.#lacksOwnVote = false;
     this.#leading = new Leading({
       clock,
       crc32c: this.#crc32c,
@@ -651,6 +713,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       epoch: epoch as LeaderEpoch,
       voters: () => this.#voters,
       excluded: () => this.#take({ kind: "resign" }),
+      listeners: this.#listeners,
       grantingIds: granting,
       silenceMs: fetchMs / 2,
       announce: (voter) => void announceEpoch(this.#peers, voter, announcement, (event) => this.#take(event)),
@@ -674,6 +737,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#cancelStallWatch();
     this.#cancelAsking();
     this.#leaderless.stop();
+    this.#holder.stop();
     this.#timer();
     this.#part?.end();
     this.#part = null;

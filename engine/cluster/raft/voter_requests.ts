@@ -20,6 +20,7 @@ import { EMPTY_HISTORY, hasUnusedSeed } from "./history.ts";
 import { decodeHistory } from "./history_file.ts";
 import { FOREIGN_HISTORY } from "./history_guard.ts";
 import type { HistoryGuard } from "./history_guard.ts";
+import type { HolderCheck } from "./holder_check.ts";
 import type { RaftLog } from "./raft_log.ts";
 import type { FollowerResponse, Leading } from "./leading.ts";
 import type { QuorumResponse, QuorumRequests } from "./quorum_requests.ts";
@@ -41,6 +42,7 @@ export interface LocalVoter {
   readonly changes: VoterChanges;
   readonly peers: Peers;
   readonly guard: HistoryGuard;
+  readonly holder: HolderCheck;
   /** Resolves to true when the election state is durable and may be sent, or to false if the disk is stalled. */
   settled(): Promise<boolean>;
   take(event: ElectionEvent): void;
@@ -150,8 +152,18 @@ export class VoterRequests implements QuorumRequests {
     return this.#quorumResponse({ errorCode, ...this.#leader() }, version);
   }
 
-  /** Serves the log to voters and observers. */
   async fetch(request: ValueOf<typeof fetchRequest>, version: number): Promise<QuorumResponse<typeof fetchResponse>> {
+    const { askedId, clusterId } = request;
+    const response = await this.#serveLog(request, version);
+    const isAsked = askedId >= 0 && this.#refuse(clusterId, {}) === ErrorCode.NONE;
+    return isAsked ? { ...response, holder: this.#voter.holder.describe(askedId) } : response;
+  }
+
+  /** Serves the log to voters and observers. */
+  async #serveLog(
+    request: ValueOf<typeof fetchRequest>,
+    version: number,
+  ): Promise<QuorumResponse<typeof fetchResponse>> {
     const requested = onlyPartition(
       request.topics,
       ({ topic, topicId }) => (topicId === METADATA_TOPIC_ID ? METADATA_TOPIC_NAME : topic),
@@ -185,6 +197,7 @@ export class VoterRequests implements QuorumRequests {
           maxWaitMs: request.maxWaitMs,
         });
       if (reply === null) errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER;
+      else if (reply.place.kind === "parted") guard.parted(theirs, reply.place.end.endOffset);
     }
     const response = {
       errorCode: ErrorCode.NONE,

@@ -104,6 +104,13 @@ export function withVoter(set: VoterSet, voter: Voter): VoterSet {
   return { ...set, voters: [...withoutVoter(set, voter.key.id).voters, voter] };
 }
 
+/** For a set of one voter: replaces its listeners of the same names. Port 0 stands for a node that does not listen. */
+export function withListeners(set: VoterSet, listeners: readonly VoterListener[]): VoterSet {
+  const current = (old: VoterListener): VoterListener =>
+    listeners.find(({ name, port }) => name === old.name && port !== 0) ?? old;
+  return { ...set, voters: set.voters.map((voter) => ({ ...voter, listeners: voter.listeners.map(current) })) };
+}
+
 export function withoutVoter(set: VoterSet, id: number): VoterSet {
   return { ...set, voters: set.voters.filter(({ key }) => key.id !== id) };
 }

@@ -9,6 +9,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataLog } from "../metadata/log/metadata_log.ts";
 import { planAdoption } from "../metadata/plans/plan_adoption.ts";
 import type { Adoption, FoundFolder, KnownTopic } from "../metadata/plans/plan_adoption.ts";
+import { producerIdFloor } from "../metadata/rewound.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Codecs } from "../../core/model/compression.ts";
@@ -17,12 +18,6 @@ import type { LeaderEpoch, TimestampMs } from "../../core/model/offsets.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { afterwards } from "./store_start.ts";
 import { markTiered } from "./tiered_folders.ts";
-
-/**
- * The allocated producer ids are unknown, but no cluster uses a thousand per millisecond, so the clock gives an upper
- * bound. With a reused id, new records would be dropped as duplicates.
- */
-const PRODUCER_IDS_PER_MS = 1000;
 
 /** How many topics are logged by name. */
 const TOPICS_LOGGED_MAX = 100;
@@ -100,7 +95,7 @@ export async function appendAdopting(
 
 /** Skips all producer ids that may have been used before the adoption. */
 function producerIdsRecord(image: MetadataImage, nodeId: number, nowMs: TimestampMs): MetadataRecord {
-  const nextProducerId = Math.max(image.nextProducerId, nowMs * PRODUCER_IDS_PER_MS);
+  const nextProducerId = Math.max(image.nextProducerId, producerIdFloor(nowMs));
   const brokerEpoch = image.brokers.get(nodeId)?.epoch ?? -1;
   return { kind: "producerIds", version: 0, value: { brokerId: nodeId, brokerEpoch, nextProducerId } };
 }

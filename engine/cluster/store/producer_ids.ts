@@ -43,10 +43,10 @@ export class ProducerIds {
 }
 
 /** A block whose record this node plans. Throws KafkaError when it cannot be written. */
-export async function plannedBlock(metadata: StoreMetadata, nodeId: number): Promise<ProducerIdBlock> {
+export async function plannedBlock(metadata: StoreMetadata, nodeId: number, floor: number): Promise<ProducerIdBlock> {
   const plan = ({ image }: PlanContext): Plan<ReservedBlock> => {
     const { epoch } = image.brokers.get(nodeId)!;
-    const { block, records } = planProducerIds(image, { id: nodeId, epoch });
+    const { block, records } = planProducerIds(image, { id: nodeId, epoch }, floor);
     return { records, results: [{ ...DONE, block }] };
   };
   const [reserved] = await metadata.change(plan, CHANGE);

@@ -168,7 +168,8 @@ export class RemoteController {
     const text = explainRegistration(errorCode, registration, reason);
     if (isFirst && errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION) {
       logger.info("waiting for the session of the last broker with this node.id to end");
-    } else if (isFirst) logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
+    } else if (isFirst && !this.#isStopped)
+      logger.warn(`${text}; retrying for ${settings.registrationMsMax / 1_000} s`);
     // After the timeout, use an error code that the member does not retry.
     throw new KafkaError(isLate ? ErrorCode.INVALID_REGISTRATION : (errorCode as ErrorCode), text);
   }

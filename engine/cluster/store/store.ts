@@ -20,6 +20,7 @@ import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
 import { LostPartitions } from "./lost_partitions.ts";
 import type { Peers } from "./peers.ts";
+import { producerIdFloor } from "../metadata/rewound.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
 import { replicaCopies } from "./replica_copies.ts";
@@ -107,8 +108,9 @@ export class Store implements MetadataAccess {
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
     this.problems.add(() => this.#topics.problems());
+    const floor = parts.isClusterNew === true ? 0 : producerIdFloor(clock.wallMs());
     this.#producerIds = new ProducerIds(() =>
-      this.controller?.allocateProducerIds() ?? plannedBlock(metadata, this.nodeId));
+      this.controller?.allocateProducerIds() ?? plannedBlock(metadata, this.nodeId, floor));
     metadata.onCommit((image, delta) => {
       this.#topics.follow(image, delta);
       for (const listener of this.#listeners) listener(image, delta);

@@ -4,6 +4,7 @@ import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { MetadataLog } from "../metadata/log/metadata_log.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { highestLeaderEpoch } from "./forgotten_epoch.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
 import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
@@ -64,6 +65,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       incarnationId: random.uuid(),
       directories,
     });
+    const isClusterNew = metadata.image.metadataVersion === 0 && adopt === undefined;
     isUnchanged = false;
     metadata.lead();
     const start = records(metadata.nextOffset);
@@ -77,7 +79,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       config: () => store!.config,
       placeOf: directories.placeOf,
     });
-    const alone = { roles: null, peers: null };
+    const alone = { roles: null, peers: null, isClusterNew };
     const held = { environment, directory, places };
     store = new Store({ options, ...held, metadata: own, ...alone, ...identity });
     return store;
@@ -103,7 +105,8 @@ export async function openMember(
   const held = { ...options, hasPeers: true, expected, configNow: () => store?.config ?? config };
   const { directory, environment, first, others, places } = holdAll(held);
   const isMetadataNew = !hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
-  const notes = new CrashNotes([{ directory: first, disk }, ...others]);
+  const members = [{ directory: first, disk }, ...others];
+  const notes = new CrashNotes(members);
   const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
   try {
     const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
@@ -116,7 +119,8 @@ export async function openMember(
       disks: places.map((place) => place.disk),
     };
     const previousEpoch = Math.max(directory.previousBrokerEpoch, killedEpoch);
-    const joined = await join({ directoryId, previousEpoch, directory, environment, directories });
+    const forgottenEpoch = highestLeaderEpoch(isMetadataNew ? members : []);
+    const joined = await join({ directoryId, previousEpoch, forgottenEpoch, directory, environment, directories });
     let retractedEpoch = NO_BROKER_EPOCH;
     const vouchForStop = (epoch: number | undefined) => {
       notes.write(NO_BROKER_EPOCH); // from here on the clean-shutdown marker alone decides

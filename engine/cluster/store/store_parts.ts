@@ -49,6 +49,8 @@ export interface StoreParts {
   readonly replicaMoved?: (topicId: Uuid) => void;
   /** The broker started without a metadata log, so nothing ties its partitions to this metadata. */
   readonly isMetadataNew?: boolean;
+  /** A single node has just begun its metadata log, without earlier data. */
+  readonly isClusterNew?: boolean;
   /** Returns the broker epoch that the marker of a clean shutdown may vouch for. Absent: the current one. */
   readonly vouchForStop?: (brokerEpoch: number | undefined) => number | undefined;
 }
@@ -58,6 +60,8 @@ export interface Joining {
   readonly directoryId: Uuid;
   /** The broker epoch of the previous run if it lost no acknowledged record; otherwise -1. */
   readonly previousEpoch: number;
+  /** See BrokerRegistration. */
+  readonly forgottenEpoch: number;
   readonly directory: LogDirectories;
   /** The environment of the first directory, which has the metadata log. */
   readonly environment: LogEnvironment;

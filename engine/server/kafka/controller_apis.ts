@@ -24,6 +24,7 @@ import {
 } from "../../core/wire/api/73_assign_replicas_to_dirs.ts";
 import { findApi } from "../../core/wire/apis.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
+import type { BrokerHolders } from "../../cluster/member/broker_holders.ts";
 import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import type { DeathWatch } from "../../cluster/member/death_watch.ts";
 
@@ -37,6 +38,7 @@ export interface AdvertisedController {
 export interface ControllerApisOptions {
   readonly role: ControllerRole;
   readonly watch: DeathWatch;
+  readonly holders: BrokerHolders;
   readonly clusterId: string;
   readonly controllers: () => readonly AdvertisedController[];
   /** Returns -1 if there is no leader. */
@@ -48,7 +50,7 @@ const CONTROLLERS = 2;
 
 /** The APIs that the active controller serves to brokers and other controllers (KIP-631). */
 export function controllerApis(options: ControllerApisOptions): ServedApi<NodeServices>[] {
-  const { clusterId, controllers, leaderId, role, watch } = options;
+  const { clusterId, controllers, holders, leaderId, role, watch } = options;
   return [
     sharedApi(
       findApi(brokerRegistrationRequest.apiKey),
@@ -57,16 +59,7 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       ({ listeners, previousBrokerEpoch, ...registration }) =>
         orCode(async () => {
           const requested = { ...registration, endpoints: listeners, previousEpoch: previousBrokerEpoch };
-          const register = () => role.require().registerBroker(requested);
-          const brokerEpoch = await register().catch(async (error: unknown) => {
-            const isDouble = error instanceof KafkaError && error.errorCode === ErrorCode.DUPLICATE_BROKER_REGISTRATION;
-            const { brokerId, logDirs } = requested;
-            const mayReplace =
-              isDouble && (role.active?.givesWay(brokerId, logDirs) === true || (await watch.suspect(brokerId)));
-            if (!mayReplace) throw error;
-            return register();
-          });
-          return { errorCode: ErrorCode.NONE, brokerEpoch };
+          return { errorCode: ErrorCode.NONE, brokerEpoch: await holders.register(requested) };
         }),
     ),
     sharedApi(
@@ -74,7 +67,11 @@ export function controllerApis(options: ControllerApisOptions): ServedApi<NodeSe
       brokerHeartbeatRequest,
       brokerHeartbeatResponse,
       (request, { caller }) => {
-        caller.onceClosed("broker session", () => void watch.suspect(request.brokerId));
+        holders.heard(request.brokerId, request.brokerEpoch, caller);
+        caller.onceClosed("broker session", () => {
+          holders.closed(request.brokerId, caller);
+          void watch.suspect(request.brokerId);
+        });
         return orCode(async () => ({ errorCode: ErrorCode.NONE, ...(await heartbeat(role, request)) }), {
           shouldShutDown: false,
         });

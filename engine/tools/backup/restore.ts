@@ -266,7 +266,7 @@ class Restore {
       }),
     );
     const path = `${folder}/${snapshotFileName({ endOffset, epoch })}`;
-    const records = restoredRecords(this.#plan, ids);
+    const records = restoredRecords(this.#plan, ids, nowMs);
     const content = { records, controls: [], epoch, lastContainedLogTimestamp: nowMs };
     this.#destinations[0]!.disk.replaceFile(path, encodeSnapshot(content, nowMs, crc32c));
     for (const [at, { dir, disk }] of this.#destinations.entries()) {

@@ -4,7 +4,7 @@ import type { MetadataRecord } from "../../cluster/metadata/records.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { nameOf } from "./manifest.ts";
 import type { RestorePlan } from "./restore_plan.ts";
-import { EPOCHS_SKIPPED, PRODUCER_IDS_SKIPPED } from "../../cluster/metadata/rewound.ts";
+import { EPOCHS_SKIPPED, skippedProducerId } from "../../cluster/metadata/rewound.ts";
 
 export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, partition: number): LeaderEpoch {
   const topic = newest.topicById(topicId) ?? image.topicById(topicId)!;
@@ -12,7 +12,7 @@ export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, par
 }
 
 /** Yields the plan's metadata, rewritten for a stopped single node with the given directory ids. */
-export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Generator<MetadataRecord> {
+export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[], nowMs: number): Generator<MetadataRecord> {
   const {
     image,
     manifest: { nodeId },
@@ -47,7 +47,7 @@ export function* restoredRecords(plan: RestorePlan, ids: readonly Uuid[]): Gener
       yield record;
     }
   }
-  const nextProducerId = newest.nextProducerId + PRODUCER_IDS_SKIPPED;
+  const nextProducerId = skippedProducerId(newest, nowMs);
   const value = { brokerId: nodeId, brokerEpoch: image.brokers.get(nodeId)!.epoch, nextProducerId };
   yield { kind: "producerIds", version: 0, value };
 }

@@ -67,6 +67,7 @@ describe("a fetch", () => {
       sessionEpoch: -1,
       forgottenTopicsData: [],
       history: null,
+      askedId: -1,
       rackId: "",
       topics: [
         {

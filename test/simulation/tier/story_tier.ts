@@ -5,6 +5,7 @@
  * Invariants:
  *  OnlyAskedDeletions   an object is deleted only below a DeleteRecords offset, or if its records have another copy
  *  OnlyTheOwnerWrites   a clone changes nothing in the store, and no segment goes to a wrong store
+ *  OriginalStays        a copy of a node, or an empty cluster with its ID, displaces no running node
  *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
  */
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
@@ -18,6 +19,7 @@ import { Chance } from "../../support/chance.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { configure, reassign } from "../admin.ts";
 import type { Caller } from "../caller.ts";
+import { Double } from "../doubles.ts";
 import { Violation } from "../history.ts";
 import { Housekeeper, TIERED_TOPIC } from "../housekeeper.ts";
 import type { HousekeeperOptions } from "../housekeeper.ts";
@@ -80,6 +82,9 @@ export class StoryTier {
         "the catalog is deleted, or gets more partitions": () => this.#alterCatalog(),
         "the leader gets a wrong store": () => this.#mistypeStore(),
         "a clone runs": () => this.#runClone(),
+        "a copy of the leader runs": () => this.#runBeside(this.#copyOf(this.#leader!)),
+        "an old copy of a node runs": () => this.#runOldCopy(),
+        "an empty cluster with the same ID runs": () => this.#runStranger(),
       }),
     );
     this.#options.tell(name);
@@ -216,6 +221,42 @@ export class StoryTier {
     );
     clone.world.time.advance(MISTAKE_MS);
     this.#isCloneRunning = false;
+  }
+
+  #copyOf(node: WholeNode): Double {
+    const copy = new Double(this.#cluster, node, { keepsAddresses: this.#chance.is(0.3) });
+    copy.copyDiskOf(node, this.#chance.one(["files", "snapshot"] as const));
+    return copy;
+  }
+
+  #runOldCopy(): void {
+    const node = this.#chance.one(this.#cluster.machines);
+    const copy = this.#copyOf(node);
+    this.#restart([node], () => {});
+    this.#offload();
+    this.#runBeside(copy);
+  }
+
+  #runStranger(): void {
+    const stranger = Double.stranger(this.#cluster, 1);
+    this.#wait("the empty cluster", stranger.start());
+    this.#runBeside(stranger);
+  }
+
+  #runBeside(double: Double): void {
+    this.#until("rest", this.#options.isAtRest);
+    const holders = () => {
+      const { brokers, controllers } = this.#cluster.image;
+      return [...brokers.values(), ...controllers.values()].map(({ incarnationId }) => incarnationId).join();
+    };
+    // A controller registers shortly after its start.
+    this.#wait("time", this.#caller.pause(MISTAKE_MS));
+    const before = holders();
+    void double.start();
+    this.#produce();
+    this.#wait("time", this.#caller.pause(MISTAKE_MS));
+    double.retire();
+    if (holders() !== before) throw new Violation(`${double.name} has taken the place of node ${double.id}`);
   }
 
   #restart(nodes: readonly WholeNode[], meanwhile: (node: WholeNode) => unknown): void {

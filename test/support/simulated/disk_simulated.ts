@@ -49,6 +49,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   readonly knowsPageCache = true;
   /** A test raises it for a disk whose files were copied one by one. */
   copies = 0;
+  /** Differs for a snapshot too, which has a page cache of its own. */
+  mounts = 0;
   readonly #options: SimulatedDiskOptions;
   readonly #latch: FaultLatch = new FaultLatch(false);
   #root = new SimulatedDirectory();
@@ -129,6 +131,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     const after = new SimulatedDisk(this.#options);
     after.#root = crashTree(this.#root, this.#changes, choice);
     after.copies = this.copies;
+    after.mounts = this.mounts;
     after.#inodeCount = this.#inodeCount;
     after.#changeCount = this.#changeCount;
     after.#capacityBytes = this.#capacityBytes;
@@ -459,7 +462,7 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     const release = () => {
       inode.isLocked = false;
     };
-    const pageCache = () => `machine started ${this.#starts} times, fault ${this.fault?.message}`;
+    const pageCache = () => `mount ${this.mounts}, machine started ${this.#starts} times, fault ${this.fault?.message}`;
     return {
       get pageCache() {
         return pageCache();

@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { controllerEndpoints } from "../../../cluster/member/controller_endpoints.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
@@ -41,7 +42,11 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
     voterDirectoryId: directoryId,
     listeners,
   });
-  refuseError(response.errorCode, `controller ${config.nodeId}`, response.errorMessage);
+  // A node that its static voters list may have got its vote by itself.
+  const isDuplicate = response.errorCode === ErrorCode.DUPLICATE_VOTER;
+  const hasVote =
+    isDuplicate && (await describeQuorum(cluster)).voters.some((each) => each.directoryId === directoryId);
+  if (!hasVote) refuseError(response.errorCode, `controller ${config.nodeId}`, response.errorMessage);
   terminal.out(`controller ${config.nodeId} votes now\n`);
 }
 

@@ -17,8 +17,9 @@ export interface ProducerIdBlock {
 export function planProducerIds(
   image: MetadataImage,
   broker: { readonly id: number; readonly epoch: number },
+  floor = 0,
 ): { readonly records: readonly MetadataRecord[]; readonly block: ProducerIdBlock } {
-  const first = image.nextProducerId;
+  const first = Math.max(image.nextProducerId, floor);
   const end = first + PRODUCER_ID_BLOCK_SIZE;
   assert(Number.isSafeInteger(end), "producer ids are used up", first);
   const value = { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId: end };

@@ -85,6 +85,8 @@ export const fetchRequest = message({
     ),
     rackId: string({ versions: "11+", default: "", ignorable: true }),
     history: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
+    /** Asks a voter for `holder`, and for the address of the node with this ID. */
+    askedId: int32({ versions: "12+", default: -1, tag: OWN_TAGS_FROM + 1, ignorable: true }),
   }),
 });
 
@@ -145,5 +147,6 @@ export const fetchResponse = message({
     history: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
     /** Tells a follower that this leader serves ReplicaStream. */
     offersStream: bool({ versions: "12+", default: false, tag: OWN_TAGS_FROM + 1, ignorable: true }),
+    holder: nullableBytes({ versions: "12+", default: null, tag: OWN_TAGS_FROM + 2, ignorable: true }),
   }),
 });

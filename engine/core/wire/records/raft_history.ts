@@ -1,5 +1,5 @@
 /** Millrace's own messages about the history of a Raft log. See cluster/raft/history.ts. */
-import { array, int32, int64, message, string, uint32 } from "../schema.ts";
+import { array, int32, int64, message, string, struct, uint16, uint32, uuid } from "../schema.ts";
 
 const span = {
   epoch: int32(),
@@ -23,6 +23,20 @@ export const raftHistoryMessage = message({
   versions: "0",
   flexible: "0+",
   fields: () => history,
+});
+
+/** The value of the tagged field `holder` in a Fetch response. See cluster/raft/holder_check.ts. */
+export const raftHolderMessage = message({
+  name: "RaftHolder",
+  type: "data",
+  versions: "0",
+  flexible: "0+",
+  fields: () => ({
+    nodeId: int32(),
+    processId: uuid(),
+    history: struct(history),
+    addresses: array({ host: string(), port: uint16() }),
+  }),
 });
 
 export const raftHistoryFile = message({

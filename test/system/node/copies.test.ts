@@ -1,0 +1,41 @@
+/** Copies of a node that an operator starts beside the original. test/simulation/copies.test.ts has more kinds. */
+import { expect, test } from "bun:test";
+import { cpSync } from "node:fs";
+import { command } from "../../support/backup/world.ts";
+import { millrace } from "../../support/cli/harness.ts";
+import { TIMEOUT_MS, machines } from "../../support/node/machines.ts";
+
+const machine = machines();
+const ALL = "consume --topic orders --from-beginning --exit-at-end";
+
+test(
+  "a restored backup and a copied directory are refused, and can be inspected as the refusal says",
+  async () => {
+    const [first, original, third, restored, copied, inspected] = Array.from({ length: 6 }, () => machine());
+    await first!.start();
+    for (const node of [original!, third!]) await node.start(...first!.join);
+    await first!.untilVoters(1, 2, 3);
+    await first!.says("topics --create --topic orders --replica-assignment 2");
+    await first!.says("produce --topic orders", "before\n");
+    const backups = `${original!.dir}-backups`;
+    await millrace(["backup", original!.dir, backups]);
+    await command("restore", backups, restored!.dir);
+    await original!.program!.stop();
+    cpSync(original!.dir, copied!.dir, { recursive: true });
+    await original!.start();
+    await first!.says("produce --topic orders", "after\n");
+
+    const refusals = await Promise.all(
+      [restored!, copied!].map((copy) => copy.refusal("--controller-port", String(copy.port + 1))),
+    );
+    for (const text of refusals) expect(text).toMatch(`node 2 already runs at 127.0.0.1:${original!.port + 1}`);
+    expect(await first!.says("cluster")).toContain(`${original!.address} in service`);
+    expect(await first!.says(ALL)).toBe("before\nafter\n");
+
+    const [, advice] = /`millrace (restore --\S+)`/.exec(refusals[0]!)!;
+    expect((await millrace([...advice!.split(" "), backups, inspected!.dir])).code).toBe(0);
+    await inspected!.start();
+    expect(await inspected!.says(ALL)).toBe("before\n");
+  },
+  TIMEOUT_MS,
+);
