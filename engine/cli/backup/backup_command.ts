@@ -10,6 +10,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { nodeDirectories, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../shell/command.ts";
 import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
+import { warningLine } from "../shell/error_line.ts";
 import { cellText, tableText } from "../shell/table.ts";
 import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
 import { parseLocation } from "../../tools/backup/open_store.ts";
@@ -22,6 +23,7 @@ export const backupCommand: Command = {
   flags: {
     ...DIRECTORIES_FLAG,
     keep: { kind: "number", value: "N", help: "after the backup, keep only the newest N" },
+    "take-over": { kind: "switch", help: "once: let --keep also delete backups with data that this node lacks" },
     full: { kind: "switch", help: "take a full backup instead of an incremental one" },
     list: { kind: "switch", help: "only list the backups in TARGET" },
     verify: { kind: "switch", help: "only verify the checksums of all backups in TARGET" },
@@ -47,22 +49,31 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
   if (target === "" || (positionals.length === 1 && !flags.has("config"))) {
     throw new UsageError("backup: name the data directory, then the folder for its backups");
   }
-  const options = { isFull: flags.switch("full"), keep: flags.number("keep", 1) ?? Infinity };
+  const takesOver = flags.switch("take-over");
+  if (takesOver && !flags.has("keep")) throw new UsageError("--take-over needs --keep");
+  const options = { isFull: flags.switch("full"), keep: flags.number("keep", 1) ?? Infinity, takesOver };
   const dirs = nodeDirectories("backup", flags, positionals.slice(0, -1), target);
   const node = new LiveNode(systemDisk({ readOnly: true }), dirs);
   const made = await withBackups(target, "write", terminal, async (tools) => {
     const { id, manifest, removed } = await takeBackup(tools, node, options);
-    return { backup: id, ...summaryOf(manifest), addedBytes: tools.repository.addedBytes, removed };
+    const lacking = manifest.lacks && { lacks: manifest.lacks };
+    return { backup: id, ...summaryOf(manifest), addedBytes: tools.repository.addedBytes, removed, ...lacking };
   });
   const sizes = `${bytesText(made.bytes)}, ${bytesText(made.addedBytes)} new`;
   const gone = made.removed.length === 0 ? "" : `; removed backup ${made.removed.join(", ")}`;
   const line = `backup ${made.backup} of ${made.time}: ${counted(made.partitions, "partition")}, ${sizes}`;
   terminal.out(`${flags.switch("json") ? JSON.stringify(made) : line + gone}\n`);
+  if (made.lacks !== undefined) terminal.error(warningLine(lacksText(made.lacks, flags.has("keep"))));
   return 0;
 }
 
+function lacksText(ids: readonly number[], isKeeping: boolean): string {
+  const finding = `this node lacks data of backup ${ids.join(", ")}: it was restored, copied or emptied`;
+  return isKeeping ? `${finding}. --keep leaves those alone until you add --take-over` : finding;
+}
+
 async function show(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
-  if (positionals.length !== 1 || ["keep", "full", "config"].some((name) => flags.has(name))) {
+  if (positionals.length !== 1 || ["keep", "take-over", "full", "config"].some((name) => flags.has(name))) {
     throw new UsageError("--list and --verify make no backup: name only the folder with the backups");
   }
   const remote = new RemoteVerifier(flags.has("remote") ? parseLocation(flags.text("remote")!) : undefined);

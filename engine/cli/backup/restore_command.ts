@@ -60,7 +60,8 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const znodes = plan.manifest.znodes !== undefined && { hasZnodes: true };
     const tiered = hasTieredTopics(plan) && { hasTieredTopics: true };
     const registry = rewindsRegistry(plan) && { rewindsRegistry: true };
-    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered, ...registry };
+    const lacking = plan.manifest.lacks && { lacks: plan.manifest.lacks };
+    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered, ...registry, ...lacking };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
   if (flags.switch("json")) {
@@ -78,6 +79,10 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
     terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
+    if (outcome.lacks !== undefined) {
+      const earlier = `backup ${outcome.lacks.join(", ")}`;
+      terminal.out(`warning: the node of this backup lacked data of ${earlier}. To restore that, use --backup.\n`);
+    }
     if (restored && outcome.hasTieredTopics === true) terminal.out(`${READ_ONLY_NOTE}\n`);
     if (outcome.rewindsRegistry === true) terminal.out(`${REGISTRY_NOTE}\n`);
   }

@@ -3,6 +3,7 @@ import { sha256 } from "../../io/crypto/sha256.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
+import type { History } from "../../cluster/raft/history.ts";
 import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
 
 /** Bytes that are stored once, under their SHA-256. */
@@ -58,6 +59,8 @@ export interface SavedMetadata {
   /** Snapshots, and the state of the quorum. */
   readonly files: readonly SavedFile[];
   readonly segments: readonly SavedSegment[];
+  /** Absent in backups of earlier releases. */
+  readonly history?: History;
 }
 
 export interface SavedZnodes extends SavedMetadata {
@@ -86,6 +89,8 @@ export interface Manifest {
   readonly znodes?: SavedZnodes;
   /** The tiered store that holds the remote segments. */
   readonly store?: StoreLocation;
+  /** The earlier backups that have data which this node has lost or never had. See lineage.ts. */
+  readonly lacks?: readonly number[];
 }
 
 /** Znodes need their own version: a release without znode support would not restore them and would delete chunks. */

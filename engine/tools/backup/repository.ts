@@ -100,9 +100,9 @@ export class Repository {
     return id;
   }
 
-  /** Removes all but the newest `count` backups, and resolves to the removed ids. */
-  async keep(count: number): Promise<number[]> {
-    const removed = (await this.ids()).slice(0, -count);
+  /** Removes all but the newest `count` backups, and resolves to the removed ids. `spared` ones do not count. */
+  async keep(count: number, spared: readonly number[] = []): Promise<number[]> {
+    const removed = (await this.ids()).filter((id) => !spared.includes(id)).slice(0, -count);
     await this.#place.remove(removed.map(manifestKey));
     return removed;
   }

@@ -33,6 +33,7 @@ import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
 import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./manifest.ts";
 import { writeFile } from "./folder_place.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
+import { restoredFromLine } from "./restored_from.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
 import { batchesOfChunk, truncateBatch } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
@@ -269,9 +270,11 @@ class Restore {
     const records = restoredRecords(this.#plan, ids, nowMs);
     const content = { records, controls: [], epoch, lastContainedLogTimestamp: nowMs };
     this.#destinations[0]!.disk.replaceFile(path, encodeSnapshot(content, nowMs, crc32c));
+    const { manifest, timeMs } = this.#plan;
+    const origin = restoredFromLine({ directoryId: manifest.directories[0]!.id ?? ZERO_UUID, timeMs });
     for (const [at, { dir, disk }] of this.#destinations.entries()) {
-      const meta = formatMetaProperties({ ...this.#plan.manifest, directoryId: ids[at]! }, nowMs);
-      disk.replaceFile(`${dir}/${META_PROPERTIES_FILE}`, meta);
+      const meta = formatMetaProperties({ ...manifest, directoryId: ids[at]! }, nowMs);
+      disk.replaceFile(`${dir}/${META_PROPERTIES_FILE}`, Buffer.concat([meta, origin]));
     }
   }
 

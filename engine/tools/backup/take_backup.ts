@@ -24,6 +24,10 @@ import { refuseMergedFolders } from "./letter_case.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
 import type { Manifest, RemoteFront, SavedFile, SavedLog, SavedMetadata, SavedZnodes } from "./manifest.ts";
+import { areStrangers, continues } from "./lineage.ts";
+import type { BackedUpNode } from "./lineage.ts";
+import { readRestoredFrom } from "./restored_from.ts";
+import { beginningOf, withHistory } from "./saved_history.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
 import { znodesAt } from "./saved_znodes.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
@@ -40,6 +44,8 @@ export interface BackupOptions {
   readonly isFull: boolean;
   /** The number of backups to retain. */
   readonly keep: number;
+  /** `keep` also applies to backups that have data which the node lacks. */
+  readonly takesOver?: boolean;
 }
 
 export interface TakenBackup {
@@ -62,9 +68,11 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
   const { repository } = tools;
   const lock = await repository.lock();
   try {
-    const manifest = await new Backup(tools, node).copy(options.isFull);
+    const copied = await new Backup(tools, node).copy(options.isFull);
+    const lacks = options.takesOver === true ? [] : await notContinued(tools, copied);
+    const manifest = { ...copied.manifest, ...(lacks.length > 0 && { lacks }) };
     const id = await repository.commit(manifest);
-    const removed = await repository.keep(options.keep);
+    const removed = await repository.keep(options.keep, lacks);
     await repository.sweep();
     return { id, manifest, removed };
   } catch (error) {
@@ -76,6 +84,15 @@ export async function takeBackup(tools: Tools, node: LiveNode, options: BackupOp
   } finally {
     await lock.release();
   }
+}
+
+async function notContinued({ repository }: Tools, node: BackedUpNode): Promise<number[]> {
+  const lacks: number[] = [];
+  for (const id of await repository.ids()) {
+    const earlier = await repository.soundManifest(id);
+    if (earlier !== null && !continues(node, earlier)) lacks.push(id);
+  }
+  return lacks;
 }
 
 type Logs = ReadonlyMap<string, SavedLog>;
@@ -101,11 +118,12 @@ class Backup {
     );
   }
 
-  async copy(isFull: boolean): Promise<Manifest> {
+  async copy(isFull: boolean): Promise<BackedUpNode> {
     const { clusterId, nodeId } = this.#node;
-    await this.#buildOnNewest(isFull);
+    const newest = await this.#buildOnNewest(isFull);
     await retryUntilConsistent(() => this.#survey());
-    const { isMember } = await retryUntilConsistent(() => this.#copyMetadata());
+    const { isMember, metadata: first } = await retryUntilConsistent(() => this.#copyMetadata());
+    if (newest !== null) await this.#refuseStranger(first, newest);
     let before = await this.#pass(new Map());
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       const timeMs = this.#tools.clock.wallMs();
@@ -126,14 +144,16 @@ class Backup {
         const znodes = await retryUntilConsistent(() => this.#copyZnodes());
         const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
         const store = readOwnerFile(this.#node.disk, directories[0]!.path)?.location;
-        return { ...manifest, ...(znodes && { znodes }), ...(store && { store }) };
+        const restoredFrom = readRestoredFrom(this.#node.disk, directories[0]!.path);
+        return { image, restoredFrom, manifest: { ...manifest, ...(znodes && { znodes }), ...(store && { store }) } };
       }
       before = copied;
     }
     throw new UsageError("logs are compacted faster than they can be copied: raise min.compaction.lag.ms");
   }
 
-  async #buildOnNewest(isFull: boolean): Promise<void> {
+  /** Resolves to the newest sound backup. */
+  async #buildOnNewest(isFull: boolean): Promise<Manifest | null> {
     const { repository } = this.#tools;
     for (const id of (await repository.ids()).toReversed()) {
       const newest = await repository.soundManifest(id);
@@ -142,14 +162,28 @@ class Backup {
         const whose = `node ${newest.nodeId} of cluster ${newest.clusterId}`;
         throw new UsageError(`${repository.name} has the backups of ${whose}: give each node its own folder`);
       }
-      if (isFull) return;
+      if (isFull) return newest;
       await this.#copier.remember(METADATA_LOG_DIRECTORY, newest.metadata.segments);
       await this.#copier.remember(ZNODE_LOG_DIRECTORY, newest.znodes?.segments ?? []);
       for (const log of newest.logs) {
         await this.#copier.remember(`${log.topicId} ${nameOf(log)}`, log.segments);
       }
-      return;
+      return newest;
     }
+    return null;
+  }
+
+  /** A node that has lost its volume comes back under the same IDs if its image or chart fixes them. */
+  async #refuseStranger(metadata: SavedMetadata, newest: Manifest): Promise<void> {
+    const isEnsemble = this.#node.clusterId === ENSEMBLE_ID;
+    const ours = isEnsemble ? await retryUntilConsistent(() => this.#copyZnodes()) : metadata;
+    const theirs = isEnsemble ? newest.znodes : newest.metadata;
+    if (ours?.history === undefined || theirs === undefined) return;
+    if (!areStrangers(ours.history, await beginningOf(this.#tools, theirs))) return;
+    throw new UsageError(
+      `${this.#tools.repository.name} has the backups of another cluster with this node's IDs. If the node has lost ` +
+        "its data, stop it and run `millrace restore` into a new directory. Otherwise give it its own folder",
+    );
   }
 
   /** A backup without the lost records would look complete, and `--keep` would delete those that have them. */
@@ -257,12 +291,8 @@ class Backup {
       const isMember = (readBallotFile(disk, folder)?.currentVoters ?? []).length > 1;
       return { metadata: { files: [], segments: [] }, image: EMPTY_IMAGE, isMember };
     }
-    const snapshots = await this.#copyFiles(
-      dir,
-      disk.list(dir).filter((name) => isSnapshot(name)),
-    );
-    const segments = await this.#copier.copy(METADATA_LOG_DIRECTORY, dir);
-    const metadata = { files: [...snapshots, ...(await this.#copyFiles(dir, [QUORUM_STATE_FILE]))], segments };
+    const log = await this.#copyRaftLog(METADATA_LOG_DIRECTORY);
+    const metadata = { ...log, files: [...log.files, ...(await this.#copyFiles(dir, [QUORUM_STATE_FILE]))] };
     try {
       const image = await imageAt(this.#tools, metadata, Infinity);
       this.#node.requireAll(image);
@@ -278,12 +308,7 @@ class Backup {
     const { directories, disk } = this.#node;
     const dir = `${directories[0]!.path}/${ZNODE_LOG_DIRECTORY}`;
     if (!hasMetadataFiles(disk, dir)) return null;
-    const files = await this.#copyFiles(
-      dir,
-      disk.list(dir).filter((name) => isSnapshot(name)),
-    );
-    const segments = await this.#copier.copy(ZNODE_LOG_DIRECTORY, dir);
-    const saved = { files, segments, treeId: readReplica(disk, dir)?.treeId ?? null };
+    const saved = { ...(await this.#copyRaftLog(ZNODE_LOG_DIRECTORY)), treeId: readReplica(disk, dir)?.treeId ?? null };
     try {
       await znodesAt(this.#tools, saved, Infinity); // a new snapshot may have replaced the log's front
       return saved;
@@ -291,6 +316,15 @@ class Backup {
       if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;
       throw new Unsteady(`${dir}: ${error.message}`, { cause: error });
     }
+  }
+
+  #copyRaftLog(name: string): Promise<SavedMetadata> {
+    const { directories, disk } = this.#node;
+    const folder = `${directories[0]!.path}/${name}`;
+    return withHistory(this.#tools, { disk, folder }, async () => ({
+      files: await this.#copyFiles(folder, disk.list(folder).filter(isSnapshot)),
+      segments: await this.#copier.copy(name, folder),
+    }));
   }
 
   async #copyFiles(dir: string, names: readonly string[]): Promise<SavedFile[]> {
