@@ -1,3 +1,6 @@
+# For a parent chart's `condition`. It has no default, which would override the parent's `tags`.
+# enabled: true
+
 image:
   # Required: the repository to which you have pushed the image.
   repository: ""
@@ -14,6 +17,8 @@ controllers: 0
 # Defaults to a hash of the namespace and the name. Set it to reuse another cluster's volumes.
 clusterId: ""
 clusterDomain: cluster.local
+# Replaces "millrace" in names and labels, so that one release can have several clusters. Set it at the first install.
+nameOverride: ""
 fullnameOverride: ""
 # The numbers of pods that, from their next start, only wait so that you can work on their volumes.
 maintenance: []
@@ -22,15 +27,17 @@ maintenance: []
 # default.replication.factor 3 and min.insync.replicas 2.
 properties: {}
 
-# Kubernetes does not let these change after the first install.
 persistence:
+  # To raise it, see "Growing the volumes" in docs/kubernetes.md.
   size: 20Gi
-  # Empty: the cluster's default class.
+  # Empty: the cluster's default class. It cannot change after the first install.
   storageClass: ""
 
 rollingUpdate:
   # A pod is ready only while any one node can stop safely. False: while it serves clients.
   strictReadiness: true
+  # Only the pods that you delete are updated. `helm upgrade` pauses by itself while a pod is broken; Argo CD cannot.
+  paused: false
   # The pause after each pod. It must exceed the DNS TTL, because a new pod has a new address.
   minReadySeconds: 35
   # The time for handing over leaderships and for the last fsync.
@@ -65,6 +72,8 @@ external:
   # LoadBalancer: pod NAME is advertised as NAME.DOMAIN:9094, and its service is annotated for external-dns.
   domain: ""
   annotations: {}
+  # A secret with tls.crt and tls.key for outside clients only. It turns TLS on for them, also without tls.secretName.
+  tlsSecretName: ""
   # Allows external access without SASL.
   allowAnonymous: false
 

@@ -17,11 +17,12 @@ password_of() {
 }
 
 # Millrace reads the key and the chain from one file, and reloads it when it is replaced.
+# Its arguments are the secret's folder and the file's name.
 write_keystore() {
-  local pem
-  pem=$(cat /etc/millrace/tls/tls.key && echo && cat /etc/millrace/tls/tls.crt) || return
-  [[ -e /run/millrace/keystore.pem && $pem == "$(</run/millrace/keystore.pem)" ]] && return
-  echo "$pem" >/run/millrace/keystore.new && mv /run/millrace/keystore.new /run/millrace/keystore.pem
+  local pem file=/run/millrace/$2
+  pem=$(cat "/etc/millrace/$1/tls.key" && echo && cat "/etc/millrace/$1/tls.crt") || return
+  [[ -e $file && $pem == "$(<"$file")" ]] && return
+  echo "$pem" >"$file.new" && mv "$file.new" "$file"
 }
 
 tls_properties=
@@ -29,7 +30,7 @@ if [[ $PROTOCOL == *SSL ]]; then
   for name in tls.crt tls.key ca.crt; do
     [[ -s /etc/millrace/tls/$name ]] || fail "the TLS secret needs the key $name"
   done
-  write_keystore
+  write_keystore tls keystore.pem
   tls_properties='ssl.keystore.type=PEM
 ssl.keystore.location=/run/millrace/keystore.pem
 ssl.truststore.type=PEM

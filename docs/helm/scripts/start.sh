@@ -22,6 +22,13 @@ if [[ -n ${EXTERNAL_HOST:-} ]]; then
   advertised+=,EXTERNAL://$EXTERNAL_HOST:$port
 fi
 
+if [[ -n ${HAS_EXTERNAL_TLS:-} ]]; then
+  for name in tls.crt tls.key; do
+    [[ -s /etc/millrace/external-tls/$name ]] || fail "the secret of external.tlsSecretName needs the key $name"
+  done
+  write_keystore external-tls external-keystore.pem
+fi
+
 {
   cat /etc/millrace/config/server.properties
   printf '%s\n' "node.id=$id" "process.roles=$roles" "listeners=$listeners" "advertised.listeners=$advertised"
@@ -74,7 +81,10 @@ founders=$(seq -s , -f "${POD_NAME%-*}-%g.$NODES_DOMAIN:9644" 0 $(($(</etc/millr
 
 # Kubernetes updates a mounted secret in place when the certificate is renewed.
 if [[ $PROTOCOL == *SSL ]]; then
-  while sleep 10; do write_keystore || true; done &
+  while sleep 10; do write_keystore tls keystore.pem || true; done &
+fi
+if [[ -n ${HAS_EXTERNAL_TLS:-} ]]; then
+  while sleep 10; do write_keystore external-tls external-keystore.pem || true; done &
 fi
 
 umask 022

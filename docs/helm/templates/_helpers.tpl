@@ -1,11 +1,17 @@
+{{/* Not the chart's name, which an alias changes: that would rename the pods, and leave their volumes behind. */}}
+{{- define "millrace.app" -}}
+{{ .Values.nameOverride | default "millrace" }}
+{{- end }}
+
 {{/* Short enough for the names that Kubernetes derives from a StatefulSet's and a Job's. */}}
 {{- define "millrace.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-millrace" .Release.Name) (contains "millrace" .Release.Name) -}}
+{{- $app := include "millrace.app" . -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name) -}}
 {{- .Values.fullnameOverride | default $name | trunc 48 | trimSuffix "-" -}}
 {{- end }}
 
 {{- define "millrace.selector" -}}
-app.kubernetes.io/name: millrace
+app.kubernetes.io/name: {{ include "millrace.app" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: node
 {{- end }}
@@ -28,7 +34,11 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
-{{/* What the running StatefulSet has, as JSON. Empty at the first install, and under `helm template`. */}}
+{{- define "millrace.externalProtocol" -}}
+{{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if or .Values.tls.secretName .Values.external.tlsSecretName }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end }}
+
+{{/* What the running cluster has, as JSON. Empty at the first install, and under `helm template`. */}}
 {{- define "millrace.installed" -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "millrace.name" .) -}}
 {{- if $set -}}
@@ -36,8 +46,17 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{- $record := lookup "v1" "Secret" .Release.Namespace (printf "sh.helm.release.v1.%s.v%s" .Release.Name $revision) -}}
 {{- $isUnfinished := and (ne $revision "1") (not (has (dig "metadata" "labels" "status" "deployed" $record) (list "deployed" "superseded"))) -}}
 {{- $fixed := index $set.metadata.annotations "millrace/fixed" | fromJson -}}
-{{- merge (dict "replicas" $set.spec.replicas "isUnfinished" $isUnfinished) $fixed | toJson -}}
+{{- $size := index $set.metadata.annotations "millrace/size" -}}
+{{- /* A chart that records no size also sets no update strategy. */ -}}
+{{- $hasDefaultStrategy := and (not $size) (hasKey $set.spec.updateStrategy "rollingUpdate") -}}
+{{- merge (dict "replicas" $set.spec.replicas "isUnfinished" $isUnfinished "size" $size "hasDefaultStrategy" $hasDefaultStrategy) $fixed | toJson -}}
+{{- else -}}
+{{- /* To grow the volumes, the StatefulSet is deleted while its pods keep running. */ -}}
+{{- with (lookup "v1" "ConfigMap" .Release.Namespace (include "millrace.name" .)).data -}}
+{{- $voters := regexFind "(?m)^controller[.]quorum[.]voters=.*" (get . "server.properties") -}}
+{{- dict "replicas" (int .replicas) "controllers" (splitList "," $voters | len | toString) | toJson -}}
 {{- else }}{}{{ end -}}
+{{- end -}}
 {{- end }}
 
 {{- define "millrace.controllers" -}}
@@ -62,10 +81,19 @@ protocol: {{ include "millrace.protocol" . | quote }}
 {{- $installed := include "millrace.installed" . | fromJson -}}
 {{- $advice := dict "controllers" "restore it" "clusterId" "restore it" "protocol" "uninstall the release, which keeps the volumes, and install it with the new tls and sasl values" -}}
 {{- range $name, $value := include "millrace.fixed" . | fromYaml -}}
-{{- if and $installed (ne $value (get $installed $name)) -}}
+{{- if and (hasKey $installed $name) (ne $value (get $installed $name)) -}}
 {{- fail (printf "%s is %s in the running cluster and cannot change to %s: %s" $name (get $installed $name) $value (get $advice $name)) -}}
 {{- end -}}
 {{- end -}}
+{{- if and $installed.size (ne $installed.size .Values.persistence.size) -}}
+{{- fail (printf "persistence.size is %s in the StatefulSet, where it cannot change: follow \"Growing the volumes\" in docs/kubernetes.md" $installed.size) -}}
+{{- end -}}
+{{- /* All charts of a release share .Release, so an alias can leave a mark there for the next one. */ -}}
+{{- $mark := printf "millrace/%s" (include "millrace.app" .) -}}
+{{- if hasKey .Release $mark -}}
+{{- fail "this release has two clusters whose services would select each other's pods: give the new one a nameOverride" -}}
+{{- end -}}
+{{- $_ := set .Release $mark true -}}
 {{- /* --reuse-values takes the last successful revision, and so would undo a scale-up that has timed out. */ -}}
 {{- if and $installed.isUnfinished (lt (int .Values.replicas) (int $installed.replicas)) -}}
 {{- fail (printf "an upgrade to %d replicas did not complete: repeat it with --set replicas=%d, or undo it with helm rollback" (int $installed.replicas) (int $installed.replicas)) -}}
@@ -86,6 +114,9 @@ protocol: {{ include "millrace.protocol" . | quote }}
 {{- end -}}
 {{- if ne (eq .type "LoadBalancer") (not (empty .domain)) -}}
 {{- fail "external.type=LoadBalancer and external.domain go together: set both, or neither" -}}
+{{- end -}}
+{{- if and .tlsSecretName (eq .type "None") -}}
+{{- fail "external.tlsSecretName has no effect without outside access: set external.type" -}}
 {{- end -}}
 {{- if and .host (ne .type "NodePort") -}}
 {{- fail "external.host has no effect unless external.type is NodePort" -}}

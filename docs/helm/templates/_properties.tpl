@@ -7,7 +7,8 @@
 {{- $voters = append $voters (printf "%d@%s-%d.%s:9093" . (include "millrace.name" $) . (include "millrace.nodesDomain" $)) -}}
 {{- end -}}
 {{- $protocols := list -}}
-{{- range list "CLIENT" "INTERNAL" "CONTROLLER" "EXTERNAL" }}{{ $protocols = append $protocols (printf "%s:%s" . $protocol) }}{{ end -}}
+{{- range list "CLIENT" "INTERNAL" "CONTROLLER" }}{{ $protocols = append $protocols (printf "%s:%s" . $protocol) }}{{ end -}}
+{{- $protocols = append $protocols (printf "EXTERNAL:%s" (include "millrace.externalProtocol" .)) -}}
 
 {{- $own := dict
   "log.dirs" "/var/lib/millrace/data"
@@ -16,6 +17,10 @@
   "controller.listener.enable" "true"
   "inter.broker.listener.name" "INTERNAL"
   "listener.security.protocol.map" (join "," $protocols) -}}
+{{- if .Values.external.tlsSecretName -}}
+{{- $_ := set $own "listener.name.external.ssl.keystore.type" "PEM" -}}
+{{- $_ := set $own "listener.name.external.ssl.keystore.location" "/run/millrace/external-keystore.pem" -}}
+{{- end -}}
 {{- $reserved := concat (keys $own) (list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "log.dir" "metadata.log.dir") -}}
 {{- if .Values.racks.enabled }}{{ $reserved = append $reserved "broker.rack" }}{{ end -}}
 

@@ -1,10 +1,14 @@
 {{- $name := include "millrace.name" . -}}
 {{- $installed := include "millrace.installed" . | fromJson -}}
 {{- $hasGrown := or ($installed.isUnfinished | default false) (gt (int .Values.replicas) (int ($installed.replicas | default .Values.replicas))) -}}
+{{- $isHeld := and (not .Values.rollingUpdate.paused) (not (empty (include "millrace.isHeld" .))) -}}
+{{- /* An upgrade of a parent chart can be this one's first install, when there is no cluster to ask. */ -}}
+{{- $isAdded := and .Release.IsUpgrade (not $installed) -}}
 {{- $jobs := list
   (dict "name" "check" "hook" "pre-upgrade" "weight" "0" "script" "check.sh")
-  (dict "name" "drain" "hook" "pre-upgrade,pre-rollback" "weight" "1" "script" "drain.sh")
-  (dict "name" "balance" "hook" "post-upgrade,post-rollback" "weight" "0" "script" "balance.sh") -}}
+  (dict "name" "drain" "hook" (ternary "pre-rollback" "pre-upgrade,pre-rollback" $isAdded) "weight" "1" "script" "drain.sh")
+  (dict "name" "balance" "hook" (ternary "post-rollback" "post-upgrade,post-rollback" $isAdded) "weight" "0" "script" "balance.sh") -}}
+{{- if $isAdded }}{{ $jobs = rest $jobs }}{{ end -}}
 {{- range $jobs }}
 ---
 apiVersion: batch/v1
@@ -33,6 +37,7 @@ spec:
             {{- include "millrace.credentialsEnv" $ | nindent 12 }}
             - { name: REPLICAS, value: {{ $.Values.replicas | quote }} }
             - { name: IS_INSTALL, value: {{ $.Release.IsInstall | quote }} }
+            - { name: IS_HELD, value: {{ $isHeld | quote }} }
             - { name: HAS_GROWN, value: {{ $hasGrown | quote }} }
           resources: {{ toJson $.Values.resources }}
           volumeMounts: {{- include "millrace.credentialsMounts" $ | nindent 12 }}

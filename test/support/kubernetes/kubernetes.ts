@@ -9,6 +9,7 @@ import { API_SERVICE_HOST, NODE_HOST, SERVICE_RANGE, configurationFiles } from "
 import { helmProgram, kubernetesPrograms, pauseArchive } from "./programs.ts";
 
 const NODE_NAME = "node";
+const STORAGE_CLASS = "local";
 const START_MS_MAX = 300_000;
 
 /**
@@ -77,6 +78,14 @@ export class Kubernetes {
     this.#serveOwn("kube-proxy", `--config=${dir}/kube-proxy.json`);
     await this.#until("the node", "wait", "--for=condition=Ready", `node/${NODE_NAME}`, "--timeout=1s");
     await this.#until("the default service account", "get", "serviceaccount/default");
+    const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
+    await this.create({
+      apiVersion: "storage.k8s.io/v1",
+      kind: "StorageClass",
+      metadata: { name: STORAGE_CLASS, annotations },
+      provisioner: "kubernetes.io/no-provisioner",
+      allowVolumeExpansion: true,
+    });
   }
 
   /** Names do not resolve in pods before this call. */
@@ -91,6 +100,7 @@ export class Kubernetes {
     const spec = {
       capacity: { storage: "1Ti" },
       accessModes: ["ReadWriteOnce"],
+      storageClassName: STORAGE_CLASS,
       local: { path },
       nodeAffinity: { required: { nodeSelectorTerms: [term] } },
       claimRef: { namespace: "default", name: claim },
@@ -117,6 +127,13 @@ export class Kubernetes {
 
   helm(...args: readonly string[]): Promise<RunResult> {
     return run(this.helmCommand(...args), { timeoutMs: 2 * START_MS_MAX });
+  }
+
+  /** Runs a Bash script in `dir`, with `kubectl` and `helm` for this cluster. It ends at the first failure. */
+  shell(script: string): Promise<RunResult> {
+    const commands = Object.entries({ kubectl: this.kubectlCommand(), helm: this.helmCommand() });
+    const functions = commands.map(([name, words]) => `${name}() { ${words.map(Bun.$.escape).join(" ")} "$@"; }`);
+    return run(["bash", "-ec", [...functions, script].join("\n")], { cwd: this.dir, timeoutMs: 2 * START_MS_MAX });
   }
 
   async stop(): Promise<void> {

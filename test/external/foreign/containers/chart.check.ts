@@ -1,10 +1,11 @@
 /** Lints and renders the Helm chart, for the values that the check in a real Kubernetes does not run. */
 import { beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { helmProgram, whyNoHelm } from "../../../support/kubernetes/programs.ts";
 import { mustRun, run } from "../../../support/programs/process.ts";
+import type { RunResult } from "../../../support/programs/process.ts";
 
 const ROOT = join(import.meta.dir, "../../../..");
 const CHART = join(ROOT, "docs/helm");
@@ -24,11 +25,31 @@ const template = (...values: string[]) =>
 
 /** The rendered objects by "KIND NAME". */
 async function render(...values: string[]): Promise<Record<string, unknown>> {
-  const { stderr, stdout } = await template(...values);
+  return objectsOf(await template(...values));
+}
+
+function objectsOf({ stderr, stdout }: RunResult): Record<string, unknown> {
   expect(stderr).toBe("");
   const objects = Bun.YAML.parse(stdout) as ({ kind: string; metadata: { name: string } } | null)[];
   return Object.fromEntries(objects.flatMap((each) => (each ? [[`${each.kind} ${each.metadata.name}`, each]] : [])));
 }
+
+/** Renders a chart that has this one as each of `dependencies`. */
+async function templateParent(dependencies: readonly object[], values: object, ...flags: string[]): Promise<RunResult> {
+  const parent = mkdtempSync(join(tmpdir(), "millrace-parent-"));
+  try {
+    cpSync(CHART, join(parent, "charts/millrace"), { recursive: true });
+    const listed = dependencies.map((each) => ({ name: "millrace", version: "*", ...each }));
+    const chart = { apiVersion: "v2", name: "app", version: "1.0.0", dependencies: listed };
+    writeFileSync(join(parent, "Chart.yaml"), JSON.stringify(chart));
+    writeFileSync(join(parent, "values.yaml"), JSON.stringify(values));
+    return await run([helm, "template", "app", parent, ...flags]);
+  } finally {
+    rmSync(parent, { recursive: true });
+  }
+}
+
+const IMAGE = { image: { repository: "r" } };
 
 describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
   beforeAll(async () => void (helm = await helmProgram()), 900_000);
@@ -75,7 +96,48 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     });
   });
 
+  test("outside clients can have TLS when the others have none", async () => {
+    const objects = await render('external={"type":"NodePort","allowAnonymous":true,"tlsSecretName":"outside"}');
+    const protocols = "map=CLIENT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTERNAL:SSL\n";
+    expect(objects["ConfigMap log-millrace"]).toMatchObject({
+      data: { "server.properties": expect.stringContaining(protocols) },
+    });
+  });
+
+  test("a paused update replaces no pod", async () => {
+    expect((await render("rollingUpdate.paused=true"))["StatefulSet log-millrace"]).toHaveProperty(
+      "spec.updateStrategy",
+      { type: "OnDelete" },
+    );
+  });
+
+  test.each([true, false])("a parent chart's condition or tag is %p", async (isOn) => {
+    const dependency = { alias: "log", condition: "log.enabled", tags: ["kafka"] };
+    const byCondition = { log: { ...IMAGE, enabled: isOn }, global: { imageRegistry: "example.org" } };
+    for (const values of [byCondition, { log: IMAGE, tags: { kafka: isOn } }]) {
+      const { code, stderr, stdout } = await templateParent([dependency], values);
+      expect([code, stderr, stdout.includes("serviceName: app-millrace-nodes")]).toEqual([0, "", isOn]);
+    }
+  });
+
+  test("the upgrade of a parent chart that turns it on runs no job that needs a cluster", async () => {
+    const { stdout } = await templateParent([{}], { millrace: IMAGE }, "--is-upgrade");
+    expect(stdout.match(/(?<=helm.sh\/hook: ).*/g)!.sort()).toEqual(["post-rollback", "pre-rollback"]);
+  });
+
+  test("two aliases do not select each other's pods", async () => {
+    const aliases = [{ alias: "one" }, { alias: "two" }];
+    const mixed = await templateParent(aliases, { one: IMAGE, two: { ...IMAGE, fullnameOverride: "two" } });
+    expect(mixed.stderr).toContain("give the new one a nameOverride");
+    const objects = objectsOf(await templateParent(aliases, { one: IMAGE, two: { ...IMAGE, nameOverride: "two" } }));
+    expect(objects).toMatchObject({
+      "Service app-millrace": { spec: { selector: { "app.kubernetes.io/name": "millrace" } } },
+      "Service app-two": { spec: { selector: { "app.kubernetes.io/name": "two" } } },
+    });
+  });
+
   test.each([
+    ['external.tlsSecretName="outside"', "set external.type"],
     ["replicaCount=5", "replicaCount"],
     ['image.repository=""', "set image.repository"],
     ["controllers=5", "set replicas to at least"],

@@ -1,8 +1,9 @@
 /** Runs the Helm chart and the image in a real Kubernetes, with Kafka's Java clients outside it. The tests build on each other. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { IMAGE, imageArchive, whyNoImage } from "../../../support/containers/image.ts";
+import { blocksOf, readPage } from "../../../support/docs/pages.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 import { DNS_TTL_SECONDS, NODE_HOST } from "../../../support/kubernetes/configuration.ts";
 import { Kubernetes } from "../../../support/kubernetes/kubernetes.ts";
@@ -30,6 +31,9 @@ const inPod = (pod: string, ...command: string[]) => cluster.kubectl("exec", pod
 const millrace = (...args: string[]) => inPod("millrace-0", "millrace", ...args, ...AS_ADMIN, ...AT_FIRST_POD);
 const upgrade = (...flags: string[]) => cluster.helm("upgrade", "millrace", CHART, "--reuse-values", ...flags);
 
+const logs = (pod: string, text: string) =>
+  until(text, async () => (await cluster.kubectl("logs", pod, "-c", "millrace").catch(String)).includes(text));
+
 async function mustUpgrade(...flags: string[]): Promise<void> {
   expect(await upgrade(...flags)).toMatchObject({ code: 0 });
 }
@@ -55,15 +59,34 @@ async function replicasByNode(): Promise<Record<number, number>> {
   return Object.fromEntries(nodes.map(({ id, replicas }) => [id, replicas]));
 }
 
-/** Creates or replaces the TLS secret. Its certificate is signed by the cluster's own, which stands in for a CA. */
-async function issueCertificate(serial: number): Promise<void> {
-  const names = ["DNS:millrace.default.svc.cluster.local", "DNS:*.millrace-nodes.default.svc.cluster.local"];
-  const subject = ["-subj", "/CN=millrace", "-addext", `subjectAltName=${names.join()},IP:${NODE_HOST}`];
-  const signer = ["-CA", "api.crt", "-CAkey", "api.key", "-set_serial", String(serial)];
-  const files = ["-newkey", "rsa:2048", "-nodes", "-keyout", "tls.key", "-out", "tls.crt"];
-  await mustRun(["openssl", "req", "-x509", ...subject, ...signer, ...files], { cwd: cluster.dir });
+/** Returns the lines of the manual's code block that has this text. */
+function commandsWith(text: string): string[] {
+  const blocks = blocksOf(readPage("docs/kubernetes.md"), "text").filter((block) => block.text.includes(text));
+  expect(blocks).toHaveLength(1);
+  return blocks[0]!.text.trim().split("\n");
+}
+
+async function follow(lines: readonly string[]): Promise<void> {
+  const { code, stderr } = await cluster.shell(lines.join("\n"));
+  expect(code, stderr).toBe(0);
+}
+
+/**
+ * Creates or replaces the two TLS secrets; the outside one gets the next serial number. The cluster's own certificate
+ * stands in for a CA.
+ */
+async function issueCertificates(serial: number): Promise<void> {
   const read = (name: string) => readFileSync(join(cluster.dir, name), "utf8");
-  await applySecret("tls", { "tls.crt": read("tls.crt"), "tls.key": read("tls.key"), "ca.crt": read("api.crt") });
+  const issue = async (names: string, number: number) => {
+    const subject = ["-subj", "/CN=millrace", "-addext", `subjectAltName=${names}`];
+    const signer = ["-CA", "api.crt", "-CAkey", "api.key", "-set_serial", String(number)];
+    const files = ["-newkey", "rsa:2048", "-nodes", "-keyout", "tls.key", "-out", "tls.crt"];
+    await mustRun(["openssl", "req", "-x509", ...subject, ...signer, ...files], { cwd: cluster.dir });
+    return { "tls.crt": read("tls.crt"), "tls.key": read("tls.key") };
+  };
+  const inside = "DNS:millrace.default.svc.cluster.local,DNS:*.millrace-nodes.default.svc.cluster.local";
+  await applySecret("tls", { ...(await issue(inside, serial)), "ca.crt": read("api.crt") });
+  await applySecret("outside", await issue(`IP:${NODE_HOST}`, serial + 1));
 }
 
 async function applySecret(name: string, stringData: Record<string, string>): Promise<void> {
@@ -76,7 +99,8 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     cluster = new Kubernetes();
     await cluster.start([await imageArchive()]);
     await cluster.kubectl("label", "node/node", "topology.kubernetes.io/zone=zone-a");
-    await issueCertificate(1);
+    await issueCertificates(1);
+    symlinkSync(join(CHART, ".."), join(cluster.dir, "docs"));
     await applySecret("users", { admin: 'a "quoted" \\ $(password)\n', "app.1": "made-up" });
   }, 1_800_000);
   afterAll(async () => {
@@ -93,7 +117,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
       racks: { enabled: true },
       tls: { secretName: "tls" },
       sasl: { secretName: "users", acls: true },
-      external: { type: "NodePort" },
+      external: { type: "NodePort", tlsSecretName: "outside" },
       registry: { enabled: true },
       zookeeper: { enabled: true },
       tieredStorage: { url: "/store" },
@@ -157,12 +181,12 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     expect((await upgrade("--no-hooks")).stderr).toContain("an upgrade to 5 replicas did not complete");
     for (const id of [3, 4]) await cluster.addVolume(`data-millrace-${id}`);
     await rolledOut();
-    await mustUpgrade("--set=replicas=5");
+    await follow(commandsWith("replicas=5").slice(0, 1));
     const grown = await replicasByNode();
     expect(Object.keys(grown)).toHaveLength(5);
     expect(Math.min(...Object.values(grown))).toBeGreaterThan(4);
     await load.goesOn();
-    await mustUpgrade("--set=replicas=3");
+    await follow(commandsWith("replicas=5").slice(1));
     // Ten partitions of orders, five of the offsets topic, and _schemas.
     expect(await replicasByNode()).toEqual({ 0: 16, 1: 16, 2: 16 });
     await until("the removed pods are gone", async () => (await podsField(".metadata.uid")) === before);
@@ -183,17 +207,63 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await until("every pod is ready", async () => (await allowed()) === "3");
   });
 
+  test("the manual's repair reaches a broken first pod, and stops no other pod before that", async () => {
+    const uids = async () => (await podsField(".metadata.uid")).split(" ");
+    await inPod("millrace-0", "chmod", "0", "/var/lib/millrace/data");
+    await cluster.kubectl("delete", "pod/millrace-0");
+    await logs("millrace-0", "check the disk, and the user and group in podSecurityContext");
+    await until(
+      "no pod is ready",
+      async () => !(await podsField(".status.containerStatuses[0].ready")).includes("true"),
+    );
+    const [, ...healthy] = await uids();
+    writeFileSync(join(cluster.dir, "fix.yaml"), "podSecurityContext: { fsGroupChangePolicy: Always }");
+    const commands = commandsWith("fix.yaml");
+    await follow(commands.slice(0, 1));
+    const generations = "--output=jsonpath={.metadata.generation} {.status.observedGeneration}";
+    await until("the StatefulSet's controller", async () =>
+      /^(\d+) \1$/.test(await cluster.kubectl("get", "statefulset/millrace", generations)),
+    );
+    expect([await podsField(".metadata.deletionTimestamp"), (await uids()).slice(1)]).toEqual(["", healthy]);
+    await follow(commands.slice(1, 3));
+    expect((await uids()).slice(1)).toEqual(healthy);
+    await follow(commands.slice(3));
+    expect(await podsField(".spec.securityContext.fsGroupChangePolicy")).toBe("Always Always Always");
+    await load.goesOn();
+  });
+
+  test("the manual's commands grow the volumes, and restart no pod", async () => {
+    const before = await podsField(".metadata.uid");
+    expect((await upgrade("--set=persistence.size=50Gi")).stderr).toContain("Growing the volumes");
+    await follow(commandsWith("persistence.size"));
+    await rolledOut();
+    const claims = [0, 1, 2].map((id) => `pvc/data-millrace-${id}`);
+    const sizes = await cluster.kubectl(
+      "get",
+      "statefulset/millrace",
+      ...claims,
+      "--output=jsonpath={..requests.storage}",
+    );
+    expect([sizes, await podsField(".metadata.uid")]).toEqual(["50Gi 50Gi 50Gi 50Gi", before]);
+  });
+
   test("no acknowledged record is lost", async () => {
     expect((await load.end()).length).toBeGreaterThan(1_000);
   });
 
-  test("a renewed certificate is served without a restart", async () => {
-    await issueCertificate(0x4242);
-    const served = `openssl s_client -connect ${NODE_HOST}:31090 </dev/null | openssl x509 -noout -serial`;
-    await until("the new certificate", async () => {
-      await Bun.sleep(500);
-      return (await run([...cluster.outside, "sh", "-c", served])).stdout === "serial=4242\n";
-    });
+  test("renewed certificates are served without a restart, each on its own listeners", async () => {
+    await issueCertificates(0x4242);
+    const pod = await cluster.kubectl("get", "pod/millrace-0", "--output=jsonpath={.status.podIP}");
+    for (const [address, serial] of [
+      [`${pod}:9092`, 4242],
+      [`${NODE_HOST}:31090`, 4243],
+    ]) {
+      const served = `openssl s_client -connect ${address} </dev/null | openssl x509 -noout -serial`;
+      await until(`the new certificate at ${address}`, async () => {
+        await Bun.sleep(500);
+        return (await run([...cluster.outside, "sh", "-c", served])).stdout === `serial=${serial}\n`;
+      });
+    }
   });
 
   test("what a rolling update cannot change is refused", async () => {
@@ -219,6 +289,12 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
       code: 0,
     });
     expect(await shell("millrace topics --describe --topic t")).toContain("Leader: 1");
+    // While the volumes grow there is no StatefulSet, and three replicas would otherwise mean three controllers.
+    await cluster.kubectl("delete", "statefulset/one-millrace", "--cascade=orphan");
+    const again = ["upgrade", "one", CHART, "--reuse-values", "--no-hooks"];
+    const planned = await cluster.helm(...again, "--set=replicas=3", "--dry-run=server");
+    expect(planned.stdout).toContain("This cluster has one controller");
+    expect(await cluster.helm(...again)).toMatchObject({ code: 0 });
     expect((await shell("millrace consume --topic t --from-beginning --exit-at-end")).split("\n").sort().join("")).toBe(
       "1234",
     );
@@ -240,14 +316,12 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
         ...values,
       });
     };
-    const logs = (id: number, text: string) =>
-      until(text, async () => (await cluster.kubectl("logs", `one-millrace-${id}`).catch(String)).includes(text));
     await cluster.addVolume("data-one-millrace-2");
     await reinstall({ clusterId: "MkU3OEVBNTcwNTJENDM2Qg" });
-    await logs(0, "install it with clusterId=");
-    await logs(2, "this controller is empty");
+    await logs("one-millrace-0", "install it with clusterId=");
+    await logs("one-millrace-2", "this controller is empty");
     await reinstall({});
-    await logs(1, "install it with controllers=1");
+    await logs("one-millrace-1", "install it with controllers=1");
     await reinstall({ controllers: 1 });
     await rolledOut("one-millrace");
     const consume = ["consume", "--topic", "t", "--from-beginning", "--exit-at-end", ...AS_ADMIN];
@@ -261,26 +335,10 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
       for (const id of ids) await cluster.addVolume(`data-millrace-${id}`);
     };
     const consume = () => millrace("consume", "--topic", "orders", "--from-beginning", "--exit-at-end");
-    const maintain = async (value: string, word: string) => {
-      await mustUpgrade("--no-hooks", `--set-json=maintenance=${value}`);
-      await cluster.kubectl("delete", "pod/millrace-0");
-      await logs("millrace-0", word);
-    };
-    const logs = (pod: string, text: string) =>
-      until(text, async () => (await cluster.kubectl("logs", pod, "-c", "millrace").catch(String)).includes(text));
     const before = (await consume()).split("\n").sort();
     await replace(1, 2);
     await logs("millrace-1", "millrace-0.millrace-nodes.default.svc.cluster.local:9644 has data");
-    await maintain("[0]", "in maintenance");
-    const config = ["--config", "/run/millrace/server.properties"];
-    await inPod("millrace-0", "millrace", "quorum", "rescue", ...config, "--force");
-    await inPod("millrace-0", "millrace", "quorum", "rescue", ...config, "--force", "--znodes");
-    await maintain("[]", "millrace ready");
-    for (const pod of ["millrace-1", "millrace-2"]) {
-      await logs(pod, "millrace ready");
-      await inPod(pod, "millrace", "quorum", "add-controller", ...config, ...AS_ADMIN, ...AT_FIRST_POD);
-    }
-    await millrace("elect-leaders", "--election-type", "unclean", "--all-topic-partitions");
+    await follow(commandsWith("quorum rescue"));
     await rolledOut();
     expect((await consume()).split("\n").sort()).toEqual(before);
   });
