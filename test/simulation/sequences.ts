@@ -198,6 +198,9 @@ const SEQUENCES: Readonly<Record<string, (harness: ClusterHarness) => void>> = {
   },
   "kip-903": (harness) => {
     const { network } = harness.world;
+    // If the power loss took the whole metadata log, the leader epoch would skip, and the leader would forget.
+    harness.until(() => harness.node(3).store!.image.topic("t") !== undefined);
+    harness.node(3).disk.settle();
     for (let index = 0; index < 20; index++) expect(harness.produce("t", `value ${index}`).errorCode).toBe(0);
     part(harness, "n1", "n3"); // its leader remembers what it had
     harness.node(3).powerOff(new Chance(1));
