@@ -3,6 +3,7 @@ import { TAKE_OVER } from "../../core/config/remote_settings.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Catalog } from "./catalog.ts";
+import { Challenge } from "./challenge.ts";
 import { claimEvent } from "./claims.ts";
 import type { Claims } from "./claims.ts";
 import { directoryIdentity, locationOf, locationText, readOwnerFile, writeOwnerFile } from "./owner_file.ts";
@@ -18,6 +19,7 @@ export type FindLacking = (isStrict: boolean) => Promise<string | null>;
 
 export const TAKE_OVER_ADVICE = `start one node once with --take-over (${TAKE_OVER}=true)`;
 
+const AWAITING_OWNER = "this node may be a snapshot, and waits for a running owner of the store to respond";
 const LATE_WRITE_INTERVALS = 10;
 const REMEMBERED_CLAIMS = 16;
 
@@ -27,8 +29,8 @@ const REMEMBERED_CLAIMS = 16;
  *
  *   the store is ours       it has the marker whose ID the catalog or `millrace.remote` records
  *   the history is current  the marker names a claim of this catalog; owners replace it regularly
- *   the node is no copy     `millrace.remote` was written in this directory, or an owner has put this
- *                           process's claim into the marker, which shows that they share one catalog
+ *   the node is no copy     `millrace.remote` was written in this directory and no other owner runs, or an owner
+ *                           has put this process's claim into the marker, which shows that they share one catalog
  *
  * Owner: the Tier. Errors: promises reject with KafkaError, and leave the last verdict as it is.
  */
@@ -41,6 +43,9 @@ export class Ownership {
   readonly #catalog: Catalog;
   readonly #findLacking: FindLacking;
   readonly #directory: string;
+  readonly #challenge: Challenge;
+  /** The last process of this directory may still run elsewhere. */
+  #mayBeSnapshot: boolean;
   #file: OwnerFile | null;
   #isFileStale = false;
   #isOwner = false;
@@ -51,11 +56,13 @@ export class Ownership {
   #checkedAtMs = -Infinity;
 
   /** Throws DiskFault. */
-  constructor(context: TierContext, catalog: Catalog, findLacking: FindLacking) {
+  constructor(context: TierContext, catalog: Catalog, findLacking: FindLacking, mayBeSnapshot: boolean) {
     const { dir, environment } = context.host;
     this.#context = context;
     this.#catalog = catalog;
     this.#findLacking = findLacking;
+    this.#challenge = new Challenge(context);
+    this.#mayBeSnapshot = mayBeSnapshot;
     this.#directory = directoryIdentity(environment.disk, dir);
     this.#file = readOwnerFile(environment.disk, dir);
     this.#takesOver = context.settings.takesOver;
@@ -63,6 +70,11 @@ export class Ownership {
 
   get isOwner(): boolean {
     return this.#isOwner;
+  }
+
+  /** The refusal ends by itself, unless an owner responds. */
+  get isWaiting(): boolean {
+    return this.refusal === AWAITING_OWNER;
   }
 
   get isCopy(): boolean {
@@ -79,6 +91,7 @@ export class Ownership {
     const { ids } = await this.#catalog.claims();
     const isFresh = clock.monotonicMs() - this.#checkedAtMs < intervalMs;
     if (!this.#isOwner || !isFresh || ids.at(-1) !== this.#marked?.claim) await this.check();
+    if (this.#isOwner) await this.#challenge.answer(this.storeId!, () => this.renew());
   }
 
   /** Rejects unless this node is an owner. Required before a deletion, and before a copy counts as finished. */
@@ -97,11 +110,12 @@ export class Ownership {
     this.refusal = await this.#findRefusal();
     this.#isOwner = this.refusal === null;
     this.#checkedAtMs = this.#context.clock.monotonicMs();
-    if (this.#isOwner) this.#takesOver = false;
+    if (this.#isOwner) this.#takesOver = this.#mayBeSnapshot = false;
   }
 
   async #findRefusal(): Promise<string | null> {
-    const { notes, settings } = this.#context;
+    const { clock, notes, settings } = this.#context;
+    const beganMs = clock.monotonicMs();
     const storeId = (await this.#catalog.claims()).storeId ?? this.storeId ?? (await this.#storeIdOfTopics());
     const marker = storeId && (await notes.owner(storeId).read());
     if (storeId === null || marker === null) return this.#createMarker(storeId);
@@ -123,10 +137,14 @@ export class Ownership {
     }
     const ownAt = this.#ownClaim === null ? -1 : ids.indexOf(this.#ownClaim);
     const isConfirmed = ownAt >= 0 && ids.indexOf(marker.claim) >= ownAt;
-    const isTrusted = this.#takesOver || isConfirmed || (!this.isCopy && this.storeId === storeId);
+    const isOriginal = !this.isCopy && this.storeId === storeId;
+    const isAdmitted = this.#takesOver || isConfirmed;
+    const isWaiting =
+      !isAdmitted && isOriginal && this.#mayBeSnapshot && !(await this.#challenge.hasExpired(storeId, beganMs));
+    const isTrusted = isAdmitted || (isOriginal && !isWaiting);
     const isDue = isTrusted && this.#marked?.claim === marker.claim && this.#context.isStale(this.#marked.sinceMs);
     const latest = ownAt < 0 || isDue ? await this.#appendClaim() : ids.at(-1)!;
-    if (!isTrusted) return this.#notConfirmed();
+    if (!isTrusted) return isWaiting ? AWAITING_OWNER : this.#notConfirmed();
     await this.#remember(storeId, [...new Set([marker.claim, ...ids.slice(-REMEMBERED_CLAIMS), latest])], marker);
     if ((recorded ?? (await this.#recordStore(storeId)).storeId) !== storeId) return this.#notConfirmed();
     if (latest !== marker.claim) await this.#writeMarker(storeId, latest);

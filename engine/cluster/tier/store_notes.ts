@@ -106,6 +106,11 @@ export class StoreNotes {
     return new Note(this.objects, `${this.folder}owners/${storeId}.json`, { claim: "string" });
   }
 
+  /** See challenge.ts. */
+  challenge(storeId: Uuid): Note<{ readonly id: Uuid }> {
+    return new Note(this.objects, `${this.folder}challenges/${storeId}.json`, { id: "string" });
+  }
+
   topic(topicId: Uuid): Note<TopicNote> {
     const types = { name: "string", partitions: "number", recoveries: "number", configs: "object" };
     return new Note(this.objects, `${this.folder}topics/${topicId}.json`, types);

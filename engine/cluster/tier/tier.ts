@@ -101,7 +101,8 @@ export class Tier {
     this.#downloads = new Downloads(context, permits("remote.log.reader.threads"));
     this.#copiers = permits("remote.log.manager.copier.thread.pool.size");
     this.#cleaners = permits("remote.log.manager.copier.thread.pool.size");
-    this.#ownership = new Ownership(context, catalog, (isStrict) => this.#findLacking(isStrict));
+    const findLacking = (isStrict: boolean): Promise<string | null> => this.#findLacking(isStrict);
+    this.#ownership = new Ownership(context, catalog, findLacking, parts.directory.mayBeSnapshot);
     this.#disabled = new DisabledTopics(context, this.#ownership, (id) => this.#ownerOf(id));
     this.#deleted = new DeletedTopics(context, catalog, this.#ownership, this.#disabled);
     this.emptyLeaders = new EmptyLeaders({ ...parts, context, catalog, downloads: this.#downloads });
@@ -252,7 +253,7 @@ export class Tier {
   }
 
   #noteRefusal(nowMs: number): void {
-    const { refusal: reason } = this.#ownership;
+    const reason = this.#ownership.isWaiting ? null : this.#ownership.refusal;
     const refused = (this.#refused = reason === null ? null : (this.#refused ?? { sinceMs: nowMs, logged: null }));
     if (refused === null || nowMs - refused.sinceMs < UNCONFIRMED_MS) return;
     if (refused.logged === null)

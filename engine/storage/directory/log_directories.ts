@@ -204,6 +204,10 @@ export class LogDirectories {
     return this.lastStop === "clean" && this.#first.lastStop !== "unclean";
   }
 
+  get mayBeSnapshot(): boolean {
+    return this.#holders.some(({ directory }) => directory.mayBeSnapshot);
+  }
+
   /** Ignores newly added directories, and metadata.log.dir, where Kafka writes no clean-shutdown marker. */
   get lastStop(): LastStop {
     const stops = this.#holders.map(({ directory }) => directory.lastStop);

@@ -217,6 +217,11 @@ export class LogDirectory {
     this.#environment.stall.start(this.dir, options.settings.stallTimeoutMs, this.#logger);
   }
 
+  /** The last run has not stopped cleanly, and not on this page cache. It may have lost power, or still be running. */
+  get mayBeSnapshot(): boolean {
+    return !this.wasCleanlyClosed && !this.#lastRun.isInPageCache;
+  }
+
   /**
    * Before any log is opened: `lastEpoch` is that of the last run by the metadata. After a stop that killed
    * only the process its logs need less of a recovery.

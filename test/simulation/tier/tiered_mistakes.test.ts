@@ -64,7 +64,6 @@ test.each(["files", "snapshot"] as const)(
   (kind) => {
     const original = offloaded();
     const [keys, copy] = [original.segmentKeys, original.copy(kind)];
-    if (kind === "snapshot") original.world.time.advance(10_000);
     copy.start();
     expect(copy.write(20, "new").read()).toEqual(copy.written);
     copy.partition.deleteRecordsBefore(20 as never);
@@ -76,6 +75,16 @@ test.each(["files", "snapshot"] as const)(
     original.until(() => original.problems.includes("remote_read_only"));
   },
 );
+
+test("a snapshot whose original is gone becomes the owner by itself, and reports no problem meanwhile", () => {
+  const original = offloaded();
+  const copy = original.copy("snapshot");
+  original.stop();
+  copy.start({ "remote.log.manager.task.interval.ms": "30000" });
+  copy.write(40, "new").world.time.advance(50_000);
+  expect([copy.partition.log.tiering.copiedUpTo > original.written.length, copy.problems]).toEqual([false, ""]);
+  expect(copy.offload().read()).toEqual(copy.written);
+});
 
 test("an old copy that takes over never serves what the original wrote later in the same epoch", () => {
   const original = offloaded();

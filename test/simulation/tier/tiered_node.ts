@@ -40,6 +40,7 @@ export class TieredNode extends SimulatedNode {
     const copy = new TieredNode(this.world, "copy");
     copy.disk = this.disk.kill();
     copy.disk.copies += Number(kind === "files");
+    copy.disk.mounts++;
     copy.written = [...this.written];
     return copy;
   }
