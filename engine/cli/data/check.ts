@@ -53,7 +53,7 @@ function checkOne(
   const problems = directoryProblems(disk, dir, findMetadataDir(disk, nodeDirs), {
     codecs: new NativeCodecs(),
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
-  });
+  }, nodeDirs);
   progress.end();
   for (const { found } of removedPartitions(disk, dir, nodeDirs)) {
     problems.push({ severity: "error", path: found.dir, message: found.message });

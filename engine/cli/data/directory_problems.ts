@@ -25,6 +25,7 @@ export function directoryProblems(
   dir: string,
   metadataDir: string | null,
   options: Pick<CheckOptions, "codecs" | "onProgress">,
+  nodeDirs: readonly string[] = [dir],
 ): Problem[] {
   const topics = new TopicIds(disk, metadataDir ?? dir);
   const meta = parseMetaProperties(disk.readAll(`${dir}/${META_PROPERTIES_FILE}`) ?? new Uint8Array(0));
@@ -37,7 +38,7 @@ export function directoryProblems(
     isOfCluster: topics.areOfCluster,
     ...(topics.areKnown ? { topicIdOf: (topic: string) => topics.of(topic) } : {}),
   });
-  if (meta.ok) problems.push(...checkVerdicts(disk, dir, (topic) => topics.mayBeCompacted(topic)));
+  if (meta.ok) problems.push(...checkVerdicts(disk, dir, (topic) => topics.mayBeCompacted(topic), nodeDirs));
   if (metadataDir === null && topicsWithoutMetadata(disk, dir).length > 0) {
     const elsewhere = "unless another directory in log.dirs has it";
     const message = `missing, so that no broker knows the topics, ${elsewhere}: ${LOST_METADATA_ADVICE}`;

@@ -19,11 +19,12 @@ import { checkDirectoryNames, readServerConfig } from "../shell/server_propertie
 import { systemReason } from "../shell/system_reason.ts";
 import { metadataVersionName } from "../shell/metadata_versions.ts";
 import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
+import { formatFurtherDirectories } from "./format_further.ts";
 
 export const formatCommand: Command = {
   name: "format",
   summary: "Format the data directories of a cluster node.",
-  positionals: "",
+  positionals: "[DIR...]",
   flags: {
     "cluster-id": { kind: "text", short: "t", value: "ID", help: "ID of the cluster" },
     config: { kind: "text", short: "c", value: "FILE", help: "the node's server.properties" },
@@ -50,11 +51,18 @@ export const formatCommand: Command = {
   notes: `
 The flags match Kafka's kafka-storage format. A single node needs no formatting: serve does it. Without
 --cluster-id, a controller becomes the first node of a new cluster, and the new ID is printed for use on the
-other nodes. To get the ID of a running cluster: \`millrace cluster --bootstrap-server HOST:PORT\``,
+other nodes. To get the ID of a running cluster: \`millrace cluster --bootstrap-server HOST:PORT\`
+
+To add or replace a disk without --config, give --ignore-formatted, a formatted directory of the node, and
+the new directories.`,
   run: format,
 };
 
-function format(flags: Flags, _positionals: readonly string[], terminal: Terminal): Promise<number> {
+function format(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  if (positionals.length > 0) {
+    formatFurtherDirectories(flags, positionals, terminal);
+    return Promise.resolve(0);
+  }
   const path = flags.required("config", "the server.properties of the node");
   const config = readServerConfig(path);
   checkDirectoryNames(config.dataDirectories, (text) => terminal.error(warningLine(text)));

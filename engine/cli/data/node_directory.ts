@@ -51,7 +51,8 @@ export function metaOf(dir: string): MetaProperties | null {
   if (bytes === null) return null;
   const parsed = parseMetaProperties(bytes);
   if (parsed.ok) return parsed.value;
-  throw new DataDirectoryError("DAMAGED", `${path} is damaged: restore it from a backup`);
+  const advice = "restore a backup, or in a cluster move this directory away and add --join HOST:PORT --replace ID";
+  throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
 }
 
 export interface KnownCluster {

@@ -72,7 +72,7 @@ function recoverOne(
         error: (message) => terminal.error(`${message}\n`),
       },
       onProgress: (done, total) => progress.update(done, total, "partitions"),
-      onFinding: (finding) => findings.push(finding),
+      onFinding: (finding) => findings.push({ ...finding, found: finding.found.onNode(node.nodeDirs) }),
     });
   } finally {
     // What was given up before an error must not go unreported.

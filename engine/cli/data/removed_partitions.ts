@@ -30,7 +30,7 @@ export function removedPartitions(disk: Disk, dir: string, nodeDirs: readonly st
     const path = `${dir}/${partitionDirectoryName(topic, partition)}`;
     const { logStartOffset: endOffset, recoveryPoint: durableOffset } = checkpoints.of(topic, partition);
     const extent = { endOffset, durableOffset, isEndUnknown: durableOffset === 0 };
-    const found = new LogDamaged(path, { kind: "damaged", broken: null, isRemoved: true, ...extent });
+    const found = new LogDamaged(path, { kind: "damaged", broken: null, isRemoved: true, ...extent }, nodeDirs);
     removed.set(path, { topic, partition, found, salvaged: null });
   }
   return [...removed.values()];

@@ -4,9 +4,11 @@ import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
-import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import type { MemberDirectory } from "../../storage/directory/log_directories.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataLog } from "../metadata/log/metadata_log.ts";
+import { placeReplicas } from "../metadata/plans/place_replicas.ts";
+import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
 import { planAdoption } from "../metadata/plans/plan_adoption.ts";
 import type { Adoption, FoundFolder, KnownTopic } from "../metadata/plans/plan_adoption.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
@@ -17,13 +19,14 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, TimestampMs } from "../../core/model/offsets.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { afterwards } from "./store_start.ts";
+import { holderOf } from "./several_directories.ts";
 import { markTiered } from "./tiered_folders.ts";
 
 /** How many topics are logged by name. */
 const TOPICS_LOGGED_MAX = 100;
 
 /** Partitions with a folder that the metadata does not know. */
-function unknownFolders(disk: Disk, directory: LogDirectory, image: MetadataImage): FoundFolder[] {
+function unknownFolders({ directory, disk }: MemberDirectory, image: MetadataImage): FoundFolder[] {
   const found: FoundFolder[] = [];
   for (const { topic, partition } of directory.partitions()) {
     if (image.topic(topic)?.partitions[partition] !== undefined) continue;
@@ -47,10 +50,9 @@ function lastEpoch(disk: Disk, path: string): LeaderEpoch {
 /** What KnownTopics can use to inspect a topic's data. */
 export interface AdoptionSource {
   readonly config: BrokerConfig;
-  readonly disk: Disk;
   readonly codecs: Codecs;
-  /** The data directory. */
-  readonly dir: string;
+  /** The data directories. */
+  readonly members: readonly MemberDirectory[];
 }
 
 /** What is known of a topic beyond its folders; null: nothing. */
@@ -59,8 +61,8 @@ export type KnownTopics = (source: AdoptionSource, topic: string, folders: reado
 /** Appends the startup records, together with records of its own. */
 export type AppendStart = (start: readonly MetadataRecord[], parts: StartParts) => Promise<void>;
 
-export interface StartParts extends Omit<AdoptionSource, "dir"> {
-  readonly directory: LogDirectory;
+export interface StartParts extends AdoptionSource {
+  readonly placeOf: PlaceOf;
   readonly metadata: MetadataLog;
   readonly clock: Clock;
   readonly random: Random;
@@ -75,17 +77,17 @@ export async function appendAdopting(
   parts: StartParts,
   known: KnownTopics,
 ): Promise<void> {
-  const { clock, config, directory, disk, logger, metadata, random } = parts;
+  const { clock, config, logger, members, metadata, placeOf, random } = parts;
   const image = afterwards(metadata.image, start);
   const { nodeId } = config;
-  const source = { ...parts, dir: directory.dir };
-  const folders = markTiered(disk, directory, unknownFolders(disk, directory, image), config.isTiering);
-  for (const { partition, topic } of folders) directory.distrust(topic, partition);
+  const unknown = members.flatMap((member) => unknownFolders(member, image));
+  const folders = markTiered(members, unknown, config.isTiering);
+  for (const folder of folders) holderOf(members, folder).directory.distrust(folder.topic, folder.partition);
   const adoption = planAdoption(
-    { image, nodeId, newId: () => random.uuid(), known: (topic, folders) => known(source, topic, folders) },
+    { image, nodeId, newId: () => random.uuid(), known: (topic, folders) => known(parts, topic, folders) },
     folders,
   );
-  const [first, ...more] = adoption.operations;
+  const [first, ...more] = adoption.operations.map((records) => placeReplicas(records, image, nodeId, placeOf));
   const adopted = first === undefined ? [] : [producerIdsRecord(image, nodeId, clock.wallMs()), ...first];
   // These share a batch, because a start without the topics would set their folders aside.
   await metadata.append([...start, ...adopted]);

@@ -13,7 +13,7 @@ import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import { refuseMisplaced, refuseNewFirst } from "./several_directories.ts";
+import { firstMeta, refuseMisplaced, refuseNewFirst } from "./several_directories.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
 import type { Tuning } from "./tuning.ts";
@@ -41,8 +41,8 @@ export function holdAll(holding: Holding): Held {
   const others: MemberDirectory[] = [];
   const leftOut: LeftOut[] = [];
   try {
-    const { clusterId, nodeId } = first.meta ?? holding.expected;
     for (const { dir: path, disk } of holding.others ?? []) {
+      const { clusterId, nodeId } = first.meta ?? firstMeta(others) ?? holding.expected;
       try {
         makeDirectories(disk, path);
         const dir = disk.realPath(path);
@@ -61,7 +61,7 @@ export function holdAll(holding: Holding): Held {
       }
     }
     refuseMisplaced(first.dir, places.slice(1));
-    refuseNewFirst(first, others);
+    if (holding.expected.mayAdopt !== true) refuseNewFirst(first, others);
     const members = [{ directory: first, disk: holding.disk }, ...others];
     const isFirstApart = holding.config.isMetadataApart && places.length > 1;
     const directory = new LogDirectories(members, leftOut, isFirstApart);

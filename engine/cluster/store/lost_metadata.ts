@@ -14,7 +14,7 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 const SNAPSHOT_SUFFIX = ".checkpoint";
 
 export const LOST_METADATA_ADVICE =
-  `restore ${METADATA_LOG_DIRECTORY} from a backup, or recreate the topics from ` +
+  `restore ${METADATA_LOG_DIRECTORY} and ${META_PROPERTIES_FILE} from a backup, or recreate the topics from ` +
   "their directories with `millrace serve --adopt`";
 
 /**

@@ -127,7 +127,7 @@ export class LostPartitions {
 /** Says what happened, and what to do. */
 export function lossText(dir: string, lost: Pick<LostPartition, "topic" | "partition">): string {
   const advice = isInternalTopic(lost.topic)
-    ? `accept the loss: close the data directory, and remove the partition's line from ${LOST_NOTE_FILE}`
+    ? `close the data directories and run \`millrace recover --accept-loss --partition ${folderOf(lost)} DIR...\``
     : "delete the topic";
   return `${folderOf(lost)} had records, but its directory was removed: restore ${dir} from a backup, or ${advice}`;
 }

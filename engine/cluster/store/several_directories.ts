@@ -1,3 +1,4 @@
+import { shellWords } from "../../core/base/shell_words.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
@@ -7,6 +8,7 @@ import { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { MemberDirectory } from "../../storage/directory/log_directories.ts";
 import type { LogDirectory } from "../../storage/directory/log_directory.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
+import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
 import { directoryIdOf, formatFurther } from "../metadata/log/format.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
@@ -57,12 +59,28 @@ function hasMetadataLog({ dir, disk }: DirectoryPlace): boolean {
   }
 }
 
+/** The directory with this partition's folder, which must exist. */
+export function holderOf(
+  members: readonly MemberDirectory[],
+  { partition, topic }: { readonly topic: string; readonly partition: number },
+): MemberDirectory {
+  return members.find(({ directory }) => directory.hasPartition(topic, partition))!;
+}
+
+/** Null if none of them is formatted. */
+export function firstMeta(members: readonly MemberDirectory[]): MetaProperties | null {
+  return members.find(({ directory }) => directory.meta !== null)?.directory.meta ?? null;
+}
+
 /** Throws DataDirectoryError when the first directory is new and others are not: its disk is missing. */
 export function refuseNewFirst(first: LogDirectory, others: readonly MemberDirectory[]): void {
   const known = others.find(({ directory }) => directory.meta !== null)?.directory;
   if (first.meta !== null || known === undefined) return;
   const why = `${first.dir} is new, but ${known.dir} has data of cluster ${known.meta!.clusterId}`;
-  const advice = "mount the disk with the metadata log, or name its directory first in log.dirs";
+  const advice =
+    "mount the disk with the metadata log, or name its directory first in log.dirs. If that disk is lost, " +
+    `add --join HOST:PORT --replace ${known.meta!.nodeId} in a cluster; ` +
+    "on a single node, recreate the topics with `millrace serve --adopt`";
   throw new DataDirectoryError("FOREIGN", `${why}: ${advice}`);
 }
 
@@ -70,11 +88,15 @@ export function refuseNewFirst(first: LogDirectory, others: readonly MemberDirec
  * Throws DataDirectoryError for an unformatted directory. A cluster broker does not format one at startup: it may be
  * the mount point of a missing disk, whose replicas would all be copied into it.
  */
-export function refuseNew(others: readonly MemberDirectory[]): void {
+export function refuseNew(firstDir: string, others: readonly MemberDirectory[]): void {
   const unformatted = others.find(({ directory }) => directory.meta === null);
   if (unformatted === undefined) return;
-  const advice = "mount its disk, or if it is a new one, run `millrace format` with --ignore-formatted";
+  const advice = `mount its disk, or if it is a new one, ${formatAdvice(firstDir, unformatted)}`;
   throw new DataDirectoryError("FOREIGN", `${unformatted.directory.dir} is not formatted: ${advice}`);
+}
+
+function formatAdvice(firstDir: string, { directory }: MemberDirectory): string {
+  return `run \`millrace format --ignore-formatted ${shellWords([firstDir, directory.dir])}\``;
 }
 
 /**
@@ -84,6 +106,7 @@ export function refuseNew(others: readonly MemberDirectory[]): void {
 export function missingDirectories(
   image: MetadataImage,
   { directoryId, nodeId }: NodeIdentity,
+  firstDir: string,
   others: readonly MemberDirectory[],
 ): Uuid[] {
   const present = new Set([directoryId, ...others.map(({ directory }) => directory.meta?.directoryId)]);
@@ -101,7 +124,7 @@ export function missingDirectories(
   if (missing.length > 0 && unformatted !== undefined) {
     const lost = `the directory with directory.id=${missing[0]} is missing`;
     const why = `${unformatted.directory.dir} is empty, and ${lost}`;
-    const advice = "mount its disk, or if that is lost, run `millrace format` with --ignore-formatted";
+    const advice = `mount its disk, or if that is lost, ${formatAdvice(firstDir, unformatted)}`;
     throw new DataDirectoryError("FOREIGN", `${why}: ${advice}`);
   }
   return missing;

@@ -10,7 +10,13 @@ import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } fro
 import { checkServable, openIdentity, startRecords } from "./store_start.ts";
 import { hasDamagedReplica, hasForeignReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
-import { identifyDirectories, missingDirectories, refuseMisplaced, refuseNew } from "./several_directories.ts";
+import {
+  firstMeta,
+  identifyDirectories,
+  missingDirectories,
+  refuseMisplaced,
+  refuseNew,
+} from "./several_directories.ts";
 import type { BrokerDirectories } from "./several_directories.ts";
 import { Store } from "./store.ts";
 import { OwnMetadata } from "./store_metadata.ts";
@@ -30,15 +36,17 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
   refuseMisplaced(dir, options.others ?? []);
   if (adopt === undefined && disk.isWritable(dir)) refuseLost(dir, topicsWithoutMetadata(disk, dir));
   const held = { ...options, expected, configNow: () => store?.config ?? config };
-  if (adopt !== undefined && (options.others ?? []).length > 0) {
-    throw new UsageError("--adopt works with one data directory: leave it out, or name one in log.dirs");
-  }
   const { directory, environment, first, others, places } = holdAll(held);
   let metadata: MetadataLog | null = null;
   let missing: readonly Uuid[] = [];
   let isUnchanged = true;
   try {
-    const identity = openIdentity({ directory: first, config, disk, clock, random });
+    if (adopt !== undefined && others.length + 1 < places.length) {
+      throw new UsageError("--adopt would miss the partitions of a data directory that cannot be opened");
+    }
+    // Only an adoption gets here with a new first directory beside formatted ones.
+    const owner = first.meta === null ? firstMeta(others) : null;
+    const identity = openIdentity({ directory: first, config, disk, clock, random, owner });
     metadata = MetadataLog.open({
       environment,
       logger,
@@ -51,7 +59,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       check: (image) => {
         const directoryId = config.isMetadataApart ? null : identity.directoryId; // not registered then
         checkServable(dir, image, { ...identity, directoryId }, places.length > 1);
-        missing = missingDirectories(image, identity, others);
+        missing = missingDirectories(image, identity, dir, others);
         if (adopt === undefined) refuseDamage(disk, directory, image);
       },
     });
@@ -70,7 +78,10 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
     metadata.lead();
     const start = records(metadata.nextOffset);
     if (adopt === undefined) await metadata.append(start);
-    else await adopt(start, { ...options, config: identity.config, directory: first, disk, metadata });
+    else {
+      const members = [{ directory: first, disk }, ...others];
+      await adopt(start, { ...options, config: identity.config, members, placeOf: directories.placeOf, metadata });
+    }
     const own = new OwnMetadata({
       log: metadata,
       nodeId: identity.nodeId,
@@ -111,7 +122,7 @@ export async function openMember(
   try {
     const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
     const { directoryId } = identity;
-    refuseNew(others);
+    refuseNew(dir, others);
     // Replicas that a missing directory had are copied from other brokers.
     const directories: BrokerDirectories = {
       ...identifyDirectories(directory, others, identity, [], options),

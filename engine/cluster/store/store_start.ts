@@ -4,6 +4,7 @@ import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import type { MetaProperties } from "../../storage/directory/meta_properties.ts";
 import { hasElr, minIsrRecords } from "../metadata/eligible_leaders.ts";
 import { directoryIdOf, firstRecords, formatDirectory } from "../metadata/log/format.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
@@ -31,6 +32,8 @@ export interface IdentityOptions {
   readonly random: Random;
   /** Of the cluster that a new directory is for; absent: one of its own. */
   readonly clusterId?: string;
+  /** The node's other directories, whose ids a new directory takes. */
+  readonly owner?: MetaProperties | null;
 }
 
 export interface Identity {
@@ -45,8 +48,9 @@ export interface Identity {
 export function openIdentity(options: IdentityOptions): Identity {
   const { clock, clusterId: wanted = null, config, directory, disk, random } = options;
   const { dir } = directory;
+  const ids = { nodeId: options.owner?.nodeId ?? config.nodeId, clusterId: options.owner?.clusterId ?? wanted };
   const meta = directory.meta ??
-    formatDirectory({ disk, clock, random, dir, nodeId: config.nodeId, clusterId: wanted });
+    formatDirectory({ disk, clock, random, dir, ...ids });
   directory.meta = meta;
   const [clusterId, nodeId] = [meta.clusterId!, meta.nodeId!];
   const directoryId = directoryIdOf(meta, { clock, dir, disk, random });

@@ -4,39 +4,46 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { PARTITIONS_PER_REQUEST_MAX } from "../../core/model/limits.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import type { Disk } from "../../io/disk.ts";
-import type { LogDirectory } from "../../storage/directory/log_directory.ts";
+import type { MemberDirectory } from "../../storage/directory/log_directories.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
 import type { FoundFolder } from "../metadata/plans/plan_adoption.ts";
+import { holderOf } from "./several_directories.ts";
+
+type Name = Pick<FoundFolder, "partition" | "topic">;
 
 /** Throws DiskFault. */
 export function markTiered(
-  disk: Disk,
-  directory: LogDirectory,
+  members: readonly MemberDirectory[],
   folders: readonly FoundFolder[],
   isTiering: boolean,
 ): FoundFolder[] {
-  const pathOf = ({ partition, topic }: Pick<FoundFolder, "partition" | "topic">): string =>
-    `${directory.dir}/${partitionDirectoryName(topic, partition)}`;
-  const segmentsOf = (path: string): string[] =>
-    disk
-      .list(path)
+  const diskOf = (name: Name): Disk => holderOf(members, name).disk;
+  const pathOf = (name: Name): string =>
+    `${holderOf(members, name).directory.dir}/${partitionDirectoryName(name.topic, name.partition)}`;
+  const segmentsOf = (folder: Name): string[] =>
+    diskOf(folder)
+      .list(pathOf(folder))
       .filter((name) => name.endsWith(LOG_SUFFIX))
       .sort();
-  const catalog = [...directory.partitions()].filter(({ topic }) => topic === REMOTE_METADATA_TOPIC).map(pathOf);
+  const catalog = members
+    .flatMap(({ directory }) => [...directory.partitions()])
+    .filter(({ topic }) => topic === REMOTE_METADATA_TOPIC);
   const counts = new Map(folders.flatMap(({ topicId }) => (topicId === null ? [] : [[topicId, 0]])));
-  for (const file of catalog.flatMap((path) => segmentsOf(path).map((name) => `${path}/${name}`))) {
-    const bytes = Buffer.from(disk.readAll(file)!);
-    for (const [id, count] of counts) counts.set(id, Math.max(count, listedPartitions(bytes, id)));
+  for (const folder of catalog) {
+    for (const segment of segmentsOf(folder)) {
+      const bytes = Buffer.from(diskOf(folder).readAll(`${pathOf(folder)}/${segment}`)!);
+      for (const [id, count] of counts) counts.set(id, Math.max(count, listedPartitions(bytes, id)));
+    }
   }
   return folders.map((folder) => {
     const { partition, topic, topicId } = folder;
     if (topicId === null || isInternalTopic(topic) || topic === REMOTE_METADATA_TOPIC) return folder;
     if (catalog.length > 0) return { ...folder, tieredPartitions: counts.get(topicId)! };
     // Only a tiered log keeps the leader epochs of records that have left the disk.
-    const localStart = Number.parseInt(segmentsOf(pathOf(folder))[0] ?? "0", 10);
-    const isTiered = isTiering && firstEpochStart(disk, pathOf(folder)) < localStart;
+    const localStart = Number.parseInt(segmentsOf(folder)[0] ?? "0", 10);
+    const isTiered = isTiering && firstEpochStart(diskOf(folder), pathOf(folder)) < localStart;
     return isTiered ? { ...folder, tieredPartitions: partition + 1 } : folder;
   });
 }

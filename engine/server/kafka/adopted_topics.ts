@@ -8,6 +8,7 @@ import type { FoundFolder, KnownTopic } from "../../cluster/metadata/plans/plan_
 import { shareKeyText } from "../coordinators/share/share_state.ts";
 import { appendAdopting } from "../../cluster/store/adoption.ts";
 import type { AdoptionSource, AppendStart } from "../../cluster/store/adoption.ts";
+import { holderOf } from "../../cluster/store/several_directories.ts";
 import { decode } from "../../core/wire/codec.ts";
 import { shareSnapshotKey } from "../../core/wire/records/share_group_records.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
@@ -40,7 +41,7 @@ export const adoptFolders: AppendStart = (start, parts) => appendAdopting(start,
  * original one, so that groups and transactional ids hash to the partitions that hold them.
  */
 function knownTopic(
-  { codecs, config, dir, disk }: AdoptionSource,
+  { codecs, config, members }: AdoptionSource,
   name: string,
   folders: readonly FoundFolder[],
 ): KnownTopic | null {
@@ -49,7 +50,8 @@ function knownTopic(
   function* placed(): Generator<PlacedKey, void, undefined> {
     for (const { partition, topic, topicId } of folders) {
       if (topicId === null) continue;
-      for (const bytes of storedKeys({ disk, codecs, dir, topic, partition, topicId }, KEY_BYTES_MAX)) {
+      const { directory, disk } = holderOf(members, { topic, partition });
+      for (const bytes of storedKeys({ disk, codecs, dir: directory.dir, topic, partition, topicId }, KEY_BYTES_MAX)) {
         const key = keyed!.nameIn(bytes);
         if (key !== null) yield { key, partition };
       }

@@ -150,9 +150,11 @@ function refuseForeignFiles(
   const hasMetadata = foreign.some(({ name }) => name === METADATA_LOG_DIRECTORY);
   if (foreign.every(isOfTopic) && foreign.length > Number(hasMetadata)) {
     if (mayAdopt && !hasMetadata) return;
-    const advice = hasMetadata ? "" : ", or recreate the topics with `millrace serve --adopt`";
+    const first = hasMetadata ? `move ${METADATA_LOG_DIRECTORY} away and ` : "";
+    const advice = `or ${first}recreate the topics with \`millrace serve --adopt\``;
     const lost = `${dir} has partition directories, but no ${META_PROPERTIES_FILE}`;
-    throw new DataDirectoryError("FOREIGN", `${lost}: restore it from a backup${advice}`);
+    const restore = `restore it and ${METADATA_LOG_DIRECTORY} from a backup`;
+    throw new DataDirectoryError("FOREIGN", `${lost}: ${restore}, ${advice}`);
   }
   const first = foreign.map(({ name }) => name).sort()[0];
   throw new DataDirectoryError(

@@ -726,9 +726,14 @@ export class LogDirectory {
     this.findLog(topic, partition)?.discard();
     const path = this.#putAway(topic, partition, "stray");
     if (path === null) return;
-    this.#unused.set(path, UNUSED_KINDS.stray);
+    this.#unused.set(path, this.#whyUnused("stray"));
     this.#disk.syncDirectory(this.dir);
     this.#logger.warn("partition directory set aside: the metadata does not know it", { path });
+  }
+
+  /** A broker in a cluster cannot adopt a directory, because only the controllers create topics. */
+  #whyUnused(kind: keyof typeof UNUSED_KINDS): string {
+    return UNUSED_KINDS[kind === "stray" && this.#environment.hasPeers ? "unassigned" : kind];
   }
 
   /** At the start: undoes `setAside` for replicas that the metadata places here after all. */
@@ -892,7 +897,7 @@ export class LogDirectory {
         this.#logger.warn("partition directory is not used", { path, kind });
         const live = `${this.dir}/${partitionDirectoryName(topic, partition)}`;
         const isFragment = kind === "stray" && this.#disk.exists(live);
-        this.#unused.set(path, UNUSED_KINDS[isFragment ? "fragment" : kind]);
+        this.#unused.set(path, this.#whyUnused(isFragment ? "fragment" : kind));
         if (kind === "future") this.#arrivals.push({ topic, partition, kind, directoryName });
       }
     }
@@ -1006,6 +1011,9 @@ const KEPT = {
 const UNUSED_KINDS = {
   delete: "it was deleted and could not be removed: the next start tries again",
   stray: "the metadata does not know it: delete it, or take off the suffix and start once with --adopt",
+  unassigned:
+    "the metadata does not assign it to this broker: " +
+    "read its segments with `millrace dump --print-data-log`, or delete it",
   fragment: "it has files that were set aside from a partition that is in use: save or delete it",
   future: "it was being moved here from another directory",
 };

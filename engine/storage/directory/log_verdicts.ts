@@ -12,6 +12,7 @@ import type { LastRun } from "./run_note.ts";
 export interface LogVerdictsOptions {
   readonly disk: Disk;
   readonly dir: string;
+  readonly nodeDirs?: readonly string[] | undefined;
   readonly logger: Logger;
   readonly lastRun: LastRun;
   readonly wasCleanlyClosed: boolean;
@@ -62,9 +63,10 @@ export class LogVerdicts {
     } catch (error) {
       if (!(error instanceof LogDamaged)) throw error;
       probe("recovery finds a damaged log");
-      logger.error("a log is damaged", { topic, partition, reason: error.message });
-      this.note(error, isOrdered);
-      throw error;
+      const damaged = error.onNode(this.#options.nodeDirs);
+      logger.error("a log is damaged", { topic, partition, reason: damaged.message });
+      this.note(damaged, isOrdered);
+      throw damaged;
     }
   }
 

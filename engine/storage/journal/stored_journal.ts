@@ -1,3 +1,4 @@
+import { shellWords } from "../../core/base/shell_words.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
@@ -16,7 +17,7 @@ export function readJournal<Result>(disk: Disk, dir: string, read: (files: Journ
 }
 
 /** Says where durable blocks are lost, and what to do; or null. Another process may own the directory. */
-export function journalDamage(disk: Disk, dir: string): string | null {
+export function journalDamage(disk: Disk, dir: string, nodeDirs: readonly string[] = [dir]): string | null {
   const look = (): string | null =>
     unlessGone(() =>
       readJournal(disk, dir, (files) => {
@@ -27,7 +28,7 @@ export function journalDamage(disk: Disk, dir: string): string | null {
   // The owner may void a file while it is read.
   const damage = look();
   if (damage === null || damage !== look()) return null;
-  return `${damage}: run \`millrace recover ${dir}\`, which shows whether records are lost`;
+  return `${damage}: run \`millrace recover ${shellWords(nodeDirs)}\`, which shows whether records are lost`;
 }
 
 /** The owner removes a journal once the segments have all of it, and segments when they expire. */

@@ -1,4 +1,5 @@
 /** Decides what missing or invalid bytes in a log mean. Recovery, the Raft logs and the tools all ask here. */
+import { shellWords } from "../../core/base/shell_words.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 
 /** The first place where a log does not continue with the next valid batch. */
@@ -74,12 +75,18 @@ export class LogDamaged extends DataDirectoryError {
   readonly dir: string;
   readonly damage: Damage;
 
-  constructor(dir: string, damage: Damage) {
-    const command = `millrace recover --accept-loss ${dir.slice(0, dir.lastIndexOf("/"))}`;
+  /** The remedy names all of `nodeDirs`, because it needs the one with the metadata log too. */
+  constructor(dir: string, damage: Damage, nodeDirs: readonly string[] = [dir.slice(0, dir.lastIndexOf("/"))]) {
+    const command = `millrace recover --accept-loss ${shellWords(nodeDirs)}`;
     const remedy = `restore a backup, or keep the readable records with \`${command}\``;
     super("DAMAGED", `${describeDamage(dir, damage)}. Unless another replica has the records, ${remedy}`);
     this.dir = dir;
     this.damage = damage;
+  }
+
+  /** The same, for a caller that knows all data directories of the node. */
+  onNode(nodeDirs: readonly string[] | undefined): LogDamaged {
+    return new LogDamaged(this.dir, this.damage, nodeDirs);
   }
 }
 

@@ -7,13 +7,18 @@ import { JOURNAL_DIRECTORY, parsePartitionDirectory } from "../../storage/log/di
 import type { Problem } from "./check_report.ts";
 
 /** What a start would find damaged: the journal, and each partition. */
-export function checkVerdicts(disk: Disk, dir: string, mayBeCompacted: (topic: string) => boolean): Problem[] {
+export function checkVerdicts(
+  disk: Disk,
+  dir: string,
+  mayBeCompacted: (topic: string) => boolean,
+  nodeDirs: readonly string[] = [dir],
+): Problem[] {
   const verdicts = new StoredVerdicts(disk, dir);
   const damageIn = (name: string): string | null => {
-    if (name === JOURNAL_DIRECTORY) return journalDamage(disk, dir);
+    if (name === JOURNAL_DIRECTORY) return journalDamage(disk, dir, nodeDirs);
     const { kind, partition = 0, topic = "" } = parsePartitionDirectory(name) ?? {};
     if (kind !== "live" || topic === METADATA_TOPIC_NAME) return null;
-    return verdicts.damageOf(topic, partition, "power cut", mayBeCompacted(topic))?.message ?? null;
+    return verdicts.damageOf(topic, partition, "power cut", mayBeCompacted(topic))?.onNode(nodeDirs).message ?? null;
   };
   return disk.list(dir).flatMap((name): Problem[] => {
     const path = `${dir}/${name}`;

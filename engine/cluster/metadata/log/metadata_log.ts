@@ -279,7 +279,8 @@ export class MetadataLog {
   }
 }
 
-const DAMAGE_ADVICE = "restore it from a backup, or keep what is intact with `millrace serve --adopt`";
+const DAMAGE_ADVICE =
+  "restore it and meta.properties from a backup, or keep what is intact with `millrace serve --adopt`";
 
 /** Sets a torn tail aside, and returns whether there was one. Throws DataDirectoryError for lost records. */
 function recoverOnlyCopy(options: MetadataLogOptions, dir: string, snapshotOffset: Offset): boolean {

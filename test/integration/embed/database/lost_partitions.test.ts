@@ -105,7 +105,7 @@ test("lost positions are refused, until the loss is accepted", async () => {
   for (const name of readdirSync(dir)) if (name.startsWith("__consumer_offsets")) remove(dir, name);
   {
     await using db = await quiet(dir);
-    await expect((await db.topic("orders")).position("worker")).rejects.toThrow("millrace.lost");
+    await expect((await db.topic("orders")).position("worker")).rejects.toThrow("millrace recover --accept-loss");
   }
   remove(dir, "millrace.lost");
   await using db = await quiet(dir);

@@ -48,7 +48,8 @@ async function changes(disk: SimulatedDisk, action: () => Promise<void>): Promis
 
 describe("without its metadata log a directory", () => {
   const ADVICE =
-    "restore __cluster_metadata-0 from a backup, or recreate the topics from their directories with " +
+    "restore __cluster_metadata-0 and meta.properties from a backup, " +
+    "or recreate the topics from their directories with " +
     "`millrace serve --adopt`";
 
   test("is refused and left as it was", async () => {
@@ -110,7 +111,7 @@ describe("without its metadata log a directory", () => {
     disk.flip(log, disk.fileSize(log) - 3, 0xff);
     const before = [disk.list(DATA_DIR), disk.readAll(log)];
     await expect(openStore({ disk })).rejects.toThrow(
-      /is damaged at byte \d+ .* affects offsets \d+ to \d+: restore it from a backup/,
+      /is damaged at byte \d+ .* affects offsets \d+ to \d+: restore it and meta.properties from a backup/,
     );
     expect([disk.list(DATA_DIR), disk.readAll(log)]).toEqual(before);
     const store = await adopting(disk).opened;
@@ -185,7 +186,7 @@ describe("--adopt", () => {
     for (const name of disk.list(DATA_DIR)) if (!/-\d+$/.test(name)) disk.remove(`${DATA_DIR}/${name}`);
     const before = disk.list(DATA_DIR);
     await expect(openStore({ disk })).rejects.toThrow(
-      "no meta.properties: restore it from a backup, or recreate the topics",
+      "no meta.properties: restore it and __cluster_metadata-0 from a backup, or recreate the topics",
     );
     expect(disk.list(DATA_DIR)).toEqual(before);
     const store = await adopting(disk).opened;
