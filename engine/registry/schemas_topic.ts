@@ -61,7 +61,9 @@ export async function takeOver(store: Store): Promise<void> {
     throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, `${SCHEMAS_TOPIC} is being created`);
   const { cleanupPolicy } = store.config.logConfig(ownTopicConfigs(store.image, topic));
   if (cleanupPolicy.includes("delete")) {
-    const advice = "check that it has them all, then set cleanup.policy=compact with `millrace configs`";
+    const advice =
+      "check that it has them all, then run " +
+      `\`millrace configs --alter --topic ${SCHEMAS_TOPIC} --add-config cleanup.policy=compact\``;
     throw new KafkaError(
       ErrorCode.INVALID_CONFIG,
       `the cleanup.policy of ${SCHEMAS_TOPIC} lets retention delete schemas: ${advice}`,

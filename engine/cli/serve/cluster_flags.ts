@@ -92,8 +92,8 @@ async function refuseSecondCluster({ config, net }: NodeStart): Promise<void> {
   const isOwn = (address: string): boolean => addresses.includes(address) || isThisHost(address, own.host);
   if (server.port === own.port && (await net.resolve(server.host)).some(isOwn)) return;
   throw new UsageError(
-    `controller.quorum.bootstrap.servers names another node, and ${dir} is not formatted: add --join with ` +
-      "a broker's address, or run `millrace format --no-initial-controllers` with that cluster's id",
+    `controller.quorum.bootstrap.servers names another node, and ${dir} is not formatted: add --join HOST:PORT ` +
+      "with a broker's address, or run `millrace format --no-initial-controllers --cluster-id ID --config FILE`",
   );
 }
 

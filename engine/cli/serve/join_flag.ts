@@ -212,6 +212,8 @@ async function describeForRejoin(target: JoinTarget, dir: string): Promise<Found
   const { clusterId } = metaOf(dir)!;
   if (found === null || found.clusterId === clusterId) return found;
   const text = `${dir} is of the cluster ${clusterId}, and that of ${target.name} is ${found.clusterId}`;
-  const lost = "If that node has lost its disk, stop it, start this one, and bring it back with --replace";
+  const lost =
+    "If that node has lost its disk, stop it, start this one, and bring it back " +
+    "on an empty directory with --join HOST:PORT --replace ID";
   throw new UsageError(`${text}: name a new directory with --dir to join that cluster. ${lost}`);
 }

@@ -35,8 +35,10 @@ export async function checkReplaceable(target: JoinTarget, found: FoundCluster, 
     ({ leader, replicas }) => leader < 0 && replicas.includes(nodeId) && replicas.some(runs),
   );
   if (waiting !== undefined) {
-    const advice = "start its other replicas, or run `millrace elect-leaders --election-type unclean` first";
-    throw refuse(`${waiting.topic}-${waiting.partition} has no leader, and would begin empty: ${advice}`);
+    const { partition, topic } = waiting;
+    const election = `millrace elect-leaders --election-type unclean --topic ${topic} --partition ${partition}`;
+    const advice = `start its other replicas, or run \`${election}\` first`;
+    throw refuse(`${topic}-${partition} has no leader, and would begin empty: ${advice}`);
   }
   if (voter === undefined || !hasFixedVoters(found)) return;
   // An unresponsive voter may hold the only other copy of records that were on the lost disk.

@@ -32,6 +32,8 @@ export interface QuorumState {
   readonly voters: readonly VoterState[];
   /** The voters are configured statically on every node, so none can be added. Defaults to false. */
   readonly isFixed?: boolean;
+  /** The quorum was set up in properties files, so it does not make voters of nodes that join. Defaults to false. */
+  readonly isConfigured?: boolean;
 }
 
 export interface VoterState {
@@ -83,14 +85,15 @@ function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Genera
   }
 }
 
-/** A joining node becomes a controller only if the controllers are also brokers and the voter set is dynamic. */
+/** A joining node becomes a voter only in a cluster that has grown from a single node. */
 function moreControllers(quorum: QuorumState, brokers: readonly BrokerState[]): string {
-  const { isFixed, leaderId, voters } = quorum;
-  const isCombined = brokers.some(({ id }) => id === leaderId);
-  const needsUpgrade = isFixed === true && (voters.length > 1 || !isCombined);
-  const add = isCombined
+  const { isConfigured, isFixed, leaderId, voters } = quorum;
+  const grows = isConfigured !== true && brokers.some(({ id }) => id === leaderId);
+  const needsUpgrade = isFixed === true && (voters.length > 1 || !grows);
+  const add = grows
     ? "let nodes join until three are controllers: `millrace serve --join HOST:PORT`"
-    : "start more controllers until there are three, and run `millrace quorum add-controller` for each";
+    : "start more controllers until there are three, run `millrace quorum add-controller --config FILE` for each, " +
+      "and restart every node with all three in controller.quorum.bootstrap.servers";
   return needsUpgrade ? `run \`millrace quorum upgrade\`, then ${add}` : add;
 }
 

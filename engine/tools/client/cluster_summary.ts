@@ -2,6 +2,7 @@ import { within } from "../../io/async/wait.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
+import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import type { BrokerState, ClusterState, QuorumState } from "./cluster_risks.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
@@ -9,6 +10,9 @@ import { describeQuorum, hasFixedVoters, isFollowing } from "../../cluster/clien
 
 /** A timeout is needed because controllers without a leader never respond. */
 const QUORUM_MS_MAX = 5_000;
+const AUTO_GROW = "controller.quorum.auto.grow.enable";
+/** Kafka's number for brokers among the kinds of config resources. */
+const BROKER_RESOURCE = 4;
 
 export interface State extends ClusterState {
   readonly clusterId: string | null;
@@ -27,13 +31,30 @@ export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, 
     const leader = quorum?.voters.find(({ id }) => id === quorum.leaderId);
     if (quorum === null || leader === undefined) return { quorum: null };
     const voters = quorum.voters.map((voter) => ({ id: voter.id, isFollowing: isFollowing(quorum, voter) }));
-    return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum) } };
+    const mayNeedVoters = voters.length < 3 && voters.length + quorum.observers.length > 1;
+    const isConfigured = mayNeedVoters && (await lacksAutoGrow(cluster, leader.id));
+    return {
+      quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum), ...(isConfigured && { isConfigured }) },
+    };
   } catch (error) {
     const isUnavailable = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);
     if (!isUnavailable) throw error;
     const isDenied = error instanceof KafkaError && error.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED;
     return { quorum: null, isQuorumHidden: isDenied };
   }
+}
+
+/** False if the node does not tell. */
+function lacksAutoGrow(cluster: Cluster, brokerId: number): Promise<boolean> {
+  const resources = [{ resourceType: BROKER_RESOURCE, resourceName: String(brokerId), configurationKeys: [AUTO_GROW] }];
+  const asked = cluster
+    .broker(brokerId)
+    .then((client) =>
+      client.call({ request: describeConfigsRequest, response: describeConfigsResponse }, { resources }),
+    )
+    .then(({ results: [result] }) => result?.errorCode === ErrorCode.NONE && result.configs[0]?.value !== "true")
+    .catch(() => false);
+  return within(new SystemClock(), QUORUM_MS_MAX, asked, () => false);
 }
 
 /** A row for each node. */

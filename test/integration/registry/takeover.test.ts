@@ -186,7 +186,7 @@ test("what cannot be honoured is reported, and its ids are not used", async () =
 test("a topic with retention is not taken over until the operator has made it compacted", async () => {
   await append([stored("s", 1, 1, '"int"')], "delete");
   await using broker = await start();
-  expect(warnings).toEqual([expect.stringContaining("set cleanup.policy=compact")]);
+  expect(warnings).toEqual([expect.stringContaining("--add-config cleanup.policy=compact")]);
   await printed(["configs", ...at(broker), "--alter", "--topic", "_schemas", "--add-config", "cleanup.policy=compact"]);
   expect(await new Rest(broker.registryUrl!).get("/subjects")).toEqual(["s"]);
 });

@@ -25,7 +25,9 @@ export function checkVotes(quorum: DescribedQuorum, ids: readonly number[]): voi
     throw new UsageError("no controller would be left: add nodes until others are voters");
   }
   if (hasFixedVoters(quorum)) {
-    const advice = "run `millrace quorum upgrade` while all of them run (`serve --replace` brings one back)";
+    const advice =
+      "run `millrace quorum upgrade` while all of them run. " +
+      "To bring one back without its disk, add --join HOST:PORT --replace ID to its command";
     throw new UsageError(`the controllers are fixed: ${advice}`);
   }
   const silent = staying.filter((voter) => !isFollowing(quorum, voter)).map(({ id }) => id);
@@ -81,7 +83,9 @@ export function planRemoval(
         throw refuse("has records that only a stopped node has: start that, or add --lose-records");
       }
       const replicas = (targets.get(keyOf(before)) ?? before.replicas).filter((id) => !ids.includes(id));
-      if (replicas.length === 0) throw refuse("has only drained brokers to go to: see `millrace rebalance --undrain`");
+      if (replicas.length === 0) {
+        throw refuse(`has only drained brokers to go to: run \`millrace rebalance --undrain ${staying[0]!.id}\``);
+      }
       if (replicas.length < before.replicas.length && !allowsFewer) {
         const advice = "let another node join first, or add --fewer-replicas";
         throw refuse(`has ${before.replicas.length} replicas, more than brokers would be left: ${advice}`);
