@@ -34,10 +34,6 @@ const upgrade = (...flags: string[]) => cluster.helm("upgrade", "millrace", CHAR
 const logs = (pod: string, text: string) =>
   until(text, async () => (await cluster.kubectl("logs", pod, "-c", "millrace").catch(String)).includes(text));
 
-async function mustUpgrade(...flags: string[]): Promise<void> {
-  expect(await upgrade(...flags)).toMatchObject({ code: 0 });
-}
-
 async function install(name: string, values: object): Promise<void> {
   const file = join(cluster.dir, `${name}.json`);
   writeFileSync(file, JSON.stringify({ ...BASE, ...values }));
@@ -147,7 +143,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await until("a ZooKeeper quorum", async () => /Mode: (leader|follower)/.test(await srvr()));
   });
 
-  test("a rolling update under load replaces every pod and fails no write", async () => {
+  test("outside clients write and read with their own certificate, SASL and ACLs", async () => {
     await millrace("topics", "--create", "--topic", "orders", "--partitions", "10");
     const rights = ["--producer", "--consumer", "--topic", "orders", "--group", "g"];
     await millrace("acls", "--add", "--allow-principal", "User:app.1", ...rights);
@@ -160,11 +156,35 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     load = await SteadyLoad.start(cluster.dir, servers, "orders", { prefix: cluster.outside, properties });
     await load.goesOn();
     await load.goesOn();
-    const [before, startMs] = [(await podsField(".metadata.uid")).split(" "), Date.now()];
-    await mustUpgrade("--set=properties.log\\.retention\\.hours=24");
-    await rolledOut();
+  });
+
+  test("the manual's repair under load reaches a broken first pod, and only then updates the others", async () => {
+    const uids = async () => (await podsField(".metadata.uid")).split(" ");
+    const before = await uids();
+    await inPod("millrace-0", "chmod", "0", "/var/lib/millrace/data");
+    await cluster.kubectl("delete", "pod/millrace-0");
+    await logs("millrace-0", "check the disk, and the user and group in podSecurityContext");
+    await until(
+      "no pod is ready",
+      async () => !(await podsField(".status.containerStatuses[0].ready")).includes("true"),
+    );
+    const [, ...healthy] = await uids();
+    const fix = { podSecurityContext: { fsGroupChangePolicy: "Always" }, properties: { "log.retention.hours": 24 } };
+    writeFileSync(join(cluster.dir, "fix.yaml"), JSON.stringify(fix));
+    const commands = commandsWith("fix.yaml");
+    await follow(commands.slice(0, 1));
+    const generations = "--output=jsonpath={.metadata.generation} {.status.observedGeneration}";
+    await until("the StatefulSet's controller", async () =>
+      /^(\d+) \1$/.test(await cluster.kubectl("get", "statefulset/millrace", generations)),
+    );
+    expect([await podsField(".metadata.deletionTimestamp"), (await uids()).slice(1)]).toEqual(["", healthy]);
+    await follow(commands.slice(1, 3));
+    expect((await uids()).slice(1)).toEqual(healthy);
+    const startMs = Date.now();
+    await follow(commands.slice(3));
+    expect(await podsField(".spec.securityContext.fsGroupChangePolicy")).toBe("Always Always Always");
     await load.goesOn();
-    expect((await podsField(".metadata.uid")).split(" ").filter((uid) => before.includes(uid))).toEqual([]);
+    expect((await uids()).filter((uid) => before.includes(uid))).toEqual([]);
     console.error(
       `rolling update: a partition went at most ${load.longestGapMs(startMs)} ms without an acknowledgement`,
     );
@@ -205,31 +225,6 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await load.goesOn();
     await cluster.addVolume("data-millrace-1");
     await until("every pod is ready", async () => (await allowed()) === "3");
-  });
-
-  test("the manual's repair reaches a broken first pod, and stops no other pod before that", async () => {
-    const uids = async () => (await podsField(".metadata.uid")).split(" ");
-    await inPod("millrace-0", "chmod", "0", "/var/lib/millrace/data");
-    await cluster.kubectl("delete", "pod/millrace-0");
-    await logs("millrace-0", "check the disk, and the user and group in podSecurityContext");
-    await until(
-      "no pod is ready",
-      async () => !(await podsField(".status.containerStatuses[0].ready")).includes("true"),
-    );
-    const [, ...healthy] = await uids();
-    writeFileSync(join(cluster.dir, "fix.yaml"), "podSecurityContext: { fsGroupChangePolicy: Always }");
-    const commands = commandsWith("fix.yaml");
-    await follow(commands.slice(0, 1));
-    const generations = "--output=jsonpath={.metadata.generation} {.status.observedGeneration}";
-    await until("the StatefulSet's controller", async () =>
-      /^(\d+) \1$/.test(await cluster.kubectl("get", "statefulset/millrace", generations)),
-    );
-    expect([await podsField(".metadata.deletionTimestamp"), (await uids()).slice(1)]).toEqual(["", healthy]);
-    await follow(commands.slice(1, 3));
-    expect((await uids()).slice(1)).toEqual(healthy);
-    await follow(commands.slice(3));
-    expect(await podsField(".spec.securityContext.fsGroupChangePolicy")).toBe("Always Always Always");
-    await load.goesOn();
   });
 
   test("the manual's commands grow the volumes, and restart no pod", async () => {
