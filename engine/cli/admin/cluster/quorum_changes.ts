@@ -6,6 +6,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import { controllerEndpoints } from "../../../cluster/member/controller_endpoints.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../../core/wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../../core/wire/api/81_remove_raft_voter.ts";
+import { SystemClock, pause } from "../../../io/clock.ts";
 import type { Flags, Terminal } from "../../shell/command.ts";
 import { describeQuorum } from "../../../cluster/client/described_quorum.ts";
 import { updateFeatures } from "./features.ts";
@@ -14,6 +15,9 @@ import { readServerConfig } from "../../shell/server_properties.ts";
 import { znodeRisk } from "./removal_plan.ts";
 
 const WAIT_MS = 30_000;
+/** The quorum takes one change at a time, and other nodes may be adding themselves. */
+const BUSY_MS_MAX = 5_000;
+const RETRY_MS = 200;
 const UPGRADE = 1;
 
 /** Irreversibly upgrades to `kraft.version` 1, which allows adding and removing controllers. */
@@ -35,13 +39,14 @@ export async function addController(cluster: Cluster, flags: Flags, terminal: Te
   if (listeners.length === 0) throw new UsageError(`--config ${path}: no controller: see process.roles`);
   const call = { request: addRaftVoterRequest, response: addRaftVoterResponse };
   const { clusterId, directoryId } = meta;
-  const response = await cluster.any(call, {
-    clusterId,
-    timeoutMs: WAIT_MS,
-    voterId: config.nodeId,
-    voterDirectoryId: directoryId,
-    listeners,
-  });
+  const request = { clusterId, timeoutMs: WAIT_MS, voterId: config.nodeId, voterDirectoryId: directoryId, listeners };
+  const clock = new SystemClock();
+  const untilMs = clock.monotonicMs() + BUSY_MS_MAX;
+  let response = await cluster.any(call, request);
+  while (response.errorCode === ErrorCode.REQUEST_TIMED_OUT && clock.monotonicMs() < untilMs) {
+    await pause(RETRY_MS);
+    response = await cluster.any(call, request);
+  }
   // A node that its static voters list may have got its vote by itself.
   const isDuplicate = response.errorCode === ErrorCode.DUPLICATE_VOTER;
   const hasVote =
