@@ -3,6 +3,9 @@ import { readPage } from "../docs/pages.ts";
 import { run } from "../programs/process.ts";
 import { SERVER_ENTRY } from "../programs/server_entry.ts";
 
+/** These processes end before optimized code pays off, so compiling it only takes CPU from other tests. */
+export const SHORT_LIVED = { BUN_JSC_useDFGJIT: "0", BUN_JSC_useFTLJIT: "0", BUN_JSC_numberOfGCMarkers: "1" };
+
 /** The placeholders of a text, such as DIR, and what the operator puts in their place. */
 export type Placeholders = Readonly<Record<string, string>>;
 
@@ -46,7 +49,7 @@ export function manual(page: string, heading: string): string {
 /** Runs a command line in which `millrace` is the command under test. */
 export async function shell(line: string, input = ""): Promise<Printed> {
   const script = `millrace() { ${quoted([process.execPath, SERVER_ENTRY])} "$@"; }\n${line}`;
-  const { code, stderr, stdout } = await run(["/bin/sh", "-c", script], { input });
+  const { code, stderr, stdout } = await run(["/bin/sh", "-c", script], { input, env: SHORT_LIVED });
   return { code, text: stdout + stderr };
 }
 

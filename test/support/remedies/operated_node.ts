@@ -1,11 +1,12 @@
 /** A node with a usual command line, to which a test adds only what a message or the manual says. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { DescribedQuorum } from "../../../engine/cluster/client/described_quorum.ts";
 import { Machine, TIMEOUT_MS } from "../node/machines.ts";
 import { Program, freePort } from "../programs/process.ts";
-import { fails, quoted, succeeds } from "./advice.ts";
+import { SHORT_LIVED, fails, quoted, succeeds } from "./advice.ts";
 
-const POLL_MS = 100;
+const POLL_MS = 200;
 const WAIT_MS_MAX = 150_000;
 
 /** Polls less often than `eventually`, because a call may start a process. Also retries after errors. */
@@ -41,8 +42,10 @@ export class OperatedNode extends Machine {
   }
 
   #launch(flags: readonly string[]): Program {
-    const health = ["--health-port", String(this.healthPort)];
-    return (this.program = Program.start([...this.command, "serve", ...health, ...this.usual, ...flags]));
+    const ports = ["--health-port", String(this.healthPort), "--page-port", "off"];
+    return (this.program = Program.start([...this.command, "serve", ...ports, ...this.usual, ...flags], {
+      env: SHORT_LIVED,
+    }));
   }
 
   override async start(...flags: string[]): Promise<void> {
@@ -93,6 +96,13 @@ export class OperatedNode extends Machine {
 
   override until(line: string, wanted: RegExp): Promise<string> {
     return untilMatch(() => this.run(line).then(({ error, out }) => out + error), wanted);
+  }
+
+  /** Spares the CPU that the inherited polling takes while a voter is missing. */
+  override async untilVoters(...ids: number[]): Promise<DescribedQuorum> {
+    const voters = ids.map((id) => `(?=[^]*^${id} .*(Leader|Follower))`).join("");
+    await this.until("quorum describe --replication", new RegExp(voters, "m"));
+    return super.untilVoters(...ids);
   }
 
   /** One line for each problem in /health. */
