@@ -32,7 +32,11 @@ export async function backUp(
     const repository = new Repository(place);
     const tools = { ...machine, repository, crc32c: scans().crc32c, onProgress() {} };
     const node = new LiveNode(systemDisk({ readOnly: true }), [store.dir]);
-    const { id } = await takeBackup(tools, node, { isFull: false, keep: options.keep ?? Infinity });
+    const { id, manifest } = await takeBackup(tools, node, { isFull: false, keep: options.keep ?? Infinity });
+    if (manifest.lacks !== undefined) {
+      const text = "older backups have data that this database lacks, and are kept: see docs/backup.md#backup";
+      machine.logger.warn(text, { backups: manifest.lacks.join() });
+    }
     return { id, addedBytes: repository.addedBytes };
   } finally {
     place.close();

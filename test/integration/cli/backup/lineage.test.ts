@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { deleteTopics } from "../../../../engine/cluster/store/metadata_changes.ts";
+import { openDatabase } from "../../../../engine/embed/index.ts";
 import { formatManifest, parseManifest } from "../../../../engine/tools/backup/manifest.ts";
 import { command, newPaths, refusal, restored, startNode } from "../../../support/backup/world.ts";
 
@@ -92,4 +93,14 @@ test("a restored node continues in the same target, and deletes the later backup
   expect(await idsIn(backups)).toEqual([2, 4]);
   expect(await refusal(command("backup", node.dir, backups, flag!))).toBe("--take-over needs --keep");
   expect(await command("backup", node.dir, backups, "--keep", 1, flag!)).toMatch(/removed backup 2, 4\n$/);
+});
+
+test("an old copy of a database spares them too, and logs that", async () => {
+  const { backups, old } = await backedUp();
+  const warnings: unknown[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (_: string, fields?: object) => warnings.push(fields) };
+  await using db = await openDatabase(old, { logger });
+  await db.backup(backups, { keep: 1 });
+  expect(warnings).toContainEqual({ backups: "2" });
+  expect(await idsIn(backups)).toEqual([2, 3]);
 });
