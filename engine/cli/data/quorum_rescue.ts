@@ -24,7 +24,7 @@ const WARNING = `This makes one controller the only one, with the metadata that 
 
 Lost may be: topics, configs and rights that were made or changed shortly before the others died, and were not
 here yet. Records stay where they are. A partition that has no replica in sync left gets a leader by
-\`millrace elect-leaders --election-type unclean\`, which may lose its last records.
+\`millrace elect-leaders --election-type unclean --all-topic-partitions\`, which may lose its last records.
 
 Start other controllers that have their old directories, or restored ones, only while this one runs.
 Otherwise they could form a second cluster.

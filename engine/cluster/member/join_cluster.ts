@@ -90,9 +90,12 @@ export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): stri
   const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
   if (meta?.ok === true && meta.value.clusterId !== null) return meta.value.clusterId;
+  const replace = `add --join HOST:PORT --replace ${config.nodeId} to this command`;
   const advice =
-    `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
-    `; after a lost disk add --join HOST:PORT --replace ${config.nodeId} to this command`;
+    bytes !== null
+      ? `restore a backup, or move this directory away and ${replace}`
+      : `run \`millrace format --cluster-id ID\` with the same --config, and the id of the cluster` +
+        `; after a lost disk ${replace}`;
   const why = bytes === null ? "is not formatted" : `has a damaged ${META_PROPERTIES_FILE}`;
   throw new DataDirectoryError("FOREIGN", `${dir} ${why} for node ${config.nodeId} of a cluster: ${advice}`);
 }

@@ -53,7 +53,8 @@ export class DeletedTopics {
   *problems(): Generator<Problem> {
     for (const [id, { name = id, sinceMs, state }] of this.#absent) {
       if (state !== "unexplained" || !this.#context.isStale(sinceMs)) continue;
-      const advice = "bring it back with `millrace recover-topics`, and delete it then if it is not needed";
+      const advice =
+        "bring it back with `millrace recover-topics --remote URL`, and delete it then if it is not needed";
       yield {
         kind: "remote_data_unused",
         topic: name,

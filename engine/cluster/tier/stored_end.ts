@@ -43,7 +43,7 @@ export async function findStoredEnd(
   if (lastEpochOf(last) > leaderEpoch) {
     throw new ObjectStoreError(
       `the store has leader epoch ${lastEpochOf(last)}, and the metadata only ${leaderEpoch}: use ` +
-        "`millrace recover-topics` on a new cluster",
+        "`millrace recover-topics --remote URL` on a new cluster",
     );
   }
   const leader = {

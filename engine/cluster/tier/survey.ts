@@ -37,7 +37,8 @@ export interface SurveyedReplica {
 }
 
 export const LATER_RECORDS =
-  "the store has later records than this log: to keep them, " + "use `millrace recover-topics` on an empty cluster";
+  "the store has later records than this log: to keep them, " +
+  "use `millrace recover-topics --remote URL` on an empty cluster";
 
 const ADDED_AT_ONCE = 200;
 

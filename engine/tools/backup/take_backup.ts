@@ -192,8 +192,9 @@ class Backup {
     const verdicts = directories.map(({ path }) => new StoredVerdicts(disk, path));
     for (const { partition, topic } of this.#node.places()) {
       for (const each of verdicts) {
-        const damage = each.damageOf(topic, partition, "kill");
-        if (damage !== null) throw new DataDirectoryError("DAMAGED", `No backup was made: ${damage.message}`, damage);
+        const damage = each.damageOf(topic, partition, "kill")?.onNode(directories.map(({ path }) => path));
+        if (damage !== undefined)
+          throw new DataDirectoryError("DAMAGED", `No backup was made: ${damage.message}`, damage);
       }
     }
   }

@@ -64,6 +64,7 @@ const REMEDIES: readonly Entry[] = [
   ["cli/serve/stored_users.ts", "millrace configs", open("it names only the start of a command, without the password")],
   ["cli/serve/volume_access.ts", "docker run --user", repeated("external/foreign/containers/compose.check.ts", 'add user: "1001:0"')],
   ["cluster/balance/mover.ts", "a higher --throttle", open("needs producers that outrun a throttle for minutes")],
+  ["cluster/member/join_cluster.ts", "--replace", repeated(DISKS, "damaged meta.properties")],
   ["cluster/member/join_cluster.ts", "millrace format", followed(DISKS, "follows the other advice")],
   ["cluster/metadata/configs/tiered_topics.ts", "--remote", followed(TIERED, "started without its store")],
   ["cluster/metadata/log/metadata_log.ts", "keep what is intact", followed(SINGLE, "a damaged metadata log")],

@@ -80,7 +80,7 @@ test("a restored node takes over, and gets back a topic that its backup lacks", 
   await node.program!.waitFor(/leave out --take-over/, 120_000);
   await node.restart();
   const problems = await node.untilProblem(/which the metadata lacks/);
-  await node.succeeds(`${commandIn(problems, "recover-topics")} --remote ${quoted([store])}`);
+  await node.succeeds(commandIn(problems, "recover-topics", { URL: quoted([store]) }));
   await expectUploaded("later", 0);
   await offload("orders");
   await site.expectServed();
@@ -98,7 +98,7 @@ test("records that were uploaded after a backup are recovered on an empty node, 
   await node.start();
   const placeholders = { "s3://my-bucket/cluster-1": quoted([store]) };
   const command = commandIn(manual("tiered.md", "Recovery from the store"), "recover-topics", placeholders);
-  expect(command).toStartWith(commandIn(warning, "recover-topics"));
+  expect(command).toStartWith(commandIn(warning, "recover-topics", { URL: quoted([store]) }));
   await node.succeeds(command);
   await expectUploaded("orders", backedUp);
   await offload("orders");
