@@ -243,7 +243,7 @@ class HostedZnodes implements ZnodeRole {
   #findProblem(): string {
     const voter = this.service?.voter;
     if (this.#ended !== null) return "";
-    if (voter === undefined) return "there is no tree yet: start the active controller with --zookeeper-port";
+    if (voter === undefined) return "there is no tree yet: start every controller with --zookeeper-port";
     if (this.service!.server.mode === null) {
       return "they have no leader: start most of their voters, or see `millrace quorum rescue --znodes`";
     }

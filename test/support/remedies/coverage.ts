@@ -39,3 +39,4 @@ export const BACKUPS = "integration/cli/backup/files.test.ts";
 export const LINEAGE = "integration/cli/backup/lineage.test.ts";
 export const COPIES = "system/node/copies.test.ts";
 export const RESCUES = "system/node/rescue_procedures.test.ts";
+export const MOVES = "system/remedies/moves.test.ts";

@@ -1,6 +1,6 @@
 /** Every message in engine/ that names a command or a flag, and the test that follows it. Paths are below engine/. */
 import { BACKUPS, DISASTERS, DISKS, JOURNAL, MEMBERS, REPLICAS, SERVICES, SINGLE, TIERED, ZNODES } from "./coverage.ts";
-import { COPIES, LINEAGE, RESCUES, USAGE, followed, open, repeated } from "./coverage.ts";
+import { COPIES, LINEAGE, MOVES, RESCUES, USAGE, followed, open, repeated } from "./coverage.ts";
 import type { Entry } from "./coverage.ts";
 
 /** These parse flags, or act as clients, so they report no state of the data, a node or the cluster. */
@@ -27,21 +27,21 @@ const AS_BEFORE = repeated(DISKS, "goes on without its damaged cluster.propertie
 const REMEDIES: readonly Entry[] = [
   ["cli/admin/cluster/cluster.ts", "has lost its disk", followed(DISKS, "the flags that millrace cluster prints")],
   ["cli/admin/cluster/cluster.ts", "quorum rescue", RESCUED],
-  ["cli/admin/cluster/cluster_remove.ts", "or add --lose-records", open("only the znodes' other way out is tested")],
+  ["cli/admin/cluster/cluster_remove.ts", "or add --lose-records", followed(MOVES, "the only node with znodes")],
   ["cli/admin/cluster/removal_plan.ts", "quorum upgrade", REMOVED],
   ["cli/admin/cluster/removal_plan.ts", "--lose-records", REMOVED],
   ["cli/admin/cluster/removal_plan.ts", "--fewer-replicas", REMOVED],
   ["cli/admin/cluster/removal_plan.ts", "--undrain", followed(MEMBERS, "only drained brokers")],
   ["cli/admin/cluster/removal_plan.ts", "--zookeeper-port", repeated(ZNODES, "and is not removed")],
   ["cli/admin/replicas/reassign_execute.ts", "run --verify", repeated("system/node/cluster_command.test.ts", "a throttled reassignment")],
-  ["cli/admin/replicas/reassign_execute.ts", "--additional", open("needs a reassignment that stays in progress")],
-  ["cli/admin/replicas/reassign_verify.ts", "--verify again", open("needs a throttled broker that is down at the end")],
+  ["cli/admin/replicas/reassign_execute.ts", "--additional", followed(MOVES, "is joined by another")],
+  ["cli/admin/replicas/reassign_verify.ts", "--verify again", followed(MOVES, "verified again")],
   ["cli/admin/replicas/replica_directories.ts", "--additional", open("needs a replica that arrives after the timeout")],
   ["cli/admin/replicas/rebalance.ts", "gone for good", REMOVED],
   ["cli/backup/backup_command.ts", "--full", repeated(BACKUPS, "is mended by --full")],
   ["cli/backup/backup_command.ts", "--take-over", followed(LINEAGE, "only when told to")],
-  ["cli/backup/recover_topics.ts", "--topic ID", open("needs two topics of one name in the store")],
-  ["cli/backup/recover_topics.ts", "--replication-factor", open("needs a store that a larger cluster has written")],
+  ["cli/backup/recover_topics.ts", "--topic ID", followed(TIERED, "recovered by its ID")],
+  ["cli/backup/recover_topics.ts", "--replication-factor", followed(TIERED, "with fewer replicas")],
   ["cli/backup/restore_command.ts", "--force", repeated("integration/cli/backup/points.test.ts", "before a compaction")],
   ["cli/backup/restore_command.ts", "--take-over", TAKEN_OVER],
   ["cli/backup/restore_command.ts", "find an intact backup", repeated(BACKUPS, "damage in a backup is found")],
@@ -85,7 +85,7 @@ const REMEDIES: readonly Entry[] = [
   ["core/config/registry_configs.ts", "To release the topic", followed(SERVICES, "the registry's topic")],
   ["node/growth.ts", "without --adopt", repeated(MEMBERS, "has adopted its topics")],
   ["node/hosted_znodes.ts", "has lost the znodes", followed(SERVICES, "lost its only znodes")],
-  ["node/hosted_znodes.ts", "no tree yet", open("needs a cluster in which only a standby has the flag")],
+  ["node/hosted_znodes.ts", "no tree yet", followed(MOVES, "get a tree")],
   ["node/hosted_znodes.ts", "they have no leader", ZNODES_RESCUED],
   ["node/hosted_znodes.ts", "start three nodes", repeated(ZNODES, "three of them vote")],
   ["node/join_target.ts", "give a --config like", repeated("system/node/secured_join.test.ts", "joining needs a login")],

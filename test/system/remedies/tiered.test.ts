@@ -3,7 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SOON, linesOf } from "../../support/objects/tiered_topic.ts";
-import { commandIn, flagsIn, manual, quoted, succeeds } from "../../support/remedies/advice.ts";
+import { commandIn, flagsIn, manual, match, quoted, succeeds } from "../../support/remedies/advice.ts";
+import { testUsuallyIf } from "../../support/remedies/long_form.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { consume, produce } from "../../support/remedies/records.ts";
 import { Site } from "../../support/remedies/site.ts";
@@ -103,4 +104,27 @@ test("records that were uploaded after a backup are recovered on an empty node, 
   await expectUploaded("orders", backedUp);
   await offload("orders");
   await site.expectServed(["orders-0"]);
+});
+
+testUsuallyIf(false)("a topic of a larger cluster is recovered by its ID, and with fewer replicas", async () => {
+  await using larger = new Site();
+  await larger.startJoined(2, ...SOON, "--remote", store);
+  const lines = linesOf(0, LINE_COUNT);
+  const { any } = larger;
+  await any.says(`topics --create --topic orders --replication-factor 2 --config ${CONFIGS.join(" --config ")}`);
+  const id = match(await any.says("topics --describe --topic orders"), /TopicId: (\S+)/);
+  await produce(any, "orders-0", lines);
+  await untilMatch(() => any.succeeds("millrace get-offsets --topic orders --time earliest-local"), /:0:[1-9]/);
+  await Promise.all(larger.nodes.map((each) => each.lose()));
+  await node.lose();
+  await node.start();
+
+  let command = `millrace recover-topics --remote ${quoted([store])} --take-over`;
+  const listed = await node.fails(command);
+  expect(listed).toContain(id);
+  command += ` ${flagsIn(listed, /choose one with (--topic ID)/, { ID: id }).join("=")}`;
+  command += ` ${flagsIn(await node.fails(command), /or give (--[\w-]+)/).join(" ")} 1`;
+  await node.succeeds(command);
+  site.acknowledged.set("orders-0", lines);
+  await expectUploaded("orders", 0);
 });
