@@ -7,6 +7,7 @@ import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
 import { BallotBox } from "../raft/ballot_box.ts";
 import { NOBODY } from "../raft/election.ts";
+import { RESCUE_EPOCHS } from "../raft/history.ts";
 import { FollowedLog } from "../quorum/followed_log.ts";
 import { KRAFT_VERSIONS, fixedVoters, voterControls, voterOf, votersOf } from "../raft/voter_set.ts";
 import { holdAll } from "../store/held_directories.ts";
@@ -57,8 +58,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     if (log.endOffset === 0) throw new UsageError(`${dir} has no metadata: do this on a controller that has`);
     new RewoundMark(disk, first.dir).set();
     const ballots = new BallotBox(disk, `${first.dir}/${METADATA_LOG_DIRECTORY}`);
-    // Skip any epochs that the other voters may have started without this node's knowledge.
-    const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + EPOCHS_AHEAD;
+    const epoch = Math.max(log.lastEpoch, ballots.read(log.lastEpoch).epoch) + RESCUE_EPOCHS;
     const alone = { ...self, key: { id: nodeId, directoryId }, versions: KRAFT_VERSIONS };
     const { crc32c } = scans();
     const batch = encodeControlBatch(voterControls({ version: 1, voters: [alone] }), clock.wallMs(), crc32c);
@@ -76,8 +76,6 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     held.directory.abandon(true);
   }
 }
-
-const EPOCHS_AHEAD = 100;
 
 function idsIn({ voters }: ReturnType<typeof votersOf>): number[] {
   return voters.map(({ key }) => key.id);

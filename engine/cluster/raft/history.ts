@@ -61,6 +61,24 @@ export function haveSameOrigin(one: History, other: History): boolean {
   return beginAlike || relate(one, other) !== "foreign";
 }
 
+/** A rescue skips at least this many epochs, which the lost voters may have begun without the rescued one. */
+export const RESCUE_EPOCHS = 100;
+
+/** Whether a rescue has left the history with one voter since `epoch`. Half the skip allows for unknown elections. */
+export function isRescuedSince({ committed, voterIds }: History, epoch: number): boolean {
+  const later = committed.filter((span) => span.epoch >= epoch + RESCUE_EPOCHS / 2);
+  return later.some((span) => span.voterIds.length === 1 || voterIds.length === 1);
+}
+
+/** Whether `rescued` has gone on alone without records that `former` has committed. A rescue of znodes is a seed. */
+export function hasLeftBehind(rescued: History, former: History): boolean {
+  return (
+    isRescuedSince(rescued, spansOf(former).at(-1)?.epoch ?? 0) &&
+    relate(rescued, former) === "foreign" &&
+    (rescued.seedSource !== NO_SEED || haveSameOrigin(rescued, former))
+  );
+}
+
 /** Nothing is known to be committed on top of the seed. */
 export function hasUnusedSeed({ committed, seedSource }: History): boolean {
   return seedSource !== NO_SEED && committed.length === 1;

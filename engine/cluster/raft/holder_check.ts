@@ -9,10 +9,11 @@ import type { Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
 import { NO_REPLICA, fetchLog, partitionOf } from "./fetch_log.ts";
 import type { FetchResponse } from "./fetch_log.ts";
-import { haveSameOrigin, relate } from "./history.ts";
+import { hasLeftBehind, haveSameOrigin, relate } from "./history.ts";
 import type { History } from "./history.ts";
 import { isPeerError } from "./peers.ts";
 import type { Peers, ServerAddress } from "./peers.ts";
+import { foreignHistory } from "./raft_log.ts";
 import { voterOf } from "./voter_set.ts";
 import type { VoterSet } from "./voter_set.ts";
 
@@ -21,6 +22,8 @@ export interface HolderCheckOptions {
   readonly random: Random;
   readonly clusterId: string;
   readonly nodeId: number;
+  /** Of the log. */
+  readonly folder: string;
   readonly peers: Peers;
   /** How often unanswered questions are repeated. The first verdict takes at most half of it. */
   readonly periodMs: number;
@@ -33,7 +36,7 @@ export interface HolderCheckOptions {
   readonly heard: (epoch: number, leaderId: number) => void;
   /** Called once, when `isHolder` becomes true. */
   readonly confirmed: () => void;
-  /** Another process holds this node's ID. */
+  /** Another process holds this node's ID, or another quorum its history. */
   readonly failed: (error: Error) => void;
 }
 
@@ -52,6 +55,9 @@ interface Holder {
  *
  *   this process or nobody responds there  -> this process is the holder
  *   another process of the same history    -> `failed`
+ *
+ * After a rescue, the former voters could still form a majority. So one of them leaves when it finds the rescued node,
+ * and the rescued node does not start beside a leader of theirs.
  *
  * The check continues until this process has found itself at that address, and resumes if the address changes. So one
  * of two processes also leaves if the other was frozen or cut off at first.
@@ -72,7 +78,6 @@ export class HolderCheck {
   readonly #reported = new Map<string, ServerAddress>();
   readonly #requests = new Map<string, Promise<FetchResponse | null>>();
   #hasPeerResponded = false;
-  #needsPeers = true;
 
   constructor(options: HolderCheckOptions) {
     this.#options = options;
@@ -92,7 +97,7 @@ export class HolderCheck {
     const { periodMs, servers } = this.#options;
     this.#lifetime.after(periodMs, () => this.#repeat());
     if (former === null && servers().length === 0) return this.#confirm();
-    const checks = Promise.all([this.#round(), former && this.#visitFormer(former)]);
+    const checks = Promise.all([this.#round(true), former && this.#visitFormer(former)]);
     this.#lifetime.within(periodMs / 2, checks, ignore).then(() => this.#confirm(), this.#options.failed);
   }
 
@@ -108,8 +113,7 @@ export class HolderCheck {
 
   #repeat(): void {
     const { failed, hasLeader, periodMs } = this.#options;
-    if (hasLeader() && (this.#hasPeerResponded || this.#isSoleVoter)) this.#needsPeers = false;
-    this.#round().catch(failed);
+    this.#round(!hasLeader() || !(this.#hasPeerResponded || this.#isSoleVoter)).catch(failed);
     this.#lifetime.after(periodMs, () => this.#repeat());
   }
 
@@ -119,10 +123,10 @@ export class HolderCheck {
   }
 
   /** Waits for one peer only, so that a machine that is down delays no start. */
-  async #round(): Promise<void> {
+  async #round(asksPeers: boolean): Promise<void> {
     const { addressOf, nodeId, servers } = this.#options;
     const known = this.#isSoleVoter ? [] : [addressOf(nodeId) ?? [], ...this.#reported.values()].flat();
-    const asked = this.#needsPeers ? servers().map((server) => this.#askPeer(server)) : [];
+    const asked = asksPeers ? servers().map((server) => this.#askPeer(server)) : [];
     const first = new Promise<unknown>((resolve, reject) => {
       for (const each of asked) each.then((hasResponded) => hasResponded && resolve(true), reject);
       Promise.all(asked).then(resolve, reject);
@@ -136,11 +140,11 @@ export class HolderCheck {
     const response = await this.#ask(server);
     if (response === null) return false;
     this.#hasPeerResponded = true;
-    const peer = this.#relativeIn(response);
-    if (peer === null) return true;
-    if (this.#isDouble(peer)) this.#refuse(server);
-    const leader = partitionOf(response)?.currentLeader;
-    if (leader !== undefined && voters().version === 1 && relate(history(), peer.history) === "same") {
+    const [peer, leader] = [this.#relativeIn(response), partitionOf(response)?.currentLeader];
+    if (this.#isDouble(peer)) this.#refuseDouble(server);
+    else this.#refuseSplit(server, holderIn(response), leader?.leaderId);
+    if (peer === null || this.#lifetime.isStopped) return true;
+    if (leader !== undefined && relate(history(), peer.history) === "same") {
       peers.learn(response.nodeEndpoints);
       heard(leader.leaderEpoch, leader.leaderId);
     }
@@ -155,7 +159,7 @@ export class HolderCheck {
     if (this.#own.has(nameOf(address))) return;
     const holder = this.#relativeIn(await this.#ask(address));
     if (holder?.processId === this.#processId) this.#own.add(nameOf(address));
-    else if (this.#isDouble(holder)) this.#refuse(address);
+    else if (this.#isDouble(holder)) this.#refuseDouble(address);
   }
 
   async #visitFormer(address: ServerAddress): Promise<void> {
@@ -166,11 +170,10 @@ export class HolderCheck {
     return holder?.nodeId === this.#options.nodeId && holder.processId !== this.#processId;
   }
 
-  /** Null for another cluster with the same ID. Apache Kafka and earlier releases do not describe themselves. */
+  /** Null for another cluster with the same ID. */
   #relativeIn(response: FetchResponse | null): Holder | null {
-    if (response?.holder == null) return null;
-    const holder = decode(raftHolderMessage, 0, response.holder);
-    return haveSameOrigin(this.#options.history(), holder.history) ? holder : null;
+    const holder = holderIn(response);
+    return holder !== null && haveSameOrigin(this.#options.history(), holder.history) ? holder : null;
   }
 
   /** Resolves to null if nobody responds. */
@@ -194,17 +197,35 @@ export class HolderCheck {
     }
   }
 
-  #refuse(address: ServerAddress): void {
-    const { failed, nodeId } = this.#options;
-    this.stop();
-    failed(
-      new DataDirectoryError(
-        "FOREIGN",
-        `node ${nodeId} already runs at ${nameOf(address)}, so this copy of it stops. To inspect a backup, restore ` +
-          "it with `millrace restore --standalone`. To replace that node, stop it first",
-      ),
-    );
+  #refuseDouble(address: ServerAddress): void {
+    const text =
+      `node ${this.#options.nodeId} already runs at ${nameOf(address)}, so this process stops. If that one is a ` +
+      "copy or is to be replaced, stop it first. To inspect a backup, restore it with `millrace restore --standalone`";
+    this.#refuse(new DataDirectoryError("FOREIGN", text));
   }
+
+  #refuseSplit(address: ServerAddress, peer: Holder | null, leaderId: number | undefined): void {
+    if (peer === null) return;
+    const { folder, history } = this.#options;
+    const who = `node ${peer.nodeId} at ${nameOf(address)}`;
+    if (!this.#isSoleVoter) {
+      if (hasLeftBehind(peer.history, history())) this.#refuse(foreignHistory(folder, `${who} was rescued without it`));
+    } else if (peer.nodeId === leaderId && hasLeftBehind(history(), peer.history)) {
+      const advice = "stop them all, start this node, and then start them";
+      const text = `${folder} was rescued, but ${who} leads the former voters: ${advice}`;
+      this.#refuse(new DataDirectoryError("FOREIGN", text));
+    }
+  }
+
+  #refuse(error: Error): void {
+    this.stop();
+    this.#options.failed(error);
+  }
+}
+
+/** Apache Kafka and earlier releases do not describe themselves. */
+function holderIn(response: FetchResponse | null): Holder | null {
+  return response?.holder == null ? null : decode(raftHolderMessage, 0, response.holder);
 }
 
 function nameOf({ host, port }: ServerAddress): string {

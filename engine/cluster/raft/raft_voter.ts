@@ -6,7 +6,7 @@ import type { Client } from "../client/client.ts";
 import { within } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Random } from "../../io/random.ts";
-import { latestVoterIds, spansOf } from "./history.ts";
+import { isRescuedSince, latestVoterIds, spansOf } from "./history.ts";
 import { HistoryGuard } from "./history_guard.ts";
 import { HolderCheck } from "./holder_check.ts";
 import { LeaderlessWatch } from "./leaderless_watch.ts";
@@ -145,8 +145,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   #hastyUntilMs = -Infinity;
   #predecessor: Predecessor | undefined;
   #hasCaughtUp = false;
-  /** The directory is new or restored, and has not been seen with a vote since. */
+  /** The directory is new or restored, or a rescue has taken its vote, and it has not been seen with one since. */
   #lacksOwnVote: boolean;
+  /** The last epoch in which this process has seen its own vote. */
+  #votedEpoch: number;
   #timer: Cancel = () => {};
   #cancelStallWatch: Cancel = () => {};
   #cancelAsking: Cancel = () => {};
@@ -182,6 +184,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       ...options,
       peers,
       failed,
+      folder: log.folder,
       periodMs: options.quorum.fetchMs,
       history: () => log.history.current,
       voters: () => this.#voters,
@@ -206,6 +209,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       voters: () => this.#voters,
       leading: () => this.#leading,
     });
+    this.#votedEpoch = this.hasVote ? log.lastEpoch : Infinity;
     this.#election = restored(this.#ballots.read(this.#log.lastEpoch), this.#electorate);
     this.requests = new VoterRequests({ ...options, voter: this.#localVoter });
   }
@@ -378,6 +382,11 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const { voters } = this;
     const isEligible = this.#holder.isHolder && mayStand(this.#guard.facts); // V4, V5
     return { self: this.#self, voters, mayStand: this.#isNamed && isEligible };
+  }
+
+  /** A sole voter has no leader to search for, and its bootstrap servers may have another history. */
+  get #awaitsOnlyHolder(): boolean {
+    return this.#isAlone && mayStand(this.#guard.facts);
   }
 
   get #isAlone(): boolean {
@@ -559,7 +568,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (role === "follower") this.#follow(election, epochStored);
     else if (role === "leader") this.#lead(election);
     else if (role === "prospective" || role === "candidate") this.#campaign(election);
-    else if (role === "unattached" && !this.#electorate.mayStand) this.#search();
+    else if (role === "unattached" && !this.#electorate.mayStand && !this.#awaitsOnlyHolder) this.#search();
   }
 
   #campaign({ epoch, role }: Election): void {
@@ -652,12 +661,15 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   #caughtUp(isCaughtUp: boolean): void {
     this.#hasCaughtUp = isCaughtUp;
-    if (isCaughtUp && voterOf(this.#voters, this.#self.id) !== undefined) this.#lacksOwnVote = !this.hasVote;
+    if (!isCaughtUp) return;
+    if (this.hasVote) [this.#lacksOwnVote, this.#votedEpoch] = [false, this.epoch];
+    else if (voterOf(this.#voters, this.#self.id) !== undefined) this.#lacksOwnVote = true;
+    else this.#lacksOwnVote ||= isRescuedSince(this.#log.history.current, this.#votedEpoch);
   }
 
   /**
    * Static voters vote with any directory, and a rescue or an upgrade of the quorum must not end that. A directory
-   * that has had a vote does not ask for one again, because an operator has removed it.
+   * whose vote an operator has removed does not ask for one again.
    */
   #wantsVote(): boolean {
     const { joinsAlone = false, nodeId, voters } = this.#options;
@@ -704,7 +716,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     } = this.#options;
     const announcement = this.#ledEpoch(epoch);
     this.#leaderless.found();
-    this.#lacksOwnVote = false;
+    [this.#lacksOwnVote, this.#votedEpoch] = [false, epoch];
     this.#leading = new Leading({
       clock,
       crc32c: this.#crc32c,

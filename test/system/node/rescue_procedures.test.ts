@@ -9,7 +9,8 @@ import { command } from "../../support/backup/world.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import { CLUSTER_ID, Nodes, eventually } from "../../support/node/nodes.ts";
-import { Program } from "../../support/programs/process.ts";
+import type { WholeNode } from "../../support/node/nodes.ts";
+import { Program, freePort } from "../../support/programs/process.ts";
 
 const machine = machines();
 const ALL = "consume --topic orders --from-beginning --exit-at-end";
@@ -117,6 +118,72 @@ test(
     const other = clientOf(restored!);
     await other.says("topics --create --topic afterwards");
     expect(await other.says(ALL)).toBe("one\n");
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "voters that return with their old disks form no second cluster or tree, and get their votes back",
+  async () => {
+    const nodes = site(["broker,controller", "broker,controller", "broker,controller"]);
+    const [first, second, rescued] = nodes.all as [WholeNode, WholeNode, WholeNode];
+    const znodes = nodes.all.map(() => ["--zookeeper-port", String(freePort())]);
+    const start = (node: WholeNode) => node.start(znodes[node.id - 1]);
+    const refusalOf = async (node: WholeNode) => {
+      await start(node).catch(() => {});
+      await eventually(
+        () => Promise.resolve(node.isRunning),
+        (isRunning) => !isRunning,
+      );
+      return node.log;
+    };
+    const moveAway = (log: string) => {
+      const folder = /(\/\S+) has a different history .* was rescued without it/.exec(log)![1]!;
+      renameSync(folder, `${nodes.root}/moved-${crypto.randomUUID()}`);
+    };
+    const client = clientOf(rescued);
+    await Promise.all(nodes.all.map(start));
+    await client.says("topics --create --topic orders --replica-assignment 3:1:2");
+    await client.until("quorum describe --status --json", /"znodeVoters": \[(\s*\d,?){3}/);
+    await rescued.kill();
+    await clientOf(first).says("topics --create --topic newer --replica-assignment 1");
+    const rescue = ["quorum", "rescue", "--config", rescued.config, "--force"];
+    for (const flags of [[], ["--znodes"]]) await millrace([...rescue, ...flags]);
+    expect(await refusalOf(rescued)).toContain("leads the former voters: stop them all, start this node");
+
+    await Promise.all([first.kill(), second.kill()]);
+    await start(rescued);
+    for (const log of await Promise.all([first, second].map(refusalOf))) moveAway(log);
+    for (const node of [first, second]) {
+      await start(node);
+      await eventually(
+        () => Promise.resolve(node.log),
+        (log) => log.includes("znodes: not served"),
+      );
+      await node.kill();
+      moveAway(node.log);
+      await start(node);
+    }
+    await client.untilVoters(1, 2, 3);
+    await client.until("quorum describe --status --json", /"znodeVoters": \[(\s*\d,?){3}/);
+    expect(await clientOf(first).says("topics --list")).toBe("orders\n");
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "static voters whose old disks have nothing newer follow the rescued node, and vote again",
+  async () => {
+    const nodes = site(["controller", "controller", "broker,controller"]);
+    const client = clientOf(nodes.node(3));
+    await nodes.startAll();
+    await client.untilVoters(1, 2, 3);
+    for (const node of nodes.all) await node.kill();
+    await millrace(["quorum", "rescue", "--config", nodes.node(3).config, "--force"]);
+    await nodes.node(3).start();
+    await client.untilVoters(3);
+    await Promise.all([1, 2].map((id) => nodes.node(id).start()));
+    expect((await client.untilVoters(1, 2, 3)).leaderId).toBe(3);
   },
   TIMEOUT_MS,
 );
