@@ -1,4 +1,5 @@
 /** SCRAM users are stored when a directory is formatted, so Bitnami's variables may have changed since. */
+import { shellWords } from "../../core/base/shell_words.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { preservedScramCredential } from "../../cluster/metadata/preserved.ts";
 import { SCRAM_HASHES, SCRAM_NUMBERS, keptKeysOf, saltedPassword } from "../../io/crypto/scram_keys.ts";
@@ -9,7 +10,9 @@ const DEFAULT_NAMES = ["user", "controller_user"];
 
 /** Returns warnings. Nothing is changed, because an operator may have set a password with `millrace configs`. */
 export function storedUserWarnings(image: MetadataImage, wanted: readonly ScramUser[]): string[] {
-  const command = (name: string): string => `\`millrace configs --alter --entity-type users --entity-name ${name}\``;
+  const command = (name: string): string =>
+    `\`millrace configs --alter --entity-type users --entity-name ${shellWords([name])} ` +
+    "--add-config 'SCRAM-SHA-256=[password=NEW],SCRAM-SHA-512=[password=NEW]'`";
   const outdated = new Set(wanted.filter((user) => !isStored(image, user)).map(({ name }) => name));
   // A default password that the variables still ask for has a warning of its own.
   const intended = new Set(wanted.filter(({ password }) => password === DEFAULT_PASSWORD).map(({ name }) => name));
@@ -20,7 +23,7 @@ export function storedUserWarnings(image: MetadataImage, wanted: readonly ScramU
     ...open.map(
       (name) =>
         `the stored SCRAM user "${name}" still has the published default password of bitnami/kafka: ` +
-        `change or delete it with ${command(name)}`,
+        `change it with ${command(name)}`,
     ),
     ...Array.from(
       outdated,

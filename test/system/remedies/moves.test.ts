@@ -2,10 +2,12 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../support/programs/process.ts";
+import { Program, freePort } from "../../support/programs/process.ts";
+import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
 import { flagsIn, match, quoted } from "../../support/remedies/advice.ts";
 import { testUsuallyIf } from "../../support/remedies/long_form.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
+import { produce } from "../../support/remedies/records.ts";
 import { Site } from "../../support/remedies/site.ts";
 import { ZooClient } from "../../support/zookeeper/client.ts";
 
@@ -68,4 +70,27 @@ testUsuallyIf(false)("the only node with znodes is removed with the flag in the 
   await via.succeeds(`${remove} ${flagsIn(await via.fails(remove), /or add (--\S+)/).join(" ")}`);
   await via.untilVoters(2, 3);
   await site.expectServed(undefined, via);
+});
+
+testUsuallyIf(false)("a drain that producers outrun ends with a higher throttle", async () => {
+  await using site = new Site();
+  await site.startJoined(2, "--set", "replica.fetch.max.bytes=10000");
+  await site.create("orders", "1");
+  const write = async (): Promise<void> => {
+    const values = ["x".repeat(100_000)];
+    await produce(site.node(1), "orders-0", values);
+    site.acknowledged.get("orders-0")!.push(...values);
+  };
+  for (let count = 0; count < 20; count++) await write();
+  const words = [process.execPath, SERVER_ENTRY, "rebalance", "--drain", "1", "-b", site.node(2).address];
+  const slow = Program.start([...words, "--throttle", "20000"]);
+  for (let count = 0; count < 300 && !slow.output.includes("producers write"); count++) {
+    await Promise.all([write(), Bun.sleep(200)]);
+  }
+  slow.signal("SIGINT");
+  await slow.exited;
+  const flags = flagsIn(slow.output, /again with a higher (--\w+)/);
+  await site.node(2).succeeds(`millrace rebalance --drain 1 ${flags.join(" ")} 100000000`);
+  expect(await site.node(2).says("topics --describe --topic orders")).toContain("Leader: 2");
+  await site.expectServed();
 });

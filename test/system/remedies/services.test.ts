@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { openDatabase } from "../../../engine/embed/index.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { ZNODE_LOG_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
-import { freePort } from "../../support/programs/process.ts";
+import { Program, freePort } from "../../support/programs/process.ts";
+import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
 import { commandIn, flagsIn, manual, match, quoted, succeeds } from "../../support/remedies/advice.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { Site } from "../../support/remedies/site.ts";
@@ -83,4 +84,33 @@ test("a database's lost positions are given up with the command in its error", a
   );
   await succeeds(commandIn(await readOn().then(String, String), "recover", { "DIR...": quoted([dir]) }));
   expect([await readOn(), await readOn()]).toEqual([0, 3]);
+});
+
+test("stored SCRAM passwords are changed with the commands in a container's warnings", async () => {
+  await using site = new Site();
+  const port = freePort();
+  const start = async (variables: Record<string, string>): Promise<Program> => {
+    const env = {
+      KAFKA_LOG_DIRS: join(site.root, "data"),
+      KAFKA_CFG_LISTENERS: `PLAINTEXT://127.0.0.1:${port},SASL_PLAINTEXT://127.0.0.1:${freePort()}`,
+      ...variables,
+    };
+    const node = Program.start([process.execPath, SERVER_ENTRY, "serve", "--from-environment"], { env });
+    await node.waitFor(/^millrace ready/m, 120_000);
+    return node;
+  };
+  await (await start({})).stop();
+  const variables = { KAFKA_CLIENT_USERS: "app", KAFKA_CLIENT_PASSWORDS: "made-up" };
+  const node = await start(variables);
+  try {
+    for (const warning of [/the stored SCRAM user "user".*/, /the password of "app".*/]) {
+      const [line] = await node.waitFor(warning, 120_000);
+      await succeeds(`${commandIn(line, "configs").replaceAll("NEW", "made-up")} -b 127.0.0.1:${port}`);
+    }
+  } finally {
+    await node.stop();
+  }
+  const again = await start(variables);
+  await again.stop();
+  expect(again.output).not.toContain("stored SCRAM");
 });
