@@ -206,7 +206,7 @@ test(
     await client.untilVoters(1, 2, 3);
     await survivor!.kill();
     await client.says("topics --create --topic afterwards");
-    expect(await client.says("topics --list")).toBe("afterwards\norders\n");
+    expect(await client.until("topics --list", /afterwards/)).toBe("afterwards\norders\n");
   },
   TIMEOUT_MS,
 );
