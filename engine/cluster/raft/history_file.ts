@@ -16,6 +16,8 @@ export interface StoredHistory extends History {
   /** The replica that `voterStatus` is true of. A copy of the folder on another node has no vote. */
   readonly owner: string;
   readonly voterStatus: VoterStatus;
+  /** The replica has caught up, and has yet to ask for the vote that its static voters give it. */
+  readonly lacksVote?: boolean;
 }
 
 export const ANY_OWNER = "";

@@ -53,6 +53,14 @@ export class HistoryKeeper {
     return this.#stored.voterStatus;
   }
 
+  get lacksVote(): boolean {
+    return this.#stored.lacksVote === true;
+  }
+
+  setLacksVote(lacksVote: boolean): void {
+    if (lacksVote !== this.lacksVote) this.#store({ lacksVote });
+  }
+
   /** Unlike the state machine's position, it survives a restart. */
   get committedOffset(): number {
     return this.#committedOffset;

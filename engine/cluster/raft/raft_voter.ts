@@ -194,7 +194,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       heard: (epoch, leaderId) => this.#take({ kind: "heard", epoch, leaderId }),
       confirmed: () => this.#leadIfUnopposed(),
     });
-    this.#lacksOwnVote = log.history.voterStatus !== "member";
+    this.#lacksOwnVote = log.history.voterStatus !== "member" || log.history.lacksVote;
     this.#leaderless = new LeaderlessWatch({
       ...options,
       guard,
@@ -665,6 +665,13 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     if (this.hasVote) [this.#lacksOwnVote, this.#votedEpoch] = [false, this.epoch];
     else if (voterOf(this.#voters, this.#self.id) !== undefined) this.#lacksOwnVote = true;
     else this.#lacksOwnVote ||= isRescuedSince(this.#log.history.current, this.#votedEpoch);
+    this.#log.history.setLacksVote(this.#lacksOwnVote && this.#isListed);
+  }
+
+  /** A single node also lists itself, but leaves its vote to the growing cluster. */
+  get #isListed(): boolean {
+    const { nodeId, voters } = this.#options;
+    return voters.size > 1 && voters.has(nodeId);
   }
 
   /**
@@ -672,8 +679,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
    * whose vote an operator has removed does not ask for one again.
    */
   #wantsVote(): boolean {
-    const { joinsAlone = false, nodeId, voters } = this.#options;
-    return joinsAlone || (voters.size > 1 && voters.has(nodeId) && this.#lacksOwnVote && this.#hasCaughtUp);
+    return this.#options.joinsAlone === true || (this.#isListed && this.#lacksOwnVote && this.#hasCaughtUp);
   }
 
   /** This node's advertised listeners; empty if none is configured. */

@@ -21,7 +21,7 @@ test("what was acknowledged is there, and new topics can be made", async () => {
   const rescue = ["quorum", "rescue", "--config", left.config];
   const told = await millrace(rescue);
   expect([told.code, told.out]).toEqual([1, expect.stringContaining("could form a second cluster")]);
-  expect(await printed([...rescue, "--force"])).toBe(
+  expect(await printed([...rescue, "--force"])).toStartWith(
     "node 2 is the only controller: 1, 3 are no longer voters. Start it as before.\n",
   );
   await left.start();

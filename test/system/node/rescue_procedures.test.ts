@@ -35,6 +35,13 @@ async function restore(from: { dir: string }, to: { dir: string }): Promise<void
   await command("restore", `${from.dir}-backups`, to.dir);
 }
 
+function logs(node: WholeNode, text: string): Promise<string> {
+  return eventually(
+    () => Promise.resolve(node.log),
+    (log) => log.includes(text),
+  );
+}
+
 function backUp(...nodes: { dir: string }[]): Promise<unknown> {
   return Promise.all(nodes.map(({ dir }) => millrace(["backup", dir, `${dir}-backups`])));
 }
@@ -145,7 +152,10 @@ test(
     await Promise.all(nodes.all.map(start));
     await client.says("topics --create --topic orders --replica-assignment 3:1:2");
     await client.until("quorum describe --status --json", /"znodeVoters": \[(\s*\d,?){3}/);
-    await rescued.kill();
+    // After an election among three, the znodes' history differs from a single voter's, and is not simply replaced.
+    await Promise.all(nodes.all.map((node) => node.kill()));
+    await Promise.all([first, second].map(start));
+    for (const node of [first, second]) await logs(node, "znodes: serving");
     await clientOf(first).says("topics --create --topic newer --replica-assignment 1");
     const rescue = ["quorum", "rescue", "--config", rescued.config, "--force"];
     for (const flags of [[], ["--znodes"]]) await millrace([...rescue, ...flags]);
@@ -156,10 +166,7 @@ test(
     for (const log of await Promise.all([first, second].map(refusalOf))) moveAway(log);
     for (const node of [first, second]) {
       await start(node);
-      await eventually(
-        () => Promise.resolve(node.log),
-        (log) => log.includes("znodes: not served"),
-      );
+      await logs(node, "znodes: not served");
       await node.kill();
       moveAway(node.log);
       await start(node);

@@ -1,5 +1,5 @@
 /** Millrace's own messages about the history of a Raft log. See cluster/raft/history.ts. */
-import { array, int32, int64, message, string, struct, uint16, uint32, uuid } from "../schema.ts";
+import { array, bool, int32, int64, message, string, struct, uint16, uint32, uuid } from "../schema.ts";
 
 const span = {
   epoch: int32(),
@@ -44,5 +44,5 @@ export const raftHistoryFile = message({
   type: "data",
   versions: "0",
   flexible: "0+",
-  fields: () => ({ ...history, owner: string(), voterStatus: string() }),
+  fields: () => ({ ...history, owner: string(), voterStatus: string(), lacksVote: bool({ default: false, tag: 0 }) }),
 });
