@@ -37,7 +37,7 @@ export interface MetadataQuorum {
   /** False once the leader has been silent for the fetch timeout. */
   readonly hasLiveLeader: boolean;
   readonly epoch: number;
-  readonly holder: Pick<HolderCheck, "isClone" | "isHolder">;
+  readonly holder: Pick<HolderCheck, "isClone" | "isHolder" | "isSettled">;
   /** The committed metadata. */
   readonly image: MetadataImage;
   /** Bytes of the log. */

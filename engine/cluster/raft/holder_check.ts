@@ -67,6 +67,8 @@ interface Holder {
 export class HolderCheck {
   /** Until then the node fetches without its ID, and is no candidate. */
   isHolder = false;
+  /** Every first question has had its response or failed. On a slow link, that is later than `isHolder`. */
+  isSettled = false;
   /** This node has a quorum of its own, and the node that its directory was copied from still runs. */
   isClone = false;
   readonly #options: HolderCheckOptions;
@@ -96,8 +98,10 @@ export class HolderCheck {
   start(former: ServerAddress | null): void {
     const { periodMs, servers } = this.#options;
     this.#lifetime.after(periodMs, () => this.#repeat());
-    if (former === null && servers().length === 0) return this.#confirm();
+    this.isSettled = former === null && servers().length === 0;
+    if (this.isSettled) return this.#confirm();
     const checks = Promise.all([this.#round(true), former && this.#visitFormer(former)]);
+    checks.then(() => (this.isSettled = !this.#lifetime.isStopped), ignore);
     this.#lifetime.within(periodMs / 2, checks, ignore).then(() => this.#confirm(), this.#options.failed);
   }
 

@@ -257,7 +257,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return isVoter(this.#voters, this.#self);
   }
 
-  get holder(): Pick<HolderCheck, "isClone" | "isHolder"> {
+  get holder(): Pick<HolderCheck, "isClone" | "isHolder" | "isSettled"> {
     return this.#holder;
   }
 
@@ -698,7 +698,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       epoch,
       leaderId,
       wantsVote: () => this.#wantsVote(),
-      isHolder: () => this.#holder.isHolder, // V5
+      isHolder: () => this.#holder.isSettled, // V5
       listener,
       self: this.#self,
       peers: this.#peers,
