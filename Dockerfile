@@ -1,15 +1,17 @@
-# Takes the variables of the apache/kafka, confluentinc/cp-kafka and bitnami/kafka images: see docs/containers.md.
+# Takes the variables of the apache/kafka, confluentinc/cp-kafka and bitnami/kafka images:
+# see docs/reference/container-image.md.
 FROM node:22-bookworm AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 RUN npm ci --omit=dev --ignore-scripts --no-audit --no-fund
 COPY . .
+ARG MILLRACE_COMMIT
 RUN npm run compile
 
 FROM debian:bookworm-slim AS system
 # Health checks and init jobs that were written for Kafka's images use curl and nc. Add other packages here.
 RUN apt-get update && apt-get install -y --no-install-recommends curl netcat-openbsd
-COPY engine/cli/container/ engine/cli/kafka_scripts/names.txt /usr/local/lib/millrace/
+COPY deploy/container/ engine/cli/kafka_scripts/names.txt /usr/local/lib/millrace/
 RUN /usr/local/lib/millrace/install.sh && /usr/local/lib/millrace/prune.sh
 
 # Files that a layer removes still count, so the image starts from a copy.

@@ -19,7 +19,7 @@ const USAGE = `bun bench/clients.ts [CLIENT...] [options]      clients: ${TOOL_N
   --records N        of 1 KiB, in each run (default 1000000 on one node, 400000 on three)
   --vs DIR           another checkout of Millrace, in place of Apache Kafka
   --set KEY=VALUE    a property of Millrace's; may be repeated
-  --publish          replace these rows in bench/results, docs/benchmarks.md and the README; --to DIR: there
+  --publish          replace these rows in bench/results and the manual; --to DIR: there
   --json             every sample, as one JSON document`;
 
 const text = { type: "string" } as const;

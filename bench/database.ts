@@ -1,6 +1,6 @@
 /**
- * Compares `openDatabase` with node:sqlite in WAL mode, both on Node.js 24. The source of docs/costs.md, "The database
- * API".
+ * Compares `openDatabase` with node:sqlite in WAL mode, both on Node.js 24. The source of
+ * docs/performance/embedded.md, "The database API".
  *
  *   bun bench/database.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
  *
@@ -8,24 +8,40 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { median } from "../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { run } from "../test/support/programs/process.ts";
 import { NODE_24, installProject, installRuntimes, pack } from "../test/support/runtimes/runtimes.ts";
 import { newDir, removeDir } from "./load/targets.ts";
 import { inRounds, ratioOf } from "./pairs.ts";
 import { markdownTable } from "./release/markdown.ts";
 
+const SIDES = ["millrace", "sqlite"];
+
 /** Each step is a process of database/child.ts, and the last one prints the figure. */
-const ROWS = [
+const ROWS: readonly { title: string; steps: readonly string[]; sides?: readonly string[]; roundsMax?: number }[] = [
+  { title: "One awaited append, appends/s", steps: ["append"] },
+  { title: "Atomic write of two records, commits/s", steps: ["atomic"] },
+  { title: "Atomic write after a warm-up of 6 s, commits/s", steps: ["atomic-warm"] },
   { title: "Read and conditional append, 100 writers with a key each, appends/s", steps: ["conditional"] },
   { title: "Latest record of a random key among a million, lookups/s", steps: ["fill", "latest"] },
+  { title: "The same after a compaction, lookups/s", steps: ["fill", "compacted"] },
+  { title: "The same without the page cache, us of CPU", steps: ["fill", "uncached"] },
+  { title: "The same without the page cache after a compaction, us of CPU", steps: ["fill", "compacted", "uncached"] },
+  { title: "100 keys by prefix among a million, listings/s", steps: ["fill", "list"] },
   { title: "Projection: 100 records to 100 results and the position, records/s", steps: ["project-each"] },
   { title: "Projection: 100 records to one result and the position, records/s", steps: ["project-one"] },
+  { title: "Projection to one result after a warm-up of 5,000 commits, records/s", steps: ["project-one-warm"] },
   { title: "Reopen with a million keys until the first lookup, ms", steps: ["fill", "reopen"] },
-  { title: "The same after kill -9, ms", steps: ["fill-and-die", "reopen"] },
+  { title: "Reopen after kill -9, ms", steps: ["fill-and-die", "reopen"] },
+  ...[
+    { title: "First ten events of a key: CPU with a million over CPU with 1,000", steps: ["first-page"] },
+    { title: "Last ten events of a key: the same ratio", steps: ["last-page"] },
+    { title: "An append beside 1,000 idle followers of other keys: CPU over CPU alone", steps: ["followers"] },
+    { title: "Peak memory with ten million keys: first index, MiB", steps: ["import", "memory"], roundsMax: 1 },
+    { title: "Peak memory with ten million keys: open, MiB", steps: ["import", "memory", "memory"], roundsMax: 1 },
+  ].map((row) => ({ ...row, sides: ["millrace"] })),
 ];
-const SIDES = ["millrace", "sqlite"];
 
 const text = { type: "string" } as const;
 const { values } = parseArgs({
@@ -39,7 +55,10 @@ async function measure(side: string, steps: readonly string[]): Promise<number> 
   const dir = newDir(null, "data");
   let figure = NaN;
   for (const step of steps) {
-    const { stderr, stdout } = await run([...NODE_24.command, "database.mjs", side, step, dir], { cwd });
+    const { stderr, stdout } = await run([...NODE_24.command, "database.mjs", side, step, dir], {
+      cwd,
+      timeoutMs: 600_000,
+    });
     figure = parseFloat(stdout);
     if (Number.isNaN(figure)) throw new Error(`${side} ${step}: ${stderr}`);
   }
@@ -52,15 +71,26 @@ if (values.project === undefined) await installProject(cwd, await pack(cwd));
 const entrypoints = [join(import.meta.dir, "database/child.ts")];
 await Bun.build({ entrypoints, outdir: cwd, naming: "database.mjs", target: "node", packages: "external" });
 const report = [];
-for (const { steps, title } of ROWS.filter((row) => new RegExp(values.only ?? "", "i").test(row.title))) {
+for (const { roundsMax = rounds, sides = SIDES, steps, title } of ROWS.filter((row) =>
+  new RegExp(values.only ?? "", "i").test(row.title),
+)) {
   console.error(title);
-  const [ours, theirs] = (await inRounds(SIDES, { rounds }, (side) => measure(side, steps))) as [number[], number[]];
-  report.push({ title, millrace: median(ours), sqlite: median(theirs), ratio: ratioOf(ours, theirs) });
+  const [ours, theirs] = await inRounds(sides, { rounds: roundsMax }, async (side) => {
+    const figure = await measure(side, steps);
+    console.error(`  ${side}: ${shortNumber(figure)}`);
+    return figure;
+  });
+  report.push({
+    title,
+    millrace: median(ours!),
+    sqlite: theirs && median(theirs),
+    ratio: theirs && ratioOf(ours!, theirs),
+  });
 }
-const cells = report.map(({ millrace, ratio: { high, low, median: ratio }, sqlite, title }) => [
+const cells = report.map(({ millrace, ratio, sqlite, title }) => [
   title,
   shortNumber(millrace),
-  shortNumber(sqlite),
-  `${shortNumber(ratio)} (${shortNumber(low)} to ${shortNumber(high)})`,
+  sqlite === undefined ? "" : shortNumber(sqlite),
+  ratio === undefined ? "" : `${shortNumber(ratio.median)} (${shortNumber(ratio.low)} to ${shortNumber(ratio.high)})`,
 ]);
 console.log(values.json === true ? JSON.stringify(report) : markdownTable(["", "Millrace", "SQLite", "Ratio"], cells));

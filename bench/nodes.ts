@@ -1,6 +1,6 @@
 /** Compares three-node clusters of Millrace and Apache Kafka: startup, and the effect of node outages on clients. */
 import { parseArgs } from "node:util";
-import { median } from "../engine/cli/bench/statistics.ts";
+import { median } from "../engine/tools/bench/statistics.ts";
 import { Program } from "../test/support/programs/process.ts";
 import { obtainLibrdkafka } from "../test/support/programs/obtain_librdkafka.ts";
 import { useSameCongestionControl } from "./load/congestion.ts";

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { quantile } from "../engine/cli/bench/statistics.ts";
+import { quantile } from "../engine/tools/bench/statistics.ts";
 import { Cluster } from "../engine/cluster/client/cluster.ts";
 import { createTopicsRequest, createTopicsResponse } from "../engine/core/wire/api/19_create_topics.ts";
 import { Program, mustRun } from "../test/support/programs/process.ts";

@@ -1,6 +1,6 @@
 /** Paired runs: every benchmark that compares sides takes its rounds and its ratios from here. */
-import { median, quantile } from "../engine/cli/bench/statistics.ts";
-import type { Interval } from "../engine/cli/bench/statistics.ts";
+import { median, quantile } from "../engine/tools/bench/statistics.ts";
+import type { Interval } from "../engine/tools/bench/statistics.ts";
 
 const RESAMPLES = 4000;
 

@@ -1,6 +1,6 @@
 /**
  * Compares the schema registry with Karapace, which stores its topic in a Millrace broker of its own, so both fsync each
- * registration. The source of the table in docs/registry.md.
+ * registration. The source of the table in docs/performance/schema-registry.md.
  *
  *   MILLRACE_KARAPACE_PYTHON=PATH bun bench/registry.ts [--rounds 3] [--json]
  */
@@ -8,8 +8,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { median } from "../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { openLog } from "../engine/embed/index.ts";
 import { Program, freePort, mustRun } from "../test/support/programs/process.ts";
 import { until } from "../test/support/programs/until.ts";

@@ -8,13 +8,14 @@
  *   bun bench/release.ts --quick --to DIR    an indication on a busy machine: nothing is thrown out
  *
  * Writes bench/results/VERSION.json (every slice), VERSION.md (every figure) and *.svg, and puts the
- * plots into docs/benchmarks.md, a few figures into README.md; with --to all of it into DIR. Rows that are not asked for keep the figures they had;
+ * plots into docs/reference/benchmark-results.md, a few figures into docs/performance/kafka.md;
+ * with --to all of it into DIR. Rows that are not asked for keep the figures they had;
  * a row that fails says why in the tables, and the others are measured all the same.
  */
 import { mkdirSync } from "node:fs";
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { loadLmdb } from "./embedded/lmdb.ts";
 import type { BrokerPool } from "./load/broker_pool.ts";
 import { useSameCongestionControl } from "./load/congestion.ts";
@@ -23,7 +24,7 @@ import type { RunOptions } from "./load/network_run.ts";
 import { fillPageCache } from "./load/machine.ts";
 import { kafkaLibrary } from "./load/targets.ts";
 import { measureRows } from "./release/measure.ts";
-import { RESULTS, currentVersion, readRelease } from "./release/release_file.ts";
+import { RESULTS, currentVersion, measuredVersion, readRelease } from "./release/release_file.ts";
 import type { Release } from "./release/release_file.ts";
 import { renderRelease } from "./release/render.ts";
 import { ROWS, WHOLE_MINUTES } from "./release/rows.ts";
@@ -133,7 +134,7 @@ const failed = given.rendersOnly ? [] : await measureRows({
   folder,
   tell: (line) => process.stderr.write(`${line}\n`),
 });
-const release = readRelease(currentVersion(), folder);
+const release = readRelease(given.rendersOnly ? measuredVersion(folder) : currentVersion(), folder);
 renderRelease(release, given.to);
 console.log(summary(release));
 if (failed.length > 0) console.error(`not measured: ${failed.join(", ")}; try again with --only ${failed.join(",")}`);

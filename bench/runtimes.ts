@@ -1,5 +1,5 @@
 /**
- * Compares the installed package on Node.js and Deno with Bun. The source of docs/costs.md, "Node.js and Deno".
+ * Compares the installed package on Node.js and Deno with Bun. The source of docs/performance/embedded.md.
  *
  *   bun bench/runtimes.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
  *
@@ -7,8 +7,8 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { median } from "../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { median } from "../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { Program, mustRun } from "../test/support/programs/process.ts";
 import {
   BUN,

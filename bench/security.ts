@@ -1,5 +1,5 @@
 /**
- * Measures the overhead of TLS, authentication and ACLs for docs/security.md.
+ * Measures the overhead of TLS, authentication and ACLs for docs/performance/security.md.
  *
  *   bun bench/security.ts [acls] [tls] [handshakes] [start] [strangers] [--vs-kafka] [--rounds 10] [--json]
  */

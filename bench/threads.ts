@@ -1,6 +1,6 @@
 /**
  * How much work leaves the event loop with three threads of each kind, and what that allows on more cores. The source
- * of docs/benchmarks.md, "More cores".
+ * of docs/reference/benchmark-results.md, "More cores".
  *
  *   bun bench/threads.ts [--rounds 6] [--vs CHECKOUT]
  *
@@ -8,7 +8,7 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { freePorts } from "../test/support/programs/process.ts";
 import { createTopic, deleteTopic } from "./load/admin.ts";
 import { useSameCongestionControl } from "./load/congestion.ts";

@@ -1,13 +1,13 @@
 /**
  * Compares three-server ensembles of Millrace and Apache ZooKeeper, with fsync and the same client. The source of the
- * table in docs/zookeeper.md.
+ * table in docs/performance/zookeeper.md.
  *
  *   bun bench/zookeeper.ts [--rounds 3] [--warm-seconds 20] [--json]
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { median } from "../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../engine/cli/shell/units.ts";
+import { median } from "../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../engine/tools/shell/units.ts";
 import { Op } from "../engine/zookeeper/wire/protocol.ts";
 import { ZooClient } from "../test/support/zookeeper/client.ts";
 import type { Reply } from "../test/support/zookeeper/client.ts";

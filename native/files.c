@@ -60,7 +60,9 @@ EXPORT double mr_mount_id(double fd) {
   } stat;
   i64 result = call(SYS_STATX, (i32)fd, (i64)"", AT_EMPTY_PATH, STATX_MNT_ID_UNIQUE, (i64)&stat, 0);
   if (result < 0) return (double)result;
-  return stat.mask & STATX_MNT_ID_UNIQUE ? (double)stat.words[STATX_MOUNT_WORD] : -ERR_NOSYS;
+  /* qemu-user copies the mask, but leaves the id zero. */
+  u64 id = stat.mask & STATX_MNT_ID_UNIQUE ? stat.words[STATX_MOUNT_WORD] : 0;
+  return id != 0 ? (double)id : -ERR_NOSYS;
 }
 
 #define RWF_NOWAIT 8

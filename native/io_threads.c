@@ -1,5 +1,5 @@
 /*
- * I/O threads: they make the system calls that may wait for a disk, and check large batches.
+ * I/O threads: they make the system calls that may wait for a disk, and verify and copy records.
  *
  *   JavaScript -- a ring of jobs for each thread --> the thread -- its number on a channel --> JavaScript
  *
@@ -34,7 +34,8 @@ struct io_thread {
   /* Running totals. A job's index is its count modulo JOBS_A_THREAD. */
   u32 given, done;
   i32 is_asleep, has_rung, is_quitting;
-  i32 number, is_for_syncs;
+  i32 number;
+  i32 role; /* 0: file work, 1: syncs, 2: scans. It only names the thread */
   i32 channel; /* the end that threads write to */
   thread_id thread;
   const struct io_threads *shared;
@@ -74,6 +75,40 @@ static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 
   if (result == -ERR_INVAL) result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
   if (result < 0) return -result;
   return result < pages.size + zeros ? ERR_NOSPC : 0;
+}
+
+/* As `describe` in page_work.ts lays it out. */
+struct page_work {
+  double checked_start, checked_end, checksum_at, copy_count;
+  struct {
+    double address, size, at;
+  } copies[];
+};
+
+static void finish_pages(u8 *pages, const struct page_work *work, const struct crc_tables *tables) {
+  u32 crc;
+  i32 i;
+  for (i = 0; i < (i32)work->copy_count; i++) {
+    mr_copy(pages + (i64)work->copies[i].at, (const u8 *)(i64)work->copies[i].address, 0, work->copies[i].size);
+  }
+  crc = (u32)(i64)mr_crc32c(pages, work->checked_start, work->checked_end, 0, (double)(i64)tables);
+  for (i = 0; i < 4; i++) pages[(i64)work->checksum_at + i] = (u8)(crc >> (24 - 8 * i));
+}
+
+/* As in scan_list.ts. The pieces of all batches follow the last row. */
+struct scan_row {
+  double out[16], reason, piece_count;
+};
+
+static i64 scan_rows(struct scan_row *rows, i64 count, i32 flags, const struct crc_tables *tables) {
+  union piece_slot *slots = (union piece_slot *)(rows + count);
+  i64 i;
+  for (i = 0; i < count; i++) {
+    i32 piece_count = (i32)rows[i].piece_count;
+    rows[i].reason = scan_batch(rows[i].out, flags, take_pieces(slots, piece_count), piece_count, tables);
+    slots += piece_count;
+  }
+  return 0;
 }
 
 static i64 write_timed(struct io_job *job, const struct piece *pieces) {
@@ -121,9 +156,10 @@ static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
   switch ((i32)job->kind) {
   case IO_WRITE: return write_timed(job, pieces);
   case IO_SYNC:
+    if (count > 1) finish_pages((u8 *)pieces[0].bytes, (const struct page_work *)pieces[1].bytes, &shared->tables);
     result = count > 0 ? write_directly(fd, pieces[0], shared->zeros, length, position) : 0;
     return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
-  case IO_SCAN: return (i64)scan_batch(job->out, flags, pieces, count, &shared->tables);
+  case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables);
   case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, 0644, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);
   case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, 0777, 0, 0, 0);
@@ -145,7 +181,7 @@ static void *run_io_thread(void *given) {
   struct io_thread *thread = given;
   i32 words[2] = {thread->number, 0};
   u32 done;
-  name_thread(thread->is_for_syncs ? "sync" : "io");
+  name_thread(thread->role == 0 ? "io" : thread->role == 1 ? "sync" : "scan");
   for (done = 0;; done++) {
     struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];
     while (LOAD(thread->given) == done) {
@@ -192,13 +228,13 @@ EXPORT double mr_io_channel(double address) {
 }
 
 /* Starts a thread that signals with `number` on the channel. Returns its address (also its ring's), or -errno. */
-EXPORT double mr_io_start(double address, double number, double is_for_syncs) {
+EXPORT double mr_io_start(double address, double number, double role) {
 #if HAS_THREADS
   i64 result = (i64)mr_map_memory(sizeof(struct io_thread));
   struct io_thread *thread = (struct io_thread *)result;
   if (result < 0) return (double)result;
   thread->number = (i32)number;
-  thread->is_for_syncs = is_for_syncs != 0;
+  thread->role = (i32)role;
   thread->shared = (struct io_threads *)(i64)address;
   thread->channel = thread->shared->ends[1];
   result = start_thread(&thread->thread, run_io_thread, thread);

@@ -4,6 +4,8 @@ import type { ShimSymbols } from "./symbols.ts";
 import { ThreadChannel } from "./runtime.ts";
 import { FEWER_THREADS, noteRefusal } from "./refusals.ts";
 import { EAGAIN, errnoName } from "./errno.ts";
+import { describe } from "./page_work.ts";
+import type { PageWork } from "./page_work.ts";
 
 /** As in io_threads.c. */
 const JOBS_A_THREAD = 64;
@@ -26,8 +28,8 @@ const JOB_BYTES = 4096;
  * The inputs and results of each kind. Any may return -errno. A path is a NUL-terminated piece.
  *
  *   WRITE           fd, pieces, position -> bytes written; out: milliseconds
- *   SYNC            fd, and to write first: one piece, `length` zeros, position -> 0, or the write's errno
- *   SCAN            pieces, flags -> reason; out: as for mr_scan_batch
+ *   SYNC            fd, and to write first: pages and their work, `length` zeros, position -> 0, or the write's errno
+ *   SCAN            a ScanList of `position` batches and `length` bytes, flags -> 0
  *   OPEN            path, flags -> descriptor
  *   RENAME          two paths
  *   STAT            path -> out: size, 1 for a directory, last change in milliseconds
@@ -63,6 +65,8 @@ export interface IoJob {
   readonly flags?: number;
   /** At most PIECES_A_JOB. The caller keeps them unchanged, and the descriptor open, until the job completes. */
   readonly pieces?: readonly Uint8Array[];
+  /** Owns memory that the pieces refer to, which must not be garbage collected meanwhile. */
+  readonly keeps?: unknown;
 }
 
 /** Called once, asynchronously. `out` is valid only during the call. */
@@ -74,6 +78,8 @@ export interface DirectWrite {
   /** The number of zeros to write after `pages`, up to DIRECT_ZERO_BYTES_MAX. */
   readonly zeroBytes: number;
   readonly position: number;
+  /** Absent: the pages are complete. */
+  readonly work?: PageWork;
 }
 
 /** The threads currently assigned to one disk. A hung disk blocks only its own threads. */
@@ -108,6 +114,7 @@ export interface IoThread {
   bytes: number;
   /** Counts wrap at 32 bits. */
   submitted: number;
+  published: number;
   collected: number;
 }
 
@@ -127,6 +134,7 @@ export class IoThreads {
   /** A stack, because the most recently used thread is the most likely to be awake. */
   readonly #idle: IoThread[] = [];
   readonly #idleForSyncs: IoThread[] = [];
+  readonly #idleForScans: IoThread[] = [];
   readonly #syncCrew: Crew = { threads: [] };
   readonly #out = new Float64Array(PIECES_AT - OUT_AT);
   #busyCount = 0;
@@ -141,7 +149,7 @@ export class IoThreads {
     this.#isReleasing = this.#busyCount > 0;
     if (this.#isReleasing || this.#channel === null) return;
     for (const { address } of this.#all.splice(0)) this.#c.mr_io_stop(address);
-    this.#idle.length = this.#idleForSyncs.length = 0;
+    this.#idle.length = this.#idleForSyncs.length = this.#idleForScans.length = 0;
     this.#channel.close();
     this.#channel = null;
     this.#c.mr_io_close(this.#address);
@@ -163,7 +171,7 @@ export class IoThreads {
     for (const thread of threads) if (idlest === undefined || thread.bytes < idlest.bytes) idlest = thread;
     const wantsMore = idlest === undefined || (idlest.bytes >= LIGHT_BYTES_MAX && threads.length < threadsMax);
     const thread =
-      (wantsMore ? this.#acquireThread(this.#idle, crew) : null) ??
+      (wantsMore ? this.#acquireThread(job.kind === JobKind.SCAN ? this.#idleForScans : this.#idle, crew) : null) ??
       idlest ??
       this.#all.find(({ home }) => home === this.#idle);
     if (thread === undefined) queueMicrotask(() => done(-EAGAIN, this.#out));
@@ -175,9 +183,7 @@ export class IoThreads {
     const isFull = this.#syncCrew.threads.length === SYNC_THREADS_MAX;
     const thread = isFull ? null : this.#acquireThread(this.#idleForSyncs, this.#syncCrew);
     if (thread === null) return false;
-    const pieces = write === undefined ? NO_PIECES : [write.pages];
-    const length = write?.zeroBytes ?? 0;
-    this.#enqueue(thread, { kind: JobKind.SYNC, fd, position: write?.position ?? 0, length, pieces }, done);
+    this.#enqueue(thread, write === undefined ? { kind: JobKind.SYNC, fd } : syncJobOf(fd, write), done);
     return true;
   }
 
@@ -196,11 +202,12 @@ export class IoThreads {
       if (this.#address < 0) return refused(this.#address);
       this.#channel = new ThreadChannel(this.#c.mr_io_channel(this.#address), this.#collect);
     }
-    const address = this.#c.mr_io_start(this.#address, this.#all.length, home === this.#idle ? 0 : 1);
+    const role = [this.#idle, this.#idleForSyncs, this.#idleForScans].indexOf(home);
+    const address = this.#c.mr_io_start(this.#address, this.#all.length, role);
     if (address < 0) return refused(address);
     const words = new Float64Array(memoryAt(address, JOBS_A_THREAD * JOB_WORDS * 8));
     const crew = { threads: [] };
-    const thread = { address, words, home, jobs: [], crew, bytes: 0, submitted: 0, collected: 0 };
+    const thread = { address, words, home, jobs: [], crew, bytes: 0, submitted: 0, published: 0, collected: 0 };
     this.#all.push(thread);
     return thread;
   }
@@ -208,6 +215,7 @@ export class IoThreads {
   #enqueue(thread: IoThread, job: IoJob, done: JobDone, watch?: JobWatch): void {
     // Metadata operations are the most likely to block.
     let bytes = job.kind <= JobKind.SCAN ? JOB_BYTES : LIGHT_BYTES_MAX;
+    if (job.kind === JobKind.SCAN) bytes += job.length!;
     for (const piece of job.pieces ?? NO_PIECES) bytes += piece.length;
     thread.bytes += bytes;
     const given = { job, done, bytes, watch, mark: null };
@@ -233,7 +241,15 @@ export class IoThreads {
     words[at + 4] = flags ?? 0;
     words[at + 5] = count;
     thread.submitted = (thread.submitted + 1) | 0;
-    this.#c.mr_io_submit(thread.address, thread.submitted);
+    if (thread.jobs.length === 1) this.#publish(thread);
+    else if (thread.published === ((thread.submitted - 1) | 0)) queueMicrotask(() => this.#publish(thread));
+  }
+
+  /** Jobs behind the first are published together, or a fast thread would have to be woken for each. */
+  #publish(thread: IoThread): void {
+    if (thread.published === thread.submitted) return;
+    thread.published = thread.submitted;
+    this.#c.mr_io_submit(thread.address, thread.published);
   }
 
   readonly #collect = (number: number): void => {
@@ -263,6 +279,11 @@ export class IoThreads {
     thread.home.push(thread);
     if (--this.#busyCount === 0) this.#channel!.release();
   }
+}
+
+function syncJobOf(fd: number, { pages, position, work, zeroBytes }: DirectWrite): IoJob {
+  const pieces = work === undefined ? [pages] : [pages, describe(work)];
+  return { kind: JobKind.SYNC, fd, position, length: zeroBytes, pieces, keeps: work };
 }
 
 function refused(result: number): null {

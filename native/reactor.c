@@ -8,7 +8,7 @@
  *
  * Who owns what:
  *   a slab         the shard from DO_TAKE_SLAB to IS_SLAB_FULL; what IS_DATA names is JavaScript's at once
- *   a job          the shard from DO_SEND until `send_state` is SEND_IDLE, with its bytes and files
+ *   a job          the shard from DO_SEND until `send_state` is SEND_IDLE, with its bytes, pinned memory and files
  *   a slot's input the shard from DO_READ to IS_STOPPED
  *   a target       the shard that reads, until IS_FILLED or IS_STOPPED
  *   descriptors    JavaScript, which closes a socket when DO_STOP_AND_TELL and DO_CANCEL have been confirmed
@@ -29,6 +29,15 @@
 #define EVENT_ROOM_MIN 8
 #define WRITERS_READY_MAX 32
 #define HALT_SECONDS_MAX 3
+/* A thread withholds the start of a frame until the frame is whole, for this long a silence or this many turns. */
+#define QUIET_MS_MAX 2
+#define QUIET_TURNS_MAX 32
+/* It also reports once it has fewer spare slabs than this, because only the loop gives it new ones. */
+#define QUIET_SLABS_MIN 2
+/* Any text, such as an HTTP request line, reads as a length above this. */
+#define FRAME_BYTES_MAX (1u << 28)
+#define UNFRAMED (-1)
+#define SEND_PIECES_MAX 64
 /* A yield forfeits the rest of the time slice, so the slice is about one job long (bench/load, beside-ten). */
 #define YIELDING_SLICE_NS 400000
 
@@ -58,7 +67,7 @@ static i32 has_event_room(struct shard *shard) {
   return shard->events_made - LOAD(shard->events_done) <= RING_ENTRIES - EVENT_ROOM_MIN;
 }
 
-static void post(struct shard *shard, i32 kind, i32 slot, i32 value) {
+static void post_quietly(struct shard *shard, i32 kind, i32 slot, i32 value) {
   struct event *event = &shard->events[shard->events_made++ % RING_ENTRIES];
   event->kind = (u16)kind;
   event->slab = (u16)shard->slab.id;
@@ -67,7 +76,13 @@ static void post(struct shard *shard, i32 kind, i32 slot, i32 value) {
   event->value = value;
 }
 
+static void post(struct shard *shard, i32 kind, i32 slot, i32 value) {
+  post_quietly(shard, kind, slot, value);
+  shard->is_urgent = 1;
+}
+
 static void publish(struct shard *shard) {
+  shard->is_urgent = shard->quiet_turns = 0;
   if (shard->events_given == shard->events_made) return;
   STORE(shard->events_given, shard->events_made);
   if (shard->loop_bell >= 0 && !EXCHANGE(shard->has_rung, 1)) ring(shard->loop_bell);
@@ -103,7 +118,8 @@ static void stop_reading(struct shard *shard, struct slot *slot, i32 event, i64 
 
 static i32 has_slab(struct shard *shard) {
   if (shard->slab.bytes && SLAB_BYTES - shard->slab_at < ROOM_BYTES_MIN) {
-    post(shard, IS_SLAB_FULL, 0, 0);
+    post_quietly(shard, IS_SLAB_FULL, 0, 0);
+    shard->is_urgent |= shard->slab_count < QUIET_SLABS_MIN;
     shard->slab.bytes = 0;
   }
   if (!shard->slab.bytes && shard->slab_count > 0) {
@@ -124,14 +140,43 @@ static void shake_hands(struct shard *shard, struct slot *slot) {
   stop_reading(shard, slot, result == 1 ? IS_SECURED : IS_REFUSED, 0);
 }
 
+/* Whether these bytes complete a frame. A stream that is not framed only gets its events a little later. */
+static i32 ends_frame(struct slot *slot, const u8 *bytes, i64 count) {
+  i32 has_ended = 0;
+  i64 at = 0;
+  while (at < count && slot->frame_left != UNFRAMED) {
+    i64 step = min_i64(slot->frame_left, count - at);
+    if (step == 0) {
+      slot->prefix = slot->prefix << 8 | bytes[at++];
+      if (++slot->prefix_bytes < 4) continue;
+      slot->prefix_bytes = 0;
+      slot->frame_left = slot->prefix < FRAME_BYTES_MAX ? (i32)slot->prefix : UNFRAMED;
+    }
+    at += step;
+    slot->frame_left -= (i32)step;
+    has_ended |= slot->frame_left == 0;
+  }
+  return has_ended || slot->frame_left == UNFRAMED;
+}
+
+/* The socket's data that JavaScript has not seen yet, if the next read can continue it. */
+static struct event *open_data(struct shard *shard, struct slot *slot) {
+  struct event *last = &shard->events[(shard->events_made - 1) % RING_ENTRIES];
+  i32 is_withheld = shard->loop_bell >= 0 && shard->events_made != shard->events_given;
+  return is_withheld && last->kind == IS_DATA && last->slot == slot->id ? last : 0;
+}
+
 static void receive(struct shard *shard, struct slot *slot) {
   i64 turn = 0, room, count;
   do {
-    u8 *target = shard->slab.bytes + shard->slab_at;
+    struct event *open = open_data(shard, slot);
+    i32 at = open ? open->at + open->value : shard->slab_at;
+    u8 *target = shard->slab.bytes + at;
     u32 until = LOAD(slot->read_until);
-    room = SLAB_BYTES - shard->slab_at;
+    room = SLAB_BYTES - at;
     if (until != 0) room = min_i64(room, (i32)(until - slot->read_total));
     if (room <= 0) {
+      shard->is_urgent = 1;
       set_interest(shard, slot, 0);
       return;
     }
@@ -143,8 +188,10 @@ static void receive(struct shard *shard, struct slot *slot) {
       stop_reading(shard, slot, count == 0 ? IS_ENDED : IS_FAILED, count);
       return;
     }
-    post(shard, IS_DATA, slot->id, (i32)count);
-    shard->slab_at += (i32)(count + 63) & ~63; /* JavaScript reads one cache line while the next is written */
+    if (open) open->value += (i32)count;
+    else post_quietly(shard, IS_DATA, slot->id, (i32)count);
+    shard->is_urgent |= ends_frame(slot, target, count);
+    shard->slab_at = (i32)(at + count + 63) & ~63; /* JavaScript reads one cache line while the next is written */
     slot->read_total += (u32)count;
     turn += count;
   } while (count == room && slot->read_max == 0 && turn < READ_TURN_BYTES && has_event_room(shard) && has_slab(shard));
@@ -175,15 +222,46 @@ static void set_cork(struct slot *slot, i32 is_corked) {
   call(SYS_SETSOCKOPT, slot->fd, IPPROTO_TCP, TCP_CORK, (i64)&is_corked, sizeof is_corked, 0);
 }
 
-/* Returns the bytes that were sent of the segment's rest, or -errno. */
-static i64 send_part(struct shard *shard, struct slot *slot, const struct segment *segment, i32 is_last) {
+static const struct segment *segment_at(const struct slot *slot, i32 at) {
+  return (const struct segment *)((i64)slot->job + at);
+}
+
+static i32 segment_after(const struct slot *slot, i32 at) {
+  const struct segment *segment = segment_at(slot, at);
+  return at + sizeof *segment + (segment->file == SEGMENT_BYTES ? (segment->length + 7) & ~7 : 0);
+}
+
+static i32 is_in_memory(const struct segment *segment) {
+  return segment->file == SEGMENT_BYTES || segment->file == SEGMENT_PINNED;
+}
+
+/* Sends the segments in memory that come next, in one call. Returns the bytes sent, or -errno. */
+static i64 send_memory(struct slot *slot) {
+  struct piece pieces[SEND_PIECES_MAX];
+  i64 message[7] = {0, 0, (i64)pieces, 0, 0, 0, 0}; /* struct msghdr */
+  i64 count = 0, bytes = 0, done = slot->segment_done, flags;
+  i32 at = slot->job_at;
+  do {
+    const struct segment *segment = segment_at(slot, at);
+    const u8 *start = segment->file == SEGMENT_BYTES ? (const u8 *)(segment + 1) : (const u8 *)(i64)segment->position;
+    pieces[count].bytes = start + done;
+    bytes += pieces[count++].size = segment->length - done;
+    done = 0;
+    at = segment_after(slot, at);
+    if (slot->tls) return tls_send(slot, pieces[0].bytes, bytes);
+  } while (at < slot->job_end && is_in_memory(segment_at(slot, at)) && count < SEND_PIECES_MAX &&
+           bytes < THREAD_STEP_BYTES);
+  flags = MSG_DONTWAIT | MSG_NOSIGNAL | (at == slot->job_end ? 0 : MSG_MORE);
+  message[3] = count;
+  return count == 1 ? call(SYS_SENDTO, slot->fd, (i64)pieces[0].bytes, bytes, flags, 0, 0)
+                    : call(SYS_SENDMSG, slot->fd, (i64)message, flags, 0, 0, 0);
+}
+
+/* Returns the bytes that were sent of the range's rest, or -errno. */
+static i64 send_range(struct shard *shard, struct slot *slot, const struct segment *segment) {
   i64 left = segment->length - slot->segment_done, result;
   i64 position = (i64)segment->position + slot->segment_done;
-  if (segment->file == SEGMENT_BYTES) {
-    const u8 *bytes = (const u8 *)(segment + 1) + slot->segment_done;
-    i64 flags = MSG_DONTWAIT | MSG_NOSIGNAL | (is_last ? 0 : MSG_MORE);
-    return slot->tls ? tls_send(slot, bytes, left) : call(SYS_SENDTO, slot->fd, (i64)bytes, left, flags, 0, 0);
-  }
+  i32 is_last = segment_after(slot, slot->job_at) == slot->job_end;
   if (slot->tls || slot->copies_files) {
     result = call(SYS_PREAD, segment->file, (i64)shard->scratch, min_i64(left, SCRATCH_BYTES), position, 0, 0);
     if (result > 0 && slot->tls) return tls_send(slot, shard->scratch, result);
@@ -202,25 +280,30 @@ static i64 send_part(struct shard *shard, struct slot *slot, const struct segmen
   return result == 0 ? -ERR_NODATA : result;
 }
 
+static void advance_job(struct slot *slot, i64 sent) {
+  RELEASE(slot->job_sent, slot->job_sent + (i32)sent);
+  slot->segment_done += (i32)sent;
+  while (slot->segment_done >= segment_at(slot, slot->job_at)->length) {
+    slot->segment_done -= segment_at(slot, slot->job_at)->length;
+    slot->job_at = segment_after(slot, slot->job_at);
+    if (slot->segment_done == 0) return;
+  }
+}
+
 /* Returns 0 when the job is complete, -EAGAIN if it continues later, or another -errno. */
 static i64 send_segments(struct shard *shard, struct slot *slot) {
   i64 turn = 0, result;
   while (slot->job_at < slot->job_end) {
-    const struct segment *segment = (const struct segment *)((i64)slot->job + slot->job_at);
-    i32 next = slot->job_at + sizeof *segment + (segment->file == SEGMENT_BYTES ? (segment->length + 7) & ~7 : 0);
+    const struct segment *segment = segment_at(slot, slot->job_at);
     if (segment->file == SEGMENT_END) {
       result = slot->tls ? tls_send_end(slot) : 0;
       return result < 0 ? result : call(SYS_SHUTDOWN, slot->fd, SHUT_WR, 0, 0, 0, 0);
     }
     if (turn >= SEND_TURN_BYTES) return -ERR_AGAIN;
-    result = send_part(shard, slot, segment, next == slot->job_end);
+    result = is_in_memory(segment) ? send_memory(slot) : send_range(shard, slot, segment);
     if (result < 0) return result;
     turn += result;
-    RELEASE(slot->job_sent, slot->job_sent + (i32)result);
-    slot->segment_done += (i32)result;
-    if (slot->segment_done < segment->length) continue;
-    slot->job_at = next;
-    slot->segment_done = 0;
+    advance_job(slot, result);
   }
   return slot->tls ? tls_flush(slot) : 0;
 }
@@ -238,7 +321,7 @@ static void yield_if_asked(struct shard *shard, i32 job_kind) {
 #if HAS_THREADS
   i32 yields = job_kind == JOB_YIELDING;
   if (shard->loop_bell < 0 || job_kind == JOB_SMALL) return;
-  publish(shard);
+  if (shard->is_urgent) publish(shard);
   if (yields != shard->yields) give_way(yields ? YIELDING_SLICE_NS : WORK_SLICE_NS);
   shard->yields = yields;
   if (yields) raw_call(SYS_SCHED_YIELD, 0, 0, 0, 0, 0, 0);
@@ -332,11 +415,13 @@ static void *run_shard(void *given) {
     run_commands(shard);
     if (shard->is_quitting) return 0;
     run_ready(shard);
-    publish(shard);
     is_stalled = shard->ready_at < shard->ready_count || !has_event_room(shard);
+    i32 is_due = shard->is_urgent || is_stalled || shard->ready_count == 0 || shard->quiet_turns == QUIET_TURNS_MAX;
+    if (is_due) publish(shard);
+    else if (shard->events_given != shard->events_made) shard->quiet_turns++;
     STORE(shard->sleep, is_stalled ? STALLED : IN_EPOLL);
     is_idle = LOAD(shard->commands_given) == shard->commands_done;
-    if (!is_stalled) find_ready(shard, is_idle ? -1 : 0);
+    if (!is_stalled) find_ready(shard, !is_idle ? 0 : shard->quiet_turns > 0 ? QUIET_MS_MAX : -1);
     else if (is_idle || !has_event_room(shard)) {
       i64 millisecond[2] = {0, 1000000};
       raw_call(SYS_FUTEX, (i64)&shard->sleep, FUTEX_WAIT_PRIVATE, STALLED, (i64)millisecond, 0, 0);

@@ -23,7 +23,7 @@ enum {
 enum { SEND_IDLE, SEND_RUNNING, SEND_WATCHED };
 /* After a JOB_YIELDING, a thread yields its CPU to clients that wait for small responses. */
 enum { JOB_SMALL, JOB_LARGE, JOB_YIELDING };
-enum { SEGMENT_BYTES = -1, SEGMENT_END = -2 };
+enum { SEGMENT_BYTES = -1, SEGMENT_END = -2, SEGMENT_PINNED = -3 };
 
 struct command {
   i32 kind, value;
@@ -39,7 +39,7 @@ struct event {
 struct segment {
   i32 file; /* a descriptor, or SEGMENT_* */
   i32 length;
-  double position;
+  double position; /* in the file, or the address of a SEGMENT_PINNED */
 };
 
 /* One socket. JavaScript zeroes it, and fills the first two groups. */
@@ -62,7 +62,9 @@ struct slot {
   u32 read_total, read_until;
   const struct openssl *ssl;
   i32 copies_files; /* sendfile was refused; of the shard that runs the job */
-  u8 unused[12];
+  /* Owned by the shard that reads: where the stream is within a frame, or within its length prefix. */
+  i32 frame_left, prefix_bytes;
+  u32 prefix;
 };
 
 struct slab {
@@ -78,6 +80,7 @@ struct shard {
   i32 sleep, has_rung, must_halt, has_halted;
   /* The remaining fields are private to the thread that runs the shard. */
   u32 events_made;
+  i32 is_urgent, quiet_turns; /* of the events that are not published yet */
   i32 readers, writers; /* epoll sets; the second, and `bell`, stand in the first */
   i32 bell, loop_bell;  /* eventfds: of this shard, and of the loop's (-1: this is the loop's) */
   i32 ready_at, ready_count, is_quitting, yields;

@@ -375,8 +375,7 @@ export class ShimNative {
     const list = pieces.length > PIECES_MAX ? [Buffer.concat(pieces)] : pieces;
     const count = this.#fillTable(list, 0);
     const reason = this.#c.mr_scan_batch(words, flags, this.#table, count, this.#crcTables);
-    takeScan(words, out, reason, flags);
-    return reason;
+    return takeScan(words, 0, out, reason, flags);
   }
 
   scanRun(bytes: Uint8Array, start: number, end: number, out: RunScan, flags = 0): number {
@@ -471,28 +470,29 @@ export class ShimMappedFile {
   }
 }
 
-/** From the words that C wrote (OUT_* in batch_scan.c) to the caller's object. */
-export function takeScan(words: Float64Array, out: BatchScan, reason: number, flags: number): void {
-  clearScan(out, words[0]!);
-  out.badRecord = words[15]!;
-  out.leaderEpoch = words[1]!;
-  out.attributes = words[2]!;
+/** From the words that C wrote (OUT_* in batch_scan.c) to the caller's object. Returns `reason`. */
+export function takeScan(words: Float64Array, at: number, out: BatchScan, reason: number, flags: number): number {
+  clearScan(out, words[at]!);
+  out.badRecord = words[at + 15]!;
+  out.leaderEpoch = words[at + 1]!;
+  out.attributes = words[at + 2]!;
   out.codec = out.attributes & CODEC_MASK;
-  out.baseOffset = words[3]!;
-  out.lastOffsetDelta = words[4]!;
-  out.baseTimestamp = words[5]!;
-  out.maxTimestamp = words[6]!;
-  out.producerId = words[7]!;
-  out.producerEpoch = words[8]!;
-  out.baseSequence = words[9]!;
-  out.recordsCount = words[10]!;
-  if (reason !== SCAN_OK || out.codec !== 0 || (flags & SCAN_RECORDS) === 0) return;
+  out.baseOffset = words[at + 3]!;
+  out.lastOffsetDelta = words[at + 4]!;
+  out.baseTimestamp = words[at + 5]!;
+  out.maxTimestamp = words[at + 6]!;
+  out.producerId = words[at + 7]!;
+  out.producerEpoch = words[at + 8]!;
+  out.baseSequence = words[at + 9]!;
+  out.recordsCount = words[at + 10]!;
+  if (reason !== SCAN_OK || out.codec !== 0 || (flags & SCAN_RECORDS) === 0) return reason;
   out.walked = true;
-  out.walkedMaxTimestamp = words[11]!;
-  out.walkedMinTimestamp = words[12]!;
-  out.maxTimestampOffsetDelta = words[13]!;
-  out.firstNullKey = words[14]!;
+  out.walkedMaxTimestamp = words[at + 11]!;
+  out.walkedMinTimestamp = words[at + 12]!;
+  out.maxTimestampOffsetDelta = words[at + 13]!;
+  out.firstNullKey = words[at + 14]!;
   out.hasNullKey = out.firstNullKey >= 0;
+  return reason;
 }
 
 function newUnpackRoom(): Mapping {

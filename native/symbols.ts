@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 22;
+export const ABI_VERSION = 23;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -60,6 +60,7 @@ export const SHIM_SYMBOLS = {
   mr_tls_context: { args: ["f64", "ptr", "ptr", "ptr", "ptr", "ptr", "f64", "f64"], returns: "f64" },
   mr_tls_context_free: { args: ["f64", "f64"], returns: "f64" },
   mr_tls_begin: { args: ["f64", "f64", "f64", "f64"], returns: "f64" },
+  mr_tls_connect: { args: ["f64", "ptr", "ptr"], returns: "f64" },
   mr_tls_end: { args: ["f64"], returns: "f64" },
   mr_tls_tell: { args: ["f64", "f64", "ptr", "f64"], returns: "f64" },
   mr_has_threads: { args: [], returns: "f64" },

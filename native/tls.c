@@ -1,5 +1,5 @@
 /*
- * The server side of TLS for the reactor, by the system's OpenSSL 3. The library is loaded when a listener
+ * TLS for the reactor, by the system's OpenSSL 3. The library is loaded when a listener or a replication stream
  * needs it; nothing is linked, and no header is needed. A connection's state is used by one thread at a time.
  */
 #include "reactor.h"
@@ -7,7 +7,7 @@
 #if HAS_THREADS
 
 #define TLS_FUNCTIONS(F)                                                                                   \
-  F(void *, TLS_server_method, void) F(void *, SSL_CTX_new, void *) F(void, SSL_CTX_free, void *)          \
+  F(void *, TLS_method, void)        F(void *, SSL_CTX_new, void *) F(void, SSL_CTX_free, void *)          \
   F(i64, SSL_CTX_ctrl, void *, i32, i64, void *) F(u64, SSL_CTX_set_options, void *, u64)                  \
   F(i64, SSL_CTX_callback_ctrl, void *, i32, void *) F(void, SSL_CTX_set_security_level, void *, i32)      \
   F(i32, SSL_CTX_set_cipher_list, void *, const char *)                                                    \
@@ -26,7 +26,10 @@
   F(i32, BIO_free, void *) F(i64, BIO_ctrl, void *, i32, i64, void *) F(i32, BIO_test_flags, void *, i32)  \
   F(i64, BIO_int_ctrl, void *, i32, i64, i32) F(void *, SSL_new, void *) F(void, SSL_free, void *)         \
   F(void, SSL_set_bio, void *, void *, void *) F(void *, SSL_get_wbio, void *)                             \
-  F(void, SSL_set_verify, void *, i32, void *) F(i32, SSL_accept, void *)                                  \
+  F(void, SSL_set_verify, void *, i32, void *) F(i32, SSL_do_handshake, void *)                            \
+  F(void, SSL_set_accept_state, void *) F(void, SSL_set_connect_state, void *)                             \
+  F(i32, SSL_set1_host, void *, const char *) F(void, SSL_set_hostflags, void *, u32)                      \
+  F(i64, SSL_ctrl, void *, i32, i64, const char *) F(void, SSL_set_security_level, void *, i32)            \
   F(i32, SSL_read, void *, u8 *, i32) F(i32, SSL_write, void *, const u8 *, i32)                           \
   F(i32, SSL_has_pending, void *) F(i32, SSL_shutdown, void *) F(i32, SSL_get_error, void *, i32)          \
   F(void *, SSL_get0_peer_certificate, void *) F(i64, SSL_get_verify_result, void *)                       \
@@ -43,11 +46,12 @@ struct openssl {
 /* OpenSSL's macros, which belong to its ABI. */
 enum { SSL_FAILED = 1, SSL_WANTS_READ = 2, SSL_WANTS_WRITE = 3, SSL_PEER_ENDED = 6 };
 enum {
-  CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_SESSION_CACHE = 44, CTRL_SERVERNAME_CALLBACK = 53,
+  CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_SESSION_CACHE = 44, CTRL_SERVERNAME_CALLBACK = 53, CTRL_SERVERNAME = 55,
   CTRL_CHAIN_CERT = 89, CTRL_MIN_VERSION = 123, CTRL_MAX_VERSION = 124, BIO_FLUSH = 11, BIO_BUFFER_SIZE = 117
 };
 #define BIO_SHOULD_RETRY 8
 #define PARTIAL_CHAIN 0x80000
+#define NO_PARTIAL_WILDCARDS 0x4
 /* Partial writes, from a buffer that may move; the chain as given; no buffers while idle. */
 #define MODES (0x1 | 0x2 | 0x8 | 0x10)
 /* Treat EOF without close_notify as a clean close, prefer the server's cipher order, and forbid renegotiation. */
@@ -110,7 +114,7 @@ EXPORT double mr_tls_context(double versions, const char *ciphers, const char *k
                              const char *passphrase, const char *chain, const char *anchors,
                              double names_anchors, double functions) {
   const struct openssl *ssl = (struct openssl *)(i64)functions;
-  void *context = ssl->SSL_CTX_new(ssl->TLS_server_method());
+  void *context = ssl->SSL_CTX_new(ssl->TLS_method());
   i32 is_whole;
   if (!context) return 0;
   /* The listener's settings and certificate_policy.ts decide, and not a policy of the distribution. */
@@ -156,9 +160,28 @@ EXPORT double mr_tls_begin(double address, double context, double verify, double
   }
   ssl->SSL_set_bio(tls, in, ssl->BIO_push(buffer, out));
   ssl->SSL_set_verify(tls, (i32)verify, 0);
+  ssl->SSL_set_accept_state(tls);
   slot->tls = tls;
   slot->ssl = ssl;
   return 1;
+}
+
+/*
+ * Makes a connection that has just begun the client. Its peer's certificate must be for `verified_host`, and it asks
+ * for `server_name`, unless they are empty. 0: OpenSSL rejects a name.
+ */
+EXPORT double mr_tls_connect(double address, const char *verified_host, const char *server_name) {
+  struct slot *slot = (struct slot *)(i64)address;
+  const struct openssl *ssl = slot->ssl;
+  i32 is_named;
+  ssl->SSL_set_connect_state(slot->tls);
+  ssl->SSL_set_security_level(slot->tls, 1); /* no certificate policy in JavaScript rejects weak signatures here */
+  ssl->SSL_set_hostflags(slot->tls, NO_PARTIAL_WILDCARDS);
+  is_named = (!*verified_host || ssl->SSL_set1_host(slot->tls, verified_host) == 1) &&
+             (!*server_name || ssl->SSL_ctrl(slot->tls, CTRL_SERVERNAME, 0, server_name) == 1);
+  ssl->ERR_clear_error();
+  slot->tls_has_more = 1; /* the client speaks first */
+  return is_named;
 }
 
 EXPORT double mr_tls_end(double address) {
@@ -211,7 +234,7 @@ static i64 tls_outcome(struct slot *slot, i32 result, i32 *wants_write) {
 static i64 tls_handshake(struct slot *slot) {
   i32 result;
   tls_forget_errors(slot);
-  result = slot->ssl->SSL_accept(slot->tls);
+  result = slot->ssl->SSL_do_handshake(slot->tls);
   return result == 1 ? 1 : tls_outcome(slot, result, &slot->tls_has_more);
 }
 
@@ -277,6 +300,7 @@ EXPORT double mr_tls_load(void) { return 0; }
 EXPORT double mr_tls_context(void) { return 0; }
 EXPORT double mr_tls_context_free(void) { return 0; }
 EXPORT double mr_tls_begin(void) { return 0; }
+EXPORT double mr_tls_connect(void) { return 0; }
 EXPORT double mr_tls_end(void) { return 0; }
 EXPORT double mr_tls_tell(void) { return 0; }
 #define tls_handshake(slot) (-ERR_NOSYS)

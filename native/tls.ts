@@ -21,7 +21,7 @@ const USUAL_BYTES = 512;
 /** Room for struct openssl. */
 const FUNCTIONS_BYTES = 4096;
 
-/** NativeTls: server-side TLS with the system's OpenSSL (tls.c). Contexts and slots are passed by address. */
+/** NativeTls: TLS with the system's OpenSSL (tls.c). Contexts and slots are passed by address. */
 export class NativeTls {
   readonly #c: ShimSymbols;
   readonly #functions: number;
@@ -42,7 +42,6 @@ export class NativeTls {
   /** Returns null if OpenSSL rejects the material. */
   newContext(material: TlsMaterial): number | null {
     const { anchors, chain, ciphers, key, passphrase } = material;
-    const text = (value: string) => Buffer.from(`${value}\0`);
     return (
       this.#c.mr_tls_context(
         (VERSIONS[material.versionMin] << 16) | VERSIONS[material.versionMax],
@@ -65,6 +64,11 @@ export class NativeTls {
   /** False: out of memory. */
   begin(slot: number, context: number, clientAuth: keyof typeof VERIFY): boolean {
     return this.#c.mr_tls_begin(slot, context, VERIFY[clientAuth], this.#functions) === 1;
+  }
+
+  /** After `begin`, makes this end the client. Null skips the host check, or the SNI. False: a name is invalid. */
+  connect(slot: number, verifiedHost: string | null, serverName: string | null): boolean {
+    return this.#c.mr_tls_connect(slot, text(verifiedHost ?? ""), text(serverName ?? "")) === 1;
   }
 
   /** `end` and `tell` require that no shard is using the slot. */
@@ -93,4 +97,8 @@ export class NativeTls {
     if (length > room) return this.#read(slot, what, length);
     return length <= 0 ? null : bytes.subarray(0, length);
   }
+}
+
+function text(value: string): Buffer {
+  return Buffer.from(`${value}\0`);
 }

@@ -1,4 +1,4 @@
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { loopCpuSeconds, processCpuSeconds, touchMib } from "../load/machine.ts";
 import { PARTITIONS } from "./sides.ts";
 import type { Side } from "./sides.ts";

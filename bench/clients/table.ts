@@ -1,5 +1,5 @@
-import { INTERVAL_COUNT_MIN, median } from "../../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { INTERVAL_COUNT_MIN, median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { markdownTable } from "../release/markdown.ts";
 import { ratioOf } from "../pairs.ts";
 

@@ -1,10 +1,18 @@
 /** One step of bench/database.ts: `child.mjs millrace|sqlite STEP DIR`. Both sides fsync every commit. */
+import { execFileSync } from "node:child_process";
 import { writeSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { openDatabase } from "millrace";
+import { SCALING, cpuMicrosOf } from "./scaling.ts";
 
 interface Side {
+  append(key: string): Promise<unknown> | unknown;
+  /** Writes to two topics or tables atomically. */
+  appendTwo(key: string): Promise<unknown> | void;
+  countKeys(prefix: string): Promise<number> | number;
+  /** Overwrites a key and compacts, which moves every record. */
+  compact(): Promise<void> | void;
   /** Reads the key's last version, and appends if it is still that. */
   appendIfUnchanged(key: string): Promise<unknown> | void;
   putAll(keys: readonly string[]): Promise<unknown> | void;
@@ -36,6 +44,14 @@ async function millrace(dir: string): Promise<Side> {
   const [events, latest] = [await open("events"), await open("latest")];
   const recordsOf = (keys: readonly string[]) => keys.map((key) => ({ key, value: VALUE }));
   return {
+    append: (key) => events.append({ key, value: VALUE }),
+    appendTwo: (key) =>
+      db.atomic().append(events, { key, value: VALUE }).append(latest, { key, value: VALUE }).commit(),
+    countKeys: async (prefix) => (await Array.fromAsync(latest.keys({ prefix }))).length,
+    async compact() {
+      await latest.append(recordsOf([keyOf(0)])).then(() => latest.get(keyOf(0)));
+      await (await db.topic("latest", { config: { "cleanup.policy": "compact" } })).cleanUp();
+    },
     appendIfUnchanged: async (key) =>
       events.append({ key, value: VALUE }, { ifLastOffset: (await events.get(key))?.offset ?? null }),
     putAll: (keys) => latest.append(recordsOf(keys)).then(() => latest.get(keys[0]!)),
@@ -76,7 +92,12 @@ function sqlite(dir: string): Side {
     work();
     db.exec("COMMIT");
   };
+  const keysIn = db.prepare("SELECT key FROM latest WHERE key >= ? AND key < ?");
   return {
+    append: (key) => put.run(key, VALUE),
+    appendTwo: (key) => inTransaction(() => [insert.run(key, VALUE), put.run(key, VALUE)]),
+    countKeys: (prefix) => keysIn.all(prefix, `${prefix}~`).length,
+    compact: () => db.exec("VACUUM"),
     appendIfUnchanged(key) {
       if (insertIf.run(key, VALUE, key, last.get(key)?.["id"] ?? null).changes !== 1) throw new Error("a conflict");
     },
@@ -98,10 +119,10 @@ function sqlite(dir: string): Side {
   };
 }
 
-/** The rate of `work`, which counts for `units`, after a warm-up of the same length. */
-async function rateOf(units: number, workers: number, work: (worker: number) => unknown): Promise<number> {
+/** The rate of `work`, which counts for `units`, in the last slice. The others are the warm-up. */
+async function rateOf(units: number, workers: number, work: (worker: number) => unknown, slices = 2): Promise<number> {
   let rate = 0;
-  for (let slice = 0; slice < 2; slice++) {
+  for (let slice = 0; slice < slices; slice++) {
     const startMs = performance.now();
     let count = 0;
     const loop = async (_: unknown, worker: number): Promise<void> => {
@@ -113,9 +134,9 @@ async function rateOf(units: number, workers: number, work: (worker: number) => 
   return rate;
 }
 
-async function project(side: Side, isEach: boolean): Promise<number> {
+async function project(side: Side, isEach: boolean, slices = 2): Promise<number> {
   let rate = 0;
-  for (let slice = 0; slice < 2; slice++) {
+  for (let slice = 0; slice < slices; slice++) {
     await side.appendInput(Array.from({ length: INPUT_RECORDS }, () => randomKey(RESULT_KEYS)));
     const startMs = performance.now();
     await side.project(isEach);
@@ -130,10 +151,31 @@ async function fill(side: Side): Promise<number> {
   return 0;
 }
 
+/** A second handle's lookups warm the JIT, but not the cache of SQLite's first. */
+async function uncached(side: Side, second: Side): Promise<number> {
+  await second.lookUp(50_000);
+  await second.close();
+  execFileSync("find", [dir, "-type", "f", "-exec", "dd", "if={}", "iflag=nocache", "count=0", "status=none", ";"]);
+  return (await cpuMicrosOf(1, () => side.lookUp(2_000))) / 2_000;
+}
+
+async function list(side: Side): Promise<void> {
+  if ((await side.countKeys(randomKey(KEYS).slice(0, -2))) !== 100) throw new Error("a listing lacks keys");
+}
+
 const [name, step, dir] = process.argv.slice(2) as [string, string, string];
 const openedMs = performance.now();
-const side = name === "sqlite" ? sqlite(dir) : await millrace(dir);
-const STEPS: Readonly<Record<string, () => Promise<number>>> = {
+const open = name === "sqlite" ? sqlite : millrace;
+const side = await open(dir);
+let written = 0;
+const STEPS: Readonly<Record<string, (dir: string) => Promise<number>>> = {
+  append: () => rateOf(1, 1, () => side.append(keyOf(written++))),
+  atomic: () => rateOf(1, 1, () => side.appendTwo(keyOf(written++))),
+  "atomic-warm": () => rateOf(1, 1, () => side.appendTwo(keyOf(written++)), 5),
+  "project-one-warm": () => project(side, false, 6),
+  compacted: async () => (await side.compact(), rateOf(1_000, 1, () => side.lookUp(1_000))),
+  uncached: async () => uncached(side, await open(dir)),
+  list: () => rateOf(1, 1, () => list(side)),
   conditional: () => rateOf(1, 100, (worker) => side.appendIfUnchanged(keyOf(worker))),
   latest: () => rateOf(1_000, 1, () => side.lookUp(1_000)),
   "project-each": () => project(side, true),
@@ -142,6 +184,6 @@ const STEPS: Readonly<Record<string, () => Promise<number>>> = {
   "fill-and-die": () => fill(side),
   reopen: async () => (await side.lookUp(1), performance.now() - openedMs),
 };
-writeSync(1, String(await STEPS[step]!()));
+writeSync(1, String(await (STEPS[step] ?? SCALING[step]!)(dir)));
 if (step === "fill-and-die") process.kill(process.pid, "SIGKILL");
 await side.close();

@@ -3,7 +3,7 @@
  *
  *   bun bench/embedded/follow.ts DIR MILLISECONDS
  */
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { openLog } from "../../engine/embed/index.ts";
 import { BATCH_RECORDS } from "./work.ts";
 

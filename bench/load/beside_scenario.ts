@@ -14,7 +14,7 @@ import { buildProgram } from "./native_build.ts";
 import { measureWith } from "./generator.ts";
 import { BROKER_PROPERTIES, DISTURBED, NOT_WARM, type RunOptions } from "./network_run.ts";
 import { type Outcome, shortNumber } from "./report.ts";
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { bootstrapMedian } from "./statistics.ts";
 import type { Target } from "./targets.ts";
 import { warm } from "./warming.ts";

@@ -1,9 +1,9 @@
 /** codecs: batches that a producer has compressed pass through as they are, so each codec gets as many bytes a second. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { encodeBatch } from "../../engine/cli/bench/batch.ts";
-import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
-import { median, medianRatio } from "../../engine/cli/bench/statistics.ts";
+import { encodeBatch } from "../../engine/tools/bench/batch.ts";
+import { DEFAULT_PLANS } from "../../engine/tools/bench/plan.ts";
+import { median, medianRatio } from "../../engine/tools/bench/statistics.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { Codec, codecName } from "../../engine/core/model/compression.ts";
 import type { TimestampMs } from "../../engine/core/model/offsets.ts";

@@ -1,6 +1,6 @@
 /** embedded: records of 100 B kept by a program itself: appended and read back, beside what else it could use. */
 import { join } from "node:path";
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { BATCH_RECORDS } from "../embedded/work.ts";
 import type { EmbeddedResult } from "../embedded/work.ts";
 import type { FollowResult } from "../embedded/follow.ts";
@@ -32,7 +32,7 @@ const FOLLOW_GOALS: readonly Goal<keyof FollowResult>[] = [
   { figure: "p50Us", of: null, bound: "at most", value: 20 },
 ];
 
-/** Records a second of each store, for docs/benchmarks.md. */
+/** Records a second of each store, for docs/reference/benchmark-results.md. */
 export interface EmbeddedTable {
   readonly stores: readonly string[];
   readonly rows: readonly { readonly title: string; readonly recordsPerSecond: readonly number[] }[];

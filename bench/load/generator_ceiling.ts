@@ -4,14 +4,14 @@
  *
  *   bun bench/load/generator_ceiling.ts [--seconds 2] [--only fetch]
  */
-import { encodeBatch } from "../../engine/cli/bench/batch.ts";
-import type { LaneSettings, Routed } from "../../engine/cli/bench/lanes.ts";
-import { produceLanes, storedLanes } from "../../engine/cli/bench/lanes.ts";
-import { Meter } from "../../engine/cli/bench/meter.ts";
-import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
-import type { LoadPlan } from "../../engine/cli/bench/plan.ts";
-import type { FetchLane } from "../../engine/cli/bench/fetch_lane.ts";
-import type { ProduceLane } from "../../engine/cli/bench/produce_lane.ts";
+import { encodeBatch } from "../../engine/tools/bench/batch.ts";
+import type { LaneSettings, Routed } from "../../engine/tools/bench/lanes.ts";
+import { produceLanes, storedLanes } from "../../engine/tools/bench/lanes.ts";
+import { Meter } from "../../engine/tools/bench/meter.ts";
+import { DEFAULT_PLANS } from "../../engine/tools/bench/plan.ts";
+import type { LoadPlan } from "../../engine/tools/bench/plan.ts";
+import type { FetchLane } from "../../engine/tools/bench/fetch_lane.ts";
+import type { ProduceLane } from "../../engine/tools/bench/produce_lane.ts";
 import { ZERO_UUID } from "../../engine/core/base/uuid.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { SystemClock } from "../../engine/io/clock.ts";

@@ -3,7 +3,7 @@
  * read, partitions in a fetch session. Flat or logarithmic is the goal; Kafka is measured in turn.
  */
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { createTopic, deleteTopic } from "./admin.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
 import { lineOf } from "./lines.ts";

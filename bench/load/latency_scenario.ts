@@ -2,7 +2,7 @@
  * latency-*: how long a message takes until a consumer has it, at a steady rate (open loop), Millrace and Kafka in turn.
  * The generator sleeps until a message is due: one that spun would take half of a small machine from the brokers.
  */
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "./broker_pool.ts";
 import { createTopic, deleteTopic } from "./admin.ts";
 import type { Latency, Slice } from "./measurement.ts";

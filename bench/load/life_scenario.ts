@@ -4,7 +4,7 @@
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { createTopic, countBrokers, waitForLeader } from "./admin.ts";
 import { generatorCommand, measureWith } from "./generator.ts";
 import { lineOf } from "./lines.ts";

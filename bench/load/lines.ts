@@ -2,9 +2,9 @@
  * Lines: what a scenario found, figure by figure, beside Apache Kafka and the floor, and whether the goals are met. The
  * release's table and plots are made of nothing else.
  */
-import type { Interval } from "../../engine/cli/bench/statistics.ts";
-import { median } from "../../engine/cli/bench/statistics.ts";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import type { Interval } from "../../engine/tools/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { figuresOf } from "./measurement.ts";
 import type { Figures, Slice } from "./measurement.ts";
 import { pairedRatio } from "./paired_ratio.ts";

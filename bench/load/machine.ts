@@ -1,10 +1,10 @@
 /** Facts about this machine and its processes, read from /proc, and the touching of memory before a slice. */
-import { ftruncateSync, openSync, readFileSync, readSync, rmSync } from "node:fs";
+import { ftruncateSync, openSync, readFileSync, readSync, readdirSync, rmSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
-import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
-import { machineConditions } from "../../engine/cli/bench/machine_conditions.ts";
-import type { MachineConditions } from "../../engine/cli/bench/machine_conditions.ts";
+import { conditionsText } from "../../engine/tools/bench/conditions_text.ts";
+import { machineConditions } from "../../engine/tools/bench/machine_conditions.ts";
+import type { MachineConditions } from "../../engine/tools/bench/machine_conditions.ts";
 import { buildProgram, compilerVersion } from "./native_build.ts";
 
 /** Touched before each slice that writes: more than a slice keeps in the page cache. */
@@ -35,6 +35,19 @@ export function taskTime(folder: string): { readonly name: string; readonly ms: 
   const [, name, rest] = /\((.*)\) (.*)/s.exec(readFileSync(`${folder}/stat`, "latin1"))!;
   const fields = rest!.split(" ");
   return { name: name!, ms: (Number(fields[11]) + Number(fields[12])) * TICK_MS };
+}
+
+/** By thread ID: the threads of a process that are running now. */
+export function threadTimes(pid: number): Map<string, ReturnType<typeof taskTime>> {
+  const times = new Map<string, ReturnType<typeof taskTime>>();
+  for (const id of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      times.set(id, taskTime(`/proc/${pid}/task/${id}`));
+    } catch {
+      // The thread has exited since the listing.
+    }
+  }
+  return times;
 }
 
 /** Of all threads of a process so far. */

@@ -1,4 +1,4 @@
-import type { Interval } from "../../engine/cli/bench/statistics.ts";
+import type { Interval } from "../../engine/tools/bench/statistics.ts";
 import { figuresOf } from "./measurement.ts";
 import type { Figures, Slice } from "./measurement.ts";
 import { ratioOf } from "../pairs.ts";

@@ -5,7 +5,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../engine/cluster/client/client.ts";
-import { seededRandom } from "../../engine/cli/bench/statistics.ts";
+import { seededRandom } from "../../engine/tools/bench/statistics.ts";
 import { ManyPartitions, askMetadata, connect, countLedPartitions } from "./many_partitions.ts";
 import { processCpuSeconds, processMemory } from "./machine.ts";
 import { lineOf } from "./lines.ts";

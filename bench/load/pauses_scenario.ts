@@ -3,7 +3,7 @@
  * nothing has the same timer: what comes late there is the machine's doing.
  */
 import { join } from "node:path";
-import type { LatencySummary } from "../../engine/cli/bench/histogram.ts";
+import type { LatencySummary } from "../../engine/tools/bench/histogram.ts";
 import { createTopic } from "./admin.ts";
 import { askProbe } from "./ask_probe.ts";
 import { lineOf } from "./lines.ts";

@@ -4,7 +4,7 @@ import type { MachineFacts } from "./machine.ts";
 import type { Line, Verdict } from "./lines.ts";
 import { pairedRatio } from "./paired_ratio.ts";
 import type { Metric } from "./scenarios.ts";
-import { type Interval, median } from "../../engine/cli/bench/statistics.ts";
+import { type Interval, median } from "../../engine/tools/bench/statistics.ts";
 
 export interface Outcome {
   readonly scenario: string;

@@ -1,6 +1,6 @@
 /**
  * The load benchmarks: `bun bench/load/run.ts SCENARIO... [--quick] [--json] [--vs kafka]`; `--help` for the
- * rest. docs/benchmarks.md tells how to read the figures.
+ * rest. docs/reference/benchmark-results.md tells how to read the figures.
  */
 import { cpus } from "node:os";
 import { useSameCongestionControl } from "./congestion.ts";

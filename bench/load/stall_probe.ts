@@ -4,8 +4,8 @@
  * with what it noted since the last one, as a line of JSON.
  */
 import { openSync, readSync } from "node:fs";
-import { Histogram } from "../../engine/cli/bench/histogram.ts";
-import type { LatencySummary } from "../../engine/cli/bench/histogram.ts";
+import { Histogram } from "../../engine/tools/bench/histogram.ts";
+import type { LatencySummary } from "../../engine/tools/bench/histogram.ts";
 
 /** Null: the timer has not come once. */
 export interface Stalls {

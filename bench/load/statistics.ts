@@ -1,5 +1,5 @@
-import { bootstrapMedian as bootstrap } from "../../engine/cli/bench/statistics.ts";
-import type { Interval } from "../../engine/cli/bench/statistics.ts";
+import { bootstrapMedian as bootstrap } from "../../engine/tools/bench/statistics.ts";
+import type { Interval } from "../../engine/tools/bench/statistics.ts";
 
 const RESAMPLES = 4000;
 

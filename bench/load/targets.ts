@@ -12,8 +12,8 @@ import {
   kafkaFormatCommand,
   kafkaLibs,
   kafkaProperties,
-} from "../../engine/cli/bench/kafka_side.ts";
-import { SystemProcessHost } from "../../engine/cli/bench/process_host.ts";
+} from "../../engine/tools/bench/kafka_side.ts";
+import { SystemProcessHost } from "../../engine/tools/bench/process_host.ts";
 import { kafkaLibraries } from "../../test/support/kafka/kafka.ts";
 import { countBrokers } from "./admin.ts";
 import { buildProgram, cacheDir, type Program } from "./native_build.ts";
@@ -98,7 +98,7 @@ export function bundledEntry(root = cacheDir()): string {
   const folder = join(root, "bundle", "current");
   rmSync(folder, { recursive: true, force: true });
   const bundle = join(folder, "main.js");
-  const result = Bun.spawnSync([process.execPath, join(ROOT, "engine/cli/package/bundle.ts"), bundle], { cwd: ROOT });
+  const result = Bun.spawnSync([process.execPath, join(ROOT, "engine/packaging/bundle.ts"), bundle], { cwd: ROOT });
   if (!result.success) throw new Error(`bundling: ${result.stderr.toString()}`);
   return bundle;
 }

@@ -1,9 +1,8 @@
 /** Detects the end of JIT warm-up, which takes seconds on a fast CPU and minutes on a slow one. */
-import { readdirSync } from "node:fs";
-import { taskTime } from "./machine.ts";
+import { threadTimes } from "./machine.ts";
 
 /** JIT thread names of the JVM and JavaScriptCore, as Linux truncates them. */
-const COMPILERS = /^(C[12] Compiler|JITWorker)/;
+export const COMPILERS = /^(C[12] Compiler|JITWorker)/;
 /** A fraction of one core. */
 export const COMPILING_SHARE_MAX = 0.05;
 
@@ -12,14 +11,7 @@ export type CompilerTimes = ReadonlyMap<string, number>;
 
 export function compilerTimes(pid: number): CompilerTimes {
   const times = new Map<string, number>();
-  for (const id of readdirSync(`/proc/${pid}/task`)) {
-    try {
-      const { name, ms } = taskTime(`/proc/${pid}/task/${id}`);
-      if (COMPILERS.test(name)) times.set(id, ms);
-    } catch {
-      // The thread has exited since the listing.
-    }
-  }
+  for (const [id, { ms, name }] of threadTimes(pid)) if (COMPILERS.test(name)) times.set(id, ms);
   return times;
 }
 

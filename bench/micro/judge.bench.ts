@@ -3,8 +3,8 @@
  * text records and are listed by compressed size. Two thresholds in engine/storage/log/batch_preparation.ts choose
  * between the two paths.
  */
-import { encodeBatch } from "../../engine/cli/bench/batch.ts";
-import { DEFAULT_PLANS } from "../../engine/cli/bench/plan.ts";
+import { encodeBatch } from "../../engine/tools/bench/batch.ts";
+import { DEFAULT_PLANS } from "../../engine/tools/bench/plan.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import { UNPACKED_BYTES_MAX } from "../../engine/storage/segment/log_environment.ts";
 import { inspectNow, inspectRecords } from "../../engine/storage/log/record_inspection.ts";

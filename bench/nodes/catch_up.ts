@@ -1,5 +1,5 @@
 /** Measures how a follower catches up on 1 GiB under acks=all load. */
-import { quantile } from "../../engine/cli/bench/statistics.ts";
+import { quantile } from "../../engine/tools/bench/statistics.ts";
 import { deleteTopic } from "../load/admin.ts";
 import type { BenchCluster } from "../load/clusters.ts";
 import { generatorCommand, measureWith } from "../load/generator.ts";

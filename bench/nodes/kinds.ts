@@ -1,5 +1,5 @@
 /** How nodes of Millrace and of Apache Kafka are formatted and started. */
-import { kafkaCommand, kafkaFormatCommand } from "../../engine/cli/bench/kafka_side.ts";
+import { kafkaCommand, kafkaFormatCommand } from "../../engine/tools/bench/kafka_side.ts";
 import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
 import { CLUSTER_ID, ask, eventually } from "../../test/support/node/nodes.ts";
 import { mustRun } from "../../test/support/programs/process.ts";

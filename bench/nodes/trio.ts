@@ -18,6 +18,9 @@ export const TIMEOUT_MS = 120_000;
 /** How nodes of Millrace or of Apache Kafka are run, given their properties file. */
 export interface Kind {
   readonly name: "millrace" | "kafka";
+  /** Each of the three nodes stands for a machine with this many brokers. Only its first is a controller. */
+  readonly brokersPerMachine?: number;
+  readonly environment?: Readonly<Record<string, string>>;
   readonly properties: Readonly<Record<string, string>>;
   untilReady(program: Program, port: number): Promise<unknown>;
   format(file: string): readonly string[];
@@ -49,7 +52,8 @@ export class TrioNode implements ClusterBroker {
   /** Does nothing if the node is already running. */
   async start(): Promise<void> {
     if (this.#program?.hasExited === false) return;
-    this.#program = Program.start(this.#kind.serve(this.#file), { env: LAUNCHER_ENVIRONMENT });
+    const env = { ...LAUNCHER_ENVIRONMENT, ...this.#kind.environment };
+    this.#program = Program.start(this.#kind.serve(this.#file), { env });
     await this.#kind.untilReady(this.#program, this.port);
   }
 
@@ -71,21 +75,23 @@ export class Trio extends BenchCluster {
   /** Formats the nodes without starting them. The directory is removed when this process exits. */
   static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
-    const [ports, controllerPorts] = [freePorts(IDS.length), freePorts(IDS.length)];
-    const tlsPorts = "ssl.keystore.location" in kind.properties ? freePorts(IDS.length) : [];
+    const ids = Array.from({ length: IDS.length * (kind.brokersPerMachine ?? 1) }, (_, index) => index + 1);
+    const [ports, controllerPorts] = [freePorts(ids.length), freePorts(IDS.length)];
+    const tlsPorts = "ssl.keystore.location" in kind.properties ? freePorts(ids.length) : [];
     const nodes = await Promise.all(
-      IDS.map(async (id, index) => {
+      ids.map(async (id, index) => {
         const file = join(dir, `${id}.properties`);
         const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]}`;
+        const controller = IDS.includes(id) ? `,CONTROLLER://127.0.0.1:${controllerPorts[index]}` : "";
         writeFileSync(
           file,
           formatProperties(
             Object.entries({
-              "process.roles": "broker,controller",
+              "process.roles": controller === "" ? "broker" : "broker,controller",
               "node.id": String(id),
               "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
               "controller.listener.names": "CONTROLLER",
-              listeners: `PLAINTEXT://127.0.0.1:${ports[index]},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
+              listeners: `PLAINTEXT://127.0.0.1:${ports[index]}${controller}${tls}`,
               "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
               "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
               "min.insync.replicas": "2",
@@ -122,12 +128,15 @@ export class Trio extends BenchCluster {
     return this.nodes[response.topics[0]!.partitions[0]!.leaderId - 1]!;
   }
 
-  /** Creates a topic with leaders spread evenly over the nodes. Retries until the topic exists. */
+  /**
+   * Creates a topic with leaders spread evenly over the nodes. A partition's replicas are the nth brokers of the three
+   * machines. Retries until the topic exists.
+   */
   async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
-    const assignments = Array.from({ length: partitions }, (_, partitionIndex) => ({
-      partitionIndex,
-      brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!),
-    }));
+    const assignments = Array.from({ length: partitions }, (_, partitionIndex) => {
+      const first = IDS.length * Math.floor((partitionIndex % this.nodes.length) / IDS.length);
+      return { partitionIndex, brokerIds: IDS.map((_id, at) => first + IDS[(partitionIndex + at) % IDS.length]!) };
+    });
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
     await eventually(
       async () =>

@@ -1,4 +1,4 @@
-/** The few figures of a release that the README shows. */
+/** The few figures of a release that docs/performance/kafka.md shows. */
 import { SIDE_NAMES, medianOf } from "../clients/table.ts";
 import { markdownTable } from "./markdown.ts";
 import { clientRows, valueText } from "./table.ts";

@@ -1,5 +1,5 @@
 /** Measures rows one after another, whatever becomes of one of them, and tells how far it is. */
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { BrokerPool, KAFKA_WARMUP_MS } from "../load/broker_pool.ts";
 import { machineFacts } from "../load/machine.ts";
 import { BROKER_PROPERTIES } from "../load/network_run.ts";

@@ -1,7 +1,7 @@
-/** The plots of a release, made from its figures: files that docs/benchmarks.md shows. */
-import { legendOf, linePlot, opening, plotFile, text } from "../../engine/cli/bench/plot.ts";
-import { curveOf, latencyPlot } from "../../engine/cli/bench/report_html.ts";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+/** The plots of a release, made from its figures: files that docs/reference/benchmark-results.md shows. */
+import { legendOf, linePlot, opening, plotFile, text } from "../../engine/tools/bench/plot.ts";
+import { curveOf, latencyPlot } from "../../engine/tools/bench/report_html.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import type { GrowthCurve } from "../load/grow_scenario.ts";
 import type { Line } from "../load/lines.ts";
 import type { Release } from "./release_file.ts";

@@ -1,7 +1,7 @@
 /** Compares results across CPU models, because a lead on one may vanish on another. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { DISTURBED } from "../load/network_run.ts";
 import { markdownTable } from "./markdown.ts";
 import { RESULTS, readRelease } from "./release_file.ts";

@@ -1,5 +1,5 @@
 /** One release's figures: a file in bench/results, of which everything that people read is made. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Line } from "../load/lines.ts";
@@ -33,6 +33,12 @@ export const RESULTS = join(ROOT, "bench/results");
 export function currentVersion(): string {
   const manifest = readFileSync(join(import.meta.dir, "../../package.json"), "utf8");
   return (JSON.parse(manifest) as { version: string }).version;
+}
+
+/** The newest version that has results. The manual shows those until a later version is measured. */
+export function measuredVersion(folder: string): string {
+  const versions = readdirSync(folder).flatMap((name) => /^(\d+\.\d+\.\d+.*)\.json$/.exec(name)?.[1] ?? []);
+  return versions.sort(Bun.semver.order).at(-1) ?? currentVersion();
 }
 
 export function readRelease(version: string, folder: string): Release {

@@ -1,4 +1,4 @@
-/** Writes what people read: tables, plots, and the figures in docs/benchmarks.md and the README. */
+/** Writes what people read: tables, plots, and the figures in the manual. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { headlineTable } from "./headlines.ts";
@@ -9,8 +9,8 @@ import type { Release } from "./release_file.ts";
 import { figuresText, longTable, putBetweenMarks } from "./table.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-/** As seen from docs/benchmarks.md. */
-const RESULTS_FROM_DOCS = "../bench/results/";
+/** As seen from docs/reference/benchmark-results.md. */
+const RESULTS_FROM_DOCS = "../../bench/results/";
 
 /** `folder` null: where a release's figures belong, and into the pages; else all of it into that folder. */
 export function renderRelease(release: Release, folder: string | null): void {
@@ -36,7 +36,7 @@ export function pageChanges(release: Release, plots: readonly string[]): Readonl
     figures.push("### By CPU model", processorsTable([{ release, folder: "" }, ...others], RESULTS_FROM_DOCS));
   }
   return new Map([
-    ["docs/benchmarks.md", (page) => putBetweenMarks(page, "release figures", figures.join("\n\n"))],
-    ["README.md", (page) => putBetweenMarks(page, "headline figures", headlineTable(release))],
+    ["docs/reference/benchmark-results.md", (page) => putBetweenMarks(page, "release figures", figures.join("\n\n"))],
+    ["docs/performance/kafka.md", (page) => putBetweenMarks(page, "headline figures", headlineTable(release))],
   ]);
 }

@@ -1,6 +1,6 @@
-/** A release's figures as Markdown: a section of docs/benchmarks.md, and a table with every line. */
-import { conditionsText } from "../../engine/cli/bench/conditions_text.ts";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+/** A release's figures as Markdown: a section of docs/reference/benchmark-results.md, and a table with every line. */
+import { conditionsText } from "../../engine/tools/bench/conditions_text.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { clientsTable } from "../clients/table.ts";
 import type { ClientRow } from "../clients/table.ts";
 import type { EmbeddedTable } from "../load/embedded_scenario.ts";

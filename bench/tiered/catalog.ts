@@ -1,9 +1,9 @@
 /** Measures the startup cost of many remote segments. Their objects are never read, so they are not created. */
 import { readFileSync } from "node:fs";
-import { encodeEvent, metadataPartitionOf } from "../../engine/cluster/tier/metadata_records.ts";
-import type { SegmentEvent } from "../../engine/cluster/tier/metadata_records.ts";
-import { SegmentState } from "../../engine/cluster/tier/remote_segment.ts";
-import type { RemoteSegment } from "../../engine/cluster/tier/remote_segment.ts";
+import { encodeEvent, metadataPartitionOf } from "../../engine/cluster/tier/catalog/metadata_records.ts";
+import type { SegmentEvent } from "../../engine/cluster/tier/catalog/metadata_records.ts";
+import { SegmentState } from "../../engine/cluster/tier/catalog/remote_segment.ts";
+import type { RemoteSegment } from "../../engine/cluster/tier/catalog/remote_segment.ts";
 import { plainBatch } from "../../engine/core/model/records.ts";
 import { REMOTE_METADATA_TOPIC } from "../../engine/core/model/topic_name.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";

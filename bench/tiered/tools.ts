@@ -1,5 +1,5 @@
 /** Helpers for the scenarios of tiered.ts. */
-import { median } from "../../engine/cli/bench/statistics.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
 import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { nextOffsetOf } from "../../engine/core/model/record_batch.ts";
 import { fetchRequest, fetchResponse } from "../../engine/core/wire/api/01_fetch.ts";

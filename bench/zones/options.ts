@@ -6,18 +6,21 @@ import type { Row } from "./rows.ts";
 import { parseSides } from "./sides.ts";
 import type { Timing } from "./slice.ts";
 
-const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets]...] [options]      without rows: every workload at 2 ms
+const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited]...] [options]   without rows: every workload at 2 ms
   workloads          ${[...WORKLOADS.keys()].join(" ")}
   @0                 plain loopback
   :tls               the clients use TLS
   :packets           delay packets below TCP, where socket buffers count, instead of bytes in a proxy
-  --sides A,B,...    millrace, os, kafka, kafka-tuned, or the path of a checkout (default millrace,kafka,kafka-tuned);
-                     ratios are the first side divided by each other side
+  :limited           each broker thread gets only a share of a core; needs root and cgroup v1
+  --sides A,B,...    millrace, os, two-brokers, four-brokers, kafka, kafka-tuned, or the path of a checkout
+                     (default millrace,kafka,kafka-tuned); ratios are the first side divided by each other side
   --rounds N         slices of each side in a row (default 3)
   --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
   --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
   --warm-millrace N  the same for each other side (default 60)
   --tls              TLS in every row, for clients and for replication
+  --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
+  --thread-share N   the share in :limited rows, from 0.05 to 1 (default 0.07)
   --json             every sample as one JSON document; the tables go to stderr`;
 
 export interface Options extends Timing {
@@ -27,6 +30,7 @@ export interface Options extends Timing {
   readonly warmKafkaSeconds: number;
   readonly warmMillraceSeconds: number;
   readonly isAllTls: boolean;
+  readonly hasThreads: boolean;
   readonly isJson: boolean;
 }
 
@@ -51,6 +55,8 @@ function parseOptions(): Options {
       "warm-kafka": { type: "string", default: "600" },
       "warm-millrace": { type: "string", default: "60" },
       tls: { type: "boolean", default: false },
+      threads: { type: "boolean", default: false },
+      "thread-share": { type: "string", default: "0.07" },
       json: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -73,6 +79,8 @@ function parseOptions(): Options {
     warmKafkaSeconds: number("warm-kafka", 0),
     warmMillraceSeconds: number("warm-millrace", 0),
     isAllTls: values.tls,
+    hasThreads: values.threads,
+    threadShare: number("thread-share", 0.05),
     isJson: values.json,
   };
 }

@@ -1,9 +1,10 @@
 /** Medians and paired ratios of a row, and their text. */
-import { median } from "../../engine/cli/bench/statistics.ts";
-import { tableText } from "../../engine/cli/shell/table.ts";
-import { shortNumber } from "../../engine/cli/shell/units.ts";
+import { median } from "../../engine/tools/bench/statistics.ts";
+import { tableText } from "../../engine/tools/shell/table.ts";
+import { shortNumber } from "../../engine/tools/shell/units.ts";
 import { ratioOf } from "../pairs.ts";
 import type { Path, Row } from "./rows.ts";
+import { PROJECTED_CORES } from "./slice.ts";
 import type { Sample } from "./slice.ts";
 import { JIT_PERCENT_MAX } from "./warm_up.ts";
 import type { WarmUp } from "./warm_up.ts";
@@ -19,12 +20,21 @@ const LABELS: Readonly<Record<Metric, string>> = {
   endToEndP99Ms: "e2e-p99",
   cpuMicrosPerRecord: "CPU-us",
   loopMicrosPerRecord: "loop-us",
+  busiestMicrosPerRecord: "busiest-us",
+  projectedMegabytesPerSecond: "projected-MB/s",
   jitPercent: "JIT%",
   busyPercent: "busy%",
   stealPercent: "steal%",
 };
 const METRICS = Object.keys(LABELS) as Metric[];
-const COMPARED = ["recordsPerSecond", "ackP50Ms", "ackP99Ms", "cpuMicrosPerRecord", "loopMicrosPerRecord"] as const;
+const COMPARED = [
+  "recordsPerSecond",
+  "ackP50Ms",
+  "ackP99Ms",
+  "cpuMicrosPerRecord",
+  "loopMicrosPerRecord",
+  "busiestMicrosPerRecord",
+] as const;
 const PATH_TEXTS: Readonly<Record<Path, string>> = {
   proxy: "delay in a proxy",
   packets: "delay below TCP, client socket buffers sized by Linux",
@@ -32,7 +42,8 @@ const PATH_TEXTS: Readonly<Record<Path, string>> = {
 };
 
 export const LEGEND = `Three nodes, replication factor 3, acks=all, min.insync.replicas=2. Millrace fsyncs; os and Kafka do not.
-Medians; latency in ms. CPU-us and loop-us (per record) and JIT% (of one core) are sums over the nodes.
+Medians; latency in ms. CPU-us, loop-us and busiest-us (per record) and JIT% (of one core) are sums over the nodes.
+projected-MB/s is not measured: it is what those CPU times would allow with ${PROJECTED_CORES} cores per node.
 A ratio is followed by its range over the rounds.`;
 
 interface Ratio {

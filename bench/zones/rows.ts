@@ -11,12 +11,15 @@ export interface Workload {
 
 const USUAL = { client: "java", partitions: 6, recordBytes: 1024, settings: "" } as const;
 const BULK = { ...USUAL, recordBytes: 10_240, settings: "batch.size=1000000 linger.ms=10" };
+const KEYED = { ...USUAL, partitions: 100, settings: "keys=1 producers=4 linger.ms=1" };
 
 export const WORKLOADS: ReadonlyMap<string, Workload> = new Map<string, Workload>([
   ["defaults", USUAL],
   ["bulk", BULK],
   ["one-partition", { ...BULK, partitions: 1 }],
-  ["keyed", { ...USUAL, partitions: 100, settings: "keys=1 producers=4 linger.ms=1" }],
+  ["bulk-consumed", { ...BULK, settings: `${BULK.settings} consumers=2` }],
+  ["keyed", KEYED],
+  ["keyed-consumed", { ...KEYED, settings: `${KEYED.settings} consumers=2` }],
   ["steady", { ...USUAL, settings: "rate=200 producers=2 consumers=1 linger.ms=0" }],
   ["steady-keyed", { ...USUAL, partitions: 100, settings: "keys=1 rate=4000 producers=4 consumers=2 linger.ms=1" }],
   ["transactions", { ...USUAL, settings: "transaction=10 keys=1 linger.ms=0" }],
@@ -35,6 +38,8 @@ export interface Row {
   readonly rttMs: number;
   readonly path: Path;
   readonly isTls: boolean;
+  /** Each broker thread gets only a share of a core. */
+  readonly isLimited: boolean;
 }
 
 /** Returns the rows in the order in which they must run. */
@@ -45,11 +50,13 @@ export function parseRows(texts: readonly string[], isAllTls: boolean): Row[] {
 }
 
 function parseRow(title: string, isAllTls: boolean): Row {
-  const [, name = "", rtt, suffixes = ""] = /^([a-z-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets)*)$/.exec(title) ?? [];
+  const [, name = "", rtt, suffixes = ""] =
+    /^([a-z-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited)*)$/.exec(title) ?? [];
   const workload = WORKLOADS.get(name);
-  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets]`);
+  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets][:limited]`);
   const rttMs = Number(rtt);
   const usualPath = rttMs === 0 ? "direct" : "proxy";
   const path = suffixes.includes(":packets") ? "packets" : usualPath;
-  return { title, name, workload, rttMs, path, isTls: isAllTls || suffixes.includes(":tls") };
+  const isTls = isAllTls || suffixes.includes(":tls");
+  return { title, name, workload, rttMs, path, isTls, isLimited: suffixes.includes(":limited") };
 }

@@ -1,7 +1,7 @@
 /** The clusters that are compared, and their topics. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { SystemMachineWatch } from "../../engine/cli/bench/machine_watch.ts";
+import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
 import { UsageError } from "../../engine/core/model/errors.ts";
 import { certificatePath } from "../../test/support/certificates.ts";
 import { deleteTopic } from "../load/admin.ts";
@@ -18,6 +18,8 @@ const TOPIC_BYTES_MAX = 128 * MIB;
 const PROPERTIES: Readonly<Record<string, Properties>> = {
   millrace: {},
   os: { "flush.mode": "os" },
+  "two-brokers": {},
+  "four-brokers": {},
   kafka: {},
   "kafka-tuned": {
     "num.replica.fetchers": "4",
@@ -29,6 +31,15 @@ const PROPERTIES: Readonly<Record<string, Properties>> = {
     "socket.send.buffer.bytes": "-1",
   },
 };
+
+const BROKERS_PER_MACHINE: Readonly<Record<string, number>> = { "two-brokers": 2, "four-brokers": 4 };
+
+/** What a node with spare cores does under load, with fewer threads because all nodes share this machine. */
+const THREADS = {
+  properties: { "num.network.threads": "3", "num.io.threads": "3" },
+  environment: { MILLRACE_IO: "threads" },
+};
+const NO_THREADS = { properties: {}, environment: {} };
 
 const TLS_PROPERTIES = {
   none: {},
@@ -66,15 +77,22 @@ export class Side {
   readonly #topics = new Map<number, { readonly name: string; bytes: number }>();
   #topicCount = 0;
 
-  static async format(name: string, tls: keyof typeof TLS_PROPERTIES): Promise<Side> {
+  static async format(name: string, tls: keyof typeof TLS_PROPERTIES, hasThreads = false): Promise<Side> {
     const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
+    const threads = hasThreads && !isKafka(name) ? THREADS : NO_THREADS;
     const properties = {
       "offsets.topic.replication.factor": "3",
       "transaction.state.log.replication.factor": "3",
       "transaction.state.log.min.isr": "2",
+      ...threads.properties,
       ...PROPERTIES[name],
     };
-    const trio = await Trio.format({ ...kind, properties: { ...properties, ...TLS_PROPERTIES[tls] } });
+    const trio = await Trio.format({
+      ...kind,
+      brokersPerMachine: BROKERS_PER_MACHINE[name] ?? 1,
+      environment: threads.environment,
+      properties: { ...properties, ...TLS_PROPERTIES[tls] },
+    });
     return new Side(name, properties, trio);
   }
 

@@ -1,21 +1,29 @@
 /** One timed run of one workload against one side. */
 import { cpus } from "node:os";
-import { SystemMachineWatch } from "../../engine/cli/bench/machine_watch.ts";
-import type { MachineUsage } from "../../engine/cli/bench/machine_watch.ts";
-import { loopCpuSeconds, processCpuSeconds } from "../load/machine.ts";
-import { compiledMsBetween, compilerTimes } from "../load/warming.ts";
+import { SystemMachineWatch } from "../../engine/tools/bench/machine_watch.ts";
+import type { MachineUsage } from "../../engine/tools/bench/machine_watch.ts";
+import { loopCpuSeconds, processCpuSeconds, threadTimes } from "../load/machine.ts";
+import { COMPILERS, compiledMsBetween, compilerTimes } from "../load/warming.ts";
 import type { CompilerTimes } from "../load/warming.ts";
 import type { ClientFigures, Clients } from "./clients.ts";
 import type { Row } from "./rows.ts";
 import { isKafka } from "./sides.ts";
 import type { Side } from "./sides.ts";
+import { limitThreads } from "./thread_quota.ts";
 
-/** CPU times are sums over the three nodes. */
+const MACHINES = 3;
+export const PROJECTED_CORES = 8;
+
+/** CPU times are sums over the three machines. */
 export interface Sample extends ClientFigures {
   readonly megabytesPerSecond: number;
   readonly cpuMicrosPerRecord: number;
-  /** NaN for Kafka, which has no single event loop. */
+  /** Of one event loop per machine. NaN for Kafka, which has none. */
   readonly loopMicrosPerRecord: number;
+  /** Of each machine's busiest thread, apart from the JIT compilers. */
+  readonly busiestMicrosPerRecord: number;
+  /** What the CPU times allow with PROJECTED_CORES per machine. Kafka is assumed to use all of them evenly. */
+  readonly projectedMegabytesPerSecond: number;
   /** JIT compiler threads, in percent of one core. */
   readonly jitPercent: number;
   /** In percent of the whole machine, as is steal. */
@@ -27,6 +35,8 @@ export interface Timing {
   /** Unmeasured load that fills the producer's buffer and opens TCP's windows. */
   readonly leadSeconds: number;
   readonly seconds: number;
+  /** The share of a core to which each broker thread is limited in a limited row. Absent: no limit. */
+  readonly threadShare?: number;
 }
 
 interface Usage extends MachineUsage {
@@ -34,11 +44,14 @@ interface Usage extends MachineUsage {
   readonly cpuSeconds: number;
   readonly loopSeconds: number;
   readonly compilers: CompilerTimes;
+  /** By broker. */
+  readonly threads: readonly ReturnType<typeof threadTimes>[];
 }
 
 export async function takeSlice(clients: Clients, side: Side, row: Row, timing: Timing): Promise<Sample> {
   const servers = side.ports(row.isTls).map((port) => `127.0.0.1:${port}`);
   const load = await clients[row.workload.client](row, servers.join(), await side.topicFor(row));
+  using _limit = row.isLimited && timing.threadShare !== undefined ? limitThreads(side.pids, timing.threadShare) : null;
   await Bun.sleep(timing.leadSeconds * 1_000);
   await load.begin();
   const before = usageOf(side);
@@ -49,16 +62,33 @@ export async function takeSlice(clients: Clients, side: Side, row: Row, timing: 
   await side.noteWritten(row, rate * (timing.leadSeconds + timing.seconds));
 
   const seconds = after.seconds - before.seconds;
-  const cores = (key: Exclude<keyof Usage, "compilers">): number => (after[key] - before[key]) / seconds;
+  const cores = (key: Exclude<keyof Usage, "compilers" | "threads">): number => (after[key] - before[key]) / seconds;
+  const megabytesPerSecond = (rate * row.workload.recordBytes) / 1e6;
+  const brokersPerMachine = side.pids.length / MACHINES;
+  const busiestCores = busiestSeconds(before, after) / seconds;
+  const machineBound = (MACHINES * PROJECTED_CORES) / cores("cpuSeconds");
+  const threadBound = isKafka(side.name) ? Infinity : MACHINES / busiestCores;
   return {
     ...figures,
-    megabytesPerSecond: (rate * row.workload.recordBytes) / 1e6,
+    megabytesPerSecond,
     cpuMicrosPerRecord: (cores("cpuSeconds") * 1e6) / rate,
-    loopMicrosPerRecord: isKafka(side.name) ? Number.NaN : (cores("loopSeconds") * 1e6) / rate,
+    loopMicrosPerRecord: isKafka(side.name) ? Number.NaN : (cores("loopSeconds") * 1e6) / rate / brokersPerMachine,
+    busiestMicrosPerRecord: (busiestCores * 1e6) / rate,
+    projectedMegabytesPerSecond: megabytesPerSecond * Math.min(machineBound, threadBound),
     jitPercent: (100 * compiledMsBetween(before.compilers, after.compilers)) / (seconds * 1_000),
     busyPercent: (100 * cores("busySeconds")) / cpus().length,
     stealPercent: (100 * cores("stealSeconds")) / cpus().length,
   };
+}
+
+/** The sum over the machines, which take the brokers in turn. */
+function busiestSeconds(before: Usage, after: Usage): number {
+  const busiestMs = after.threads.map((threads, broker) => {
+    const workers = [...threads].filter(([, { name }]) => !COMPILERS.test(name));
+    return Math.max(...workers.map(([id, { ms }]) => ms - (before.threads[broker]!.get(id)?.ms ?? 0)));
+  });
+  const byMachine = Map.groupBy(busiestMs, (_, broker) => broker % MACHINES);
+  return [...byMachine.values()].reduce((sum, brokers) => sum + Math.max(...brokers), 0) / 1_000;
 }
 
 function usageOf({ pids }: Side): Usage {
@@ -68,5 +98,6 @@ function usageOf({ pids }: Side): Usage {
     cpuSeconds: pids.reduce((sum, pid) => sum + processCpuSeconds(pid), 0),
     loopSeconds: pids.reduce((sum, pid) => sum + loopCpuSeconds(pid), 0),
     compilers: new Map(pids.flatMap((pid) => [...compilerTimes(pid)])),
+    threads: pids.map(threadTimes),
   };
 }

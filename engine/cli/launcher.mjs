@@ -6,9 +6,10 @@
  *   node engine/cli/launcher.mjs <millrace arguments>
  *   node engine/cli/launcher.mjs --run-tests <arguments of test/run.ts>
  *   node engine/cli/launcher.mjs --run-bundle
- *   node engine/cli/launcher.mjs --run-compile <arguments of engine/cli/package/compile.ts>
+ *   node engine/cli/launcher.mjs --run-compile <arguments of engine/packaging/compile.ts>
  *   node engine/cli/launcher.mjs --run-conformance <arguments of test/external/conformance/run.ts>
  *   node engine/cli/launcher.mjs --run-lint <arguments of test/lint/run.ts>
+ *   node engine/cli/launcher.mjs --run-pack-library <arguments of engine/packaging/pack_library.ts>
  *   node engine/cli/launcher.mjs --run-simulation <arguments of test/simulation/run.ts>
  *
  * Everything it says goes to standard error: standard output belongs to the command it starts.
@@ -281,7 +282,7 @@ function entryPoint(bun) {
   const packages = found === null ? join(ROOT, "node_modules") : dirname(found.dir);
   const bundle = join(packages, ".cache/millrace", hashOfSources(), "main.js");
   if (existsSync(bundle)) return bundle;
-  const built = spawnSync(bun, [join(ROOT, "engine/cli/package/bundle.ts"), bundle], { encoding: "utf8" });
+  const built = spawnSync(bun, [join(ROOT, "engine/packaging/bundle.ts"), bundle], { encoding: "utf8" });
   return built.status === 0 && existsSync(bundle) ? bundle : source;
 }
 
@@ -368,9 +369,11 @@ async function main() {
     throw new LaunchError(`no Bun ${BUN_VERSION} that runs on ${place}: run \`npm ci\` in ${ROOT}`);
   }
   if (args[0] === "--run-compile") {
-    handOver(bun, [join(ROOT, "engine/cli/package/compile.ts"), ...args.slice(1)], undefined);
+    handOver(bun, [join(ROOT, "engine/packaging/compile.ts"), ...args.slice(1)], undefined);
+  } else if (args[0] === "--run-pack-library") {
+    handOver(bun, [join(ROOT, "engine/packaging/pack_library.ts"), ...args.slice(1)], undefined);
   } else if (args[0] === "--run-bundle") {
-    handOver(bun, ["engine/cli/package/nodejs_bundle.ts"], ROOT);
+    handOver(bun, ["engine/packaging/nodejs_bundle.ts"], ROOT);
   } else if (program !== null) {
     handOver(bun, [program, ...args.slice(1)], ROOT);
   } else {

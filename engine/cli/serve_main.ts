@@ -4,7 +4,7 @@
  */
 import { sleep } from "../io/async/wait.ts";
 import { SystemClock } from "../io/clock.ts";
-import { runProcess } from "./shell/process.ts";
+import { runProcess } from "../tools/shell/process.ts";
 
 const ALL_COMMANDS = "./all.js";
 

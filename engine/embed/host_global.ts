@@ -1,4 +1,4 @@
-/** Set by the bundle for Node.js and Deno (cli/package/nodejs_bundle.ts). */
+/** Set by the bundle for Node.js and Deno (packaging/nodejs_bundle.ts). */
 declare const hostGlobal: typeof globalThis | undefined;
 
 /** The runtime's own global object. Under jest, `globalThis` and `process` are copies that end with the test file. */

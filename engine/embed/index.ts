@@ -9,6 +9,7 @@ export { openDatabase } from "./open_database.ts";
 export type {
   AtomicWrite, Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, FollowOptions, NewRecord,
   RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
+  KeysOptions, PositionResetOptions,
 } from "./database/api.ts";
 export { ConflictError } from "./database/conflict_error.ts";
 export { openLog } from "./open_log.ts";

@@ -44,4 +44,7 @@ try {
 } catch (_) {
   refuse("this copy of millrace is not built: run `npm run build` in it, or install it with scripts enabled");
 }
+if (!__filename.includes("node_modules") && require("./build_stamp.cjs").isStaleClone()) {
+  refuse("this clone of millrace has changed since it was built: run `npm run build` in it");
+}
 module.exports = require("../../prebuilt/engine.cjs");

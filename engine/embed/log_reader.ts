@@ -26,6 +26,8 @@ import { RecordIterator } from "./record_iterator.ts";
 import type { RecordSource } from "./record_iterator.ts";
 import { RunRecords } from "./run_records.ts";
 import type { Run, RunReading } from "./run_records.ts";
+import { FollowStop } from "./follow_stop.ts";
+import { ignore } from "../io/async/wait.ts";
 
 export interface ReadOptions {
   /** The first offset (default: the oldest record). */
@@ -83,6 +85,8 @@ interface ReadRequest {
   readonly isolation: Isolation;
   readonly resetsToEarliest: boolean;
   readonly signal: AbortSignal | undefined;
+  /** Null unless it follows. */
+  readonly stop: FollowStop | null;
 }
 
 const READ_BYTES_DEFAULT = 1024 * 1024;
@@ -119,15 +123,19 @@ export class LogReader {
 
   /** Up to the high watermark of the moment of the first `next()`, or on and on. */
   records(options: ReadOptions, forever: boolean): AsyncGenerator<StoredRecord, void, undefined> {
-    return new RecordIterator(this.#recordsOfRuns(options, forever));
+    return iterate(forever, (stop) => new RecordIterator(this.#recordsOfRuns(options, stop)));
   }
 
   /** Those that are there already come together. */
-  async *recordsTogether(
+  recordsTogether(options: ReadOptions, forever: boolean): AsyncGenerator<StoredRecord[], void, undefined> {
+    return iterate(forever, (stop) => this.#recordsTogether(options, stop));
+  }
+
+  async *#recordsTogether(
     options: ReadOptions,
-    forever: boolean,
+    stop: FollowStop | null,
   ): AsyncGenerator<StoredRecord[], void, undefined> {
-    for await (const source of this.#recordsOfRuns(options, forever)) {
+    for await (const source of this.#recordsOfRuns(options, stop)) {
       for (;;) {
         const { failure, records } = upTo(source, RECORDS_TOGETHER_MAX);
         if (records.length > 0) yield records;
@@ -140,9 +148,9 @@ export class LogReader {
   /** Of one run after the other; what takes long to unpack is unpacked in between, off the loop. */
   async *#recordsOfRuns(
     options: ReadOptions,
-    forever: boolean,
+    stop: FollowStop | null,
   ): AsyncGenerator<RecordSource, void, undefined> {
-    const request = this.#begin(options, forever);
+    const request = this.#begin(options, stop);
     const memory = new ReadMemory(this.#parts.copy);
     const reading: RunReading = {
       from: request.from,
@@ -168,14 +176,18 @@ export class LogReader {
 
   /** For the key index, which needs to know where in its files a batch lies. Runs may have no spans. */
   runs(options: ReadOptions): AsyncGenerator<PlacedRun, void, undefined> {
-    return this.#runs(this.#begin(options, false), null);
+    return this.#runs(this.#begin(options, null), null);
   }
 
-  async *batches(
+  batches(options: ReadOptions, forever: boolean): AsyncGenerator<StoredBatch, void, undefined> {
+    return iterate(forever, (stop) => this.#batches(options, stop));
+  }
+
+  async *#batches(
     options: ReadOptions,
-    forever: boolean,
+    stop: FollowStop | null,
   ): AsyncGenerator<StoredBatch, void, undefined> {
-    const request = this.#begin(options, forever);
+    const request = this.#begin(options, stop);
     for await (const { bytes, spans } of this.#runs(request, null)) {
       for (const { start, end } of spans) {
         if (this.#isCutShort(request)) throw this.#closedEarly();
@@ -189,7 +201,7 @@ export class LogReader {
     }
   }
 
-  #begin(options: ReadOptions, forever: boolean): ReadRequest {
+  #begin(options: ReadOptions, stop: FollowStop | null): ReadRequest {
     this.#parts.requireOpen();
     requireKnown(options, OPTIONS);
     const { isolation = "uncommitted", onOutOfRange = "error", signal } = options;
@@ -199,11 +211,12 @@ export class LogReader {
     const resetsToEarliest = onOutOfRange === "earliest";
     return {
       from: this.#firstOffset(options.from, resetsToEarliest),
-      end: forever ? null : this.#readableEnd(isolation),
+      end: stop !== null ? null : this.#readableEnd(isolation),
       maxBytes: wholeNumber("maxBytes", options.maxBytes ?? READ_BYTES_DEFAULT, 1),
       isolation,
       resetsToEarliest,
       signal,
+      stop,
     };
   }
 
@@ -241,7 +254,7 @@ export class LogReader {
         continue;
       }
       if (plan.byteCount === 0) {
-        if (end !== null) return;
+        if (end !== null || request.stop!.isRequested) return;
         await this.#progress(next, request);
         continue;
       }
@@ -369,15 +382,25 @@ export class LogReader {
         cancel();
         request.signal?.removeEventListener("abort", stop);
         this.#waits.delete(stop);
+        request.stop!.wake = ignore;
         resolve();
       };
       const cancel = source.wait({ onProgress: stop });
       request.signal?.addEventListener("abort", stop);
       this.#waits.add(stop);
+      request.stop!.wake = stop;
       const isThere = this.#readableEnd(request.isolation) > next;
       if (isThere || source.isGone || this.#isOver(request)) stop();
     });
   }
+}
+
+function iterate<Item>(
+  forever: boolean,
+  begin: (stop: FollowStop | null) => AsyncGenerator<Item, void, undefined>,
+): AsyncGenerator<Item, void, undefined> {
+  const stop = forever ? new FollowStop() : null;
+  return stop === null ? begin(null) : stop.attach(begin(stop));
 }
 
 /** A copy of the records, where the search for them has read them already: so at the end of the log. */

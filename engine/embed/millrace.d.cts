@@ -10,7 +10,10 @@
  */
 export declare function openDatabase(dir: string, options?: DatabaseOptions): Promise<Database>;
 
-export type DatabaseOptions = Omit<DirectoryOptions, "dir">;
+export interface DatabaseOptions extends Omit<DirectoryOptions, "dir"> {
+    /** Reads the committed records without the lock, so that another process or Worker can own the directory. */
+    readonly readOnly?: boolean;
+}
 
 /** Options for opening a data directory. */
 export interface DirectoryOptions {
@@ -95,9 +98,11 @@ export interface Topic<Value> {
      * key index.
      */
     get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+    /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
+    keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
     /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
     read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
-    /** Like `read`, but keeps waiting for new records until the signal is aborted or the database is closed. */
+    /** Like `read`, but keeps waiting for new records until `return()`, the signal or `close` ends it. */
     follow(options?: FollowOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
     /** Like `read`, but yields arrays. */
     readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
@@ -111,7 +116,7 @@ export interface Topic<Value> {
     position(name: string): Promise<TopicPosition>;
     /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
     deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
-    /** Runs retention and compaction now, as the topic's configs define them. */
+    /** Runs retention and compaction now, as the topic's configs define them, and frees the space of deleted records. */
     cleanUp(): Promise<void>;
     /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
     dropIndex(): Promise<void>;
@@ -156,6 +161,21 @@ export interface TopicRecord<Value> extends RecordAddress {
     readonly timestamp: number;
 }
 
+export interface KeysOptions extends PartitionOption {
+    /** Only the keys that begin with this text. */
+    readonly prefix?: string;
+    /** Only the keys that sort after this one, such as the last key of the previous page. */
+    readonly after?: string;
+    /** Only the keys that sort before this one. */
+    readonly before?: string;
+    /** Yields the same keys in descending order. */
+    readonly reverse?: boolean;
+    /** Ends after this many keys. */
+    readonly limit?: number;
+    /** An aborted listing throws the signal's reason. */
+    readonly signal?: AbortSignal;
+}
+
 export interface TopicReadOptions extends FollowOptions {
     /** Ends before this offset. */
     readonly to?: number;
@@ -189,6 +209,13 @@ export interface TopicPosition {
     readonly offsets: readonly number[];
     /** Stores that these records, and all before them in their partitions, have been processed. */
     save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+    /** Moves the position, by default to the oldest record. Reads that have already started are not moved. */
+    reset(options?: PositionResetOptions): Promise<void>;
+}
+
+export interface PositionResetOptions extends PartitionOption {
+    /** The next offset to read (default "start"). */
+    readonly to?: number | "start" | "end";
 }
 
 interface BatchSizeOption {
@@ -206,7 +233,7 @@ export interface ValueCodec<Value> {
 export interface AtomicWrite {
     /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
     append<Value>(topic: Topic<Value>, records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[], options?: TopicAppendOptions): this;
-    /** Like `TopicPosition.save`. */
+    /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
     save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
     /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
     commit(): Promise<RecordAddress[]>;
@@ -224,11 +251,11 @@ export interface DatabaseBackup {
     readonly addedBytes: number;
 }
 
-/** The condition of an append failed, and nothing was written. Read the current state, and decide again. */
+/** A condition failed or a position had moved, and nothing was written. Read the current state, and decide again. */
 export declare class ConflictError extends Error {
     readonly name = "ConflictError";
     readonly code = "CONFLICT";
-    /** The key's last offset (null if it has no record), or the partition's end offset. */
+    /** The key's last offset, the partition's end offset, or the position's stored offset. Null if there is none. */
     readonly actual: number | null;
     constructor(message: string, actual: number | null);
 }

@@ -1,12 +1,12 @@
 import { Coordinators } from "../server/kafka/coordinators.ts";
-import { ErrorCode, errorName } from "../core/model/error_code.ts";
-import { KafkaError, UsageError } from "../core/model/errors.ts";
+import { ErrorCode } from "../core/model/error_code.ts";
+import { UsageError } from "../core/model/errors.ts";
 import type { Partition } from "../storage/partition/partition.ts";
 import type { Store } from "../cluster/store/store.ts";
 import type { Machine } from "./machine.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
-import { OFFSETS_TOPIC } from "../server/coordinators/runtime/internal_topic.ts";
-import { damageBehind } from "./internal_damage.ts";
+import { GroupOffsets } from "./group_offsets.ts";
+import { ZERO_UUID } from "../core/base/uuid.ts";
 
 /**
  * How far a named reader has come. Kafka's tools and clients see it as the committed offset of a consumer group with
@@ -22,11 +22,6 @@ export interface Position {
    */
   save(next: number): Promise<void>;
 }
-
-/** Effectively forever. By default, an offset expires once its group has been idle for a week. */
-export const RETENTION_MS = 1000 * 365 * 24 * 3_600_000;
-/** This version identifies topics by id, so a recreated topic never inherits an old offset. */
-export const API_VERSION = 10;
 
 /**
  * The positions of one open log, stored by the group coordinator that this process's brokers share.
@@ -55,10 +50,11 @@ export class Positions {
   }
 
   async open(name: string): Promise<Position> {
-    if (typeof name !== "string" || name === "") throw new UsageError("a position needs a name");
-    let offset = await this.#load(name);
+    const { topic, topicId: id } = this.#partition;
+    const group = new GroupOffsets(this.#store, this.#coordinators, name, { name: topic, id });
+    let offset = await this.#load(group);
     const save = async (next: number): Promise<void> => {
-      const saved = this.#save(name, next);
+      const saved = this.#save(group, name, next);
       this.#lastSave = saved;
       await keepingAlive(saved);
       offset = next;
@@ -72,53 +68,25 @@ export class Positions {
     };
   }
 
-  async #load(name: string): Promise<number> {
-    const { index, log, topic, topicId } = this.#partition;
-    await this.#coordinators.groups.ensureTopic();
-    const fetched = await this.#coordinators.groups.fetchOffsets({
-      groupId: name,
-      memberId: null,
-      memberEpoch: -1,
-      topics: [{ name: topic, id: topicId, partitions: [index] }],
-      requireStable: true,
-    });
-    if (typeof fetched === "number")
-      throw damageBehind(fetched, this.#store, OFFSETS_TOPIC.name) ?? this.#refused(name, fetched);
-    const { errorCode, offset } = fetched[0]!.partitions[0]!;
-    if (errorCode !== ErrorCode.NONE) throw this.#refused(name, errorCode);
-    return offset < 0 ? log.logStartOffset : offset;
+  async #load(group: GroupOffsets): Promise<number> {
+    const { index, log, topicId } = this.#partition;
+    await group.load();
+    if (group.isUnstable(index))
+      throw group.error(ErrorCode.UNSTABLE_OFFSET_COMMIT, "an open transaction has saved it");
+    const stored = group.get(index);
+    await group.partition.log.settled();
+    const isOfTopic = stored !== undefined && [ZERO_UUID, topicId].includes(stored.topicId);
+    return isOfTopic && stored.offset >= 0 ? stored.offset : log.logStartOffset;
   }
 
-  async #save(name: string, next: number): Promise<void> {
-    const { highWatermark, index, topic, topicId } = this.#partition;
-    if (this.#isClosed) throw this.#refused(name, ErrorCode.NOT_LEADER_OR_FOLLOWER);
+  async #save(group: GroupOffsets, name: string, next: number): Promise<void> {
+    const { highWatermark, index } = this.#partition;
+    if (this.#isClosed) throw group.error(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
     if (!Number.isSafeInteger(next) || next < 0 || next > highWatermark) {
       const range = `from 0 to ${highWatermark}, the end of the log`;
       throw new UsageError(`position ${name}: ${String(next)} is no offset ${range}`);
     }
-    const codes = await this.#coordinators.groups.commitOffsets({
-      groupId: name,
-      memberId: "",
-      groupInstanceId: null,
-      epoch: -1,
-      retentionMs: RETENTION_MS,
-      isTransactional: false,
-      apiVersion: API_VERSION,
-      topics: [
-        { name: topic, id: topicId, partitions: [{ partition: index, offset: next, leaderEpoch: -1, metadata: null }] },
-      ],
-    });
-    const errorCode = typeof codes === "number" ? codes : codes[0]![0]!;
-    if (errorCode !== ErrorCode.NONE) throw this.#refused(name, errorCode);
-  }
-
-  #refused(name: string, errorCode: ErrorCode): KafkaError {
-    const { index, topic } = this.#partition;
-    let why: string = errorName(errorCode);
-    if (this.#isClosed) why = "the log was closed";
-    if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) {
-      why = "consumers are members of the group of that name: take another name, or stop them";
-    }
-    return new KafkaError(errorCode, `position ${name} in ${topic}-${index}: ${why}`);
+    while (!group.isLoaded) await group.load();
+    await group.append(group.plan(new Map([[index, next]]), null), null, this.#store.clock.wallMs());
   }
 }

@@ -1,6 +1,6 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
 import type { DirectWrite } from "../../native/io_threads.ts";
-import type { BatchScan } from "../../native/scan.ts";
+import type { ScannedBatch } from "../../native/scan_list.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
@@ -41,8 +41,13 @@ export interface Disk {
   leaveThreads(): void;
   /** For files outside of the data directory: it shares neither faults, stalls nor threads with this one. */
   sibling(): Disk;
-  /** Checks a producer's batch on an I/O thread. Null: the event loop is to do it. */
-  scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null;
+  /** Whether a request or frame of this size is worth `scanBeside` now. */
+  scansBeside(bytes: number): boolean;
+  /**
+   * Scans batches on one thread that no disk can block. "produced" also validates their records. The arrays stay
+   * as they are until it resolves. Null: no thread can be had, so the appends scan.
+   */
+  scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches>;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */
@@ -137,11 +142,9 @@ export interface PathFacts {
   readonly modifiedMs: number;
 }
 
-/** What Native.scanBatch gives. */
-export interface ScannedBatch {
-  readonly reason: number;
-  readonly scan: BatchScan;
-}
+export type { ScannedBatch };
+export type ScannedBatches = readonly ScannedBatch[] | null;
+export type BatchOrigin = "produced" | "replicated";
 
 /**
  * "later": the file is on its way to the device, for which this would wait: ask again soon. "none": the file

@@ -20,7 +20,9 @@ export interface TcpStream {
 }
 
 export interface TcpEvents {
-  /** `bytes` belong to the receiver. */
+  /** The receiver pins (pins.ts) what it needs after `onData` has returned, so the socket may reuse the rest. */
+  readonly borrows?: boolean;
+  /** `bytes` belong to the receiver, unless it `borrows`. */
   onData(bytes: Uint8Array): void;
   /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */
   onEnd(error: Error | null): void;

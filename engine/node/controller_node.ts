@@ -1,4 +1,4 @@
-import type { QuorumTable } from "../cluster/raft/quorum_table.ts";
+import type { QuorumTable } from "../cluster/raft/voters/quorum_table.ts";
 import { topicsWithoutMetadata } from "../cluster/store/lost_metadata.ts";
 import type { Uuid } from "../core/base/uuid.ts";
 import type { RequestMeter } from "../server/kafka/call.ts";

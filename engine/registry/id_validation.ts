@@ -11,9 +11,7 @@ import type { Clock } from "../io/clock.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { IdNames } from "./api/routes_schemas.ts";
-import { schemaIdOf } from "./formats/framing.ts";
-
-type Side = "key" | "value";
+import { PARTS, type Part, nameInHeader, schemaHeaderOf, schemaIdOf } from "./formats/framing.ts";
 
 /** A permanently deleted id is accepted for about this long. */
 const FRESH_MS = 30_000;
@@ -25,7 +23,7 @@ const RECORDS_PER_LOOK = 256;
 class RegistryUnavailable extends Error {}
 
 /**
- * IdValidation: checks that the records of a batch start with a schema id that is registered for their topic. It does
+ * IdValidation: checks that the records of a batch have a schema id or GUID that is registered for their topic. It does
  * not decode them. Accepted ids are cached and rechecked in the background, so producers continue during a failover.
  *
  * Owner: the Registry. Errors: none.
@@ -50,9 +48,9 @@ export class IdValidation {
     rules: SchemaValidation | null,
     pieces: readonly Uint8Array[],
   ): Promise<BatchRefusal | null> {
-    const checks = (["key", "value"] as const).flatMap((side) => {
+    const checks = PARTS.flatMap((side) => {
       const strategy = rules?.[side] ?? null;
-      return strategy === null ? [] : [{ side, strategy, passed: new Set<number>() }];
+      return strategy === null ? [] : [{ side, strategy, passed: new Set<number | string>() }];
     });
     const turn = new Turn(this.#clock);
     try {
@@ -62,7 +60,8 @@ export class IdValidation {
         for (const { passed, side, strategy } of checks) {
           const bytes = record[side];
           if (bytes === null) continue;
-          const id = schemaIdOf(bytes);
+          const header = schemaHeaderOf(record, side)?.value ?? null;
+          const id = header === null ? schemaIdOf(bytes) : nameInHeader(header);
           if (id === null) return invalid(batchIndex, `the ${side} has no schema id: use a schema registry serializer`);
           if (passed.has(id)) continue;
           const problem = await this.#cachedProblemOf(id, topic, side, strategy);
@@ -90,7 +89,12 @@ export class IdValidation {
     return readRecords(bytes, 0, await this.#codecs.decompress(packed.codec, packed.bytes, UNPACKED_BYTES_MAX));
   }
 
-  async #cachedProblemOf(id: number, topic: string, side: Side, strategy: SubjectStrategy): Promise<string | null> {
+  async #cachedProblemOf(
+    id: number | string,
+    topic: string,
+    side: Part,
+    strategy: SubjectStrategy,
+  ): Promise<string | null> {
     const key = `${id} ${side} ${strategy} ${topic}`;
     const [checkedMs, nowMs] = [this.#accepted.get(key), this.#clock.monotonicMs()];
     if (checkedMs !== undefined && nowMs - checkedMs < FRESH_MS) return null;
@@ -118,8 +122,9 @@ export class IdValidation {
     return problem;
   }
 
-  async #problemOf(id: number, topic: string, side: Side, strategy: SubjectStrategy): Promise<string | null> {
-    const { body, status } = await this.#ask({ method: "GET", path: `/schemas/ids/${id}/names`, query: "", body: "" });
+  async #problemOf(id: number | string, topic: string, side: Part, strategy: SubjectStrategy): Promise<string | null> {
+    const path = `/schemas/${typeof id === "number" ? "ids" : "guids"}/${id}/names`;
+    const { body, status } = await this.#ask({ method: "GET", path, query: "", body: "" });
     if (status === 404) return `the ${side} has schema id ${id}, which is not registered`;
     if (status !== 200) throw new RegistryUnavailable(`schema id ${id} cannot be validated now: ${body}`);
     const { recordNames, subjects } = JSON.parse(body) as IdNames;

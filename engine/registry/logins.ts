@@ -77,7 +77,10 @@ export class Logins {
     const cached = this.#cached.get(header);
     if (cached !== undefined && nowMs - cached.atMs < CACHED_MS_MAX) return cached.login;
     const pending = this.#pendingAddresses;
-    if (pending.length >= PENDING_MAX || pending.filter((each) => each === peer).length >= PENDING_PER_ADDRESS_MAX) {
+    const isBusy =
+      pending.length >= PENDING_MAX || pending.filter((each) => each === peer).length >= PENDING_PER_ADDRESS_MAX;
+    // Wrong passwords from the same address must not lock out a client whose login is only due for renewal.
+    if (isBusy && cached === undefined) {
       throw new RegistryError(RegistryCode.TOO_MANY_REQUESTS, "Too many logins at once: retry in a moment");
     }
     pending.push(peer);

@@ -1,7 +1,11 @@
 import type { Lifetime } from "../io/async/lifetime.ts";
 import { SLICE_MS, endOfTick } from "../io/async/turn.ts";
 import type { Clock } from "../io/clock.ts";
+import { RegistryCode, RegistryError } from "./state/errors.ts";
+import type { PlanContext } from "./state/plan_context.ts";
 
+/** For one request's waiting behind other changes, parsing and checking. */
+export const WORK_MS_MAX = 10_000;
 /** A tick of this length has parsed or compared a large schema. */
 const LONG_TICK_MS = 50;
 const PAUSE_MS_MAX = 250;
@@ -10,7 +14,7 @@ const PAUSE_MS_MAX = 250;
  * Pacer: gives all requests together one slice of each tick. A step on a large schema cannot be interrupted, so a pause
  * follows it: a produce request needs several ticks, and would otherwise wait for such a step in each.
  *
- * Owner: the Registry. Errors: none.
+ * Owner: the Registry. Errors: see `within`.
  */
 export class Pacer {
   readonly #clock: Clock;
@@ -33,6 +37,17 @@ export class Pacer {
       else await endOfTick(this.#clock);
     }
     return step();
+  }
+
+  /** Paces the steps of one request, and fails those that would begin after `msMax`. */
+  within(msMax: number): PlanContext["paced"] {
+    const deadline = this.#clock.monotonicMs() + msMax;
+    return (step) =>
+      this.run(() => {
+        if (this.#clock.monotonicMs() < deadline) return step();
+        const advice = "retry when the registry is less busy, or use a level that is not transitive";
+        throw new RegistryError(RegistryCode.TIMEOUT, `The request took more than ${msMax / 1000} s: ${advice}`);
+      });
   }
 
   #begin(begunMs: number): number {

@@ -8,7 +8,6 @@ import { KafkaError, describeError } from "../core/model/errors.ts";
 import { formatPrincipal } from "../core/model/principal.ts";
 import type { Problem } from "../core/model/problem.ts";
 import { SCHEMAS_TOPIC } from "../core/model/topic_name.ts";
-import { registryForwardRequest, registryForwardResponse } from "../core/wire/api/1000_registry_forward.ts";
 import { Lifetime } from "../io/async/lifetime.ts";
 import { ignore, nextBackoffMs } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
@@ -24,14 +23,19 @@ import type {
 import { Authorizer } from "../server/security/authorizer.ts";
 import type { BatchRefusal } from "../storage/log/append_result.ts";
 import type { Partition } from "../storage/partition/partition.ts";
+import { errorResponse } from "./api/dispatch.ts";
 import { Permissions } from "./api/permissions.ts";
+import { routeOf } from "./api/routes.ts";
 import { confirmLeader } from "./confirm_leader.ts";
+import { forward, unlessRepeatable } from "./forward.ts";
+import { ReadFallback } from "./read_fallback.ts";
 import { IdValidation } from "./id_validation.ts";
 import { Pacer } from "./pacer.ts";
-import { RegistryShard, errorResponse } from "./registry_shard.ts";
+import { RegistryShard } from "./registry_shard.ts";
 import { SCHEMAS, requireBrokers, takeOver, topicProblem } from "./schemas_topic.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
 import { RegistryState } from "./state/registry_state.ts";
+import { Warnings } from "./warnings.ts";
 
 export interface RegistryParts {
   readonly store: Store;
@@ -45,7 +49,8 @@ const RETRY_MS_MAX = 15_000;
 /** Only a claim that has just been made ends by itself; otherwise the client should see the reason soon. */
 const UNCLAIMED_MS_MAX = 2_000;
 const CLAIM_BACKOFF_MS_MAX = 5_000;
-const FORWARD = { request: registryForwardRequest, response: registryForwardResponse };
+/** Other registries count no map entry in a message index. The query tells the leader to report on the takeover. */
+const ADOPT = { method: "PUT", path: "/message-indexes", query: "takeover", body: '{"mapEntries":"last","ids":"all"}' };
 /** Hashes to partition 0. */
 const KEY = "";
 
@@ -54,6 +59,7 @@ const KEY = "";
  * partition's leader epoch fences it. Other brokers forward their requests.
  *
  *   respond -> [RegistryForward] -> respondAsLeader -> Coordinator -> RegistryShard -> routes -> plans
+ *           -> ReadFallback -> [RegistryForward] -> ReplicaCopy -> routes
  *
  * Owner: the broker. Errors: see RegistryService.
  */
@@ -63,20 +69,31 @@ export class Registry implements RegistryService {
   readonly #authorizer: Authorizer | null;
   readonly #pacer: Pacer;
   readonly #validation: IdValidation;
+  readonly #fallback: ReadFallback;
   readonly #shards = new WeakMap<Shard<RegistryState>, RegistryShard>();
   #coordinator: Coordinator<RegistryState>;
   /** Why this node has not yet been able to claim the topic. Null once it has, or if it is not to. */
   #claimProblem: string | null = null;
   #hasPort = false;
-  #warnings: readonly string[] = [];
+  /** This node has begun a takeover, and has yet to send ADOPT. */
+  #isAdopting = false;
+  readonly #warnings: Warnings;
 
   constructor(parts: RegistryParts) {
     const { clock, codecs, logger, store } = (this.#parts = parts);
     this.#lifetime = new Lifetime(clock);
     this.#pacer = new Pacer(clock, this.#lifetime);
+    this.#warnings = new Warnings(this.#lifetime, logger);
     const settings = authorizerSettings(store.config);
     this.#authorizer = settings && new Authorizer(settings, () => store.image, logger);
     this.#validation = new IdValidation(clock, codecs, (request) => this.respond(request, null));
+    this.#fallback = new ReadFallback({
+      ...parts,
+      lifetime: this.#lifetime,
+      pacer: this.#pacer,
+      permissionsOf: (caller) => this.#permissionsOf(caller),
+      isLeading: () => [...this.#coordinator.loadedShards()].length > 0,
+    });
     this.#coordinator = this.#startCoordinator();
     this.#lifetime.onStop(store.problems.add(() => this.#problems()));
     this.#lifetime.onStop(store.onImage((image, { base }) => this.#follow(base, image)));
@@ -100,9 +117,11 @@ export class Registry implements RegistryService {
       requireBrokers(store);
       await this.#coordinator.ensureTopic();
       if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) {
+        this.#isAdopting ||= store.image.topic(SCHEMAS_TOPIC) !== undefined;
         await takeOver(store);
         logger.info(`the schema registry has taken over ${SCHEMAS_TOPIC}: other registries can no longer write to it`);
       }
+      if (this.#isAdopting) await this.#adopt();
       this.#claimProblem = null;
     } catch (error) {
       if (this.#lifetime.isStopped) return;
@@ -121,10 +140,12 @@ export class Registry implements RegistryService {
     const begunMs = clock.monotonicMs();
     for (let backoffMs = 0; ;) {
       try {
-        const leader = this.#leader();
-        if (leader === store.nodeId) return await this.respondAsLeader(request, caller);
-        return await this.#forward(leader, request, caller, begunMs + RETRY_MS_MAX - clock.monotonicMs());
+        if (store.peers === null) return await this.respondAsLeader(request, caller);
+        routeOf(request.method, request.path); // serializers probe for routes, and need the 404 without a leader too
+        const waitMs = Math.max(begunMs + RETRY_MS_MAX - clock.monotonicMs(), 1_000);
+        return await this.#fallback.respond(request, caller, () => this.#askLeader(request, caller, waitMs));
       } catch (error) {
+        if (error instanceof RegistryError) return errorResponse(error);
         if (!(error instanceof KafkaError)) {
           logger.error(`a schema registry request failed: ${describeError(error)}`, { path: request.path });
           return errorResponse(new RegistryError(RegistryCode.STORE_ERROR, "The request failed: see the broker's log"));
@@ -148,14 +169,33 @@ export class Registry implements RegistryService {
       this.#reload();
       throw new KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, `${SCHEMAS_TOPIC} is being loaded again`);
     }
-    const rights = caller && this.#authorizer?.rightsOf(caller.principal, caller.host);
     const { leaderEpoch } = shard;
-    const response = await shard.respond(request, new Permissions(rights ?? null)).catch(unlessRepeatable(request));
+    const response = await shard.respond(request, this.#permissionsOf(caller)).catch(unlessRepeatable(request));
     // A deserializer gives up on an unknown id, so a leader that was replaced must not report one.
-    if (response.status === 404 && request.path.startsWith("/schemas/ids/"))
+    if (response.status === 404 && /^\/+schemas\/(gu)?ids\//.test(request.path))
       await confirmLeader(this.#parts.store, this.#lifetime, leaderEpoch);
     if (caller !== null) this.#log(request, caller, response);
+    if (response.status === 200 && (request.method === "PUT" || request.method === "DELETE"))
+      this.#onChanged(shard, request);
     return response;
+  }
+
+  respondAsReplica(
+    request: RegistryRequest,
+    caller: RegistryCaller | null,
+    seenOffset: number,
+  ): Promise<RegistryResponse> {
+    return this.#fallback.respondAsReplica(request, caller, seenOffset);
+  }
+
+  #permissionsOf(caller: RegistryCaller | null): Permissions {
+    return new Permissions((caller && this.#authorizer?.rightsOf(caller.principal, caller.host)) ?? null);
+  }
+
+  async #adopt(): Promise<void> {
+    const { body, status } = await this.respond(ADOPT, null);
+    if (status !== 200) throw new KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, body);
+    this.#isAdopting = false;
   }
 
   #whyUnusable(): string | null {
@@ -174,26 +214,10 @@ export class Registry implements RegistryService {
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `${SCHEMAS_TOPIC} has no leader: start its brokers`);
   }
 
-  #forward(
-    leader: number,
-    request: RegistryRequest,
-    caller: RegistryCaller | null,
-    waitMs: number,
-  ): Promise<RegistryResponse> {
-    const principal = caller === null ? "" : formatPrincipal(caller.principal);
-    const value = { ...request, body: Buffer.from(request.body), principal, clientHost: caller?.host ?? "" };
-    // Responses come in order, and a lookup should not wait for a commit.
-    const lane = request.method === "GET" ? "registry reads" : "registry writes";
-    const sent = this.#parts.store.peers!.call(leader, FORWARD, value, lane, 0);
-    const giveUp = (): never => {
-      throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `broker ${leader} does not respond`);
-    };
-    return this.#lifetime.within(Math.max(waitMs, 1_000), sent, giveUp).then((response) => {
-      const { body, errorCode, errorMessage, status } = response;
-      if (errorCode === ErrorCode.NONE) return { status, body: new TextDecoder().decode(body) };
-      // The leader returns a code only if the request may be repeated.
-      throw new KafkaError(errorCode as ErrorCode, `broker ${leader}: ${errorMessage}`);
-    }, unlessRepeatable(request));
+  async #askLeader(request: RegistryRequest, caller: RegistryCaller | null, waitMs: number): Promise<RegistryResponse> {
+    const [{ store }, brokerId] = [this.#parts, this.#leader()];
+    if (brokerId === store.nodeId) return this.respondAsLeader(request, caller);
+    return forward(store, this.#lifetime, { brokerId, request, caller, waitMs });
   }
 
   #follow(before: MetadataImage, now: MetadataImage): void {
@@ -205,6 +229,7 @@ export class Registry implements RegistryService {
   }
 
   #reload(): void {
+    this.#fallback.reset();
     this.#coordinator.stop();
     if (!this.#lifetime.isStopped) this.#coordinator = this.#startCoordinator();
   }
@@ -220,25 +245,25 @@ export class Registry implements RegistryService {
   }
 
   #onLoaded(loaded: Shard<RegistryState>): void {
-    const { clock, logger, store } = this.#parts;
+    const { store } = this.#parts;
     const partition = store.partitions.find(SCHEMAS_TOPIC, loaded.index)!;
-    const shard = new RegistryShard(loaded, { partition, clock, pacer: this.#pacer, clusterId: store.clusterId });
+    const shard = new RegistryShard(loaded, { partition, pacer: this.#pacer, clusterId: store.clusterId });
     this.#shards.set(loaded, shard);
     if (!isRegistryTopic(store.image, SCHEMAS_TOPIC)) return;
     shard.protectHighestId().catch(ignore); // the next load tries again
-    this.#lifetime.after(0, () => {
-      void shard.warnings().then((warnings) => {
-        for (const text of warnings) if (!this.#warnings.includes(text)) logger.warn(`${SCHEMAS_TOPIC}: ${text}`);
-        this.#warnings = warnings;
-      });
-    });
+    if (!this.#isAdopting) this.#warnings.refresh(shard);
+  }
+
+  #onChanged(shard: RegistryShard, { path, query }: RegistryRequest): void {
+    if (path === ADOPT.path && query === ADOPT.query) this.#warnings.reportTakeover(shard);
+    else if (this.#warnings.current.length > 0) this.#warnings.refresh(shard);
   }
 
   *#problems(): Generator<Problem, void, undefined> {
     const topic = SCHEMAS_TOPIC;
     const unusable = this.#hasPort ? this.#whyUnusable() : null;
     if (unusable !== null) yield { kind: "coordinator_not_loaded", reason: unusable, topic };
-    for (const reason of this.#warnings) yield { kind: "config_not_in_force", reason, topic };
+    for (const reason of this.#warnings.current) yield { kind: "config_not_in_force", reason, topic };
   }
 
   /** Registrations are left out, because serializers repeat them at every start. */
@@ -255,13 +280,4 @@ export class Registry implements RegistryService {
       fields,
     );
   }
-}
-
-/** A delete whose outcome is unknown is not retried: deleting `latest` twice would delete two versions. */
-function unlessRepeatable({ method }: RegistryRequest): (error: unknown) => RegistryResponse {
-  return (error) => {
-    if (method !== "DELETE" || !(error instanceof KafkaError)) throw error;
-    const text = `The delete may or may not have happened, so check before you repeat it: ${error.message}`;
-    return errorResponse(new RegistryError(RegistryCode.TIMEOUT, text));
-  };
 }

@@ -11,8 +11,9 @@ import type { RegistryResponse, RegistryService } from "../server/kafka/registry
 import { isForOwnHost, isFromBrowser, serveHttp } from "../server/net/http.ts";
 import type { HttpRequest, HttpResponse } from "../server/net/http.ts";
 import type * as LoginsFile from "./logins.ts";
-import { errorResponse } from "./registry_shard.ts";
+import { errorResponse } from "./api/dispatch.ts";
 import { RegistryCode, RegistryError } from "./state/errors.ts";
+import { CLIENT_LANGUAGE } from "./api/call.ts";
 
 export interface RegistryPortOptions {
   /** Absent: the host of `listener`. */
@@ -88,8 +89,8 @@ export function openRegistryPort(
       }
       requireOwnSite(request, host, names);
       const principal = (await logins?.principalOf(request)) ?? ANONYMOUS;
-      const { method, path, query, remoteAddress } = request;
-      const call = { method, path, query, body: textOf(request.body) };
+      const { method, path, remoteAddress } = request;
+      const call = { method, path, query: queryOf(request), body: textOf(request.body) };
       return httpResponse(request, await registry.respond(call, { principal, host: remoteAddress }));
     } catch (error) {
       if (!(error instanceof RegistryError)) throw error;
@@ -98,10 +99,28 @@ export function openRegistryPort(
       waitingBytes -= bytes;
     }
   };
+  const authenticate = async (request: HttpRequest): Promise<HttpResponse | null> => {
+    try {
+      requireOwnSite(request, host, names);
+      await logins!.principalOf(request);
+      return null;
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error;
+      return httpResponse(request, errorResponse(error));
+    }
+  };
   const tls = gate?.tls ?? null;
   // The port shares the process's descriptors with Kafka clients and segment files.
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.ceil(net.connectionsMax / 4));
-  const http = { ...LIMITS, host, port: options.port, connectionsMax, keepsAlive: true, respond };
+  const http = {
+    ...LIMITS,
+    host,
+    port: options.port,
+    connectionsMax,
+    keepsAlive: true,
+    respond,
+    ...(logins && { authenticate }),
+  };
   const listener = listening(http, () => serveHttp(net, tls === null ? http : { ...http, tls }));
   if (!isLoopback(host) && gate?.asks !== true) {
     logger.warn("the schema registry is reachable from other machines without authentication");
@@ -130,6 +149,13 @@ function requireOwnSite(request: HttpRequest, boundHost: string, names: readonly
   if (origin !== undefined && origin.replace(/^https?:\/\//, "") !== host) {
     throw new RegistryError(RegistryCode.FORBIDDEN, "Requests from other web sites are not allowed");
   }
+}
+
+/** Confluent's clients for these languages treat Protobuf maps in their own ways. Older Go clients send no version. */
+function queryOf({ headers, query }: HttpRequest): string {
+  const isOlderGo = headers.has("confluent-accept-unknown-properties") && headers.get("user-agent")?.startsWith("Go-");
+  const language = isOlderGo ? "go" : headers.get("confluent-client-version")?.split("/")[0];
+  return language === "go" || language === "javascript" ? `${query}&${CLIENT_LANGUAGE}=${language}` : query;
 }
 
 function textOf(body: Uint8Array): string {

@@ -1,34 +1,30 @@
 import { ErrorCode } from "../core/model/error_code.ts";
 import { KafkaError } from "../core/model/errors.ts";
 import { ignore } from "../io/async/wait.ts";
-import type { Clock } from "../io/clock.ts";
 import type { Shard } from "../server/coordinators/runtime/shard.ts";
 import { recordRuns } from "../server/coordinators/runtime/state_batch.ts";
 import type { RegistryRequest, RegistryResponse } from "../server/kafka/registry_service.ts";
 import type { Partition } from "../storage/partition/partition.ts";
-import { RawBody } from "./api/call.ts";
-import type { ApiCall } from "./api/call.ts";
+import { dispatch } from "./api/dispatch.ts";
 import type { Permissions } from "./api/permissions.ts";
-import { routeOf } from "./api/routes.ts";
-import { SchemaError } from "./formats/schema.ts";
+import { WORK_MS_MAX } from "./pacer.ts";
 import type { Pacer } from "./pacer.ts";
-import { RegistryCode, RegistryError } from "./state/errors.ts";
+import { idsAtRisk } from "./state/message_indexes.ts";
 import type { Plan } from "./state/model.ts";
 import { ParsedSchemas } from "./state/parsed_schemas.ts";
 import type { PlanContext } from "./state/plan_context.ts";
 import { keepHighestId } from "./state/plan_delete.ts";
 import type { RegistryState } from "./state/registry_state.ts";
-import { takeoverWarnings } from "./state/takeover_warnings.ts";
+import { findingsOf, lastingFindings, lineOf, takeoverFindings } from "./state/takeover_warnings.ts";
 
 export interface ShardParts {
   readonly partition: Partition;
-  readonly clock: Clock;
   readonly pacer: Pacer;
   readonly clusterId: string;
 }
 
-/** For waiting behind other changes, parsing and checking. */
-const WORK_MS_MAX = 10_000;
+const AT_RISK =
+  "Java clients may confuse the nested messages of these Protobuf ids (docs/operate/upgrade.md#ids-at-risk)";
 
 /**
  * RegistryShard: serves requests from the loaded state, on the leader of `_schemas`.
@@ -59,6 +55,10 @@ export class RegistryShard {
     return this.#parts.partition.leaderEpoch;
   }
 
+  get isUnloaded(): boolean {
+    return this.#shard.state.isUnloaded;
+  }
+
   /** False after another writer has appended, as it can while the topic is not the registry's. */
   get isCurrent(): boolean {
     return this.#endOffset === this.#parts.partition.log.logEndOffset;
@@ -69,39 +69,35 @@ export class RegistryShard {
     return this.#change(() => ({ changes: keepHighestId(this.#shard.state, []), result: null }));
   }
 
-  warnings(): Promise<string[]> {
-    return takeoverWarnings(this.#context(Infinity));
+  /** Rejects with a KafkaError if the shard is unloaded meanwhile. */
+  async warnings(): Promise<string[]> {
+    const context = this.#scanContext();
+    return [...(await lastingFindings(context)), ...findingsOf([await idsAtRisk(context), AT_RISK])].map(lineOf);
   }
 
-  async respond({ body, method, path, query }: RegistryRequest, permissions: Permissions): Promise<RegistryResponse> {
-    const context = this.#context(WORK_MS_MAX);
+  async takeoverWarnings(): Promise<string[]> {
+    return (await takeoverFindings(this.#scanContext(), null)).map(lineOf);
+  }
+
+  async respond(request: RegistryRequest, permissions: Permissions): Promise<RegistryResponse> {
+    const { clusterId, pacer, partition } = this.#parts;
+    const paced = pacer.within(WORK_MS_MAX);
     const shown = { isCommitted: false };
-    let response: RegistryResponse;
-    try {
-      const { args, handler } = routeOf(method, path);
-      const call: ApiCall = {
-        state: context.state,
-        schemas: context.schemas,
-        paced: context.paced,
-        args,
-        query: new URLSearchParams(query),
-        body,
-        permissions,
-        clusterId: this.#parts.clusterId,
-        change: async (plan) => {
-          const result = await this.#change(async () => context.paced(plan));
-          shown.isCommitted = true;
-          return result;
-        },
-        dependsOnlyOn: (offset) => void (shown.isCommitted = offset < this.#parts.partition.highWatermark),
-      };
-      const result = await context.paced(() => handler(call));
-      response = { status: 200, body: result instanceof RawBody ? result.text : JSON.stringify(result) };
-    } catch (error) {
-      response = errorResponse(registryErrorOf(error));
-    }
+    const { body, status } = await dispatch(request, {
+      state: this.#shard.state,
+      schemas: this.#schemas,
+      paced,
+      permissions,
+      clusterId,
+      change: async (plan) => {
+        const result = await this.#change(async () => paced(plan));
+        shown.isCommitted = true;
+        return result;
+      },
+      dependsOnlyOn: ({ offset }) => void (shown.isCommitted ||= offset < partition.highWatermark),
+    });
     if (!shown.isCommitted) await this.#shard.write([]); // R3
-    return response;
+    return { status, body, highWatermark: partition.highWatermark };
   }
 
   async #change<Result>(plan: () => Plan<Result> | Promise<Plan<Result>>): Promise<Result> {
@@ -127,28 +123,12 @@ export class RegistryShard {
     return writes.length === 0 ? this.#shard.write([]) : Promise.all(writes);
   }
 
-  #context(msMax: number): PlanContext {
-    const { clock, pacer } = this.#parts;
-    const deadline = clock.monotonicMs() + msMax;
-    const paced: PlanContext["paced"] = (step) =>
-      pacer.run(() => {
-        if (clock.monotonicMs() < deadline) return step();
-        const advice = "retry when the registry is less busy, or use a level that is not transitive";
-        throw new RegistryError(RegistryCode.TIMEOUT, `The request took more than ${msMax / 1000} s: ${advice}`);
-      });
-    return { state: this.#shard.state, schemas: this.#schemas, paced };
+  #scanContext(): PlanContext {
+    const { state } = this.#shard;
+    const paced: PlanContext["paced"] = (step) => {
+      if (state.isUnloaded) throw new KafkaError(ErrorCode.NOT_COORDINATOR, "the registry is no longer loaded");
+      return this.#parts.pacer.run(step);
+    };
+    return { state, schemas: this.#schemas, paced };
   }
-}
-
-export function errorResponse({ code, message, status }: RegistryError): RegistryResponse {
-  return { status, body: JSON.stringify({ error_code: code, message }) };
-}
-
-/** Throws what is not the client's fault. */
-function registryErrorOf(error: unknown): RegistryError {
-  if (error instanceof RegistryError) return error;
-  if (error instanceof SchemaError)
-    return new RegistryError(RegistryCode.INVALID_SCHEMA, `Invalid schema: ${error.message}`);
-  if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) throw error;
-  return new RegistryError(RegistryCode.SCHEMA_TOO_LARGE, "The schema exceeds max.message.bytes of the topic _schemas");
 }

@@ -50,7 +50,7 @@ export function topicProblem({ image, lost }: Store): string | null {
     return `${SCHEMAS_TOPIC} is missing or released: ${advice}`;
   }
   if (lost?.isLost(SCHEMAS_TOPIC, 0) !== true) return null;
-  const advice = "put it back, restore a backup, or see docs/registry.md#ids";
+  const advice = "put it back, restore a backup, or see docs/operate/schema-registry.md#ids";
   return `the directory ${SCHEMAS_TOPIC}-0 was removed, so new schemas would get the ids of old ones: ${advice}`;
 }
 

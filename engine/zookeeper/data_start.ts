@@ -1,6 +1,6 @@
 /** Finds a ZooKeeper server's data and carries out its DataPlan. Errors: DataDirectoryError, DiskFault. */
-import { listLogFiles } from "../cluster/raft/find_snapshot.ts";
-import { NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "../cluster/raft/history_file.ts";
+import { listLogFiles } from "../cluster/raft/snapshots/find_snapshot.ts";
+import { NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "../cluster/raft/history/history_file.ts";
 import { writeSeed } from "../cluster/raft/seed.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { hasMetadataFiles } from "../cluster/store/lost_metadata.ts";

@@ -1,9 +1,9 @@
 /** The znodes as files, for tools that work without a quorum. Errors: DataDirectoryError, DiskFault. */
-import { readCommitMark } from "../cluster/raft/commit_mark.ts";
-import { findSnapshot } from "../cluster/raft/find_snapshot.ts";
-import { lossIn, scanSegments, validBatchesIn } from "../cluster/raft/log_damage.ts";
+import { readCommitMark } from "../cluster/raft/log/commit_mark.ts";
+import { findSnapshot } from "../cluster/raft/snapshots/find_snapshot.ts";
+import { lossIn, scanSegments, validBatchesIn } from "../cluster/raft/log/log_damage.ts";
 import { writeSeed } from "../cluster/raft/seed.ts";
-import type { SnapshotId, SnapshotSource } from "../cluster/raft/snapshot_file.ts";
+import type { SnapshotId, SnapshotSource } from "../cluster/raft/snapshots/snapshot_file.ts";
 import { batchesIn } from "../core/model/batch_run.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../core/model/offsets.ts";
 import { baseOffsetOf, lastOffsetOf, maxTimestampOf } from "../core/model/record_batch.ts";

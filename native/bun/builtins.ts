@@ -60,12 +60,13 @@ export function copyBytes(c: ShimSymbols, bytes: Uint8Array, start: number, end:
 
 /** The caller must keep `memory` reachable for as long as native code uses the address. */
 export function addressOf(memory: ArrayBuffer): number {
-  return Number(ptr(memory));
+  return ptr(memory);
 }
 
 /** Like `addressOf`. A view of up to 1,000 bytes moves once, when its `buffer` is first accessed. */
 export function addressOfView(view: Uint8Array): number {
-  return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : Number(ptr(view));
+  // Given `Number(address)`, the JIT expects an int32, and compiles this and every caller again after each overflow.
+  return view.length <= 1000 && view.buffer.byteLength === 0 ? 0 : ptr(view);
 }
 
 /** For one native call that follows at once. It spares a small view the move that `addressOfView` causes. */

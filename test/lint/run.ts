@@ -3,13 +3,13 @@
  *
  *   npm run lint                 everything
  *   npm run lint -- PATH...      only files in these places
- *   npm run format               rewrites what Prettier would complain about
+ *   npm run format               rewrites what the formatter would complain about
  *
- * ESLint checks TypeScript and JavaScript. Shell and Python get only a syntax check. ESLint's packages are installed
- * in this directory, because the project's TypeScript version is newer than they support.
+ * Oxlint and Oxfmt check TypeScript and JavaScript. Shell and Python get only a syntax check. Both tools are installed
+ * in this directory, so that `npm test` does not download them.
  * The exit code is 1 for lint errors or a linter failure, and 2 if the git history is unavailable.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { gitIn, type NewLines, newLines, whyNoHistory } from "./changes.ts";
 
@@ -23,10 +23,12 @@ interface Complaint {
   readonly text: string;
 }
 
-/** The fields of ESLint's `--format json` output that this script uses. */
-interface LintedFile {
-  readonly filePath: string;
-  readonly messages: readonly { readonly line?: number; readonly ruleId: string | null; readonly message: string }[];
+/** The fields of Oxlint's `--format json` output that this script uses. */
+interface Diagnostic {
+  readonly filename: string;
+  readonly message: string;
+  readonly code?: string;
+  readonly labels: readonly { readonly span: { readonly line: number } }[];
 }
 
 class LintError extends Error {}
@@ -47,44 +49,36 @@ function installMissing(): void {
   if (!ran.success) throw new LintError(`\`${command.join(" ")}\` in ${import.meta.dir} failed`);
 }
 
-function lintScripts(paths: readonly string[]): Complaint[] {
-  if (paths.length === 0) return [];
+function runTool(name: string, args: readonly string[]): Bun.ReadableSyncSubprocess {
   installMissing();
-  // The project lists only these files, so the type checker reads nothing that they do not import.
-  const project = join(import.meta.dir, `node_modules/project-${process.pid}.json`);
-  const files = paths.filter((path) => path.endsWith(".ts")).map((path) => join(ROOT, path));
-  writeFileSync(project, JSON.stringify({ extends: join(ROOT, "tsconfig.json"), include: [], files }));
-  const ran = runEslint(paths, project);
-  rmSync(project);
-  // Exit code 1 means lint errors. Any other nonzero code means that ESLint itself failed.
-  if (ran.exitCode !== 0 && ran.exitCode !== 1) throw new LintError(`ESLint failed: ${ran.stderr.toString().trim()}`);
-  return (JSON.parse(ran.stdout.toString()) as LintedFile[]).flatMap(({ filePath, messages }) =>
-    messages.map(({ line, ruleId, message }) => ({
-      path: relative(ROOT, filePath),
-      line: line ?? 1,
-      text: ruleId === null ? message : `${message} (${ruleId})`,
-    })),
-  );
-}
-
-function runEslint(paths: readonly string[], project: string) {
-  const eslint = join(import.meta.dir, "node_modules/eslint/bin/eslint.js");
-  const options = ["--no-ignore", "--format", "json", "--config", join(import.meta.dir, "eslint.config.mjs")];
-  return Bun.spawnSync([process.execPath, eslint, ...options, "--", ...paths], {
+  const tools = join(import.meta.dir, "node_modules/.bin");
+  return Bun.spawnSync([process.execPath, join(tools, name), ...args], {
     cwd: ROOT,
-    env: { ...process.env, MILLRACE_LINT_PROJECT: project },
+    env: { ...process.env, OXLINT_TSGOLINT_PATH: join(tools, "tsgolint") },
   });
 }
 
-/** Returns the files that Prettier would change, or has changed. `.prettierignore` lists the older files. */
-function runPrettier(paths: readonly string[], ...flags: string[]): string[] {
+function lintScripts(paths: readonly string[]): Complaint[] {
   if (paths.length === 0) return [];
-  installMissing();
-  const prettier = join(import.meta.dir, "node_modules/prettier/bin/prettier.cjs");
-  const ran = Bun.spawnSync([process.execPath, prettier, "--list-different", ...flags, ...paths], { cwd: ROOT });
+  const ran = runTool("oxlint", ["--type-aware", "--no-ignore", "--format", "json", ...paths]);
+  const report = ran.stdout.toString();
+  const found = report.startsWith("{") ? (JSON.parse(report) as { diagnostics: Diagnostic[] }).diagnostics : [];
+  if (!ran.success && found.length === 0) throw new LintError(`Oxlint failed: ${report}${ran.stderr.toString()}`);
+  return found.map(({ code, filename, labels, message }) => ({
+    path: filename,
+    line: labels[0]?.span.line ?? 1,
+    text: code === undefined ? message : `${message} (${code})`,
+  }));
+}
+
+/** Returns the files that need formatting, if `mode` lists them. `.prettierignore` names the older files. */
+function runFormatter(paths: readonly string[], mode: "--list-different" | "--write"): string[] {
+  if (paths.length === 0) return [];
+  const ran = runTool("oxfmt", [mode, "--no-error-on-unmatched-pattern", ...paths]);
+  if (ran.success) return [];
   const different = ran.stdout.toString().split("\n").filter(Boolean);
-  if (ran.success || (ran.exitCode === 1 && different.length > 0)) return different;
-  throw new LintError(`Prettier failed: ${ran.stderr.toString().trim()}`);
+  if (ran.exitCode === 1 && different.length > 0) return different;
+  throw new LintError(`Oxfmt failed: ${ran.stderr.toString().trim()}`);
 }
 
 /** These commands check a script's syntax without running it. */
@@ -125,15 +119,17 @@ function main(args: readonly string[]): number {
   const paths = [...changes.keys()].filter(isWanted);
   // Declaration files are generated.
   const scripts = paths.filter((path) => /\.(ts|mjs|js)$/.test(path) && !path.endsWith(".d.ts"));
+  const unformatted = runFormatter(scripts, "--list-different");
   if (args.includes("--format")) {
-    console.log(`format: ${runPrettier(scripts, "--write").length} files changed`);
+    runFormatter(unformatted, "--write");
+    console.log(`format: ${unformatted.length} files changed`);
     return 0;
   }
   const complaints = [
     ...lintScripts(scripts),
     ...readOthers(paths.filter((path) => changes.get(path) === "all")),
   ].filter(({ path, line }) => isNew(changes.get(path), line));
-  for (const path of runPrettier(scripts)) complaints.push({ path, line: 1, text: "run `npm run format`" });
+  for (const path of unformatted) complaints.push({ path, line: 1, text: "run `npm run format`" });
   for (const { path, line, text } of complaints) console.log(`${path}:${line}: ${text}`);
   console.log(`lint: ${scripts.length} new or changed scripts, ${complaints.length} complaints`);
   return complaints.length === 0 ? 0 : 1;

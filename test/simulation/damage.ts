@@ -1,7 +1,7 @@
 /**
  * Simulates a disk that loses or corrupts acknowledged writes. Other replicas must make up for it, so only one broker
  * of a healthy cluster is affected. The broker must handle damage in the range that recovery reads. Below that range,
- * `millrace check` must find it, and the operator follows docs/cluster.md.
+ * `millrace check` must find it, and the operator follows docs/reference/cluster-failures.md.
  */
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { SECTOR_BYTES } from "../support/simulated/disk_simulated_tree.ts";
@@ -18,7 +18,7 @@ import { LEADER_EPOCH_AT, MAGIC_AT, baseOffsetOf, leaderEpochOf } from "../../en
 import type { Chance } from "../support/chance.ts";
 import { numberedId } from "../support/images.ts";
 import { DATA_DIR, codecs } from "../support/log_harness.ts";
-import { TOPIC } from "./actors.ts";
+import { TOPIC } from "./actors/actors.ts";
 import { Violation } from "./history.ts";
 import type { WholeNode } from "./whole_node.ts";
 

@@ -13,7 +13,7 @@ import { numberedId } from "../support/images.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
 import type { Chance } from "../support/chance.ts";
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
-import { TOPIC } from "./actors.ts";
+import { TOPIC } from "./actors/actors.ts";
 import { findingsIn, giveUpReplica, isBelowRecoveryScan } from "./damage.ts";
 import { damageFile } from "./file_damage.ts";
 import type { FileDamage } from "./file_damage.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../engine/core/model/error_code.ts";
-import { COME_AGAIN } from "./actors.ts";
+import { COME_AGAIN } from "./actors/actors.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { END_TXN, OLD_VERSIONS, STATE_TOPIC, TransactionSteps } from "./transaction_steps.ts";

@@ -6,8 +6,8 @@ import type { DiskPoint, PointOutcome } from "../support/simulated/disk_simulate
 import type { PartitionImage, TopicImage } from "../../engine/cluster/metadata/image.ts";
 import { findApi } from "../../engine/core/wire/apis.ts";
 import type { Chance } from "../support/chance.ts";
-import { TOPIC } from "./actors.ts";
-import type { Caller } from "./caller.ts";
+import { TOPIC } from "./actors/actors.ts";
+import type { Caller } from "./actors/caller.ts";
 import { CONTROLLER } from "./cluster.ts";
 import { sendLaterEpoch } from "./later_epoch.ts";
 import type { Machine } from "./machine.ts";

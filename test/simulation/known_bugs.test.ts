@@ -5,13 +5,15 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { KNOWN_BUGS } from "./known_bugs.ts";
-import { runSequence } from "./sequences.ts";
+import { runSequence } from "./sequences/sequences.ts";
+
+const SEQUENCE = join(import.meta.dir, "sequences/sequence.ts");
 
 test.each(Object.keys(KNOWN_BUGS))(
   "%s",
   async (name) => {
     runSequence(name);
-    const wrong = Bun.spawn([process.execPath, join(import.meta.dir, "sequence.ts"), name, name], {
+    const wrong = Bun.spawn([process.execPath, SEQUENCE, name, name], {
       // The process exits before the optimizing compilers would pay off.
       env: { ...process.env, BUN_JSC_useDFGJIT: "0" },
       stdout: "ignore",

@@ -172,7 +172,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "early-vote": {
     what: "a vote is told before it is on the device",
-    file: "engine/cluster/raft/ballot_box.ts",
+    file: "engine/cluster/raft/election/ballot_box.ts",
     right: "await this.#file.settled();",
     wrong: "",
     also: {
@@ -183,7 +183,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "old-epoch-commit": {
     what: "the leader of the quorum counts records of earlier epochs before a majority has one of its own",
-    file: "engine/cluster/raft/log_agreement.ts",
+    file: "engine/cluster/raft/log/log_agreement.ts",
     right: "return held > epochStart ? held : null;",
     wrong: "return held;",
     also: { file: "engine/cluster/raft/leading.ts", right: "assert(point > this.#epochStart,", wrong: "assert(true," },

@@ -1,7 +1,7 @@
 /** Simulates a topic with unclean elections, and checks that only those elections lose records. */
 import { expect, test } from "bun:test";
 import { Chance } from "../support/chance.ts";
-import { Caller } from "./caller.ts";
+import { Caller } from "./actors/caller.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 import { LooseTopic } from "./loose_topic.ts";
 

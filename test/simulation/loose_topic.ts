@@ -5,9 +5,9 @@ import { ErrorCode, errorName } from "../../engine/core/model/error_code.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { makeBatch } from "../support/log_harness.ts";
-import { COME_AGAIN } from "./actors.ts";
-import { NoResponse } from "./caller.ts";
-import type { Caller } from "./caller.ts";
+import { COME_AGAIN } from "./actors/actors.ts";
+import { NoResponse } from "./actors/caller.ts";
+import type { Caller } from "./actors/caller.ts";
 import { Violation } from "./history.ts";
 import type { SteadyCluster } from "./steady_cluster.ts";
 

@@ -27,6 +27,8 @@ export type Way = readonly [from: string, to: string];
 export interface MachineOptions {
   /** The maximum fsync latency. 0 makes fsyncs instant. */
   readonly syncMsMax?: number;
+  /** Threads verify requests and frames, and the network reuses its receive buffers. */
+  readonly hasSpareCores?: boolean;
   readonly logger?: (name: string) => Logger;
 }
 
@@ -74,6 +76,7 @@ export abstract class Machine {
     this.#options = options;
     this.#device = world.random(`disk ${id}`);
     this.disk = this.newDisk();
+    if (options.hasSpareCores === true) world.network.reusesBuffers = true;
   }
 
   /** Resolves when the node is ready. */
@@ -175,6 +178,10 @@ export abstract class Machine {
       disk.whileWorking = () => this.#working();
     }
     const clock = (this.#clock = new SimulatedClock(this.world.time, NOW));
+    if (this.#options.hasSpareCores === true) {
+      for (const disk of [this.disk, this.secondDisk])
+        if (disk !== null) disk.whileScanning = () => this.#scanning(clock);
+    }
     const random = this.world.random(`${this.name} ${this.#starts++}`);
     const logger = this.#options.logger?.(this.name) ?? SILENT_LOGGER;
     return {
@@ -229,6 +236,12 @@ export abstract class Machine {
     if (stalledMs <= 0 && roll < 10) return null;
     const usualMs = roll === 29 ? (this.#options.syncMsMax ?? 0) : 0.05;
     return this.#diskCall("a call on an I/O thread", Math.max(usualMs, stalledMs));
+  }
+
+  /** Scans end in any order, and a few wait behind another thread's work. */
+  #scanning(clock: SimulatedClock): Promise<void> {
+    const roll = this.#device.below(30);
+    return new Promise((resolve) => clock.after(roll === 0 ? 20 : roll / 100, resolve));
   }
 
   #syncing(): Promise<void> | null {

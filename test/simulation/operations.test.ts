@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../engine/core/wire/api/21_delete_records.ts";
 import { Chance } from "../support/chance.ts";
-import { configure } from "./admin.ts";
-import { Caller } from "./caller.ts";
+import { configure } from "./actors/admin.ts";
+import { Caller } from "./actors/caller.ts";
 import { ClusterHarness } from "./cluster_harness.ts";
 
 test("a partition that is offline while min.insync.replicas changes gets its leader back", () => {

@@ -1,6 +1,6 @@
 /** A controller's disk rejects a write without failing permanently. */
 import { expect, test } from "bun:test";
-import { QUORUM_STATE_FILE } from "../../engine/cluster/raft/quorum_state.ts";
+import { QUORUM_STATE_FILE } from "../../engine/cluster/raft/election/quorum_state.ts";
 import { WholeHarness } from "./whole_harness.ts";
 
 test("a vote that could not be stored is not told, though its epoch was known before", () => {

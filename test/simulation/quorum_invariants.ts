@@ -1,7 +1,7 @@
 /** Invariants of a quorum, checked whenever a controller votes, becomes leader or commits. */
 import { METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
-import { QUORUM_STATE_FILE, parseQuorumState } from "../../engine/cluster/raft/quorum_state.ts";
+import { QUORUM_STATE_FILE, parseQuorumState } from "../../engine/cluster/raft/election/quorum_state.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
 import type { QuorumRequests } from "../../engine/cluster/raft/quorum_requests.ts";
 import { DATA_DIR } from "../support/log_harness.ts";

@@ -1,8 +1,8 @@
 /** Reassigns replicas away from a broker and back, so that a log is recreated under the same name and topic ID. */
 import type { PartitionImage } from "../../engine/cluster/metadata/image.ts";
-import { TOPIC } from "./actors.ts";
-import { reassign } from "./admin.ts";
-import type { Caller } from "./caller.ts";
+import { TOPIC } from "./actors/actors.ts";
+import { reassign } from "./actors/admin.ts";
+import type { Caller } from "./actors/caller.ts";
 import type { Machine } from "./machine.ts";
 import type { Weapons } from "./sieges.ts";
 import type { WholeCluster } from "./whole_cluster.ts";

@@ -10,12 +10,12 @@ import { TRUNCATION_MESSAGE } from "../../engine/cluster/replication/replica_fet
 import { Chance } from "../support/chance.ts";
 import { committedRecords } from "../support/committed_view.ts";
 import { readBytes } from "../support/log_harness.ts";
-import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors.ts";
-import { createTopic } from "./admin.ts";
+import { Committer, IdempotentProducer, Reader, TOPIC, TransactionalProducer } from "./actors/actors.ts";
+import { createTopic } from "./actors/admin.ts";
 import { rot } from "./bit_rot.ts";
 import type { Rot } from "./bit_rot.ts";
-import { hitOneMachine } from "./bystanders.ts";
-import { Caller } from "./caller.ts";
+import { hitOneMachine } from "./actors/bystanders.ts";
+import { Caller } from "./actors/caller.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import { damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
@@ -24,14 +24,14 @@ import { GROUP_PROPERTIES } from "./groups/member.ts";
 import { StoryGroup } from "./groups/story_group.ts";
 import type { GroupProtocol } from "./groups/story_group.ts";
 import { OUTPUT_TOPIC, TransformOutput } from "./groups/transform_output.ts";
-import { HastyProducer } from "./hasty_producer.ts";
+import { HastyProducer } from "./actors/hasty_producer.ts";
 import { History, Violation } from "./history.ts";
 import { codesIn } from "./injected_errors.ts";
 import { Invariants, checkFencing } from "./invariants.ts";
 import type { Machine } from "./machine.ts";
-import { moreClients } from "./more_clients.ts";
-import type { StoryClient } from "./more_clients.ts";
-import { RegistryUser } from "./registry_user.ts";
+import { moreClients } from "./actors/more_clients.ts";
+import type { StoryClient } from "./actors/more_clients.ts";
+import { RegistryUser } from "./actors/registry_user.ts";
 import type { Controllers } from "./shapes.ts";
 import { SteadyCluster } from "./steady_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";
@@ -40,7 +40,7 @@ import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
 import { DamagingOutage } from "./damaging_outage.ts";
 import { Swarm } from "./swarm.ts";
-import { drawFetchingBrokers, drawProperties, drawTuning } from "./thresholds.ts";
+import { drawFetchingBrokers, drawProperties, drawSpareCores, drawTuning } from "./thresholds.ts";
 
 export interface StoryOptions {
   readonly seed: number;
@@ -197,6 +197,7 @@ class Story {
       },
       fetchingBrokers: drawFetchingBrokers(this.#world),
       tuning: drawTuning(this.#world),
+      hasSpareCores: drawSpareCores(this.#world),
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),
     };

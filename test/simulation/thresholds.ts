@@ -27,6 +27,8 @@ export function drawTuning(world: World): Tuning {
     lullMsMax: [DEFAULT, 0, 5_000],
     heldFromBytes: [DEFAULT, 0, 0, 500],
     heldBytesMax: [DEFAULT, DEFAULT, 160 * KIB],
+    pinnedFromBytes: [DEFAULT, 1, 1, 100],
+    pinnedBytesMax: [DEFAULT, DEFAULT, 2 * KIB],
     pieceBytes: [DEFAULT, DEFAULT, 200],
     sweepMs: [DEFAULT, 20, 2_000],
   });
@@ -66,6 +68,11 @@ export function drawProperties(world: World): Record<string, string> {
 /** Half of the runs mix streams with brokers that only fetch. */
 export function drawFetchingBrokers(world: World): readonly number[] {
   return draw(world, { fetchingBrokers: [[], [], [], [1], [2], [2, 3]] }).fetchingBrokers!;
+}
+
+/** In half of the runs, nodes work as with spare cores: threads verify batches, and sockets reuse their buffers. */
+export function drawSpareCores(world: World): boolean {
+  return draw(world, { hasSpareCores: [false, true] }).hasSpareCores!;
 }
 
 type Drawn<Choices extends Record<string, readonly unknown[]>> = {

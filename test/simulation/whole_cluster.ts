@@ -2,7 +2,7 @@
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import type { ImageDelta } from "../../engine/cluster/metadata/image_delta.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";
-import { KRAFT_VERSIONS, voterControls } from "../../engine/cluster/raft/voter_set.ts";
+import { KRAFT_VERSIONS, voterControls } from "../../engine/cluster/raft/voters/voter_set.ts";
 import { numberedId } from "../support/images.ts";
 import { CONTROLLER, MEMBER_SETTINGS, SESSION_MS, configFrom } from "./cluster.ts";
 import type { ClusterOptions } from "./cluster.ts";

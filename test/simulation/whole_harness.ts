@@ -1,7 +1,7 @@
 /** A cluster with a quorum, for tests of single scenarios. `until` also checks the quorum invariants. */
 import { expect } from "bun:test";
 import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
-import { Caller } from "./caller.ts";
+import { Caller } from "./actors/caller.ts";
 import { WholeCluster } from "./whole_cluster.ts";
 import type { WholeClusterOptions } from "./whole_cluster.ts";
 import { World } from "./world.ts";

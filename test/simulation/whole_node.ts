@@ -2,7 +2,7 @@
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import { SimulatedClock } from "../support/simulated/time_simulated.ts";
 import { formatDirectory } from "../../engine/cluster/metadata/log/format.ts";
-import type { ControlRecord } from "../../engine/cluster/raft/raft_batch.ts";
+import type { ControlRecord } from "../../engine/cluster/raft/log/raft_batch.ts";
 import type { Tuning } from "../../engine/cluster/store/tuning.ts";
 import type { BrokerConfig } from "../../engine/core/config/broker_config.ts";
 import type { MetadataQuorum } from "../../engine/cluster/quorum/metadata_quorum.ts";

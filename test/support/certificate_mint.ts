@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { X509Certificate, sign } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pemBlock } from "../../engine/core/model/certificate.ts";
+import { pemBlock } from "../../engine/io/pki/pem.ts";
 import { elementAt, partsOf } from "../../engine/core/model/der.ts";
 
 export interface Recipe {

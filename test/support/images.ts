@@ -1,6 +1,6 @@
 /** Images of cluster metadata for tests: made from plans, and compared by content. */
-import { batchesOfSource } from "../../engine/cluster/raft/snapshot_file.ts";
-import type { SnapshotId } from "../../engine/cluster/raft/snapshot_file.ts";
+import { batchesOfSource } from "../../engine/cluster/raft/snapshots/snapshot_file.ts";
+import type { SnapshotId } from "../../engine/cluster/raft/snapshots/snapshot_file.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { MetadataImage } from "../../engine/cluster/metadata/image.ts";
 import { EMPTY_IMAGE } from "../../engine/cluster/metadata/image.ts";

@@ -57,6 +57,13 @@ export class ManualClock implements Clock {
     }
   }
 
+  /** As after a pause of the process: each timer that is due fires once, late. */
+  jump(ms: number): void {
+    this.now += ms;
+    const due = [...this.#timers].filter(({ at }) => at <= this.now).sort((one, other) => one.at - other.at);
+    for (const timer of due) if (this.#timers.delete(timer)) timer.action();
+  }
+
   advance(ms: number): void {
     const target = this.now + ms;
     for (;;) {

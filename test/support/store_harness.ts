@@ -1,5 +1,5 @@
 /** Stores and metadata logs on a simulated disk, with time that a test moves and ticks that end by themselves. */
-import type { MetadataLogSettings } from "../../engine/cluster/raft/log_files.ts";
+import type { MetadataLogSettings } from "../../engine/cluster/raft/log/log_files.ts";
 import type { Uuid } from "../../engine/core/base/uuid.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import type { SimulatedDisk } from "./simulated/disk_simulated.ts";

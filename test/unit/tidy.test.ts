@@ -11,7 +11,7 @@ const ROOT = join(import.meta.dir, "../..");
 const LAYERS = [
   "core/base", "core/model", "core/config", "core/wire",
   "native",
-  "io", "io/crypto", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime",
+  "io", "io/crypto", "io/pki", "io/codecs", "io/system", "io/objects", "io/reactor", "io/bun", "io/nodejs", "io/runtime",
   "storage/segment", "storage/producers", "storage/log", "storage/journal", "storage/cleaner", "storage/scrub",
   "storage/directory", "storage/partition",
   "cluster/client", "cluster/raft", "cluster/metadata", "cluster/quorum", "cluster/controller", "cluster/replication",
@@ -23,13 +23,14 @@ const LAYERS = [
   "node",
   "tools/client", "tools/inspect", "tools/salvage", "tools/backup", "tools/ui",
   "embed", "embed/testing",
-  "cli/shell", "cli/data", "cli/admin", "cli/backup", "cli/bench", "cli/serve", "cli/kafka_scripts", "cli", "cli/package",
+  "tools/shell", "tools/admin", "tools/bench", "tools/images",
+  "cli/data", "cli/backup", "cli/serve", "cli/kafka_scripts", "cli", "packaging",
 ];
 
 /** What a layer must not know although it lies below. */
 const KEPT_APART: readonly (readonly [layer: RegExp, from: RegExp])[] = [
-  [/^(?!native|io|storage|tools\/(inspect|backup)|cli)/, /^native/],
-  [/^(?!io\/(bun|runtime)|cli)/, /^io\/bun/],
+  [/^(?!native|io|storage|tools\/(inspect|backup|shell|admin|bench)|cli|packaging)/, /^native/],
+  [/^(?!io\/(bun|runtime)|tools\/(shell|bench)|cli)/, /^io\/bun/],
   [/^(?!io\/nodejs|native)/, /^(io|native)\/nodejs/],
   [/^cluster\/client/, /^storage/],
   [/^tools\/client/, /^(storage|cluster\/(?!client)|server|zookeeper|registry\/(?!formats)|node)/],
@@ -47,11 +48,13 @@ const ENTRIES = [
   "engine/cli/main.ts",
   "engine/cli/serve_main.ts",
   "engine/cli/launcher.mjs",
-  "engine/cli/package/bundle.ts",
-  "engine/cli/package/compile.ts",
-  "engine/cli/package/nodejs_bundle.ts",
-  "engine/cli/package/prepare.mjs",
-  "engine/cluster/tier/transfer_main.ts",
+  "engine/packaging/bundle.ts",
+  "engine/packaging/compile.ts",
+  "engine/packaging/nodejs_bundle.ts",
+  "engine/packaging/pack_library.ts",
+  "engine/packaging/chart_version.mjs",
+  "engine/packaging/prepare.mjs",
+  "engine/cluster/tier/transfer/transfer_main.ts",
   "engine/embed/testing/bundle_entry.ts",
   "native/prebuild.mjs",
   "engine/embed/entry.ts",
@@ -61,13 +64,13 @@ const ENTRIES = [
 /** Token, where it may stand, and what to write instead. */
 const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
   { token: /\bDate\.now\(/, allowed: /^engine\/(io\/|tools\/ui\/browser\/|cli\/launcher\.mjs)/, instead: "Clock.wallMs()" },
-  { token: /\bperformance\.now\(/, allowed: /^engine\/(io|cli)\//, instead: "Clock.monotonicMs()" },
+  { token: /\bperformance\.now\(/, allowed: /^engine\/(io|tools\/(shell|admin|bench)|cli)\//, instead: "Clock.monotonicMs()" },
   { token: /\bMath\.random\(/, allowed: /^engine\/io\//, instead: "Random" },
   { token: /\bset(Timeout|Interval|Immediate)\(/, allowed: /^engine\/(io\/|tools\/ui\/browser\/|cli\/launcher\.mjs)/, instead: "Clock" },
   { token: /new Promise.*\.after\(.*, resolve\)/, allowed: /^engine\/io\/async\//, instead: "Lifetime.sleep, or sleep of io/async" },
   { token: /\bfunction ignore\(/, allowed: /^engine\/io\/async\//, instead: "ignore of io/async" },
-  { token: /from "(node:|bun)/, allowed: /^(engine\/io|engine\/cli|native)\//, instead: "an interface of engine/io" },
-  { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|cli\/package)|native\/bun)\//, instead: "engine/io/runtime, or native/builtins.ts" },
+  { token: /from "(node:|bun)/, allowed: /^(engine\/(io|tools\/(shell|admin|bench|images)|cli|packaging)|native)\//, instead: "an interface of engine/io" },
+  { token: /\bBun\.\w/, allowed: /^(engine\/(io\/bun|packaging)|native\/bun)\//, instead: "engine/io/runtime, or native/builtins.ts" },
   { token: /\breadBigU?Int64|getBigU?Int64/, allowed: /^native\//, instead: "base/int64" },
   { token: /\bexport default\b/, allowed: /^$/, instead: "a named export" },
   { token: /\bexport \*/, allowed: /^$/, instead: "exports by name: no barrels" },
@@ -78,7 +81,7 @@ const BANNED: readonly { token: RegExp; allowed: RegExp; instead: string }[] = [
 ];
 
 const PAGE_COLUMNS_MAX = 120;
-/** Prettier keeps an import of one name on one line. */
+/** The formatter keeps an import of one name on one line. */
 const UNBREAKABLE_IMPORT = /^import (type )?\{ \w+ \} from/;
 /** Tables of data keep one row a line. */
 const WIDE_LINES_ALLOWED =

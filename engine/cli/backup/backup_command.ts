@@ -4,14 +4,14 @@ import type { Manifest } from "../../tools/backup/manifest.ts";
 import { isoTime } from "../../tools/backup/restore_plan.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
 import { damagedChunks } from "../../tools/backup/verify.ts";
-import { bytesText, counted } from "../shell/units.ts";
+import { bytesText, counted } from "../../tools/shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { nodeDirectories, withBackups } from "./backup_tools.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
-import { warningLine } from "../shell/error_line.ts";
-import { cellText, tableText } from "../shell/table.ts";
+import { warningLine } from "../../tools/shell/error_line.ts";
+import { cellText, tableText } from "../../tools/shell/table.ts";
 import { RemoteVerifier } from "../../tools/backup/verify_remote.ts";
 import { parseLocation } from "../../tools/backup/open_store.ts";
 

@@ -2,17 +2,17 @@
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import { LATEST, listOffset } from "../../tools/client/offsets.ts";
 import { topicToCome } from "../../tools/client/topic_wait.ts";
-import { lastEpochOf } from "../../cluster/tier/remote_segment.ts";
-import type { StoreNotes } from "../../cluster/tier/store_notes.ts";
-import { lastSegments } from "../../cluster/tier/stored_topics.ts";
-import type { StoredTopic } from "../../cluster/tier/stored_topics.ts";
+import { lastEpochOf } from "../../cluster/tier/catalog/remote_segment.ts";
+import type { StoreNotes } from "../../cluster/tier/ownership/store_notes.ts";
+import { lastSegments } from "../../cluster/tier/objects/stored_topics.ts";
+import type { StoredTopic } from "../../cluster/tier/objects/stored_topics.ts";
 import {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,
 } from "../../core/wire/api/23_offset_for_leader_epoch.ts";
 import { SystemClock } from "../../io/clock.ts";
-import type { Terminal } from "../shell/command.ts";
-import { Progress } from "../shell/progress.ts";
+import type { Terminal } from "../../tools/shell/command.ts";
+import { Progress } from "../../tools/shell/progress.ts";
 
 const END_OF_EPOCH = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
 const CREATION_MS_MAX = 30_000;

@@ -2,17 +2,17 @@ import { endOfLog, nameOf } from "../../tools/backup/manifest.ts";
 import { hasTieredTopics, requirePlaces, restore, rewindsRegistry } from "../../tools/backup/restore.ts";
 import { isoTime, planRestore } from "../../tools/backup/restore_plan.ts";
 import type { RestorePlan, RestorePoint } from "../../tools/backup/restore_plan.ts";
-import { counted } from "../shell/units.ts";
+import { counted } from "../../tools/shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import { nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES_FLAG, namedDirectories } from "../data/data_directories.ts";
-import { warningLine } from "../shell/error_line.ts";
-import { checkLocalPath } from "../shell/local_path.ts";
-import { tableText } from "../shell/table.ts";
-import { TIME_HELP, timestampOf, typedTime } from "../shell/time_flag.ts";
+import { warningLine } from "../../tools/shell/error_line.ts";
+import { checkLocalPath } from "../../tools/shell/local_path.ts";
+import { tableText } from "../../tools/shell/table.ts";
+import { TIME_HELP, timestampOf, typedTime } from "../../tools/shell/time_flag.ts";
 
 export const restoreCommand: Command = {
   name: "restore",
@@ -96,7 +96,8 @@ const READ_ONLY_NOTE =
 
 const REGISTRY_NOTE =
   "The schema registry will give the ids of schemas registered after that time to other schemas. " +
-  "If messages or clients still have such ids, skip them before clients connect: see docs/registry.md#ids.";
+  "If messages or clients still have such ids, skip them before clients connect: " +
+  "see docs/operate/schema-registry.md#ids.";
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DataDirectoryError) || error.code !== "DAMAGED") throw error;

@@ -4,7 +4,7 @@ import type { Disk } from "../../io/disk.ts";
 import { parsePartitionDirectory, partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { describeDamage } from "../../storage/log/verdict.ts";
 import type { Finding, PartitionName } from "../../tools/salvage/recover_directory.ts";
-import type { Flags } from "../shell/command.ts";
+import type { Flags } from "../../tools/shell/command.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";

@@ -7,9 +7,9 @@ import type { Disk } from "../../io/disk.ts";
 import type { Problem } from "../../tools/inspect/check_report.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { directoryProblems, findMetadataDir } from "./directory_problems.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
-import { Progress } from "../shell/progress.ts";
+import { Progress } from "../../tools/shell/progress.ts";
 import { removedPartitions } from "./removed_partitions.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */

@@ -1,7 +1,7 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { withMetadataDirectory } from "../../core/config/metadata_directory.ts";
-import type { Flag, Flags } from "../shell/command.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
+import type { Flag, Flags } from "../../tools/shell/command.ts";
+import { readPropertiesFile } from "../../tools/shell/properties_file.ts";
 
 export const DIRECTORIES = "DIR...";
 

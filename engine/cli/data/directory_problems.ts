@@ -11,7 +11,7 @@ import { LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata } from ".
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import type { CheckOptions } from "../../tools/inspect/check.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
-import { readCommitMark } from "../../cluster/raft/commit_mark.ts";
+import { readCommitMark } from "../../cluster/raft/log/commit_mark.ts";
 import { checkVerdicts } from "../../tools/inspect/check_verdicts.ts";
 
 /** Which of a node's data directories has the metadata log. */

@@ -6,7 +6,7 @@ import { dumpFile } from "../../tools/inspect/dump.ts";
 import type { DumpOptions } from "../../tools/inspect/dump.ts";
 import { decodeMetadataRecord } from "../../cluster/metadata/records.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { offsetsDecoder, shareStateDecoder, transactionsDecoder } from "./coordinator_records.ts";
 import { entryText, snapshotRecordText, treeLines } from "./dump_znodes.ts";
 

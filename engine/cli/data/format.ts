@@ -12,12 +12,12 @@ import { scramRecord } from "../../server/security/scram_credentials.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { clusterRole } from "../../core/config/member_config.ts";
 import { firstVoters } from "../../cluster/member/first_voters.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { warningLine } from "../shell/error_line.ts";
-import { isScram, scramCredential } from "../shell/scram_text.ts";
-import { checkDirectoryNames, readServerConfig } from "../shell/server_properties.ts";
-import { systemReason } from "../shell/system_reason.ts";
-import { metadataVersionName } from "../shell/metadata_versions.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
+import { warningLine } from "../../tools/shell/error_line.ts";
+import { isScram, scramCredential } from "../../tools/shell/scram_text.ts";
+import { checkDirectoryNames, readServerConfig } from "../../tools/shell/server_properties.ts";
+import { systemReason } from "../../tools/shell/system_reason.ts";
+import { metadataVersionName } from "../../tools/shell/metadata_versions.ts";
 import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.ts";
 import { formatFurtherDirectories } from "./format_further.ts";
 

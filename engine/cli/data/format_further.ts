@@ -3,8 +3,8 @@ import { resolve } from "node:path";
 import { UsageError } from "../../core/model/errors.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { inspectDirectory } from "../../storage/directory/directory_state.ts";
-import type { Flags, Terminal } from "../shell/command.ts";
-import { ensureFormatted, metaOf } from "./node_directory.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { ensureFormatted, metaOf } from "../../tools/shell/node_directory.ts";
 
 /** The first directory supplies the ids of the cluster and the node. Throws UsageError, DataDirectoryError. */
 export function formatFurtherDirectories(flags: Flags, named: readonly string[], terminal: Terminal): void {

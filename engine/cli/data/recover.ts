@@ -9,11 +9,11 @@ import { JOURNAL_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { recoverDirectory, surveyDirectory } from "../../tools/salvage/recover_directory.ts";
 import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
-import { Progress } from "../shell/progress.ts";
+import { Progress } from "../../tools/shell/progress.ts";
 import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
 import { removedPartitions } from "./removed_partitions.ts";
 

@@ -3,10 +3,10 @@ import type { Cluster } from "../../cluster/client/cluster.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { describeCluster } from "../../cluster/client/described_quorum.ts";
 import { unregisterBrokerRequest, unregisterBrokerResponse } from "../../core/wire/api/64_unregister_broker.ts";
-import { allBrokers } from "../admin/cluster/brokers.ts";
-import type { Command, Flags } from "../shell/command.ts";
-import { CONNECTION_FLAGS, withCluster } from "../shell/connection_flags.ts";
-import { paddedTable } from "../shell/kafka_style.ts";
+import { allBrokers } from "../../tools/admin/cluster/brokers.ts";
+import type { Command, Flags } from "../../tools/shell/command.ts";
+import { CONNECTION_FLAGS, withCluster } from "../../tools/shell/connection_flags.ts";
+import { paddedTable } from "../../tools/shell/kafka_style.ts";
 
 /** Each returns its output. */
 const ACTIONS: ReadonlyMap<string, (cluster: Cluster, flags: Flags) => Promise<string>> = new Map([

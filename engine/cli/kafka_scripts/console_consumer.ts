@@ -6,14 +6,14 @@ import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
 import { topicConfigs } from "../../tools/client/topic_configs.ts";
 import { topicToCome } from "../../tools/client/topic_wait.ts";
-import { consumeTopic } from "../admin/records/consume.ts";
-import type { Consumption } from "../admin/records/consume.ts";
-import { wantedRange } from "../admin/records/consume_range.ts";
-import type { RecordFormat } from "../admin/records/records_output.ts";
-import { allTopics, wholeName } from "../admin/topics/topic_names.ts";
-import type { Flags, Terminal } from "../shell/command.ts";
-import { withCluster } from "../shell/connection_flags.ts";
-import { Signals, exitCodeOf } from "../shell/signals.ts";
+import { consumeTopic } from "../../tools/admin/records/consume.ts";
+import type { Consumption } from "../../tools/admin/records/consume.ts";
+import { wantedRange } from "../../tools/admin/records/consume_range.ts";
+import type { RecordFormat } from "../../tools/admin/records/records_output.ts";
+import { allTopics, wholeName } from "../../tools/admin/topics/topic_names.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { withCluster } from "../../tools/shell/connection_flags.ts";
+import { Signals, exitCodeOf } from "../../tools/shell/signals.ts";
 import { messageFormatter } from "./message_formatter.ts";
 
 /** How often the timeout is checked. */

@@ -1,10 +1,10 @@
 /** `kafka-console-producer`: `millrace produce` with the line syntax of Kafka's default reader. */
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader } from "../../core/model/records.ts";
-import type { LineReader, LineRecord } from "../admin/records/lines_to_records.ts";
-import { produce } from "../admin/records/produce.ts";
-import type { Flags, Terminal } from "../shell/command.ts";
-import { withCluster } from "../shell/connection_flags.ts";
+import type { LineReader, LineRecord } from "../../tools/admin/records/lines_to_records.ts";
+import { produce } from "../../tools/admin/records/produce.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { withCluster } from "../../tools/shell/connection_flags.ts";
 import { isTrue, toolProperties } from "./tool_properties.ts";
 import type { ToolProperties } from "./tool_properties.ts";
 

@@ -1,6 +1,6 @@
 /** The flags and client properties of Kafka's console producer and consumer. */
 import { UsageError } from "../../core/model/errors.ts";
-import type { Flag, FlagValues } from "../shell/command.ts";
+import type { Flag, FlagValues } from "../../tools/shell/command.ts";
 import { textFlag } from "./script.ts";
 import type { ClientProperties, Script } from "./script.ts";
 
@@ -15,7 +15,7 @@ const UNSUPPORTED_PROPERTIES = ["interceptor.classes", "partitioner.class", "tra
 const OF_CONNECTION = /^(ssl\.|sasl\.|security\.|bootstrap\.servers$|client\.id$)/;
 
 export const CONSOLE_PRODUCER: Script = {
-  command: async () => (await import("../admin/records/produce.ts")).produceCommand,
+  command: async () => (await import("../../tools/admin/records/produce.ts")).produceCommand,
   flags: {
     "command-property": COMMAND_PROPERTY,
     "reader-property": { kind: "list", value: "KEY=VALUE", help: "parse.key, key.separator, parse.headers, etc." },
@@ -57,7 +57,7 @@ export const CONSOLE_PRODUCER: Script = {
 };
 
 export const CONSOLE_CONSUMER: Script = {
-  command: async () => (await import("../admin/records/consume.ts")).consumeCommand,
+  command: async () => (await import("../../tools/admin/records/consume.ts")).consumeCommand,
   flags: {
     "command-property": COMMAND_PROPERTY,
     include: textFlag("REGEX", "consume all topics that match, instead of --topic"),

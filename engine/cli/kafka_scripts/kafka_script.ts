@@ -2,10 +2,10 @@
 import { didYouMean } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { releaseVersion } from "../../io/system/version.ts";
-import { Flags, helpText, parseCommand } from "../shell/command.ts";
-import type { Command, Terminal } from "../shell/command.ts";
-import { errorLine, warningLine } from "../shell/error_line.ts";
-import { checkPaths, isForPeople } from "../shell/process.ts";
+import { Flags, helpText, parseCommand } from "../../tools/shell/command.ts";
+import type { Command, Terminal } from "../../tools/shell/command.ts";
+import { errorLine, warningLine } from "../../tools/shell/error_line.ts";
+import { checkPaths, isForPeople } from "../../tools/shell/process.ts";
 import type { Script } from "./script.ts";
 import { canonicalArguments } from "./script_arguments.ts";
 import { scriptOfClass } from "./script_classes.ts";

@@ -1,10 +1,10 @@
 /** The output of Kafka's default message formatter. */
 import { UsageError } from "../../core/model/errors.ts";
 import type { StoredRecord } from "../../core/model/records.ts";
-import type { RecordFormat } from "../admin/records/records_output.ts";
-import type { Flags, Terminal } from "../shell/command.ts";
-import { warningLine } from "../shell/error_line.ts";
-import { javaDouble } from "../shell/kafka_style.ts";
+import type { RecordFormat } from "../../tools/admin/records/records_output.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { warningLine } from "../../tools/shell/error_line.ts";
+import { javaDouble } from "../../tools/shell/kafka_style.ts";
 import { isTrue, toolProperties } from "./tool_properties.ts";
 
 /** In the order of the output. */

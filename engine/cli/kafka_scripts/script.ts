@@ -1,4 +1,4 @@
-import type { Command, Flag, Flags, FlagValues, Terminal } from "../shell/command.ts";
+import type { Command, Flag, Flags, FlagValues, Terminal } from "../../tools/shell/command.ts";
 
 /** How one of Kafka's scripts maps onto a Millrace command. */
 export interface Script {

@@ -1,7 +1,7 @@
 /** Rewrites arguments in the syntax of Kafka's scripts into the one that `parseCommand` reads. */
 import { didYouMean } from "../../core/base/spelling.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type { Flag } from "../shell/command.ts";
+import type { Flag } from "../../tools/shell/command.ts";
 import type { Script } from "./script.ts";
 
 type Syntax = Pick<Script, "aliases" | "refused"> & { readonly flags: Readonly<Record<string, Flag>> };

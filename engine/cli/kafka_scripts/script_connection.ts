@@ -6,11 +6,11 @@ import { formatJaas, parseJaasFile } from "../../core/config/jaas.ts";
 import { JAAS_FILE_PROPERTY, jaasFilePath, kafkaSystemProperties } from "../../core/config/jvm_options.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemClock, pause } from "../../io/clock.ts";
-import { textOrNull } from "../serve/host_environment.ts";
-import { clientFileOf, readClientProperties } from "../shell/client_file.ts";
-import type { Flags } from "../shell/command.ts";
-import { connectionOf } from "../shell/connection_flags.ts";
-import type { Connection } from "../shell/connection_flags.ts";
+import { textOrNull } from "../../tools/images/host_environment.ts";
+import { clientFileOf, readClientProperties } from "../../tools/shell/client_file.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { connectionOf } from "../../tools/shell/connection_flags.ts";
+import type { Connection } from "../../tools/shell/connection_flags.ts";
 import type { ClientProperties } from "./script.ts";
 
 const RETRY_MS = 250;

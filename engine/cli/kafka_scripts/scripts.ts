@@ -1,7 +1,7 @@
 /** Kafka's scripts by name. Each loads its command only when it runs. */
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import type { Flag } from "../shell/command.ts";
-import { javaException } from "../shell/kafka_style.ts";
+import type { Flag } from "../../tools/shell/command.ts";
+import { javaException } from "../../tools/shell/kafka_style.ts";
 import { CONSOLE_CONSUMER, CONSOLE_PRODUCER } from "./console_scripts.ts";
 import { textFlag } from "./script.ts";
 import type { Script } from "./script.ts";
@@ -13,10 +13,10 @@ const BOOTSTRAP_CONTROLLER: Record<string, Flag> = {
 const NO_JAVA = "Java classes cannot be loaded; leave it out";
 const USE_CHECK = "run `millrace check DIR`";
 
-const groups = async () => (await import("../admin/groups/groups.ts")).groupsCommand;
+const groups = async () => (await import("../../tools/admin/groups/groups.ts")).groupsCommand;
 
 const TOPICS: Script = {
-  command: async () => (await import("../admin/topics/topics.ts")).topicsCommand,
+  command: async () => (await import("../../tools/admin/topics/topics.ts")).topicsCommand,
   refused: {
     "topic-id": "name the topic with --topic",
     "delete-config": "use kafka-configs --alter --topic NAME --delete-config KEY",
@@ -82,14 +82,14 @@ const DUMP_LOG: Script = {
 export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
   Object.entries<Script>({
     "kafka-acls": {
-      command: async () => (await import("../admin/security/acls.ts")).aclsCommand,
+      command: async () => (await import("../../tools/admin/security/acls.ts")).aclsCommand,
       refused: {
         authorizer: "name a broker with --bootstrap-server HOST:9092 instead",
         "authorizer-properties": "name a broker with --bootstrap-server HOST:9092 instead",
       },
     },
     "kafka-broker-api-versions": {
-      command: async () => (await import("../admin/cluster/broker_api_versions.ts")).brokerApiVersionsCommand,
+      command: async () => (await import("../../tools/admin/cluster/broker_api_versions.ts")).brokerApiVersionsCommand,
       // Kafka's tool tries each address once.
       connectMs: () => 0,
     },
@@ -99,19 +99,19 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       flags: BOOTSTRAP_CONTROLLER,
       aliases: { config: "command-config", c: "command-config", C: "bootstrap-controller" },
     },
-    "kafka-configs": { command: async () => (await import("../admin/configs/configs.ts")).configsCommand },
+    "kafka-configs": { command: async () => (await import("../../tools/admin/configs/configs.ts")).configsCommand },
     "kafka-console-consumer": CONSOLE_CONSUMER,
     "kafka-console-producer": CONSOLE_PRODUCER,
     "kafka-consumer-groups": CONSUMER_GROUPS,
     "kafka-delegation-tokens": {
-      command: async () => (await import("../admin/security/delegation_tokens.ts")).delegationTokensCommand,
+      command: async () => (await import("../../tools/admin/security/delegation_tokens.ts")).delegationTokensCommand,
     },
     "kafka-delete-records": {
-      command: async () => (await import("../admin/records/delete_records.ts")).deleteRecordsCommand,
+      command: async () => (await import("../../tools/admin/records/delete_records.ts")).deleteRecordsCommand,
     },
     "kafka-dump-log": DUMP_LOG,
     "kafka-features": {
-      command: async () => (await import("../admin/cluster/features.ts")).featuresCommand,
+      command: async () => (await import("../../tools/admin/cluster/features.ts")).featuresCommand,
       takesWords: true,
       flags: BOOTSTRAP_CONTROLLER,
       refused: {
@@ -122,7 +122,7 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       },
     },
     "kafka-get-offsets": {
-      command: async () => (await import("../admin/records/get_offsets.ts")).getOffsetsCommand,
+      command: async () => (await import("../../tools/admin/records/get_offsets.ts")).getOffsetsCommand,
       aliases: { "broker-list": "bootstrap-server" },
     },
     "kafka-groups": {
@@ -131,12 +131,12 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       translate: (values) => (values["streams"] === true ? { ...values, "group-type": "streams" } : values),
     },
     "kafka-leader-election": {
-      command: async () => (await import("../admin/replicas/elect_leaders.ts")).electLeadersCommand,
+      command: async () => (await import("../../tools/admin/replicas/elect_leaders.ts")).electLeadersCommand,
       aliases: { "admin.config": "command-config" },
     },
-    "kafka-log-dirs": { command: async () => (await import("../admin/cluster/log_dirs.ts")).logDirsCommand },
+    "kafka-log-dirs": { command: async () => (await import("../../tools/admin/cluster/log_dirs.ts")).logDirsCommand },
     "kafka-metadata-quorum": {
-      command: async () => (await import("../admin/cluster/quorum.ts")).quorumCommand,
+      command: async () => (await import("../../tools/admin/cluster/quorum.ts")).quorumCommand,
       takesWords: true,
       flags: BOOTSTRAP_CONTROLLER,
       refused: { "dry-run": "leave it out to make the change; `describe --status` lists the voters" },
@@ -144,13 +144,13 @@ export const SCRIPTS: ReadonlyMap<string, Script> = new Map(
       translate: (values) => ({ config: values["command-config"], ...values }),
     },
     "kafka-reassign-partitions": {
-      command: async () => (await import("../admin/replicas/reassign.ts")).reassignCommand,
+      command: async () => (await import("../../tools/admin/replicas/reassign.ts")).reassignCommand,
     },
     "kafka-server-start": SERVER_START,
     "kafka-storage": STORAGE,
     "kafka-topics": TOPICS,
     "kafka-transactions": {
-      command: async () => (await import("../admin/transactions.ts")).transactionsCommand,
+      command: async () => (await import("../../tools/admin/transactions.ts")).transactionsCommand,
       takesWords: true,
     },
   }),

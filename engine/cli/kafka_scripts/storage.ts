@@ -4,10 +4,10 @@ import { METADATA_VERSION_LATEST } from "../../cluster/metadata/record_versions.
 import { UsageError } from "../../core/model/errors.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { formatCommand } from "../data/format.ts";
-import { directoriesOf, metaOf } from "../data/node_directory.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { metadataLevel, metadataVersionName } from "../shell/metadata_versions.ts";
-import { readServerConfig } from "../shell/server_properties.ts";
+import { directoriesOf, metaOf } from "../../tools/shell/node_directory.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
+import { metadataLevel, metadataVersionName } from "../../tools/shell/metadata_versions.ts";
+import { readServerConfig } from "../../tools/shell/server_properties.ts";
 
 /** `kafka-storage`: `millrace format`, and the two subcommands that scripts run before it. */
 export const storageTool: Command = {

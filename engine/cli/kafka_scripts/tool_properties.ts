@@ -1,7 +1,7 @@
 import { didYouMean } from "../../core/base/spelling.ts";
-import type { Flags, Terminal } from "../shell/command.ts";
-import { warningLine } from "../shell/error_line.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { warningLine } from "../../tools/shell/error_line.ts";
+import { readPropertiesFile } from "../../tools/shell/properties_file.ts";
 
 export type ToolProperties = ReadonlyMap<string, string>;
 

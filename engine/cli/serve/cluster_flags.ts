@@ -13,18 +13,32 @@ import { networkAddresses } from "../../io/system/network_addresses.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { joinByFlags, joinByProperties } from "./join_flag.ts";
-import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../data/node_directory.ts";
+import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../../tools/shell/node_directory.ts";
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { returningAddress } from "./own_host.ts";
 import { OPENED, memberStateProperties } from "../../node/member_state.ts";
 import type { Properties } from "../../node/member_state.ts";
 import { readMemberState, writeMemberState } from "../../node/member_state_file.ts";
+import { takeLock } from "../../storage/directory/directory_lock.ts";
+import { LOCK_FILE } from "../../storage/log/directory_names.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
 
 /** Returns the extra properties that the node needs, or null if none. Formats the directory of a new node. */
 export async function placeOf(start: NodeStart): Promise<Properties | null> {
+  const [dir] = directoriesOf(start.config);
+  const path = `${dir}/${LOCK_FILE}`;
+  // The flags of a second process must not replace the stored membership of the node that runs here.
+  const lock = existsSync(path) ? takeLock(systemDisk({ readOnly: false }), dir, path) : null;
+  try {
+    return await resolvePlace(start);
+  } finally {
+    lock?.release();
+  }
+}
+
+async function resolvePlace(start: NodeStart): Promise<Properties | null> {
   const { config, flags } = start;
   const target = flags.text("join");
   const set = CLUSTER_CONFIGS.find((name) => config.isSet(name));

@@ -14,11 +14,11 @@ import { scramRecord } from "../../server/security/scram_credentials.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { formatCommand, scramRecordOf } from "../data/format.ts";
-import { directoriesOf, ensureFormatted, metaOf } from "../data/node_directory.ts";
-import { parseCommand } from "../shell/command.ts";
-import type { Flags } from "../shell/command.ts";
-import { passwordCredential } from "../shell/scram_text.ts";
-import type { ScramUser } from "./bitnami_security.ts";
+import { directoriesOf, ensureFormatted, metaOf } from "../../tools/shell/node_directory.ts";
+import { parseCommand } from "../../tools/shell/command.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { passwordCredential } from "../../tools/shell/scram_text.ts";
+import type { ScramUser } from "../../tools/images/bitnami_security.ts";
 
 /** Many compose files set no cluster id and rely on the image's default. */
 const IMAGE_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw";

@@ -13,8 +13,8 @@ import type { Logger } from "../../io/logger.ts";
 import type { Platform } from "../../io/platform.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { directoriesOf } from "../data/node_directory.ts";
-import type { Flags } from "../shell/command.ts";
+import { directoriesOf } from "../../tools/shell/node_directory.ts";
+import type { Flags } from "../../tools/shell/command.ts";
 
 type FounderState = "has a quorum" | "is empty" | "has data" | "does not respond";
 

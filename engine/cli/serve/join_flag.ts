@@ -22,7 +22,7 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import { JoinTarget } from "../../node/join_target.ts";
 import type { FoundCluster } from "../../node/join_target.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
-import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../data/node_directory.ts";
+import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../../tools/shell/node_directory.ts";
 import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";

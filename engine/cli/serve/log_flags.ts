@@ -1,7 +1,7 @@
 import { UsageError } from "../../core/model/errors.ts";
 import { parseLogLevel } from "../../io/logger.ts";
 import type { LogLevel } from "../../io/logger.ts";
-import type { Command, Flags } from "../shell/command.ts";
+import type { Command, Flags } from "../../tools/shell/command.ts";
 
 export const LOG_FLAGS: Command["flags"] = {
   "log-level": { kind: "text", value: "LEVEL", help: "debug, info, warn or error (default info)" },

@@ -5,7 +5,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import type { Flags } from "../shell/command.ts";
+import type { Flags } from "../../tools/shell/command.ts";
 import { isFree, namedHost, nodeListener } from "../../node/member_state.ts";
 
 /** The inputs of `serve` that are needed to determine the node's cluster membership. */

@@ -4,8 +4,8 @@ import { formatHostAndPort } from "../../core/config/listener.ts";
 import { isInPath, isOneFile } from "../../io/bun/programs.ts";
 import { isAnyHost } from "../../io/net.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
-import { DEFAULT_HOST } from "../shell/listener_flags.ts";
-import { securedSettings } from "../shell/secure_folder.ts";
+import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
+import { securedSettings } from "../../tools/shell/secure_folder.ts";
 
 export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string): string {
   const addresses = listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));

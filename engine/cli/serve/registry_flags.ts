@@ -5,8 +5,8 @@ import { SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Net } from "../../io/net.ts";
 import { defaultRegistryHost, listening } from "../../registry/registry_port.ts";
 import type { RegistryPortOptions } from "../../registry/registry_port.ts";
-import type { Flags } from "../shell/command.ts";
-import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
 import { addressOf } from "./serve_health.ts";
 
 /** Throws UsageError, also for a port that is in use. Without a host, the port is bound where its listener is. */

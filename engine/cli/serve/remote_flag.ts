@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { BUCKET_NAME, FOLDER_ROOT, KEY_PREFIX, parseRemoteFlag } from "../../core/config/remote_settings.ts";
 import { TIERING_CONFIG } from "../../core/config/tiering_config.ts";
 import type { Logger } from "../../io/logger.ts";
-import { checkLocalPath } from "../shell/local_path.ts";
+import { checkLocalPath } from "../../tools/shell/local_path.ts";
 
 /** The properties that the flag stands for. Throws UsageError. */
 export function remoteProperties(text: string, logger: Logger): [name: string, value: string][] {

@@ -11,7 +11,7 @@ import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/8
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
 import { hasFixedVoters, isFollowing } from "../../cluster/client/described_quorum.ts";
 import type { FoundCluster, JoinTarget } from "../../node/join_target.ts";
-import { allPartitions } from "../admin/replicas/reassignments.ts";
+import { allPartitions } from "../../tools/admin/replicas/reassignments.ts";
 
 const POLL_MS = 250;
 const CHANGE_MS_MAX = 5_000;

@@ -8,11 +8,11 @@ import { LOST_AND_FOUND } from "../../storage/log/directory_names.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { formatProperties } from "../../core/config/properties.ts";
-import { endOf, hostsOf, makeIdentity } from "./certificates.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { endOf, hostsOf, makeIdentity } from "../../io/pki/certificates.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { networkAddresses } from "../../io/system/network_addresses.ts";
-import { SECURE_FOLDER } from "../shell/secure_folder.ts";
-import { systemReason } from "../shell/system_reason.ts";
+import { SECURE_FOLDER } from "../../tools/shell/secure_folder.ts";
+import { systemReason } from "../../tools/shell/system_reason.ts";
 
 /** `millrace secure`: generates everything that a broker needs on an untrusted network. */
 export const secureCommand: Command = {

@@ -11,21 +11,21 @@ import { clusterRole, isMember } from "../../core/config/member_config.ts";
 import { systemPlatform } from "../../io/runtime/system_platform.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Platform } from "../../io/platform.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
-import type * as ZooSources from "./zoo_sources.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
+import type * as ZooSources from "../../tools/images/zoo_sources.ts";
 import { KeptWarnings } from "./kept_warnings.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { isUnused, tellOfController, tellOfStore, withoutFloods } from "./node_log.ts";
-import { DEFAULT_HOST, DEFAULT_PORT } from "../shell/listener_flags.ts";
-import type { ScramUser } from "./bitnami_security.ts";
-import type * as StoredUsers from "./stored_users.ts";
+import { DEFAULT_HOST, DEFAULT_PORT } from "../../tools/shell/listener_flags.ts";
+import type { ScramUser } from "../../tools/images/bitnami_security.ts";
+import type * as StoredUsers from "../../tools/images/stored_users.ts";
 import type * as Founders from "./founders.ts";
 import type * as ClusterFlags from "./cluster_flags.ts";
 import type { NodeStart } from "./node_start.ts";
 import { NodeStatus } from "./node_status.ts";
 import { HTTP_FLAGS, httpPlacesOf } from "./serve_health.ts";
 import { PAGE_FLAGS, planPage, servePage } from "./serve_page.ts";
-import { Signals } from "../shell/signals.ts";
+import { Signals } from "../../tools/shell/signals.ts";
 import { tellSystemd } from "./systemd.ts";
 import { tellUnheard } from "./unheard.ts";
 import type { NodeEvents, NodeOptions } from "../../node/node.ts";
@@ -41,9 +41,9 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import { sleep, within } from "../../io/async/wait.ts";
 import { warnOfMissingCodecs } from "./codec_check.ts";
 import type * as DeclaredTopics from "./declared_topics.ts";
-import { imageHost, isInImage, systemEnvironment } from "./host_environment.ts";
-import type { HostEnvironment } from "./host_environment.ts";
-import type * as ImageFlags from "./image_flags.ts";
+import { imageHost, isInImage, systemEnvironment } from "../../tools/images/host_environment.ts";
+import type { HostEnvironment } from "../../tools/images/host_environment.ts";
+import type * as ImageFlags from "../../tools/images/image_flags.ts";
 
 /** Who waits for a longer stop is told why: some supervisors kill after ten seconds. */
 const LONG_STOP_MS = 5_000;
@@ -150,7 +150,7 @@ function withImageDefaults(flags: Flags, platform: Platform, logger: Logger): Fl
   const host = systemEnvironment();
   const address = imageHost(host);
   if (address === undefined) return flags;
-  const { portProbe, withImageFlags } = require("./image_flags.ts") as typeof ImageFlags;
+  const { portProbe, withImageFlags } = require("../../tools/images/image_flags.ts") as typeof ImageFlags;
   const isFree = portProbe(platform.netOf("broker"), address, (text) => logger.warn(text));
   return withImageFlags(flags, host, address, isFree);
 }
@@ -261,7 +261,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
     throw error;
   }
   if (broker !== null && run.scramUsers !== null) {
-    const { storedUserWarnings } = require("./stored_users.ts") as typeof StoredUsers;
+    const { storedUserWarnings } = require("../../tools/images/stored_users.ts") as typeof StoredUsers;
     for (const text of storedUserWarnings(broker.store.image, run.scramUsers)) run.settings.warn(text);
   }
   status.serving();
@@ -350,7 +350,7 @@ function loadDeclaredTopics(): typeof DeclaredTopics {
 }
 
 function loadZooSources(): typeof ZooSources {
-  return require("./zoo_sources.ts") as typeof ZooSources;
+  return require("../../tools/images/zoo_sources.ts") as typeof ZooSources;
 }
 
 function loadClusterFlags(): typeof ClusterFlags {

@@ -7,23 +7,23 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
-import type { Flags } from "../shell/command.ts";
-import type { BitnamiSecurity } from "./bitnami_security.ts";
-import type * as ContainerSettings from "./container_settings.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import type { BitnamiSecurity } from "../../tools/images/bitnami_security.ts";
+import type * as ContainerSettings from "../../tools/images/container_settings.ts";
 import type * as FirstFormat from "./first_format.ts";
-import type * as GeneratedFiles from "./generated_files.ts";
-import { hasDataHere, imageHost, isInImage, systemEnvironment } from "./host_environment.ts";
-import type { HostEnvironment } from "./host_environment.ts";
-import type * as ImageVariables from "./image_variables.ts";
+import type * as GeneratedFiles from "../../tools/images/generated_files.ts";
+import { hasDataHere, imageHost, isInImage, systemEnvironment } from "../../tools/images/host_environment.ts";
+import type { HostEnvironment } from "../../tools/images/host_environment.ts";
+import type * as ImageVariables from "../../tools/images/image_variables.ts";
 import type * as VolumeAccess from "./volume_access.ts";
-import { jaasFileProperties } from "./jaas_file.ts";
-import { mountedConfig } from "./kafka_images.ts";
+import { jaasFileProperties } from "../../tools/images/jaas_file.ts";
+import { mountedConfig } from "../../tools/images/kafka_images.ts";
 import { checkZooKeeperMode } from "./zookeeper_mode.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
-import { applyListenerFlags } from "../shell/listener_flags.ts";
-import { securedSettings } from "../shell/secure_folder.ts";
-import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../shell/server_properties.ts";
-import type * as EnvironmentProperties from "./environment_properties.ts";
+import { readPropertiesFile } from "../../tools/shell/properties_file.ts";
+import { applyListenerFlags } from "../../tools/shell/listener_flags.ts";
+import { securedSettings } from "../../tools/shell/secure_folder.ts";
+import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../../tools/shell/server_properties.ts";
+import type * as EnvironmentProperties from "../../tools/images/environment_properties.ts";
 import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type * as RemoteFlag from "./remote_flag.ts";
 
@@ -170,19 +170,19 @@ export function writeConfig(path: string, { properties }: ServeConfig): void {
 }
 
 function loadGeneratedFiles(): typeof GeneratedFiles {
-  return require("./generated_files.ts") as typeof GeneratedFiles;
+  return require("../../tools/images/generated_files.ts") as typeof GeneratedFiles;
 }
 
 function loadContainerSettings(): typeof ContainerSettings {
-  return require("./container_settings.ts") as typeof ContainerSettings;
+  return require("../../tools/images/container_settings.ts") as typeof ContainerSettings;
 }
 
 function loadImageVariables(): typeof ImageVariables {
-  return require("./image_variables.ts") as typeof ImageVariables;
+  return require("../../tools/images/image_variables.ts") as typeof ImageVariables;
 }
 
 function loadEnvironment(): typeof EnvironmentProperties {
-  return require("./environment_properties.ts") as typeof EnvironmentProperties;
+  return require("../../tools/images/environment_properties.ts") as typeof EnvironmentProperties;
 }
 
 function loadRemoteFlag(): typeof RemoteFlag {

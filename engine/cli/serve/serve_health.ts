@@ -8,8 +8,8 @@ import { UsageError } from "../../core/model/errors.ts";
 import type { ListenerSettings } from "../../core/config/listener.ts";
 import { parseAddress } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
-import type { Flags } from "../shell/command.ts";
-import { DEFAULT_HOST } from "../shell/listener_flags.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
 
 export interface HttpEndpoint extends HostAndPort {
   /** The flag or setting that configured this port. */

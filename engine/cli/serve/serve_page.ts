@@ -13,9 +13,9 @@ import { entranceOf } from "../../tools/ui/entrance.ts";
 import type { Entrance } from "../../tools/ui/entrance.ts";
 import type * as Pages from "../../tools/ui/page.ts";
 import { PAGE_LIMITS, processUse } from "../../tools/ui/page_host.ts";
-import type { Flags } from "../shell/command.ts";
-import { DEFAULT_HOST } from "../shell/listener_flags.ts";
-import type * as RegistryFiles from "../shell/registry_file.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
+import type * as RegistryFiles from "../../tools/shell/registry_file.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 
 /** Avoids the ports commonly used for additional brokers, controllers and exporters. */
@@ -87,7 +87,7 @@ export function planPage(flags: Flags, probe: Net): PagePlan | null {
 function externalRegistryOf(flags: Flags): RegistrySettings | null {
   const [url, path] = [flags.text("page-registry"), flags.text("page-registry-config")];
   if (url === undefined && path === undefined) return null;
-  const { registryOfFlag } = require("../shell/registry_file.ts") as typeof RegistryFiles;
+  const { registryOfFlag } = require("../../tools/shell/registry_file.ts") as typeof RegistryFiles;
   return registryOfFlag("page-registry", url, path === undefined ? null : { flag: "page-registry-config", path });
 }
 

@@ -5,9 +5,9 @@ import { controlApi, jsonObject } from "../../embed/testing/control_api.ts";
 import { testBroker } from "../../embed/testing/test_broker.ts";
 import { HOST } from "../../embed/testing/test_nodes.ts";
 import { serveFetch } from "../../io/bun/http_server.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { Signals } from "../shell/signals.ts";
-import { millisecondsOf, typedTime } from "../shell/time_flag.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
+import { Signals } from "../../tools/shell/signals.ts";
+import { millisecondsOf, typedTime } from "../../tools/shell/time_flag.ts";
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -28,7 +28,8 @@ export const testBrokerCommand: Command = {
   },
   notes: `
 When ready, prints one line of JSON: {"bootstrapServers": "...", "control": "http://..."}.
-Listens only on ${HOST}. SIGTERM or POST /stop stops it and deletes its data. API: docs/testing.md.`,
+Listens only on ${HOST}. SIGTERM or POST /stop stops it and deletes its data.
+API: docs/reference/test-kit.md.`,
   run,
 };
 

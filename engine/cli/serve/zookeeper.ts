@@ -15,15 +15,15 @@ import { ProcessMetrics } from "../../server/metrics/process_metrics.ts";
 import type { Health } from "../../server/net/health.ts";
 import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
 import type { ZooConfig } from "../../zookeeper/zoo_cfg.ts";
-import type { Command, Flags, Terminal } from "../shell/command.ts";
-import { Signals } from "../shell/signals.ts";
+import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
+import { Signals } from "../../tools/shell/signals.ts";
 import { LOG_FLAGS, logLevel } from "./log_flags.ts";
 import { withoutFloods } from "./node_log.ts";
 import { tellSystemd } from "./systemd.ts";
 import { HTTP_FLAGS, endpointsFromFlags, startHttp } from "./serve_health.ts";
 import type { HttpEndpoint } from "./serve_health.ts";
-import { logSettings } from "./zoo_settings.ts";
-import { loadZooConfig } from "./zoo_sources.ts";
+import { logSettings } from "../../tools/images/zoo_settings.ts";
+import { loadZooConfig } from "../../tools/images/zoo_sources.ts";
 
 export const zookeeperCommand: Command = {
   name: "zookeeper",

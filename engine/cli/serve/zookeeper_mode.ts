@@ -2,11 +2,12 @@
 import { listOf } from "../../core/config/config_providers.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { DEFAULT_DIRECTORY, METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import type { HostEnvironment } from "./host_environment.ts";
+import type { HostEnvironment } from "../../tools/images/host_environment.ts";
 
 const ADVICE =
   "for a single broker, remove zookeeper.connect (KAFKA_ZOOKEEPER_CONNECT); for several, replace it with " +
-  "process.roles, controller.quorum.voters and a controller listener, or use --join (see docs/cluster.md)";
+  "process.roles, controller.quorum.voters and a controller listener, or use --join " +
+  "(see docs/operate/create-a-cluster.md)";
 
 /** Applies only to a node started without --join. Throws UsageError. */
 export function checkZooKeeperMode(

@@ -8,12 +8,12 @@ import { isFree } from "../../node/member_state.ts";
 import { addZooMetrics } from "../../zookeeper/server/zoo_metrics.ts";
 import { readHostedConfig } from "../../zookeeper/zoo_cfg.ts";
 import type { ZooService } from "../../zookeeper/zoo_cfg.ts";
-import type { Flags } from "../shell/command.ts";
-import { DEFAULT_HOST } from "../shell/listener_flags.ts";
-import { readPropertiesFile } from "../shell/properties_file.ts";
+import type { Flags } from "../../tools/shell/command.ts";
+import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
+import { readPropertiesFile } from "../../tools/shell/properties_file.ts";
 import { addressOf } from "./serve_health.ts";
 import type { StatusPart } from "./node_status.ts";
-import { ZOO_DEFAULTS, logSettings, textOrNull } from "./zoo_settings.ts";
+import { ZOO_DEFAULTS, logSettings, textOrNull } from "../../tools/images/zoo_settings.ts";
 
 export interface ZnodeReport {
   readonly status: StatusPart;

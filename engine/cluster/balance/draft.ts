@@ -1,5 +1,7 @@
+import { assert } from "../../core/base/assert.ts";
 import { loadsOf } from "./layout.ts";
 import type { BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
+import { failureDomainsOf } from "../metadata/plans/failure_domains.ts";
 
 export interface DraftPartition {
   readonly before: SizedPartition;
@@ -13,7 +15,12 @@ export interface DraftBroker extends BrokerLoad {
   readonly partitions: Set<DraftPartition>;
 }
 
-/** Draft: a layout while the planner changes it, with each broker's load kept current. Owner: one plan. */
+/**
+ * Draft: a layout while the planner changes it, with each broker's load kept current. Owner: one plan.
+ *
+ * Invariants: a partition keeps its replication factor, has at most one replica on a broker, and gets a new replica
+ * only on a broker that is in service and not cordoned.
+ */
 export class Draft {
   /** Largest first. */
   readonly partitions: readonly DraftPartition[];
@@ -23,7 +30,7 @@ export class Draft {
 
   constructor(layout: Layout) {
     const loads = loadsOf(layout);
-    this.#racks = new Map(layout.brokers.map(({ id, rack }) => [id, rack]));
+    this.#racks = failureDomainsOf(layout.brokers);
     this.brokers = layout.brokers
       .filter(({ isCordoned, isFenced }) => !isCordoned && !isFenced)
       .map(({ id }) => ({ id, ...loads.get(id)!, partitions: new Set<DraftPartition>() }));
@@ -56,6 +63,9 @@ export class Draft {
   }
 
   move(partition: DraftPartition, from: number, to: number): void {
+    assert(partition.replicas.includes(from), "a move from a broker without the replica", from);
+    assert(!partition.replicas.includes(to), "a move puts two replicas on one broker", to);
+    assert(this.#byId.has(to), "a move to a fenced or cordoned broker", to);
     this.#count(partition, from, -1);
     this.#byId.get(from)?.partitions.delete(partition);
     partition.replicas[partition.replicas.indexOf(from)] = to;
@@ -64,6 +74,7 @@ export class Draft {
   }
 
   prefer({ replicas }: DraftPartition, leader: DraftBroker): void {
+    assert(replicas.includes(leader.id), "the preferred leader has no replica", leader.id);
     this.#byId.get(replicas[0]!)!.leaders--;
     replicas.unshift(...replicas.splice(replicas.indexOf(leader.id), 1));
     leader.leaders++;
@@ -87,5 +98,6 @@ export class Draft {
     broker.bytes += sign * partition.bytes;
     broker.replicas += sign;
     if (partition.replicas[0] === id) broker.leaders += sign;
+    assert(0 <= broker.leaders && broker.leaders <= broker.replicas, "a broker's counts are inconsistent", id);
   }
 }

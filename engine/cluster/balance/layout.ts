@@ -1,13 +1,12 @@
 /** What the rebalance planner reads and returns. */
+import type { LocatedBroker } from "../metadata/plans/failure_domains.ts";
 
 export interface PartitionName {
   readonly topic: string;
   readonly partition: number;
 }
 
-export interface BalanceBroker {
-  readonly id: number;
-  readonly rack: string | null;
+export interface BalanceBroker extends LocatedBroker {
   /** The planner neither takes replicas from a fenced broker, unless it is cordoned, nor gives it any. */
   readonly isFenced: boolean;
   /** The planner moves all replicas off a cordoned broker. */

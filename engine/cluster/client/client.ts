@@ -8,7 +8,7 @@ import {
   saslAuthenticateRequest, saslAuthenticateResponse,
 } from "../../core/wire/api/36_sasl_authenticate.ts";
 import { decodeFrom, encodeInto } from "../../core/wire/codec.ts";
-import { FrameSplitter, joinFrame } from "../../core/wire/frame_splitter.ts";
+import { FrameSplitter, copyFrame, joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
@@ -32,6 +32,7 @@ import { SYSTEM_DIALER } from "../../io/runtime/dialer.ts";
 import type { Dialer, TcpStream } from "../../io/tcp_stream.ts";
 import { PUSH_CORRELATION_ID } from "../../core/wire/own_tags.ts";
 import { readInt32 } from "../../core/base/int64.ts";
+import { Pins } from "../../io/pins.ts";
 
 /** A request and the response that belongs to it, as declared in wire/api. */
 export interface Call<Q extends Fields, S extends Fields> {
@@ -56,6 +57,8 @@ export interface ClientOptions {
   readonly answerMsMax?: number;
   /** Absent: the listener asks nobody. With a clock, the login is renewed before it ends. */
   readonly login?: Credentials;
+  /** It will `subscribe`, so its frames may stay in the socket's buffers. */
+  readonly isSubscriber?: boolean;
 }
 
 /** A login is renewed when this part of its life is over. */
@@ -67,6 +70,9 @@ const CONNECT_MS_MAX = 10_000;
 /** Half a megabit. */
 const UPLOAD_BYTES_PER_SECOND_MIN = 64 * 1024;
 
+/** A frame that arrives slowly is spread over many buffers. It is copied once it pins this much beyond its size. */
+const PINNED_EXCESS_BYTES_MAX = 4 * 1024 * 1024;
+
 interface Waiting {
   readonly requestBytes: number;
   readonly answered: (reader: Reader) => void;
@@ -74,8 +80,9 @@ interface Waiting {
   readonly headerVersion: number;
 }
 
-export interface Subscriber<Value> {
-  readonly onMessage: (value: Value) => void;
+export interface Subscriber {
+  /** The frame begins with its response header. It is valid during the call, and for as long as it is pinned. */
+  readonly onFrame: (frame: Frame) => void;
   readonly onEnd: (error: Error) => void;
 }
 
@@ -111,7 +118,11 @@ export class Client {
   #isLookingUp = false;
   /** It has sent requests without a response, which only an orderly close delivers. */
   #hasTold = false;
-  #subscriber: Subscriber<Reader> | null = null;
+  #subscriber: Subscriber | null = null;
+  /** Of the incomplete frame. Null: received bytes belong to this client. */
+  readonly #pins: Pins | null;
+  /** A subscriber sends many small requests, which share the slabs of one writer. */
+  #ackWriter: Writer | null = null;
   #leaveLifetime: Cancel | undefined;
 
   private constructor(options: ClientOptions) {
@@ -122,6 +133,7 @@ export class Client {
     this.#clock = options.clock ?? null;
     this.#answerMsMax = options.answerMsMax ?? Infinity;
     this.#login = options.login ?? null;
+    this.#pins = options.isSubscriber === true ? new Pins() : null;
   }
 
   /** Connects and asks for the versions that the broker serves. Rejects with ConnectionLost. */
@@ -157,6 +169,7 @@ export class Client {
     const address = `${this.host}:${this.port}`;
     try {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
+        borrows: this.#pins !== null,
         onData: (bytes) => this.#received(bytes),
         onEnd: (error) => this.#ended(error),
         onLookup: (isPending) => {
@@ -300,14 +313,11 @@ export class Client {
     this.#send(request, version, value, this.#nextCorrelationId++);
   }
 
-  /** Receives the flexible messages that the broker pushes. Throws if the connection has ended. */
-  subscribe<S extends Fields>(message: Message<S>, version: number, subscriber: Subscriber<ValueOfFields<S>>): void {
+  /** Receives the frames that the broker pushes. Throws if the connection has ended. */
+  subscribe(subscriber: Subscriber): void {
     if (this.#lost !== null) throw this.#lost;
-    const onMessage = (reader: Reader): void => {
-      decodeFrom(responseHeader, 1, reader);
-      subscriber.onMessage(decodeFrom(message, version, reader));
-    };
-    this.#subscriber = { onMessage, onEnd: subscriber.onEnd };
+    this.#subscriber = subscriber;
+    this.#ackWriter = new Writer();
   }
 
   /** Resolves when everything sent has left this process; rejects when the connection is gone. */
@@ -348,7 +358,8 @@ export class Client {
     correlationId: number,
   ): number {
     const api = findApi(request.apiKey)!;
-    const writer = new Writer();
+    const writer = this.#ackWriter ?? new Writer();
+    writer.rollBack(0, 0); // after a value that could not be encoded
     writer.beginFrame();
     encodeInto(writer, requestHeader, requestHeaderVersion(api, version), {
       requestApiKey: request.apiKey,
@@ -373,21 +384,31 @@ export class Client {
     if (this.#answerMsMax !== Infinity) this.#activeAtMs = this.#clock!.monotonicMs();
     try {
       this.#splitter.push(bytes);
-      for (;;) {
-        const frame = this.#splitter.next();
-        if (frame === null) return;
-        this.#answer(joinFrame(frame));
+      for (let frame = this.#splitter.next(); frame !== null; frame = this.#splitter.next()) {
+        if (this.#isPushed(frame)) this.#subscriber!.onFrame(frame);
+        else this.#answer(this.#pins === null ? joinFrame(frame) : copyFrame(frame));
+        this.#pins?.release();
       }
+      if (this.#pins !== null && this.#lost === null) this.#pinIncomplete(this.#pins, bytes);
     } catch (error) {
       this.#abort(error as Error);
     }
   }
 
+  #isPushed({ bytes, length, start }: Frame): boolean {
+    return this.#subscriber !== null && length >= 4 && readInt32(bytes, start) === PUSH_CORRELATION_ID;
+  }
+
+  #pinIncomplete(pins: Pins, chunk: Uint8Array): void {
+    const { heldBytes } = this.#splitter;
+    if (heldBytes > 0) pins.add(chunk);
+    if (pins.bytes <= 2 * heldBytes + PINNED_EXCESS_BYTES_MAX) return;
+    this.#splitter.detach();
+    pins.release();
+  }
+
   #answer(frame: Frame): void {
     const reader = new Reader(frame.bytes, frame.start, frame.end, RESPONSE_HEAP_BYTES_MAX);
-    if (this.#subscriber !== null && readInt32(frame.bytes, frame.start) === PUSH_CORRELATION_ID) {
-      return this.#subscriber.onMessage(reader);
-    }
     const { correlationId } = decodeFrom(responseHeader, 0, reader);
     const waiting = this.#waiting.get(correlationId);
     if (waiting === undefined) throw new Error(`a response without a request: ${correlationId}`);
@@ -404,6 +425,7 @@ export class Client {
   #ended(error: Error | null): void {
     if (this.#lost !== null) return;
     this.#leaveLifetime?.();
+    this.#pins?.release();
     const address = `${this.host}:${this.port}`;
     this.#lost = new ConnectionClosed(`the connection to ${address} is closed`, { cause: error });
     const waiting = [...this.#waiting.values()];

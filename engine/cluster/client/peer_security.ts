@@ -6,7 +6,7 @@ import { Client } from "./client.ts";
 import type { ClientOptions } from "./client.ts";
 import { readClientSecurity } from "./client_security.ts";
 import type { ClientSecurity } from "./client_security.ts";
-import { ConnectionLost, HostUnknown, LookupTimedOut } from "./connection_lost.ts";
+import { ConnectionClosed, ConnectionLost, HostUnknown, LookupTimedOut } from "./connection_lost.ts";
 
 /**
  * The security for connections to other brokers. It uses the key and the `sasl.jaas.config` of this node's inter-broker
@@ -74,6 +74,12 @@ export async function connectPeer(options: ClientOptions, security: ClientSecuri
     const isOfName = error instanceof HostUnknown || error instanceof LookupTimedOut;
     if (isOfName || !(isRefused || error instanceof ConnectionLost)) throw error;
     const address = formatHostAndPort(options.host, options.port);
+    // In TLS 1.3, a server rejects a certificate only after the client has finished its handshake.
+    if (error instanceof ConnectionClosed && security.dialer !== undefined) {
+      const advice =
+        "unless it is stopping, check that it trusts this node's certificate, and that this has not expired";
+      throw new ConnectionLost(`${address} closed the TLS connection: ${advice}`, { cause: error });
+    }
     const text = isRefused
       ? `cannot authenticate at ${address}: ${(error as Error).message}`
       : `no node responds at ${address}`;

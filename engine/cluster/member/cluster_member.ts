@@ -65,7 +65,7 @@ export interface MemberOptions {
   readonly settings: MemberSettings;
   /** Starts following the metadata log, and resolves with a view that stays up to date. */
   readonly followMetadata: () => Promise<FollowedMetadata>;
-  readonly connect: (brokerId: number) => Promise<Client>;
+  readonly connect: (brokerId: number, isSubscriber?: boolean) => Promise<Client>;
 }
 
 /** The retry delay for a registration, for example while the previous process still has a session. */

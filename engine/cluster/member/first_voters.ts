@@ -1,11 +1,11 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { ControlRecord } from "../raft/raft_batch.ts";
+import type { ControlRecord } from "../raft/log/raft_batch.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { parseListener } from "../../core/config/listener.ts";
 import { clusterRole } from "../../core/config/member_config.ts";
-import { KRAFT_VERSIONS, voterControls, votersOf } from "../raft/voter_set.ts";
-import type { Voter } from "../raft/voter_set.ts";
+import { KRAFT_VERSIONS, voterControls, votersOf } from "../raft/voters/voter_set.ts";
+import type { Voter } from "../raft/voters/voter_set.ts";
 import { controllerEndpoints } from "./controller_endpoints.ts";
 
 /** The initial voters of a new cluster (KIP-853), from the flags of `format`. */

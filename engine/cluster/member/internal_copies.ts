@@ -14,6 +14,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
+import { hostOf } from "../metadata/plans/failure_domains.ts";
 
 export interface InternalCopiesOptions {
   readonly clock: Clock;
@@ -109,5 +110,6 @@ export function missingCopies(image: MetadataImage): ReturnType<typeof planFacto
   );
   const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
     isOfCluster(image, topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
-  return planFactor(partitions, lacksCopies, brokers, factor);
+  const located = brokers.map((broker) => ({ id: broker.id, rack: broker.rack, host: hostOf(broker) }));
+  return planFactor(partitions, lacksCopies, located, factor);
 }

@@ -161,7 +161,7 @@ class ClusterConnection {
       controller,
       settings: { ...memberSettings(config), ...this.#options.tuning?.fetcher },
       followMetadata: () => this.#follow(source, controller, joining.directories),
-      connect: (brokerId) => this.#connectBroker(source.image, brokerId),
+      connect: (brokerId, isSubscriber) => this.#connectBroker(source.image, brokerId, isSubscriber),
     }));
     source.start();
     const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
@@ -296,7 +296,7 @@ class ClusterConnection {
     return metadata;
   }
 
-  #connectBroker(image: MetadataImage, brokerId: number): Promise<Client> {
+  #connectBroker(image: MetadataImage, brokerId: number, isSubscriber = false): Promise<Client> {
     const { config } = this.#options;
     const { interBrokerListener } = quorumPlace(config);
     const endpoint = image.brokers.get(brokerId)?.endpoints.find(({ name }) => name === interBrokerListener);
@@ -305,7 +305,7 @@ class ClusterConnection {
       return Promise.reject(new ConnectionLost(text));
     }
     const responseMsMax = memberNumber(config, "replica.socket.timeout.ms");
-    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers);
+    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers, isSubscriber);
   }
 
   #connect(
@@ -313,10 +313,11 @@ class ClusterConnection {
     clientId: string,
     responseMsMax: number,
     security = this.#towardsControllers,
+    isSubscriber = false,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
     return connectPeer(
-      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime },
+      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime, isSubscriber },
       security(),
     );
   }

@@ -5,12 +5,13 @@ import type { Logger } from "../../io/logger.ts";
 import { isActive } from "../metadata/plans/placement.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import type { ReplicaKey } from "../raft/election.ts";
+import type { ReplicaKey } from "../raft/election/election.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
-import type { VoterListener } from "../raft/voter_set.ts";
+import type { VoterListener } from "../raft/voters/voter_set.ts";
 import type { ControllerRole } from "./controller_role.ts";
 import { planVotes } from "./vote_plan.ts";
 import type { VoteChange } from "./vote_plan.ts";
+import { canonicalHost } from "../../core/config/listener.ts";
 
 /** The policy for one quorum's voter set. */
 export interface VotingRules {
@@ -121,7 +122,7 @@ export class VoteGiver {
       .filter(({ lastFetchTimestamp, replicaId }) => (lastFetchTimestamp ?? -1) >= fetchedMs(replicaId))
       .map(({ replicaDirectoryId, replicaId }) => ({ id: replicaId, directoryId: replicaDirectoryId! }))
       .filter((key) => rules.mayVote(key));
-    const changes = planVotes(quorum.voters, ready);
+    const changes = planVotes(quorum.voters, ready, (id) => canonicalHost(rules.endpointsOf(id)[0]?.host ?? `${id}`));
     if (changes.length > 0) await quorum.makeVotersChangeable();
     for (const change of changes) await this.#apply(change);
   }

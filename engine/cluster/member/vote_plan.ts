@@ -1,5 +1,5 @@
-import { isSameReplica } from "../raft/election.ts";
-import type { ReplicaKey } from "../raft/election.ts";
+import { isSameReplica } from "../raft/election/election.ts";
+import type { ReplicaKey } from "../raft/election/election.ts";
 
 /** Three voters tolerate one failure; more would slow commits. */
 const VOTERS = 3;
@@ -12,8 +12,13 @@ export interface VoteChange {
 /**
  * Plans automatic voter changes, in order. `ready` lists caught-up observers; one with a voter's id has replaced that
  * voter's disk. Others are added only if that makes three voters: with two, either failure would stop the cluster.
+ * Observers on hosts without a voter come first.
  */
-export function planVotes(voters: readonly ReplicaKey[], ready: readonly ReplicaKey[]): VoteChange[] {
+export function planVotes(
+  voters: readonly ReplicaKey[],
+  ready: readonly ReplicaKey[],
+  hostOf: (id: number) => string,
+): VoteChange[] {
   for (const key of ready) {
     const lost = voters.find((voter) => voter.id === key.id && !isSameReplica(voter, key));
     if (lost !== undefined)
@@ -24,5 +29,12 @@ export function planVotes(voters: readonly ReplicaKey[], ready: readonly Replica
   }
   const others = ready.filter(({ id }) => voters.every((voter) => voter.id !== id));
   const missing = Math.max(0, VOTERS - voters.length);
-  return others.length < missing ? [] : others.slice(0, missing).map((key) => ({ kind: "add", key }));
+  if (others.length < missing) return [];
+  const hosts = new Set(voters.map(({ id }) => hostOf(id)));
+  return Array.from({ length: missing }, () => {
+    const elsewhere = others.findIndex(({ id }) => !hosts.has(hostOf(id)));
+    const key = others.splice(Math.max(0, elsewhere), 1)[0]!;
+    hosts.add(hostOf(key.id));
+    return { kind: "add", key };
+  });
 }

@@ -13,11 +13,11 @@ export function imageDifference(before: MetadataImage, after: MetadataImage): Im
   }
   const [old, now] = [before.parts.configs, after.parts.configs];
   for (const [key] of [...old.entries(), ...now.entries()]) {
-    if (textOf(old.get(key)) !== textOf(now.get(key))) delta.changedConfigs.add(key);
+    if (configText(old.get(key)) !== configText(now.get(key))) delta.changedConfigs.add(key);
   }
   return delta;
 }
 
-function textOf(resource: { readonly values: ReadonlyMap<string, string> } | undefined): string {
+function configText(resource: { readonly values: ReadonlyMap<string, string> } | undefined): string {
   return JSON.stringify([...(resource?.values ?? [])].sort());
 }

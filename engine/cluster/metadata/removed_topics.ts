@@ -4,8 +4,8 @@ import { lastOffsetOf } from "../../core/model/record_batch.ts";
 import type { Disk } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
-import { listLogFiles } from "../raft/find_snapshot.ts";
-import { RaftBatchError } from "../raft/raft_batch.ts";
+import { listLogFiles } from "../raft/snapshots/find_snapshot.ts";
+import { RaftBatchError } from "../raft/log/raft_batch.ts";
 import { readRaftBatches } from "./log/metadata_batch.ts";
 
 /** Which of `topicIds` the metadata log's files record as deleted, up to `lastOffset`. Throws DiskFault. */

@@ -11,13 +11,13 @@ import { readRaftBatches } from "../metadata/log/metadata_batch.ts";
 import { hasChangeableVoters } from "../metadata/log/metadata_log.ts";
 import { MetadataReplay } from "../metadata/log/metadata_replay.ts";
 import type { LogPosition } from "../raft/position.ts";
-import { QUORUM_STATE_FILE, formatQuorumState } from "../raft/quorum_state.ts";
-import type { ControlRecord } from "../raft/raft_batch.ts";
+import { QUORUM_STATE_FILE, formatQuorumState } from "../raft/election/quorum_state.ts";
+import type { ControlRecord } from "../raft/log/raft_batch.ts";
 import { decodeSnapshot, imageSource } from "../metadata/log/snapshot.ts";
-import { RaftLog } from "../raft/raft_log.ts";
-import type { RaftLogOptions } from "../raft/raft_log.ts";
+import { RaftLog } from "../raft/log/raft_log.ts";
+import type { RaftLogOptions } from "../raft/log/raft_log.ts";
 import type { ReplicatedState } from "../raft/replicated_state.ts";
-import type { SnapshotId, SnapshotSource } from "../raft/snapshot_file.ts";
+import type { SnapshotId, SnapshotSource } from "../raft/snapshots/snapshot_file.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 

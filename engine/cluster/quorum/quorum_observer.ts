@@ -10,16 +10,18 @@ import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
-import { NOBODY } from "../raft/election.ts";
+import { NOBODY } from "../raft/election/election.ts";
 import { Following } from "../raft/following.ts";
-import { FOREIGN_HISTORY, HistoryGuard } from "../raft/history_guard.ts";
+import { FOREIGN_HISTORY, HistoryGuard } from "../raft/history/history_guard.ts";
 import { Peers } from "../raft/peers.ts";
 import type { ServerAddress } from "../raft/peers.ts";
-import { Searching } from "../raft/searching.ts";
+import { Searching } from "../raft/election/searching.ts";
 import { FollowedLog } from "./followed_log.ts";
-import type { RaftLogOptions } from "../raft/raft_log.ts";
+import type { RaftLogOptions } from "../raft/log/raft_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
 import type { QuorumLeader } from "./quorum_leader.ts";
+import type { ReplicaKey } from "../raft/election/election.ts";
+import { isVoter, votersOf } from "../raft/voters/voter_set.ts";
 
 export interface ObserverSettings {
   /** controller.quorum.fetch.max.bytes and controller.quorum.fetch.snapshot.max.bytes */
@@ -47,6 +49,9 @@ interface Waiting {
   readonly isWanted: (image: MetadataImage) => boolean;
   readonly resolve: () => void;
 }
+
+/** Kafka reserves the lowest ids, so no directory has this one. The zero id would match any. */
+const NO_VOTER_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
 
 /** The errors of a controller that is not the leader, or leads in another epoch. */
 const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
@@ -180,15 +185,24 @@ export class QuorumObserver implements MetadataSource {
     if (leaderId !== NOBODY) this.#follow(epoch, leaderId).catch((error: Error) => this.#fail(error));
   }
 
+  /** Under a voter's key, the leader would count this node as a healthy controller, although it cannot vote. */
+  #fetchingKey(): ReplicaKey {
+    const { directoryId, logger, nodeId: id } = this.#options;
+    const voters = votersOf(this.#log.controls, { version: 0, voters: [] });
+    if (!isVoter(voters, { id, directoryId })) return { id, directoryId };
+    logger.warn("this voter runs as a broker only: restart it with a controller port, or remove it from the quorum");
+    return { id, directoryId: NO_VOTER_DIRECTORY };
+  }
+
   async #follow(epoch: number, leaderId: number): Promise<void> {
-    const { directoryId, environment, leader, nodeId, observer } = this.#options;
+    const { environment, leader, observer } = this.#options;
     await this.#logWork;
     if (this.#isStopped || leader.epoch !== epoch) return;
     this.#following = new Following({
       ...this.#options,
       ...observer,
       crc32c: scans().crc32c,
-      self: { id: nodeId, directoryId },
+      self: this.#fetchingKey(),
       leaderId,
       epoch: epoch as LeaderEpoch,
       log: this.#log,

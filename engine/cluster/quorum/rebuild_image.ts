@@ -8,10 +8,10 @@ import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "../raft/fetch_log.ts";
-import type { FetchedPartition } from "../raft/fetch_log.ts";
-import type { SnapshotId } from "../raft/snapshot_file.ts";
-import { takeSnapshot } from "../raft/take_snapshot.ts";
+import { NO_REPLICA, errorOf, fetchLog, partitionOf } from "../raft/log/fetch_log.ts";
+import type { FetchedPartition } from "../raft/log/fetch_log.ts";
+import type { SnapshotId } from "../raft/snapshots/snapshot_file.ts";
+import { takeSnapshot } from "../raft/snapshots/take_snapshot.ts";
 
 export interface Rebuilding {
   /** A connection to the active controller. */

@@ -5,12 +5,12 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { addRaftVoterRequest, addRaftVoterResponse } from "../../core/wire/api/80_add_raft_voter.ts";
 import { removeRaftVoterRequest, removeRaftVoterResponse } from "../../core/wire/api/81_remove_raft_voter.ts";
 import { updateRaftVoterRequest, updateRaftVoterResponse } from "../../core/wire/api/82_update_raft_voter.ts";
-import { isSameReplica } from "./election.ts";
-import type { ReplicaKey } from "./election.ts";
+import { isSameReplica } from "./election/election.ts";
+import type { ReplicaKey } from "./election/election.ts";
 import { isPeerError } from "./peers.ts";
 import type { Peers } from "./peers.ts";
-import { KRAFT_VERSIONS, voterOf } from "./voter_set.ts";
-import type { VoterListener, VoterSet } from "./voter_set.ts";
+import { KRAFT_VERSIONS, voterOf } from "./voters/voter_set.ts";
+import type { VoterListener, VoterSet } from "./voters/voter_set.ts";
 
 export interface IntroducingOptions {
   readonly clock: Clock;

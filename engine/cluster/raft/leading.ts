@@ -1,21 +1,21 @@
 import { assert } from "../../core/base/assert.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { ControlRecord } from "./raft_batch.ts";
-import { encodeControlBatch, leaderChange, stampRaftBatch } from "./raft_batch.ts";
+import type { ControlRecord } from "./log/raft_batch.ts";
+import { encodeControlBatch, leaderChange, stampRaftBatch } from "./log/raft_batch.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { lastOffsetOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
-import { placeOfFollower } from "./log_agreement.ts";
-import type { FollowerPlace } from "./log_agreement.ts";
-import type { ReplicaKey } from "./election.ts";
-import type { RaftLog } from "./raft_log.ts";
+import { placeOfFollower } from "./log/log_agreement.ts";
+import type { FollowerPlace } from "./log/log_agreement.ts";
+import type { ReplicaKey } from "./election/election.ts";
+import type { RaftLog } from "./log/raft_log.ts";
 import { ReplicaProgress } from "./replica_progress.ts";
-import { isVoter, voterControls, withListeners } from "./voter_set.ts";
-import type { VoterListener, VoterSet } from "./voter_set.ts";
+import { isVoter, voterControls, withListeners } from "./voters/voter_set.ts";
+import type { VoterListener, VoterSet } from "./voters/voter_set.ts";
 
 export interface LeadingOptions {
   readonly clock: Clock;

@@ -3,9 +3,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import { NO_OFFSET, NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
-import { commitPoint } from "./log_agreement.ts";
-import { isMajority, isSameReplica } from "./election.ts";
-import type { ReplicaKey } from "./election.ts";
+import { commitPoint } from "./log/log_agreement.ts";
+import { isMajority, isSameReplica } from "./election/election.ts";
+import type { ReplicaKey } from "./election/election.ts";
 
 /** The leader's view of one replica's progress. */
 export interface Progress {

@@ -9,20 +9,20 @@ import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { COMMIT_MARK_FILE } from "../../storage/log/directory_names.ts";
-import { readCommitMark } from "./commit_mark.ts";
-import { NOBODY } from "./election.ts";
-import type { ReplicaKey } from "./election.ts";
-import { findSnapshot } from "./find_snapshot.ts";
-import { EMPTY_HISTORY, contradict, endOf, latestVoterIds, mergeSpans, spansBelow } from "./history.ts";
-import type { EpochSpan } from "./history.ts";
-import { ANY_OWNER, NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "./history_file.ts";
-import type { StoredHistory } from "./history_file.ts";
-import { lossIn, scanSegments } from "./log_damage.ts";
+import { readCommitMark } from "./log/commit_mark.ts";
+import { NOBODY } from "./election/election.ts";
+import type { ReplicaKey } from "./election/election.ts";
+import { findSnapshot } from "./snapshots/find_snapshot.ts";
+import { EMPTY_HISTORY, contradict, endOf, latestVoterIds, mergeSpans, spansBelow } from "./history/history.ts";
+import type { EpochSpan } from "./history/history.ts";
+import { ANY_OWNER, NEW_REPLICA, formatHistoryFile, historyPath, readHistoryFile } from "./history/history_file.ts";
+import type { StoredHistory } from "./history/history_file.ts";
+import { lossIn, scanSegments } from "./log/log_damage.ts";
 import type { ReplicatedState } from "./replicated_state.ts";
-import { recordFilesIn, setAside, truncateAtBreak } from "./set_aside.ts";
-import { isSafeVoterEdit } from "./voter_status.ts";
-import { readStoredLog } from "./stored_log.ts";
-import type { StoredLog } from "./stored_log.ts";
+import { recordFilesIn, setAside, truncateAtBreak } from "./log/set_aside.ts";
+import { isSafeVoterEdit } from "./voters/voter_status.ts";
+import { readStoredLog } from "./log/stored_log.ts";
+import type { StoredLog } from "./log/stored_log.ts";
 
 /** The node that opens a log. */
 export interface Replica extends ReplicaKey {

@@ -1,6 +1,6 @@
 import type { LogPosition } from "./position.ts";
-import type { ControlRecord } from "./raft_batch.ts";
-import type { SnapshotId, SnapshotSource } from "./snapshot_file.ts";
+import type { ControlRecord } from "./log/raft_batch.ts";
+import type { SnapshotId, SnapshotSource } from "./snapshots/snapshot_file.ts";
 
 /** The state machine that a RaftLog applies its committed batches to. Errors: DataDirectoryError. */
 export interface ReplicatedState {

@@ -2,10 +2,10 @@ import type { Offset } from "../../core/model/offsets.ts";
 import type { Disk } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { COMMIT_MARK_FILE } from "../../storage/log/directory_names.ts";
-import { NEW_REPLICA, formatHistoryFile, historyPath } from "./history_file.ts";
-import { recordFilesIn, setAside } from "./set_aside.ts";
-import { batchesOfSource, snapshotFileName } from "./snapshot_file.ts";
-import type { SnapshotSource } from "./snapshot_file.ts";
+import { NEW_REPLICA, formatHistoryFile, historyPath } from "./history/history_file.ts";
+import { recordFilesIn, setAside } from "./log/set_aside.ts";
+import { batchesOfSource, snapshotFileName } from "./snapshots/snapshot_file.ts";
+import type { SnapshotSource } from "./snapshots/snapshot_file.ts";
 
 /**
  * Begins a new history in `folder` with one snapshot. `seedSource`: see History. Returns where the folder's

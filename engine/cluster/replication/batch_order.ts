@@ -8,7 +8,6 @@ import {
   MAGIC_AT,
   MAGIC_V2,
   baseOffsetOf,
-  batchBytesOf,
   lastOffsetOf,
   leaderEpochOf,
   magicOf,
@@ -68,12 +67,10 @@ export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: Cop
   return isUsual || next === NO_EPOCH || next < latestEpoch || (latestEpoch < epoch && epoch <= next);
 }
 
-/** Where the batch at `start` ends. Null unless it is whole, of the current epoch, and starts at the log's end. */
-export function endOfNextBatch(bytes: Uint8Array, start: number, log: CopyingLog): number | null {
-  if (start + BATCH_HEADER_BYTES > bytes.length || baseOffsetOf(bytes, start) !== log.logEndOffset) return null;
-  if (epochOfCopied(bytes, start) !== log.leaderEpoch) return null;
-  const size = batchBytesOf(bytes, start);
-  return size >= BATCH_HEADER_BYTES && start + size <= bytes.length ? start + size : null;
+/** Whether `head` is the header of a batch of the current epoch that starts at the log's end. */
+export function isNextBatch(head: Uint8Array, log: CopyingLog): boolean {
+  if (head.length < BATCH_HEADER_BYTES) return false;
+  return baseOffsetOf(head, 0) === log.logEndOffset && epochOfCopied(head, 0) === log.leaderEpoch;
 }
 
 /** The log message of a follower that is stuck at a damaged batch. */

@@ -1,11 +1,11 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
-import type { Disk, Soon } from "../../io/disk.ts";
+import type { Disk, ScannedBatches, Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_truncation.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { PartitionWaiter } from "../../storage/partition/partition.ts";
-import type { Client } from "../client/client.ts";
+import type { StreamEntry, StreamFrame } from "../../core/wire/stream_frame.ts";
 
 /** The offsets in a leader's fetch response. */
 export interface LeaderOffsets {
@@ -35,7 +35,7 @@ export interface FollowedPartition extends FollowerLog {
    */
   take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
   /** Appends batches of this epoch that continue the log exactly. False: it could not. Throws as `take` does. */
-  takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean;
+  takeStreamed(entry: StreamEntry, batches: StreamFrame["batches"], scanned: ScannedBatches): boolean;
   /** Reports every change of the offsets or the role. */
   watch(waiter: PartitionWaiter): Cancel;
   /** Completes when the log no longer needs the arrays passed to `take`. */
@@ -52,9 +52,13 @@ export interface FollowedPartition extends FollowerLog {
   beginFromRemote(leader: TieredLeader): Promise<void>;
 }
 
-/** Lets the connection reuse the buffer of `records` when no log needs it any more. */
-export function giveBackOnceWritten(client: Client, records: Uint8Array, takers: FollowedPartition[]): void {
-  const writes = takers.map((partition) => partition.written()).filter((write) => write instanceof Promise);
-  if (writes.length === 0) client.giveBack(records);
-  else void Promise.all(writes).then(() => client.giveBack(records));
+/** Calls `release` when no log needs the arrays any more that these partitions have taken. */
+export function onceWritten(takers: readonly FollowedPartition[], release: () => void): void {
+  const writes: Promise<void>[] = [];
+  for (const partition of takers) {
+    const write = partition.written();
+    if (write instanceof Promise) writes.push(write);
+  }
+  if (writes.length === 0) release();
+  else void Promise.all(writes).then(release);
 }

@@ -3,7 +3,7 @@ import type { Lifetime } from "../../io/async/lifetime.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { ignore } from "../../io/async/wait.ts";
-import type { Disk, Soon } from "../../io/disk.ts";
+import type { Disk, ScannedBatches, Soon } from "../../io/disk.ts";
 import { andThen } from "../../io/file_steps.ts";
 import type { EpochHistory } from "../../storage/log/epoch_history.ts";
 import type { Log } from "../../storage/log/log.ts";
@@ -12,7 +12,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Partition, PartitionWaiter } from "../../storage/partition/partition.ts";
-import { copiedSpans, damageText, endOfNextBatch, epochOfCopied, isInOrder } from "./batch_order.ts";
+import { copiedSpans, damageText, epochOfCopied, isInOrder, isNextBatch } from "./batch_order.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
@@ -20,6 +20,7 @@ import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from ".
 import type { Cancel } from "../../io/clock.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
+import type { StreamEntry, StreamFrame } from "../../core/wire/stream_frame.ts";
 
 /** The truncation operations of the data directory. */
 export interface LogTruncator {
@@ -168,16 +169,15 @@ export class Follower implements FollowedPartition {
     return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
   }
 
-  takeStreamed(records: Uint8Array | null, leader: LeaderOffsets): boolean {
+  takeStreamed(entry: StreamEntry, batches: StreamFrame["batches"], scanned: ScannedBatches): boolean {
     if (this.#syncsByCount) return false;
-    if (records !== null) this.#options.rate.copied(this, records.length);
-    for (let at = 0; records !== null && at < records.length;) {
-      const end = endOfNextBatch(records, at, this);
-      if (end === null || !this.#partition.replicate([records.subarray(at, end)]).ok) return false;
-      at = end;
+    if (entry.recordBytes > 0) this.#options.rate.copied(this, entry.recordBytes);
+    for (let at = entry.firstBatch; at < entry.endBatch; at++) {
+      const batch = batches[at]!;
+      if (!isNextBatch(batch[0]!, this) || !this.#partition.replicateStreamed(batch, scanned?.[at])) return false;
     }
-    this.#leaderHighWatermark = leader.highWatermark;
-    this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
+    this.#leaderHighWatermark = entry.highWatermark;
+    this.#partition.followOffsets(entry.highWatermark, entry.logStartOffset);
     return true;
   }
 

@@ -20,7 +20,7 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
-import { giveBackOnceWritten } from "./followed_partition.ts";
+import { onceWritten } from "./followed_partition.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { truncationOffset, rangeStep } from "./log_truncation.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
@@ -47,7 +47,7 @@ export interface FetcherOptions {
   readonly brokerEpoch: () => number;
   readonly leaderId: number;
   /** Connects to the leader's current address. Rejects if it is unreachable. */
-  readonly connect: () => Promise<Client>;
+  readonly connect: (isSubscriber?: boolean) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
   /** Called when the partition's response is processed, so that another fetcher may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
@@ -328,7 +328,7 @@ export class ReplicaFetcher {
         else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
       }
     }
-    if (records !== null) giveBackOnceWritten(client, records, takers);
+    if (records !== null) onceWritten(takers, () => client.giveBack(records));
     const { syncWaitMsMax = SYNC_WAIT_MS_MAX } = this.#options.settings;
     if (syncs.length > 0) await within(this.#options.clock, syncWaitMsMax, Promise.all(syncs));
   }

@@ -23,7 +23,7 @@ export interface ReplicationOptions {
   /** The epoch of this broker's registration. */
   readonly brokerEpoch: () => number;
   /** A new connection to another broker. Rejects with ConnectionLost. */
-  readonly connect: (brokerId: number) => Promise<Client>;
+  readonly connect: (brokerId: number, isSubscriber?: boolean) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
   readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
 }
@@ -133,7 +133,7 @@ export class Replication {
       nodeId,
       settings,
       leaderId,
-      connect: () => connect(leaderId),
+      connect: (isSubscriber) => connect(leaderId, isSubscriber),
     });
     this.#fetchers.set(leaderId, fetcher);
     return fetcher;

@@ -112,7 +112,8 @@ function holdDirectory(
   const heldBytesMax = tailBytes / nodeDirs.length;
   const { journal, logs } = holding.tuning ?? {};
   const sharedSyncMin = logs?.thresholds?.sharedSyncMin;
-  const syncer = new Journal({ disk, dir, clock, random, sharedSyncMin, settings: { heldBytesMax, ...journal } });
+  const limits = { heldBytesMax, pinnedBytesMax: heldBytesMax / 2, ...journal };
+  const syncer = new Journal({ disk, dir, clock, random, sharedSyncMin, settings: limits });
   const producerExpirationMs = () => configNow().number("producer.id.expiration.ms");
   const environment = createLogEnvironment({
     disk,

@@ -10,11 +10,13 @@ import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
 import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
+import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
+import { ReadOnlyTransactions } from "../../storage/log/read_only_transactions.ts";
+import type { MetadataImage } from "../metadata/image.ts";
 
 export interface ReadOnlyOptions {
   readonly disk: Disk;
@@ -23,10 +25,20 @@ export interface ReadOnlyOptions {
   readonly dir: string;
   readonly topic: string;
   readonly index: number;
+  /** The getters do not look at the files: the caller uses `refresh`. */
+  readonly isRefreshManual?: boolean;
 }
 
 /** How often a waiting reader looks whether the writer has written: no more than a person notices. */
 const POLL_MS = 20;
+
+/** The metadata of a directory that another process may own. Throws DataDirectoryError. */
+export function readImage(disk: Disk, dir: string): MetadataImage {
+  if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
+    throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
+  }
+  return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
+}
 
 /**
  * One partition of a data directory that is not held: its files as they are, beside whatever process
@@ -39,6 +51,8 @@ export class ReadOnlyPartition {
   readonly topicId: Uuid;
   readonly index: number;
   readonly log: ReadOnlyLog;
+  readonly #transactions: ReadOnlyTransactions;
+  readonly #isRefreshManual: boolean;
   readonly #clock: Clock;
   readonly #waiters = new Set<PartitionWaiter>();
   #stopPolling: Cancel | null = null;
@@ -47,14 +61,10 @@ export class ReadOnlyPartition {
    * Throws DataDirectoryError when there is no formatted data directory or the log is damaged, KafkaError
    * UNKNOWN_TOPIC_OR_PARTITION when its metadata does not have the partition.
    */
-  static open(options: ReadOnlyOptions): ReadOnlyPartition {
+  static open(options: ReadOnlyOptions, image?: MetadataImage): ReadOnlyPartition {
     const { disk, index, topic: name } = options;
     const dir = disk.realPath(options.dir);
-    const { meta } = inspectDirectory(disk, dir, ANY_NODE);
-    if (meta === null) {
-      throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
-    }
-    const topic = loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image.topic(name);
+    const topic = (image ?? readImage(disk, dir)).topic(name);
     const count = topic?.partitions.length ?? 0;
     if (topic === undefined || index >= count) {
       throw new KafkaError(
@@ -82,22 +92,28 @@ export class ReadOnlyPartition {
     this.topic = options.topic;
     this.index = options.index;
     this.log = log;
+    this.#transactions = new ReadOnlyTransactions(log);
+    this.#isRefreshManual = options.isRefreshManual === true;
     this.#clock = options.clock;
+  }
+
+  refresh(): void {
+    this.log.refresh();
   }
 
   /** The end of the last whole batch. Looks at the files. */
   get highWatermark(): Offset {
-    this.log.refresh();
+    if (!this.#isRefreshManual) this.refresh();
     return this.log.logEndOffset;
   }
 
   get lastStableOffset(): Offset {
-    throw new UsageError("isolation \"committed\": open transactions are not known with readOnly");
+    return this.isGone ? this.log.logEndOffset : this.#transactions.lastStableOffset;
   }
 
   /** The topic was deleted. Looks at the files. */
   get isGone(): boolean {
-    this.log.refresh();
+    if (!this.#isRefreshManual) this.refresh();
     return this.log.isGone;
   }
 
@@ -107,12 +123,13 @@ export class ReadOnlyPartition {
     isolation: Isolation,
     minOneBatch: boolean,
   ): Pick<FetchPlan, "errorCode" | "ranges" | "byteCount" | "abortedTransactions"> {
-    if (isolation === "committed") void this.lastStableOffset;
     if (from >= this.log.logEndOffset) this.log.refresh();
     if (this.log.isGone) return { ...NOTHING, errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER };
-    const plan = this.log.planRead(from, maxBytes, minOneBatch);
+    const isCommitted = isolation === "committed";
+    const plan = this.log.planRead(from, maxBytes, minOneBatch, isCommitted ? this.lastStableOffset : Infinity);
     if (isOutOfRange(plan)) return { ...NOTHING, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE };
-    return { ...NOTHING, ranges: plan.ranges, byteCount: plan.byteCount };
+    const abortedTransactions = isCommitted ? this.#transactions.abortedIn(from, plan.endOffset) : null;
+    return { ...NOTHING, ranges: plan.ranges, byteCount: plan.byteCount, abortedTransactions };
   }
 
   offsetForTimestamp(timestamp: TimestampMs): TimestampHit | null | Promise<TimestampHit | null> {
@@ -156,7 +173,8 @@ export class ReadOnlyPartition {
   /** A fault is for the reader, who meets it when it reads on: -1 wakes it. */
   #look(): Offset {
     try {
-      return this.highWatermark;
+      this.refresh();
+      return this.log.logEndOffset;
     } catch (error) {
       if (error instanceof KafkaError) return -1 as Offset;
       throw error;

@@ -241,6 +241,16 @@ export class Store implements MetadataAccess {
     return this.#parts.directory.compact(log);
   }
 
+  /** See LogCleaner.trimFront. */
+  trimFront(log: Log): Promise<boolean> {
+    return this.#parts.directory.trimFront(log);
+  }
+
+  /** After files were removed: records are accepted again without waiting for the next periodic check. */
+  checkSpace(): Promise<void> {
+    return this.#parts.directory.checkSpace();
+  }
+
   /** Whether the log was ever compacted here, whatever its cleanup policy is now. */
   wasCompacted({ partition, topic }: Log): boolean {
     const members = this.logDirectories.map(({ dir }) => this.#parts.directory.memberAt(dir));

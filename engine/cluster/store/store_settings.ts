@@ -5,7 +5,7 @@ import type { ScrubSettings } from "../../storage/scrub/scrub_settings.ts";
 import type { EndpointImage } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
-import type { MetadataLogSettings } from "../raft/log_files.ts";
+import type { MetadataLogSettings } from "../raft/log/log_files.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** Configs of the broker in the terms of the floors below. */

@@ -8,11 +8,11 @@ import type { Log } from "../../storage/log/log.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { RECOVERY_EPOCHS } from "../metadata/configs/tiered_topics.ts";
-import type { Catalog } from "./catalog.ts";
-import type { Downloads } from "./downloads.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import type { Downloads } from "./reads/downloads.ts";
 import { Job } from "./job.ts";
-import { locationText } from "./owner_file.ts";
-import { findStoredEnd } from "./stored_end.ts";
+import { locationText } from "./ownership/owner_file.ts";
+import { findStoredEnd } from "./objects/stored_end.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 import type { TierContext } from "./tier_context.ts";
 

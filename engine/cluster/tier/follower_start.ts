@@ -7,11 +7,11 @@ import { parseEpochCheckpoint } from "../../storage/log/epoch_checkpoint.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { parseProducerSnapshot } from "../../storage/producers/producer_snapshot.ts";
-import type { Downloads } from "./downloads.ts";
-import { damaged, keysOf, parseManifest } from "./object_layout.ts";
-import { epochAt } from "./remote_segment.ts";
-import type { RemoteSegment } from "./remote_segment.ts";
-import type { SegmentList } from "./segment_list.ts";
+import type { Downloads } from "./reads/downloads.ts";
+import { damaged, keysOf, parseManifest } from "./objects/object_layout.ts";
+import { epochAt } from "./catalog/remote_segment.ts";
+import type { RemoteSegment } from "./catalog/remote_segment.ts";
+import type { SegmentList } from "./catalog/segment_list.ts";
 import type { TierContext } from "./tier_context.ts";
 
 /** Rejects with KafkaError. */

@@ -3,9 +3,9 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { EpochEntry } from "../../storage/log/epoch_history.ts";
-import { agreedEnd, epochAt, epochsWithin, lastEpochOf } from "./remote_segment.ts";
-import type { Lineage, RemoteSegment } from "./remote_segment.ts";
-import type { SegmentList } from "./segment_list.ts";
+import { agreedEnd, epochAt, epochsWithin, lastEpochOf } from "./catalog/remote_segment.ts";
+import type { Lineage, RemoteSegment } from "./catalog/remote_segment.ts";
+import type { SegmentList } from "./catalog/segment_list.ts";
 
 export interface TieredLog extends Lineage {
   readonly logStartOffset: Offset;

@@ -4,19 +4,19 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import type { Catalog } from "./catalog.ts";
+import type { Catalog } from "./catalog/catalog.ts";
 import { earlierEpochs, gapsIn, startBehindGap } from "./plans.ts";
 import type { Gap, TieredLog } from "./plans.ts";
-import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
-import type { SegmentList } from "./segment_list.ts";
+import type { PartitionId, RemoteSegment } from "./catalog/remote_segment.ts";
+import type { SegmentList } from "./catalog/segment_list.ts";
 import { sharedRun } from "./shared_run.ts";
-import type { PartitionNote } from "./store_notes.ts";
-import { surveyPartition } from "./survey.ts";
-import type { Survey } from "./survey.ts";
+import type { PartitionNote } from "./ownership/store_notes.ts";
+import { surveyPartition } from "./objects/survey.ts";
+import type { Survey } from "./objects/survey.ts";
 import type { TierContext } from "./tier_context.ts";
-import type { TopicOwner } from "./topic_owner.ts";
-import { isCopyOf, isStored } from "./verify_copy.ts";
-import type { StoredCopy } from "./stored_segments.ts";
+import type { TopicOwner } from "./ownership/topic_owner.ts";
+import { isCopyOf, isStored } from "./transfer/verify_copy.ts";
+import type { StoredCopy } from "./objects/stored_segments.ts";
 
 interface OwnSurvey extends Survey {
   readonly leaderEpoch: number;

@@ -15,8 +15,8 @@ import type { Call } from "../client/client.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { Outcome } from "../metadata/plans/plan.ts";
 import type { TopicRequest } from "../metadata/plans/plan_topics.ts";
-import { StoreNotes } from "./store_notes.ts";
-import type { Transfers } from "./transfers.ts";
+import { StoreNotes } from "./ownership/store_notes.ts";
+import type { Transfers } from "./transfer/transfers.ts";
 
 /** What tiered storage needs of its Store. */
 export interface TierHost {

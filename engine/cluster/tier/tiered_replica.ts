@@ -7,20 +7,20 @@ import { ObjectStoreError } from "../../io/object_store.ts";
 import type { Log } from "../../storage/log/log.ts";
 import { enforceAndTell } from "../../storage/log/logged_retention.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import type { Catalog } from "./catalog.ts";
-import { deleteSegments } from "./delete_segments.ts";
+import type { Catalog } from "./catalog/catalog.ts";
+import { deleteSegments } from "./deletion/delete_segments.ts";
 import { localPartOf, nextUpload, uncopiedOf } from "./local_segments.ts";
 import type { Uncopied } from "./local_segments.ts";
 import { gapsIn, isPassed, obsoleteSegments, remoteBytes, startAfterRetention } from "./plans.ts";
 import type { Retention, TieredLog } from "./plans.ts";
 import { RemoteHistory } from "./remote_history.ts";
-import type { PartitionId, RemoteSegment } from "./remote_segment.ts";
-import type { AgreedSegment, SegmentList } from "./segment_list.ts";
-import { isComplete, listCopies, removeCopies } from "./stored_segments.ts";
-import type { StoredCopy } from "./stored_segments.ts";
+import type { PartitionId, RemoteSegment } from "./catalog/remote_segment.ts";
+import type { AgreedSegment, SegmentList } from "./catalog/segment_list.ts";
+import { isComplete, listCopies, removeCopies } from "./objects/stored_segments.ts";
+import type { StoredCopy } from "./objects/stored_segments.ts";
 import type { TierContext } from "./tier_context.ts";
-import type { TopicOwner } from "./topic_owner.ts";
-import { uploadSegment } from "./upload.ts";
+import type { TopicOwner } from "./ownership/topic_owner.ts";
+import { uploadSegment } from "./transfer/upload.ts";
 import { onlyKafkaErrors } from "./tier_context.ts";
 
 /**

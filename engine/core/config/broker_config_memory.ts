@@ -12,7 +12,7 @@ export const MEMORY_CONFIGS = [
     "-1",
     "Millrace only: memory for requests, responses, decompression and compaction. " +
       "-1 is a quarter of the container's or machine's memory, up to 1 GiB.",
-    { check: checkBudget, internal: true },
+    { check: checkBudget },
   ),
   define(
     "queued.max.request.bytes",

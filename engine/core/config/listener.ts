@@ -177,3 +177,9 @@ function parseAdvertised(
   }
   return advertised;
 }
+
+/** One spelling for the names that are known to mean the same machine without a lookup. */
+export function canonicalHost(host: string): string {
+  const name = host.toLowerCase();
+  return name === "localhost" || name === "::1" ? "127.0.0.1" : name;
+}

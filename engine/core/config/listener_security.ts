@@ -194,7 +194,7 @@ function readTokens(prefix: string, textOf: SettingText, problems: string[]): Of
     keysUrl,
     keysTls: readTlsSettings(optionOf, problems),
     keysRefreshMs: Number(own("sasl.oauthbearer.jwks.endpoint.refresh.ms")),
-    issuer: own("sasl.oauthbearer.expected.issuer"),
+    issuer: own("sasl.oauthbearer.expected.issuer")?.trim() || null,
     audiences: listOf(own("sasl.oauthbearer.expected.audience")),
     subjectClaim: own("sasl.oauthbearer.sub.claim.name")!,
     scopeClaim: own("sasl.oauthbearer.scope.claim.name")!,

@@ -19,20 +19,19 @@ export const REBALANCE_CONFIGS = [
     "boolean",
     "false",
     "Millrace only: move replicas to brokers that are added.",
-    { internal: true },
   ),
   define(
     "auto.replica.rebalance.delay.ms",
     "long",
     "60000",
     "Millrace only: how long all brokers must be in service before an automatic rebalance.",
-    { check: atLeast(0), internal: true },
+    { check: atLeast(0) },
   ),
   define(
     "auto.replica.rebalance.throttle",
     "long",
     String(REBALANCE_RATE),
     "Millrace only: the bytes per second that each broker copies at first in an automatic rebalance.",
-    { check: atLeast(1), internal: true },
+    { check: atLeast(1) },
   ),
 ] as const;

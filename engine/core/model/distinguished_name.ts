@@ -41,7 +41,7 @@ function textOfSet(set: Element): string {
       if (type === undefined || value === undefined) throw new RangeError("a name attribute lacks its type or value");
       const identifier = identifierOf(type);
       const name = NAMES[identifier];
-      const text = name === undefined ? null : textOf(value);
+      const text = name === undefined ? null : decodeString(value);
       if (text !== null) return `${name}=${escaped(text)}`;
       const { at, bytes, end } = value;
       return `${name ?? identifier}=#${Buffer.from(bytes.subarray(at, end)).toString("hex")}`;
@@ -49,7 +49,7 @@ function textOfSet(set: Element): string {
     .join("+");
 }
 
-function textOf({ bytes, end, start, tag }: Element): string | null {
+function decodeString({ bytes, end, start, tag }: Element): string | null {
   const content = Buffer.from(bytes.subarray(start, end));
   if (tag === TAG_UTF8) return content.toString("utf8");
   if (TAGS_OF_BYTES.has(tag)) return content.toString("latin1");

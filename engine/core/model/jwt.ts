@@ -29,7 +29,7 @@ export interface TokenHolder {
 /** What Java's trim leaves. JavaScript's also removes Unicode spaces, which would merge distinct users. */
 const TRIMMED = /[^\0- ](?:.*[^\0- ])?/s;
 
-/** Some providers pad the parts, or use plain base64; Kafka takes both. */
+/** Some providers pad the parts, or use plain base64; Kafka takes both, and the jose package does not. */
 const PART = /^[\w+/-]*={0,2}$/;
 
 /** Returns null if the token is malformed or has a `crit` header, since no extensions are supported. */

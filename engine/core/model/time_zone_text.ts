@@ -57,15 +57,31 @@ const SHARED_NAMES: ReadonlyMap<string, readonly number[]> = new Map([
   ["IST", [5.5, 1, 2]],
 ]);
 
+/** Other zones have these offsets too, so only the zone's id shows that an abbreviation has this meaning. */
+const LOCAL_MEANINGS: readonly (readonly [name: string, hours: number, ids: readonly string[]])[] = [
+  ["PST", 8, ["Asia/Manila"]],
+  ["CST", -5, ["America/Havana", "Cuba"]],
+  ["CDT", -4, ["America/Havana", "Cuba"]],
+  ["IST", 1, ["Europe/Dublin", "Eire"]],
+  ["IST", 2, ["Asia/Jerusalem", "Asia/Tel_Aviv", "Israel"]],
+];
+
+function hoursOf(name: string, localMinutes: number): number | undefined {
+  const meanings = LOCAL_MEANINGS.filter(([each]) => each === name);
+  const local = meanings.find(([, , ids]) => ids.includes(Intl.DateTimeFormat().resolvedOptions().timeZone));
+  const others = SHARED_NAMES.get(name)?.filter((hours) => meanings.every(([, each]) => each !== hours));
+  return local?.[1] ?? ZONES.get(name) ?? others?.find((hours) => hours * MINUTES_PER_HOUR === localMinutes);
+}
+
 /**
  * Minutes ahead of UTC of `+02:00`, `-0530`, `GMT+9` or `CET`; null for any other text. An abbreviation that
- * several zones share is known only where `localMinutes`, the reader's own zone, is one of them.
+ * several zones share has the meaning of the machine's zone. Elsewhere, PST and CDT are North America's.
  */
 export function parseZone(text: string, localMinutes: number): number | null {
   const name = text.toUpperCase();
   const match = /^(?:UTC|GMT)?([+-])(\d\d?)(?::?(\d\d))?$/.exec(name);
   if (match === null) {
-    const hours = ZONES.get(name) ?? SHARED_NAMES.get(name)?.find((each) => each * MINUTES_PER_HOUR === localMinutes);
+    const hours = hoursOf(name, localMinutes);
     return hours === undefined ? null : hours * MINUTES_PER_HOUR;
   }
   const [hours, minutes] = [Number(match[2]), Number(match[3] ?? 0)];

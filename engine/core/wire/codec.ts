@@ -8,6 +8,7 @@ import { REQUEST_HEAP_BYTES_MAX } from "./wire_limits.ts";
 import { WireError } from "./wire_error.ts";
 import type { Encoder } from "./writer.ts";
 import { Writer } from "./writer.ts";
+import { writeInt16 } from "../base/int64.ts";
 
 /**
  * Bytes to values and back, for any declared message in any of its versions.
@@ -66,6 +67,27 @@ export function encode<F extends Fields>(
   const writer = new Writer();
   encodeInto(writer, message, version, value);
   return writer.take();
+}
+
+/** Shared, because allocating a writer costs more than encoding a small record. */
+let recordWriter: Writer | null = null;
+const SHARED_RECORD_BYTES_MAX = 4_096;
+
+/** A coordinator record's key or value: its type or version as an int16, then the message. */
+export function encodePrefixed<F extends Fields>(
+  prefix: number,
+  message: Message<F>,
+  version: number,
+  value: InputOfFields<F>,
+): Uint8Array {
+  const writer = recordWriter ?? new Writer();
+  encodeInto(writer, message, version, value);
+  const body = writer.take();
+  recordWriter = body.length < SHARED_RECORD_BYTES_MAX ? writer : null;
+  const bytes = new Uint8Array(2 + body.length);
+  writeInt16(bytes, 0, prefix);
+  bytes.set(body, 2);
+  return bytes;
 }
 
 /** Writes behind what the writer holds. When it throws, the writer is as before. */

@@ -1,6 +1,6 @@
 import type { Uuid } from "../base/uuid.ts";
 import { UUID_BYTES } from "../base/uuid.ts";
-import { readInt16, readInt32 } from "../base/int64.ts";
+import { readInt16, readInt32, readInt64 } from "../base/int64.ts";
 import type { Frame } from "./frame_splitter.ts";
 import { internString } from "./string_cache.ts";
 import { internUuid } from "./uuid_text.ts";
@@ -55,6 +55,19 @@ export class PieceReader {
     const value = readInt32(this.#bytes, this.#at);
     this.#at += 4;
     return value;
+  }
+
+  int64(field: string): number {
+    this.#need(8, field);
+    const value = readInt64(this.#bytes, this.#at);
+    this.#at += 8;
+    return value;
+  }
+
+  /** The int32 at `offset` within the next `headBytes`, which are not consumed. */
+  peekInt32(offset: number, headBytes: number, field: string): number {
+    this.#need(headBytes, field);
+    return readInt32(this.#bytes, this.#at + offset);
   }
 
   uuid(field: string): Uuid {

@@ -1,7 +1,10 @@
 import type { DirectoryOptions } from "../machine.ts";
 import type { ConfigValues } from "../options.ts";
 
-export type DatabaseOptions = Omit<DirectoryOptions, "dir">;
+export interface DatabaseOptions extends Omit<DirectoryOptions, "dir"> {
+  /** Reads the committed records without the lock, so that another process or Worker can own the directory. */
+  readonly readOnly?: boolean;
+}
 
 /** An open data directory. Its topics keep their records until you configure a retention or delete them. */
 export interface Database extends AsyncDisposable {
@@ -53,9 +56,11 @@ export interface Topic<Value> {
    * key index.
    */
   get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
+  /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
+  keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
   /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
   read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
-  /** Like `read`, but keeps waiting for new records until the signal is aborted or the database is closed. */
+  /** Like `read`, but keeps waiting for new records until `return()`, the signal or `close` ends it. */
   follow(options?: FollowOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
   /** Like `read`, but yields arrays. */
   readMany(options?: TopicReadOptions & BatchSizeOption): AsyncGenerator<TopicRecord<Value>[], void, undefined>;
@@ -69,7 +74,7 @@ export interface Topic<Value> {
   position(name: string): Promise<TopicPosition>;
   /** Permanently deletes the records before `offset`. Fails if the topic's `cleanup.policy` is only `compact`. */
   deleteBefore(offset: number, options?: PartitionOption): Promise<void>;
-  /** Runs retention and compaction now, as the topic's configs define them. */
+  /** Runs retention and compaction now, as the topic's configs define them, and frees the space of deleted records. */
   cleanUp(): Promise<void>;
   /** Frees the key index and deletes its files. The next use of a key rebuilds it from the records. */
   dropIndex(): Promise<void>;
@@ -140,6 +145,21 @@ export interface TopicReadOptions extends FollowOptions {
   readonly reverse?: boolean;
 }
 
+export interface KeysOptions extends PartitionOption {
+  /** Only the keys that begin with this text. */
+  readonly prefix?: string;
+  /** Only the keys that sort after this one, such as the last key of the previous page. */
+  readonly after?: string;
+  /** Only the keys that sort before this one. */
+  readonly before?: string;
+  /** Yields the same keys in descending order. */
+  readonly reverse?: boolean;
+  /** Ends after this many keys. */
+  readonly limit?: number;
+  /** An aborted listing throws the signal's reason. */
+  readonly signal?: AbortSignal;
+}
+
 export interface BatchSizeOption {
   /** The most records in one array (default 500). */
   readonly batchSize?: number;
@@ -152,6 +172,13 @@ export interface TopicPosition {
   readonly offsets: readonly number[];
   /** Stores that these records, and all before them in their partitions, have been processed. */
   save(processed: RecordAddress | readonly RecordAddress[]): Promise<void>;
+  /** Moves the position, by default to the oldest record. Reads that have already started are not moved. */
+  reset(options?: PositionResetOptions): Promise<void>;
+}
+
+export interface PositionResetOptions extends PartitionOption {
+  /** The next offset to read (default "start"). */
+  readonly to?: number | "start" | "end";
 }
 
 /** Collects writes that become visible together or not at all, as one Kafka transaction. */
@@ -162,7 +189,7 @@ export interface AtomicWrite {
     records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[],
     options?: TopicAppendOptions,
   ): this;
-  /** Like `TopicPosition.save`. */
+  /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
   /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
   commit(): Promise<RecordAddress[]>;

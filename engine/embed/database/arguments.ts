@@ -6,6 +6,10 @@ export function requireCount(name: string, value: number | undefined, min = 0): 
   throw new UsageError(`${name} ${String(value)}: give a whole number, from ${min}`);
 }
 
+export function requireFlag(name: string, value: boolean | undefined): void {
+  if (value !== undefined && typeof value !== "boolean") throw new UsageError(`${name}: give true or false`);
+}
+
 export function millisecondsOf(name: string, time: Date | number): number {
   const ms = typeof time === "number" ? time : time?.getTime?.();
   if (Number.isFinite(ms)) return Math.max(0, Math.ceil(ms));

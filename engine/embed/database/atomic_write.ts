@@ -43,7 +43,7 @@ export class AtomicBuilder implements AtomicWrite {
       if (!(position instanceof StoredPosition))
         throw new UsageError("save: give a position from `await topic.position(name)` first");
       this.#requireOwn(position.topic);
-      this.#saves.push(...position.plan(processed));
+      this.#saves.push(...position.plan(processed, true));
     });
   }
 
@@ -71,6 +71,6 @@ export class AtomicBuilder implements AtomicWrite {
   }
 
   #requireOwn({ name, session }: TopicPartitions): void {
-    if (session.engine !== this.#session.engine) throw new UsageError(`topic ${name} belongs to another database`);
+    if (session.engine !== this.#session.owner) throw new UsageError(`topic ${name} belongs to another database`);
   }
 }

@@ -34,7 +34,8 @@ export async function backUp(
     const node = new LiveNode(systemDisk({ readOnly: true }), [store.dir]);
     const { id, manifest } = await takeBackup(tools, node, { isFull: false, keep: options.keep ?? Infinity });
     if (manifest.lacks !== undefined) {
-      const text = "older backups have data that this database lacks, and are kept: see docs/backup.md#backup";
+      const text =
+        "older backups have data that this database lacks, and are kept: see docs/reference/backup.md#backup";
       machine.logger.warn(text, { backups: manifest.lacks.join() });
     }
     return { id, addedBytes: repository.addedBytes };

@@ -1,8 +1,8 @@
-/** The condition of an append failed, and nothing was written. Read the current state, and decide again. */
+/** A condition failed or a position had moved, and nothing was written. Read the current state, and decide again. */
 export class ConflictError extends Error {
   override readonly name = "ConflictError";
   readonly code = "CONFLICT";
-  /** The key's last offset (null if it has no record), or the partition's end offset. */
+  /** The key's last offset, the partition's end offset, or the position's stored offset. Null if there is none. */
   readonly actual: number | null;
 
   constructor(message: string, actual: number | null) {

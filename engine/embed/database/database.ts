@@ -2,7 +2,7 @@ import { deleteTopics } from "../../cluster/store/metadata_changes.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { UsageError } from "../../core/model/errors.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { prepareRuntime } from "../../io/runtime/prepare.ts";
@@ -15,7 +15,7 @@ import { configTexts, requireKnown } from "../options.ts";
 import type { ConfigValues } from "../options.ts";
 import { applyConfigs, existingTopic, throwRefusal } from "../topics.ts";
 import type { Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, TopicOptions } from "./api.ts";
-import { requireCount } from "./arguments.ts";
+import { requireCount, requireFlag } from "./arguments.ts";
 import { AtomicBuilder } from "./atomic_write.ts";
 import type * as Backup from "./backup.ts";
 import { codecOf } from "./record_format.ts";
@@ -24,19 +24,36 @@ import { Session } from "./session.ts";
 import { SharedEngine } from "./shared_engine.ts";
 import { TopicHandle } from "./topic.ts";
 import { TopicPartitions } from "./topic_partitions.ts";
+import { systemDisk } from "../../io/system/disk_system.ts";
+import { ReadOnlyEngine } from "./read_only_engine.ts";
+import { DELETE_DELAY_MS } from "./space/reclaimer.ts";
+import { spendReserveIfFull } from "./space/reserve.ts";
+import type { TopicImage } from "../../cluster/metadata/image.ts";
+import type { Engine } from "./engine.ts";
 
 export async function open(dir: string, options: DatabaseOptions): Promise<Database> {
   if (typeof dir !== "string" || dir === "")
     throw new UsageError('give the path of the data directory: openDatabase("./data")');
-  requireKnown(options, { flush: null, properties: null, logger: null });
+  requireKnown(options, { flush: null, properties: null, logger: null, readOnly: null });
+  requireFlag("readOnly", options.readOnly);
+  if (options.readOnly === true) return openReadOnly(dir, options);
   const directory = { ...options, dir };
   prepareRuntime({ writes: directory, listens: false });
   const keepsRecords = !RETENTION_PROPERTIES.some((name) => options.properties?.[name] !== undefined);
   const machine = systemMachine(options.logger);
   // The property protects existing topics while the database is open, and the config protects new ones for good.
-  const config = configOf(directory, keepsRecords ? { "log.retention.ms": -1 } : {});
+  const defaults = { "log.segment.delete.delay.ms": DELETE_DELAY_MS, ...(keepsRecords && { "log.retention.ms": -1 }) };
+  const config = configOf({ ...directory, properties: { ...defaults, ...options.properties } }, {});
+  spendReserveIfFull({ dir, disk: systemDisk({ readOnly: false }) });
   const store = await keepingAlive(openStore(directory, config, machine));
   return databaseOn(store, machine, keepsRecords ? { "retention.ms": -1 } : {});
+}
+
+function openReadOnly(dir: string, options: DatabaseOptions): Database {
+  const unfit = (["flush", "properties"] as const).filter((name) => options[name] !== undefined);
+  if (unfit.length > 0) throw new UsageError(`readOnly changes nothing: leave out ${unfit.join(", ")}`);
+  prepareRuntime({ writes: null, listens: false });
+  return handleOf(new ReadOnlyEngine(systemDisk({ readOnly: true }), dir, systemMachine(options.logger)), {});
 }
 
 /** Closing the database closes `store`. */
@@ -46,9 +63,12 @@ export async function databaseOn(store: Store, machine: Machine, newTopicConfig:
     await store.close();
     throw damage;
   }
-  const session = new Session(await SharedEngine.retain(store, machine));
+  return handleOf(await SharedEngine.retain(store, machine), newTopicConfig);
+}
+
+function handleOf(engine: Engine, newTopicConfig: ConfigValues): Database {
   // TopicHandle has no type parameter: the overloads of `Database.topic` give each topic its value type.
-  return new DatabaseHandle(session, newTopicConfig) as unknown as Database;
+  return new DatabaseHandle(new Session(engine), newTopicConfig) as unknown as Database;
 }
 
 /** Implements `Database` of api.ts, which documents the methods. */
@@ -69,7 +89,11 @@ class DatabaseHandle {
       const { engine } = this.#session;
       const [codec, configs] = [codecOf(options.values), configTexts(options.config ?? {})];
       const ofNew = { ...configTexts(this.#newTopicConfig), ...configs };
-      const topic = await existingTopic(engine.store, name, options.partitions ?? 1, ofNew);
+      const store = engine instanceof SharedEngine ? engine.store : null;
+      const topic =
+        store === null
+          ? readOnlyTopic(engine, name, options)
+          : await existingTopic(store, name, options.partitions ?? 1, ofNew);
       const count = topic.partitions.length;
       if (count !== (options.partitions ?? count)) {
         const why = "another count would route keys to other partitions";
@@ -77,14 +101,14 @@ class DatabaseHandle {
           `topic ${name} exists with partitions: ${count}, and ${why}: give ${count}, or leave it out`,
         );
       }
-      await applyConfigs(engine.store, topic, configs);
+      if (store !== null) await applyConfigs(store, topic, configs);
       return new TopicHandle(new TopicPartitions(this.#session, topic, await engine.openTopic(topic)), codec);
     });
   }
 
   listTopics(): string[] {
     this.#session.requireOpen();
-    return Array.from(this.#session.engine.store.image.topics(), ({ name }) => name)
+    return Array.from(this.#session.engine.currentImage().topics(), ({ name }) => name)
       .filter((name) => !isReserved(name))
       .sort();
   }
@@ -92,7 +116,9 @@ class DatabaseHandle {
   deleteTopic(name: string): Promise<boolean> {
     return this.#session.run(async () => {
       requireOwnName(name);
-      const [deleted] = await deleteTopics(this.#session.engine.store, [{ name, topicId: ZERO_UUID }]);
+      const { store } = this.#session.owner;
+      spendReserveIfFull(store);
+      const [deleted] = await deleteTopics(store, [{ name, topicId: ZERO_UUID }]);
       if (deleted!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return false;
       throwRefusal(`topic ${name}`, deleted!);
       return true;
@@ -106,7 +132,7 @@ class DatabaseHandle {
 
   backup(folder: string, options: DatabaseBackupOptions = {}): Promise<DatabaseBackup> {
     return this.#session.run(() =>
-      (require("./backup.ts") as typeof Backup).backUp(this.#session.engine, folder, options),
+      (require("./backup.ts") as typeof Backup).backUp(this.#session.owner, folder, options),
     );
   }
 
@@ -117,6 +143,16 @@ class DatabaseHandle {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+function readOnlyTopic(engine: Engine, name: string, { config }: TopicOptions): TopicImage {
+  if (config !== undefined) throw new UsageError("readOnly changes nothing: leave out config");
+  const topic = engine.currentImage().topic(name);
+  if (topic !== undefined) return topic;
+  throw new KafkaError(
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+    `there is no topic ${name}, and readOnly cannot create it`,
+  );
 }
 
 function isReserved(name: string): boolean {

@@ -1,18 +1,18 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { TakeField } from "../../core/model/records.ts";
+import { AwakeTime } from "../../io/async/awake_time.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore, within } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import { scans } from "../../io/scans.ts";
-import type { Partition } from "../../storage/partition/partition.ts";
-import { EarlyWriter } from "../early_writer.ts";
 import { LogReader } from "../log_reader.ts";
 import type { Machine } from "../machine.ts";
-import { removeIndexFiles } from "./keys/index_files.ts";
+import { indexPaths } from "./keys/index_files.ts";
 import { KeyIndex } from "./keys/key_index.ts";
 import type { IndexedPartition } from "./keys/key_index.ts";
+import type { SourcePartition } from "./source_partition.ts";
 
 /** A failed write or fsync wakes no waiter. */
 const POLL_MS = 100;
@@ -28,24 +28,18 @@ export interface PartitionContext {
 }
 
 /** A partition as all Database handles of this process share it. */
-export class OpenPartition implements IndexedPartition {
-  readonly partition: Partition;
+export class OpenPartition<Source extends SourcePartition = SourcePartition> implements IndexedPartition {
+  readonly partition: Source;
   readonly machine: Machine;
-  readonly earlyWriter: EarlyWriter;
-  acknowledgedEnd: number;
-  /** See Ordered. */
-  lastWrite: Promise<void> | null = null;
+  acknowledgedEnd = 0;
   readonly #context: PartitionContext;
   #index: KeyIndex | null = null;
   #dropping: Promise<void> | null = null;
 
-  constructor(partition: Partition, context: PartitionContext) {
+  constructor(partition: Source, context: PartitionContext) {
     this.partition = partition;
     this.machine = context.machine;
-    this.earlyWriter = new EarlyWriter(partition.log, context.machine.clock);
     this.#context = context;
-    // An earlier run may have had a write acknowledged behind a transaction that is still open.
-    this.acknowledgedEnd = partition.highWatermark;
   }
 
   get name(): string {
@@ -55,6 +49,10 @@ export class OpenPartition implements IndexedPartition {
   /** Created at its first use. Null while its files are being deleted. */
   get index(): KeyIndex | null {
     return this.#dropping === null ? (this.#index ??= new KeyIndex(this)) : null;
+  }
+
+  get indexInUse(): KeyIndex | null {
+    return this.#index;
   }
 
   async whenIndex(): Promise<KeyIndex> {
@@ -71,10 +69,11 @@ export class OpenPartition implements IndexedPartition {
     return result.catch((error: unknown) => (index === this.#index ? Promise.reject(error) : this.withIndex(lookUp)));
   }
 
-  dropIndex(): Promise<void> {
+  /** The next lookup loads or builds it again. */
+  dropIndex(removesFiles = true): Promise<void> {
     const drop = async (index: KeyIndex | null): Promise<void> => {
       await index?.close(false);
-      if (!this.partition.isGone) removeIndexFiles(this.partition.log, null);
+      if (removesFiles) for (const path of indexPaths(this.partition)) this.partition.log.disk.remove(path);
     };
     this.#dropping ??= drop(this.#index).finally(() => (this.#dropping = null));
     this.#index = null;
@@ -90,13 +89,21 @@ export class OpenPartition implements IndexedPartition {
     return new LogReader({ ...this.machine, source: this.partition, crc32c, copy, closed, requireOpen });
   }
 
+  /** Each read begins with this, so that it sees what another process has committed. */
+  refresh(): void {
+    this.partition.refresh?.();
+    this.requireServed();
+  }
+
   requireServed(): void {
     if (!this.partition.isGone) return;
-    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.partition.topic} was deleted`);
+    const otherwise =
+      this.partition.refresh === undefined ? "" : ", or its directory replaced: open the database again";
+    throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.partition.topic} was deleted${otherwise}`);
   }
 
   /** Resolves early if `signal` is aborted. */
-  async untilStable(offset: number, signal?: AbortSignal): Promise<void> {
+  async untilStable(offset: number, signal?: Pick<AbortSignal, "aborted">): Promise<void> {
     if (!this.#isStable(offset)) await keepingAlive(this.#waitUntilStable(offset, signal));
   }
 
@@ -109,16 +116,16 @@ export class OpenPartition implements IndexedPartition {
     return this.partition.lastStableOffset >= Math.min(offset, this.partition.log.logEndOffset);
   }
 
-  async #waitUntilStable(offset: number, signal: AbortSignal | undefined): Promise<void> {
+  async #waitUntilStable(offset: number, signal: Pick<AbortSignal, "aborted"> | undefined): Promise<void> {
     const { machine, partition } = this;
     const { lifetime, transactionMsMax } = this.#context;
-    let [seenOffset, seenAtMs] = [partition.lastStableOffset, machine.clock.monotonicMs()];
+    let [seenOffset, silence] = [partition.lastStableOffset, new AwakeTime(machine.clock)];
     while (!this.#isStable(offset) && signal?.aborted !== true) {
       this.requireServed();
       if (partition.log.disk.fault !== null) throw partition.log.disk.fault;
-      const nowMs = machine.clock.monotonicMs();
-      if (partition.lastStableOffset > seenOffset) [seenOffset, seenAtMs] = [partition.lastStableOffset, nowMs];
-      if (nowMs - seenAtMs > (lifetime.isStopped ? CLOSING_SILENCE_MS : transactionMsMax)) {
+      if (partition.lastStableOffset > seenOffset)
+        [seenOffset, silence] = [partition.lastStableOffset, new AwakeTime(machine.clock)];
+      if (silence.hasPassed(lifetime.isStopped ? CLOSING_SILENCE_MS : transactionMsMax)) {
         const text = `an open transaction or a hanging disk holds ${this.name} back at offset ${seenOffset}`;
         throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, `${text}: see \`millrace transactions\``);
       }

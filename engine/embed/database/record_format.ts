@@ -4,6 +4,7 @@ import { isError } from "../../core/base/is_error.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
+import { encodeJson } from "./json_codec.ts";
 
 export type AnyCodec = ValueCodec<unknown>;
 
@@ -16,18 +17,8 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 const CODECS: Readonly<Record<string, AnyCodec>> = {
-  json: {
-    encode(value) {
-      const text: string | undefined = JSON.stringify(value);
-      if (text === undefined) throw new TypeError(`JSON cannot hold a ${typeof value}`);
-      if (text === "null") throw new TypeError(`JSON would store ${String(value)} as null`);
-      if (text === "{}" && Symbol.iterator in Object(value)) throw new TypeError("JSON cannot hold a Map or a Set");
-      if (isBytes(value)) throw new TypeError('for a Uint8Array, open the topic with values: "bytes"');
-      return Buffer.from(text);
-    },
-    decode: (bytes) => JSON.parse(strictUtf8.decode(bytes)),
-  },
-  text: { encode: (value) => encodeText("the value", value), decode: (bytes) => strictUtf8.decode(bytes) },
+  json: { encode: encodeJson, decode: (bytes) => JSON.parse(decodeText(bytes)) },
+  text: { encode: (value) => encodeText("the value", value), decode: decodeText },
   bytes: { encode: (value) => value as Uint8Array, decode: (bytes) => bytes },
 };
 
@@ -55,6 +46,11 @@ export function encodeText(what: string, text: unknown): Uint8Array {
   return Buffer.from(text);
 }
 
+/** Throws TypeError. */
+export function decodeText(bytes: Uint8Array): string {
+  return strictUtf8.decode(bytes);
+}
+
 export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): RecordInput {
   if (typeof record !== "object" || record === null) {
     throw new UsageError(`a record is an object with a value, such as { key, value }, not ${kindOf(record)}`);
@@ -76,6 +72,7 @@ export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): Recor
 function encodeValue(value: unknown, codec: AnyCodec): Uint8Array | null {
   if (value === null) return null;
   if (value === undefined) throw new UsageError("a record needs a value: give null to mark its key as deleted");
+  if (isPromise(value)) throw new UsageError("the value is a Promise: await it first");
   let bytes: unknown;
   try {
     bytes = codec.encode(value);
@@ -87,13 +84,18 @@ function encodeValue(value: unknown, codec: AnyCodec): Uint8Array | null {
 }
 
 function encodeHeaders(headers: TopicRecord<unknown>["headers"]): RecordHeader[] {
-  if (typeof headers !== "object" || Symbol.iterator in headers) {
+  if (typeof headers !== "object" || Symbol.iterator in headers || isPromise(headers)) {
     throw new UsageError('headers: give a plain object, such as { source: "web" }');
   }
-  return Object.entries(headers).map(([key, value]) => ({
-    key,
-    value: value === null ? null : encodeText(`the header ${key}`, value),
-  }));
+  return Object.entries(headers).map(([key, value]) => {
+    if (!key.isWellFormed())
+      throw new UsageError("the name of a header has a lone surrogate, which UTF-8 cannot store");
+    return { key, value: value === null ? null : encodeText(`the header ${key}`, value) };
+  });
+}
+
+function isPromise(value: unknown): boolean {
+  return typeof value === "object" && typeof (value as { then?: unknown }).then === "function";
 }
 
 export function decodeRecord(

@@ -1,25 +1,33 @@
+import { UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { LogReader } from "../log_reader.ts";
 import type { RecordAddress } from "./api.ts";
+import type { Engine } from "./engine.ts";
 import { closedError } from "./open_partition.ts";
 import type { OpenPartition } from "./open_partition.ts";
-import type { SharedEngine } from "./shared_engine.ts";
+import { SharedEngine } from "./shared_engine.ts";
 import type { Write } from "./writes/write.ts";
 
 /** The readers and pending operations of one Database handle, which end when it closes. */
 export class Session {
-  readonly engine: SharedEngine;
+  readonly engine: Engine;
   readonly #readers = new WeakMap<OpenPartition, LogReader>();
   readonly #lifetime: Lifetime;
   #pendingCount = 0;
   #onIdle: (() => void) | null = null;
   #closing: Promise<void> | null = null;
 
-  constructor(engine: SharedEngine) {
+  constructor(engine: Engine) {
     this.engine = engine;
     this.#lifetime = new Lifetime(engine.machine.clock);
+  }
+
+  /** For everything but reading records. */
+  get owner(): SharedEngine {
+    if (this.engine instanceof SharedEngine) return this.engine;
+    throw new UsageError("this database was opened with readOnly: only its owner can write, back up or use positions");
   }
 
   get isClosed(): boolean {
@@ -49,7 +57,7 @@ export class Session {
   write(plan: () => Write): Promise<RecordAddress[]> {
     try {
       this.requireOpen();
-      return this.#track(this.engine.writer.write(plan()));
+      return this.#track(this.owner.writer.write(plan()));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -69,11 +77,7 @@ export class Session {
     this.#lifetime.stop();
     const idle =
       this.#pendingCount === 0 ? Promise.resolve() : new Promise<void>((resolve) => (this.#onIdle = resolve));
-    try {
-      await this.engine.release(idle);
-    } finally {
-      await this.engine.store.close();
-    }
+    await this.engine.release(idle);
   }
 
   /** The result is a new promise, so that a rejection that the program ignores is still reported as unhandled. */

@@ -1,24 +1,30 @@
-import type { TopicImage } from "../../cluster/metadata/image.ts";
+import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import type { Cancel } from "../../io/clock.ts";
 import { Coordinators } from "../../server/kafka/coordinators.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Machine } from "../machine.ts";
 import { servedPartition } from "../topics.ts";
-import { OpenPartition } from "./open_partition.ts";
+import type { Engine } from "./engine.ts";
 import type { PartitionContext } from "./open_partition.ts";
+import { OwnedPartition } from "./owned_partition.ts";
+import { Reclaimer } from "./space/reclaimer.ts";
 import { Writer } from "./writes/writer.ts";
 
 const ENGINES = new WeakMap<Store, SharedEngine>();
 
 /** What all Database handles of one directory share: the order of writes, the producer and the key indexes. */
-export class SharedEngine {
+export class SharedEngine implements Engine {
   readonly store: Store;
   readonly machine: Machine;
   readonly coordinators: Coordinators;
   readonly writer: Writer;
+  readonly reclaimer: Reclaimer;
   readonly #context: PartitionContext;
-  readonly #partitions = new Map<Partition, OpenPartition>();
+  readonly #partitions = new Map<Partition, OwnedPartition>();
   #users = 0;
   #closing: Promise<void> | null = null;
 
@@ -45,34 +51,61 @@ export class SharedEngine {
     const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
     this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
     this.#context.lifetime.onStop(store.onImage(() => this.#forgetDeleted()));
+    this.reclaimer = new Reclaimer(store, machine.logger, this.#context.lifetime, (each) => this.#partitions.has(each));
   }
 
-  async openTopic(topic: TopicImage): Promise<OpenPartition[]> {
+  get image(): MetadataImage {
+    return this.store.image;
+  }
+
+  get committing(): Promise<void> | null {
+    return this.writer.committing;
+  }
+
+  currentImage(): MetadataImage {
+    return this.image;
+  }
+
+  onImage(listener: () => void): Cancel {
+    return this.store.onImage(listener);
+  }
+
+  openPartition({ name }: TopicImage, index: number): OwnedPartition {
+    const partition = this.store.partitions.find(name, index);
+    if (partition !== undefined) return this.open(partition);
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${name}-${index} cannot be opened`);
+  }
+
+  async openTopic(topic: TopicImage): Promise<OwnedPartition[]> {
     const partitions = await Array.fromAsync(topic.partitions.keys(), (index) =>
       servedPartition(this.store, topic, index),
     );
     for (const { index } of partitions) this.store.lost?.refuse(topic.name, index);
-    if (partitions.some(({ log }) => log.firstUnstableOffset !== null)) await this.writer.recover();
+    const isInterrupted = (each: Partition) => !this.#partitions.has(each) && each.log.firstUnstableOffset !== null;
+    if (partitions.some(isInterrupted)) await this.writer.recover();
     return partitions.map((partition) => this.open(partition));
   }
 
-  open(partition: Partition): OpenPartition {
-    const opened = this.#partitions.get(partition) ?? new OpenPartition(partition, this.#context);
+  open(partition: Partition): OwnedPartition {
+    const opened = this.#partitions.get(partition) ?? new OwnedPartition(partition, this.#context);
     this.#partitions.set(partition, opened);
     return opened;
   }
 
-  /** `pending` are the operations of the handle that closes. */
   async release(pending: Promise<void>): Promise<void> {
-    if (this.#users > 1) await pending;
-    if (--this.#users === 0) await (this.#closing = this.#close(pending));
+    try {
+      if (this.#users > 1) await pending;
+      if (--this.#users === 0) await (this.#closing = this.#close(pending));
+    } finally {
+      await this.store.close();
+    }
   }
 
   async #close(pending: Promise<void>): Promise<void> {
     this.#context.lifetime.stop();
     try {
       await pending;
-      await this.writer.idle();
+      await this.writer.close();
       await this.#context.lifetime.idle();
       await Promise.all(Array.from(this.#partitions.values(), (partition) => partition.close()));
     } finally {

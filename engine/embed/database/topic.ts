@@ -3,20 +3,25 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { deleteRecords } from "../delete_records.ts";
 import { requireKnown } from "../options.ts";
 import type { OptionTable } from "../options.ts";
-import type { NewRecord, PartitionOption, RecordAddress, TopicAppendOptions, TopicRecord } from "./api.ts";
+import type { KeysOptions, NewRecord, PartitionOption, RecordAddress, TopicAppendOptions, TopicRecord } from "./api.ts";
 import { listOf, requireCount } from "./arguments.ts";
-import { cleanUp } from "./clean_up.ts";
-import type { OpenPartition } from "./open_partition.ts";
+import { SearchKey } from "./keys/index_part.ts";
+import { owned } from "./owned_partition.ts";
+import type { OwnedPartition } from "./owned_partition.ts";
 import { StoredPosition } from "./position.ts";
+import { listKeys } from "./reads/list_keys.ts";
 import type { AnyReadOptions } from "./reads/plan_ranges.ts";
 import { TopicReader } from "./reads/topic_reader.ts";
 import { decodeRecord, encodeRecord, encodeText } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
+import { cleanUp } from "./space/clean_up.ts";
+import { spendReserveIfFull } from "./space/reserve.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
 import { EndOffsetCondition, LastOffsetCondition } from "./writes/conditions.ts";
 import type { Condition } from "./writes/conditions.ts";
 import type { AppendPlan, PlacedInput } from "./writes/write.ts";
+import type { SourcePartition } from "./source_partition.ts";
 
 type AnyRecords = NewRecord<unknown> | readonly NewRecord<unknown>[];
 
@@ -44,11 +49,12 @@ export class TopicHandle {
   static planAppend(topic: TopicHandle, records: AnyRecords, options: TopicAppendOptions = NO_OPTIONS): AppendPlan {
     if (options !== NO_OPTIONS) requireKnown(options, APPEND_OPTIONS);
     const partitions = topic.#partitions;
-    let withoutKey: OpenPartition | undefined;
-    const placed = Array.from(listOf(records), (record): PlacedInput => {
+    let withoutKey: OwnedPartition | undefined;
+    // The copy has no holes, which `map` would skip.
+    const placed = [...listOf(records)].map((record): PlacedInput => {
       const input = encodeRecord(record, topic.#codec);
-      if (input.key != null) return { input, target: partitions.ofKey(input.key, options.partition) };
-      return { input, target: (withoutKey ??= partitions.nextWithoutKey(options.partition)) };
+      if (input.key != null) return { input, target: owned(partitions.ofKey(input.key, options.partition)) };
+      return { input, target: (withoutKey ??= owned(partitions.nextWithoutKey(options.partition))) };
     });
     return { records: placed, conditions: options === NO_OPTIONS ? [] : conditionsOf(partitions, placed, options) };
   }
@@ -72,9 +78,14 @@ export class TopicHandle {
     if (options !== NO_OPTIONS) requireKnown(options, PARTITION_OPTION);
     const bytes = encodeText("the key", key);
     const target = this.#partitions.ofKey(bytes, options.partition);
-    const found = target.withIndex((index) => index.latest(bytes));
+    target.refresh();
+    const found = target.withIndex((index) => index.latest(new SearchKey(bytes, key)));
     const record: StoredRecord | null = found instanceof Promise ? await found : found;
     return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
+  }
+
+  keys(options: KeysOptions = {}): AsyncGenerator<string, void, undefined> {
+    return listKeys(this.#partitions, options);
   }
 
   read(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
@@ -94,11 +105,11 @@ export class TopicHandle {
   }
 
   startOffset(partition?: number): number {
-    return this.#partitions.at(partition).partition.log.logStartOffset;
+    return this.#refreshed(partition).log.logStartOffset;
   }
 
   endOffset(partition?: number): number {
-    return this.#partitions.at(partition).partition.lastStableOffset;
+    return this.#refreshed(partition).lastStableOffset;
   }
 
   position(name: string): Promise<StoredPosition> {
@@ -109,21 +120,32 @@ export class TopicHandle {
     const { session } = this.#partitions;
     return session.run(async () => {
       requireKnown(options, PARTITION_OPTION);
-      await deleteRecords(session.engine.store, this.#partitions.at(options.partition).partition, offset);
+      const { store } = session.owner;
+      spendReserveIfFull(store);
+      await deleteRecords(store, owned(this.#partitions.at(options.partition)).partition, offset);
     });
   }
 
   cleanUp(): Promise<void> {
     const { session } = this.#partitions;
     return session.run(async () => {
-      for (const target of this.#partitions.all) await cleanUp(session.engine, target);
+      const { reclaimer, store } = session.owner;
+      spendReserveIfFull(store);
+      for (const target of this.#partitions.all) await cleanUp(store, reclaimer, owned(target));
     });
   }
 
   dropIndex(): Promise<void> {
     return this.#partitions.session.run(async () => {
+      spendReserveIfFull(this.#partitions.session.owner.store);
       for (const target of this.#partitions.all) await target.dropIndex();
     });
+  }
+
+  #refreshed(index: number | undefined): SourcePartition {
+    const { partition } = this.#partitions.at(index);
+    partition.refresh?.();
+    return partition;
   }
 }
 
@@ -154,7 +176,7 @@ function conditionsOf(
       const isOneKnown = placed.every((each) => each.target === target && each.input.key != null);
       conditions.push(new EndOffsetCondition(isOneKnown ? target : topic.at(options.partition), expected!));
     } else if (key != null && placed.every(({ input }) => input.key != null && Buffer.compare(input.key, key) === 0)) {
-      conditions.push(new LastOffsetCondition(target, key, expected));
+      conditions.push(new LastOffsetCondition(target, new SearchKey(key), expected));
     } else throw new UsageError("ifLastOffset: all records of this append must have the same key");
   }
   return conditions;

@@ -25,17 +25,14 @@ export class TopicPartitions {
   /** Throws KafkaError if the topic has been deleted. */
   get all(): readonly OpenPartition[] {
     const { engine } = this.session;
-    const { image, partitions } = engine.store;
+    const { image } = engine;
     if (image === this.#image) return this.#all;
     const topic = image.topicById(this.id);
     if (topic === undefined)
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${this.name} was deleted`);
     // A broker in this process may have added partitions.
     for (let index = this.#all.length; index < topic.partitions.length; index++) {
-      const partition = partitions.find(this.name, index);
-      if (partition === undefined)
-        throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `${this.name}-${index} cannot be opened`);
-      this.#all = [...this.#all, engine.open(partition)];
+      this.#all = [...this.#all, engine.openPartition(topic, index)];
     }
     this.#image = image;
     return this.#all;

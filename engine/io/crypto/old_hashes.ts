@@ -1,4 +1,4 @@
-/** For ZooKeeper's authentication, which prescribes them. */
+/** For ZooKeeper's authentication and schema GUIDs, which prescribe them. */
 import { digest } from "../../../native/builtins.ts";
 
 export function md5(message: string | Uint8Array): Buffer {

@@ -1,12 +1,9 @@
 /** Credential sources. Each AWS SDK package is loaded when its source is first used. */
 import { readFile } from "node:fs/promises";
-import type * as Container from "@aws-sdk/credential-provider-http";
-import type * as Profile from "@aws-sdk/credential-provider-ini";
-import type * as WebIdentity from "@aws-sdk/credential-provider-web-identity";
-import type * as Instance from "@smithy/credential-provider-imds";
 import { parseProperties } from "../../core/config/properties.ts";
 import type { Bucket, Credentials } from "../../core/config/remote_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { awsProvider } from "./aws_providers.ts";
 import { checkedCredentials, variable } from "./s3_values.ts";
 import type { Environment } from "./s3_values.ts";
 
@@ -102,7 +99,7 @@ async function fromFile(path: string): Promise<IssuedCredentials> {
 async function fromWebIdentity(env: Environment, region: string): Promise<IssuedCredentials> {
   const [path, roleArn] = [variable(env, "AWS_WEB_IDENTITY_TOKEN_FILE"), variable(env, "AWS_ROLE_ARN")];
   if (!path || !roleArn) throw new Error("set AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN");
-  const { fromWebToken } = require("@aws-sdk/credential-provider-web-identity") as typeof WebIdentity;
+  const { fromWebToken } = awsProvider("@aws-sdk/credential-provider-web-identity");
   return fromWebToken({
     roleArn,
     roleSessionName: variable(env, "AWS_ROLE_SESSION_NAME") ?? "millrace",
@@ -112,7 +109,7 @@ async function fromWebIdentity(env: Environment, region: string): Promise<Issued
 }
 
 function fromProfile(env: Environment, region: string): Promise<IssuedCredentials> {
-  const { fromIni } = require("@aws-sdk/credential-provider-ini") as typeof Profile;
+  const { fromIni } = awsProvider("@aws-sdk/credential-provider-ini");
   const filepath = variable(env, "AWS_SHARED_CREDENTIALS_FILE");
   const configFilepath = variable(env, "AWS_CONFIG_FILE");
   return fromIni({
@@ -126,7 +123,7 @@ function fromProfile(env: Environment, region: string): Promise<IssuedCredential
 }
 
 async function fromContainer(env: Environment): Promise<IssuedCredentials> {
-  const { fromHttp } = require("@aws-sdk/credential-provider-http") as typeof Container;
+  const { fromHttp } = awsProvider("@aws-sdk/credential-provider-http");
   const setting = (name: string): string => variable(env, `AWS_CONTAINER_${name}`) ?? "";
   const path = setting("AUTHORIZATION_TOKEN_FILE");
   const token = path === "" ? setting("AUTHORIZATION_TOKEN") : (await readFile(path, "utf8")).trim();
@@ -145,6 +142,6 @@ function fromInstance(env: Environment): Promise<IssuedCredentials> {
     const disabled = variable(each, "AWS_EC2_METADATA_DISABLED") ?? "false";
     if (disabled.toLowerCase() !== "false") throw new Error("AWS_EC2_METADATA_DISABLED is set");
   }
-  const { fromInstanceMetadataSource } = require("@smithy/credential-provider-imds") as typeof Instance;
+  const { fromInstanceMetadataSource } = awsProvider("@smithy/credential-provider-imds");
   return fromInstanceMetadataSource(METADATA_LIMITS)();
 }

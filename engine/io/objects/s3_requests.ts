@@ -12,7 +12,7 @@ import type { HttpResponse, Link } from "./http_exchange.ts";
 import { RenewingCredentials } from "./renewing_credentials.ts";
 import { checked, variable } from "./s3_values.ts";
 import type { Environment } from "./s3_values.ts";
-import { textOf } from "./s3_xml.ts";
+import { elementText } from "./s3_xml.ts";
 
 export interface S3Request {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
@@ -196,12 +196,12 @@ function failureOf(request: S3Request, response: HttpResponse): Failure | null {
   if (isOk && root === undefined && !isGatewayPage(request, response)) return null;
   const xml = new TextDecoder().decode(body);
   if (isOk && xml.trimEnd().endsWith(`</${root}>`)) return null;
-  const code = textOf(xml, "Code") ?? "";
+  const code = elementText(xml, "Code") ?? "";
   const region = status < 500 ? headers.get("x-amz-bucket-region") : null;
   const words = [
     `status ${status}`,
     isOk && code === "" ? "but not a response of S3" : code,
-    textOf(xml, "Message")?.slice(0, 200),
+    elementText(xml, "Message")?.slice(0, 200),
     region && `its region is ${region}`,
   ];
   const mayPass =

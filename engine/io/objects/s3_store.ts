@@ -4,7 +4,7 @@ import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
 import { hasEtag, md5Of } from "./s3_requests.ts";
 import type { S3Request, S3Requests } from "./s3_requests.ts";
-import { elementsOf, escapeText, textOf } from "./s3_xml.ts";
+import { elementsOf, escapeText, elementText } from "./s3_xml.ts";
 
 const PARTS_AT_ONCE = 3;
 const NO_CONTENT = 204;
@@ -45,7 +45,7 @@ export class S3Store implements ObjectStore {
     }
     const root = "InitiateMultipartUploadResult";
     const begun = await this.#xml({ method: "POST", key, headers, query: { uploads: "" }, root });
-    const uploadId = textOf(begun, "UploadId") ?? "";
+    const uploadId = elementText(begun, "UploadId") ?? "";
     let unverified: Sent[];
     try {
       const parts = await this.#putParts(key, uploadId, source);
@@ -133,8 +133,8 @@ export class S3Store implements ObjectStore {
   async removeUnfinished(key: string): Promise<void> {
     const query = { uploads: "", prefix: key };
     const xml = await this.#xml({ method: "GET", key: "", query, root: "ListMultipartUploadsResult" });
-    for (const upload of elementsOf(xml, "Upload").filter((each) => textOf(each, "Key") === key)) {
-      await this.#abort(key, textOf(upload, "UploadId") ?? "");
+    for (const upload of elementsOf(xml, "Upload").filter((each) => elementText(each, "Key") === key)) {
+      await this.#abort(key, elementText(upload, "UploadId") ?? "");
     }
   }
 
@@ -143,10 +143,10 @@ export class S3Store implements ObjectStore {
       const query = { "list-type": "2", prefix, ...page };
       const xml = await this.#xml({ method: "GET", key: "", query, root: "ListBucketResult" });
       for (const entry of elementsOf(xml, "Contents")) {
-        yield { key: textOf(entry, "Key") ?? "", sizeBytes: Number(textOf(entry, "Size")) };
+        yield { key: elementText(entry, "Key") ?? "", sizeBytes: Number(elementText(entry, "Size")) };
       }
-      if (textOf(xml, "IsTruncated") !== "true") return;
-      const token = textOf(xml, "NextContinuationToken");
+      if (elementText(xml, "IsTruncated") !== "true") return;
+      const token = elementText(xml, "NextContinuationToken");
       if (token === null || token === page["continuation-token"]) {
         throw new ObjectStoreError(`${this.name} does not continue its list of ${prefix}`);
       }

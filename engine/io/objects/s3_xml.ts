@@ -13,7 +13,7 @@ export function elementsOf(xml: string, name: string): string[] {
 }
 
 /** The text of the first element with this name, or null. */
-export function textOf(xml: string, name: string): string | null {
+export function elementText(xml: string, name: string): string | null {
   const [text] = elementsOf(xml, name);
   return text?.replace(/&(?:#(\d{1,6})|#x([\da-f]{1,5})|(\w+));/gi, decodeEntity) ?? null;
 }

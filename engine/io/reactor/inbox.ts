@@ -7,6 +7,12 @@ interface Loan {
   readonly end: number;
 }
 
+interface Chunk {
+  readonly bytes: Uint8Array;
+  /** Null: `bytes` is a copy. */
+  readonly slab: Slab | null;
+}
+
 /**
  * Inbox: lends one socket's received bytes to its handler as slab views, and reclaims them. A handler without
  * `neededBytes` gets copies.
@@ -18,8 +24,8 @@ interface Loan {
 export class Inbox {
   readonly #slabs: SlabPool;
   readonly #loans: Loan[] = [];
-  /** Copies of the data that arrived while delivery was suspended. */
-  readonly #held: Uint8Array[] = [];
+  /** The data that arrived while delivery was suspended. */
+  readonly #held: Chunk[] = [];
   #deliveredBytes = 0;
 
   constructor(slabs: SlabPool) {
@@ -35,20 +41,27 @@ export class Inbox {
   }
 
   deliver(handler: SocketHandler, slab: Slab, at: number, count: number): void {
-    this.#deliveredBytes += count;
-    const lends = handler.neededBytes !== undefined && this.#slabs.lend(slab);
-    if (lends) this.#loans.push({ slab, end: this.#deliveredBytes });
-    handler.onData(lends ? slab.bytes!.subarray(at, at + count) : slab.bytes!.slice(at, at + count));
+    this.#handOver(handler, this.#chunkOf(handler, slab, at, count));
   }
 
-  hold(slab: Slab, at: number, count: number): void {
-    this.#held.push(slab.bytes!.slice(at, at + count));
+  hold(handler: SocketHandler, slab: Slab, at: number, count: number): void {
+    this.#held.push(this.#chunkOf(handler, slab, at, count));
   }
 
   /** Delivers the oldest held chunk. */
   deliverHeld(handler: SocketHandler): void {
-    const bytes = this.#held.shift()!;
+    this.#handOver(handler, this.#held.shift()!);
+  }
+
+  #chunkOf(handler: SocketHandler, slab: Slab, at: number, count: number): Chunk {
+    const lends = handler.neededBytes !== undefined && this.#slabs.lend(slab);
+    if (lends) return { bytes: slab.bytes!.subarray(at, at + count), slab };
+    return { bytes: slab.bytes!.slice(at, at + count), slab: null };
+  }
+
+  #handOver(handler: SocketHandler, { bytes, slab }: Chunk): void {
     this.#deliveredBytes += bytes.length;
+    if (slab !== null) this.#loans.push({ slab, end: this.#deliveredBytes });
     handler.onData(bytes);
   }
 
@@ -67,7 +80,7 @@ export class Inbox {
 
   /** The connection is closed, but its in-flight requests may still use their views. */
   close(): void {
-    this.#held.length = 0;
+    for (const { slab } of this.#held.splice(0)) if (slab !== null) this.#slabs.giveBack(slab, false);
     this.keep();
   }
 }

@@ -77,7 +77,7 @@ export class Outbox {
     this.#lane = lane;
     this.#isWatched = isAwaited || (lane.shard.isThread && !job.isLight);
     let kind: JobKind = job.sendBytes > SMALL_BYTES_MAX ? JobKind.LARGE : JobKind.SMALL;
-    if (job.fileBytes === 0) reactor.yieldingJobs = YIELDING_JOBS;
+    if (job.uncopiedBytes === 0) reactor.yieldingJobs = YIELDING_JOBS;
     if (job.sendBytes >= BULK_BYTES_MIN) {
       lane.largeJobs++;
       if (reactor.yieldingJobs > 0) kind = JobKind.YIELDING;

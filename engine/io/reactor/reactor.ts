@@ -225,7 +225,7 @@ export class Reactor {
     const { current, shard } = this.loop;
     this.turnBytes = this.#flushedBytes = 0;
     this.#gauge.look(performance.now());
-    shard.poll(current !== null && current.loans === 0 && !current.isKept);
+    shard.poll(current !== null && !current.isInUse && !current.isKept);
     for (const lane of this.#lanes) lane.shard.collect(lane.onEvent);
     this.#closeIfUnused();
   };

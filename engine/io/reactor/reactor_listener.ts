@@ -17,6 +17,7 @@ const ACCEPTS_A_TURN = 64;
 const RETRY_MS = 100;
 
 export interface ListenerHome extends Omit<SocketHome, "hasFixedReceiveBuffer" | "logger" | "threads"> {
+  readonly tls: TlsAcceptor | null;
   /** Called whenever a client connects. */
   readonly threadsNow: () => ThreadCounts;
 }

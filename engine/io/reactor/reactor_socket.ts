@@ -14,7 +14,6 @@ import type { Lane, Member, Reactor } from "./reactor.ts";
 import { ROOM_BYTES } from "./send_room.ts";
 import type { RoomUser } from "./send_room.ts";
 import type { Slab } from "./slabs.ts";
-import type { TlsAcceptor } from "./tls_acceptor.ts";
 import type { Logger } from "../logger.ts";
 
 /**
@@ -29,11 +28,23 @@ const HELPED_BYTES_MIN = 4096;
 
 const PEER_IS_GONE: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "ENOTCONN"]);
 
+/** This node's end of a TLS connection. All calls require a slot that no shard is using. */
+export interface TlsEnd {
+  /** False: the connection cannot be served. */
+  begin(slot: Slot, peer: string): boolean;
+  /** Validates the peer after a handshake. Returns null if it is rejected. */
+  admit(slot: Slot, peer: string): PeerIdentity | null;
+  /** Reports a failed handshake. */
+  tellRefusal(slot: Slot, peer: string): void;
+  errorOf(slot: Slot): string | null;
+  end(slot: Slot): void;
+}
+
 /** What the sockets of one listener share. */
 export interface SocketHome {
   readonly reactor: Reactor;
   readonly leaving: LeavingCount;
-  readonly tls: TlsAcceptor | null;
+  readonly tls: TlsEnd | null;
   readonly threads: ThreadCounts;
   readonly hasFixedReceiveBuffer: boolean;
   readonly logger: Logger | undefined;
@@ -47,8 +58,8 @@ export interface SocketHome {
 type Phase = "open" | "leaving" | "closing";
 
 /**
- * ReactorSocket: one accepted connection. One lane reads it and runs its jobs, except for bulk plaintext sends. It
- * changes lanes only while no job is running, and after the old lane has confirmed the stop.
+ * ReactorSocket: an accepted connection, or that of a BorrowingStream. One lane reads it and runs its jobs, except for
+ * bulk plaintext sends. It changes lanes only while no job is running, and after the old lane confirms the stop.
  *
  * Owner: its listener's handler, until `close` or `onClose`. Errors: a handler exception resets the connection.
  */
@@ -122,7 +133,7 @@ export class ReactorSocket implements Socket, Member {
   onData(slab: Slab, at: number, count: number): void {
     if (this.#phase !== "open") return this.#drop(count);
     const mustWait = this.#isPaused || this.identity === null || this.#inbox.isHolding;
-    if (mustWait) return this.#inbox.hold(slab, at, count);
+    if (mustWait) return this.#inbox.hold(this.#handler!, slab, at, count);
     this.#isFirst = true;
     if (this.#lane.shard.isThread !== this.#belongsOnThread) this.#move();
     try {

@@ -1,10 +1,8 @@
-import { EINPROGRESS, errnoName } from "../../../native/errno.ts";
 import type { Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
-import { addressBytes } from "../../core/base/ip_address.ts";
-import { NetError } from "../net.ts";
 import { REUSED_FRAME_BYTES_MIN } from "../tcp_stream.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
+import { connectSocket } from "./connecting.ts";
 import { FrameReceiver } from "./frame_receiver.ts";
 import { BULK_BYTES_MIN, Outbox } from "./outbox.ts";
 import type { Lane, Member, Reactor } from "./reactor.ts";
@@ -14,7 +12,7 @@ import type { Slab } from "./slabs.ts";
 const READ_BYTES_MAX = 48 * 1024;
 
 /**
- * ReactorStream: an outgoing framed connection, used mainly by followers. The loop's shard sends, and receives the
+ * ReactorStream: an outgoing framed connection, used mainly for fetches. The loop's shard sends, and receives the
  * start of each response. The rest of a long one is read directly into one buffer, under load by a network thread.
  *
  * Owner: the caller of `connect`, until `close`, `reset` or `onEnd`. Errors: an exception from `onData` closes it.
@@ -26,7 +24,6 @@ export class ReactorStream implements TcpStream, Member {
   readonly #outbox: Outbox;
   readonly #events: TcpEvents;
   readonly #receiver: FrameReceiver;
-  #connecting: PromiseWithResolvers<void> | null = Promise.withResolvers();
   /** The lane that reads the socket. */
   #lane: Lane;
   /** Writes that did not fit in the outbox. */
@@ -47,28 +44,12 @@ export class ReactorStream implements TcpStream, Member {
     this.#slot.limitReads(READ_BYTES_MAX);
     this.#lane = reactor.loop;
     this.#outbox = new Outbox(reactor, this.#slot);
-    this.#outbox.next.addConnect();
-    this.#outbox.start(reactor.loop, true);
+    reactor.command(reactor.loop, Command.READ, this.#slot);
   }
 
-  /** Connects to a numeric address. Rejects with a NetError that carries the kernel's error code. */
-  static async connect(reactor: Reactor, address: string, port: number, events: TcpEvents): Promise<TcpStream> {
-    const { native } = reactor;
-    const ip = addressBytes(address);
-    const fd = native.tcpSocket(ip);
-    let stream: ReactorStream | null = null;
-    try {
-      const result = fd < 0 ? fd : native.connectSocket(fd, ip, port);
-      if (result < 0 && result !== -EINPROGRESS) throw failureOf(result);
-      native.setNoDelay(fd, true);
-      stream = new ReactorStream(reactor, fd, events);
-      await stream.#connecting!.promise;
-      return stream;
-    } catch (error) {
-      if (stream === null && fd >= 0) native.close(fd);
-      const { code } = error as NetError;
-      throw new NetError(code, `cannot connect to ${address} port ${port} (${code})`);
-    }
+  /** Rejects like `connectSocket`. */
+  static connect(reactor: Reactor, address: string, port: number, events: TcpEvents): Promise<TcpStream> {
+    return connectSocket(reactor, address, port, (fd) => new ReactorStream(reactor, fd, events));
   }
 
   // Receiving
@@ -139,11 +120,7 @@ export class ReactorStream implements TcpStream, Member {
 
   #sent(): void {
     this.#outbox.ended();
-    if (this.#stops !== null) return;
-    if (this.#connecting !== null) this.#reactor.command(this.#lane, Command.READ, this.#slot);
-    this.#connecting?.resolve();
-    this.#connecting = null;
-    this.#send();
+    if (this.#stops === null) this.#send();
   }
 
   #wakeDrainWaiters(): void {
@@ -154,11 +131,10 @@ export class ReactorStream implements TcpStream, Member {
 
   flushed(): void {}
 
-  onEvent(kind: ShardEvent, value: number): void {
+  onEvent(kind: ShardEvent): void {
     if (kind === ShardEvent.SENT) this.#sent();
     else if (kind === ShardEvent.STOPPED) this.#stopped();
     else if (kind === ShardEvent.FILLED && this.#stops === null) this.#filled();
-    else if (kind === ShardEvent.FAILED && this.#connecting !== null) this.#end(failureOf(value));
     else this.#end(null);
   }
 
@@ -180,8 +156,7 @@ export class ReactorStream implements TcpStream, Member {
     this.#reactor.letGo();
     this.#queue = [];
     this.#wakeDrainWaiters();
-    if (this.#connecting === null) this.#events.onEnd(error);
-    else this.#connecting.reject(error);
+    this.#events.onEnd(error);
   }
 
   #stopped(): void {
@@ -198,8 +173,4 @@ export class ReactorStream implements TcpStream, Member {
       this.#end(error as Error);
     }
   }
-}
-
-function failureOf(result: number): NetError {
-  return new NetError(errnoName(result), errnoName(result));
 }

@@ -1,10 +1,11 @@
-import { addressOf } from "../../../native/builtins.ts";
+import { addressOf, addressOfView } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile } from "../disk.ts";
+import { PINNED_BYTES_MIN, Pins } from "../pins.ts";
 
 /** As `struct segment` in reactor.h. */
 const HEADER_BYTES = 16;
-const [SEGMENT_BYTES, SEGMENT_END] = [-1, -2];
+const [SEGMENT_BYTES, SEGMENT_END, SEGMENT_PINNED] = [-1, -2, -3];
 
 /** A job that outgrows its buffer moves to the next size, if one is available. */
 const SIZES = [512, 32 * 1024, 256 * 1024] as const;
@@ -15,8 +16,10 @@ const SPARE_MAX = [1_024, 128, 8] as const;
 /** Up to this size, a copy loop is faster than creating a view. */
 const LOOPED_BYTES_MAX = 96;
 
-/** A job accepts no more file ranges once they total this size. */
-const FILE_BYTES_MAX = 4 * 1024 * 1024;
+/** A job accepts no more file ranges and pinned bytes once they total this size. */
+const UNCOPIED_BYTES_MAX = 4 * 1024 * 1024;
+/** Clients that do not read keep their jobs' pins. Once all jobs pin this much memory, they copy. */
+const PINNED_BYTES_MAX = 32 * 1024 * 1024;
 
 class JobBuffer {
   readonly sizeIndex: number;
@@ -40,6 +43,7 @@ export class JobResources {
   /** Files that jobs have borrowed. Beyond `filesMax`, a socket gets one at a time. */
   files = 0;
   readonly filesMax: number;
+  pinnedBytes = 0;
   readonly #spare: JobBuffer[][] = SIZES.map(() => []);
   readonly #inUse: number[] = SIZES.map(() => 0);
 
@@ -64,20 +68,21 @@ export class JobResources {
 }
 
 /**
- * SendJob: one socket's list of segments to send, laid out for reactor.c: copied bytes, file ranges and the
- * end-of-stream marker. The buffer always has space for that marker.
+ * SendJob: one socket's list of segments to send, laid out for reactor.c: copied bytes, pinned bytes, file ranges and
+ * the end-of-stream marker. The buffer always has space for that marker.
  *
  * Owner: one socket. While a shard runs the job, nothing here may be changed.
  */
 export class SendJob {
   /** The size of the segment list in bytes. */
   length = 0;
-  /** The total bytes to send, and how many of them come from files. */
+  /** The total bytes to send, and how many of them come from files or pinned buffers. */
   sendBytes = 0;
-  fileBytes = 0;
+  uncopiedBytes = 0;
   readonly files: DiskFile[] = [];
   readonly #resources: JobResources;
   #buffer: JobBuffer | null = null;
+  #pins: Pins | null = null;
   /** The header of the last segment if that holds bytes, else -1. */
   #openAt = -1;
 
@@ -89,13 +94,14 @@ export class SendJob {
     return this.#buffer!.address;
   }
 
-  /** True if the job holds no scarce resource: no file, and only the smallest buffer. */
+  /** True if the job holds no scarce resource: no file, no pin, and only the smallest buffer. */
   get isLight(): boolean {
-    return this.files.length === 0 && this.#buffer!.sizeIndex === 0;
+    return this.uncopiedBytes === 0 && this.#buffer!.sizeIndex === 0;
   }
 
   /** Returns the number of bytes accepted. */
   addBytes(bytes: Uint8Array, start: number, end: number): number {
+    if (end - start >= PINNED_BYTES_MIN && this.#addPinned(bytes, start, end)) return end - start;
     const at = this.#openAt >= 0 ? this.length : padded(this.length) + HEADER_BYTES;
     const buffer = this.#reserve(at + end - start);
     const count = Math.min(end - start, buffer.bytes.length - HEADER_BYTES - at);
@@ -108,17 +114,35 @@ export class SendJob {
     return count;
   }
 
+  #addPinned(bytes: Uint8Array, start: number, end: number): boolean {
+    const resources = this.#resources;
+    if (resources.pinnedBytes >= PINNED_BYTES_MAX || !this.#takesUncopied()) return false;
+    const pins = (this.#pins ??= new Pins());
+    const pinnedBefore = pins.bytes;
+    if (!pins.add(bytes)) return false;
+    resources.pinnedBytes += pins.bytes - pinnedBefore;
+    this.#addUncopied(SEGMENT_PINNED, addressOfView(bytes) + start, end - start);
+    return true;
+  }
+
   /** False: the job is full. Throws the DiskFault of `borrow`. */
   addFile(file: DiskFile, position: number, length: number): boolean {
-    const end = padded(this.length) + HEADER_BYTES;
-    const hasRoom = end + HEADER_BYTES <= this.#reserve(end).bytes.length;
-    if (!hasRoom || this.fileBytes >= FILE_BYTES_MAX) return false;
-    this.#addHeader(file.borrow(), length, position);
+    if (!this.#takesUncopied()) return false;
+    this.#addUncopied(file.borrow(), position, length);
     this.files.push(file);
     this.#resources.files++;
-    this.sendBytes += length;
-    this.fileBytes += length;
     return true;
+  }
+
+  #takesUncopied(): boolean {
+    const end = padded(this.length) + HEADER_BYTES;
+    return end + HEADER_BYTES <= this.#reserve(end).bytes.length && this.uncopiedBytes < UNCOPIED_BYTES_MAX;
+  }
+
+  #addUncopied(file: number, position: number, length: number): void {
+    this.#addHeader(file, length, position);
+    this.sendBytes += length;
+    this.uncopiedBytes += length;
   }
 
   /** Adds an empty send, which completes when the socket connects or fails with the connect error. */
@@ -137,16 +161,18 @@ export class SendJob {
     return padded(this.length);
   }
 
-  /** Releases the files and the buffer, and empties the job. */
+  /** Releases the files, the pins and the buffer, and empties the job. */
   clear(): void {
     while (this.files.length > 0) {
       this.files.pop()!.giveBack();
       this.#resources.files--;
     }
+    this.#resources.pinnedBytes -= this.#pins?.bytes ?? 0;
+    this.#pins?.release();
     if (this.#buffer !== null) this.#resources.giveBack(this.#buffer);
     this.#buffer = null;
     this.#openAt = -1;
-    this.length = this.sendBytes = this.fileBytes = 0;
+    this.length = this.sendBytes = this.uncopiedBytes = 0;
   }
 
   #addHeader(file: number, length: number, position: number): number {

@@ -2,12 +2,15 @@ import { SLAB_BYTES } from "../../../native/reactor.ts";
 import type { ReactorCalls } from "../../../native/reactor.ts";
 import { memoryAt } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
+import { setPooled } from "../pins.ts";
+import type { PooledBuffer } from "../pins.ts";
 
 /** At most 64 MiB of slabs are lent at a time. Further input is copied. */
 const LENT_MAX = 256;
 const SLABS_A_MAPPING = 16;
 
-export class Slab {
+export class Slab implements PooledBuffer {
+  readonly byteLength = SLAB_BYTES;
   readonly id: number;
   readonly address: number;
   /** Null while the pool waits for the remaining views to be garbage collected. */
@@ -18,20 +21,37 @@ export class Slab {
   isFilling = false;
   /** A view of the slab may stay in use indefinitely. */
   isKept = false;
+  #pins = 0;
+  readonly #onUnpinned: (slab: Slab) => void;
 
-  constructor(id: number, address: number) {
+  constructor(id: number, address: number, onUnpinned: (slab: Slab) => void) {
     this.id = id;
     this.address = address;
+    this.#onUnpinned = onUnpinned;
+  }
+
+  get isInUse(): boolean {
+    return this.loans > 0 || this.#pins > 0;
+  }
+
+  pin(): void {
+    assert(this.isInUse || this.isFilling || this.isKept, "a view of a free slab is pinned", this.id);
+    this.#pins++;
+  }
+
+  unpin(): void {
+    assert(this.#pins > 0, "a slab is unpinned without a pin", this.id);
+    if (--this.#pins === 0) this.#onUnpinned(this);
   }
 }
 
 /**
  * SlabPool: the receive buffers of shards. Allocating for each read would cost more than the read.
  *
- *   free -> filling, with a shard -> full -> every loan returned -> free
+ *   free -> filling, with a shard -> full -> no loan and no pin -> free
  *                                       `--> kept: free once the collector has found no view of it
  *
- * Invariant: a slab is reused only when no lent view of it can still be read.
+ * Invariant: a slab is reused only when no lent or pinned view of it can still be read.
  *
  * Owner: the reactor. Errors: `take` throws NativeError when the system has no memory.
  */
@@ -63,9 +83,12 @@ export class SlabPool {
   take(): Slab {
     if (this.#free.length === 0 && this.#untouched.length === 0) this.#grow();
     const slab = this.#free.pop() ?? this.#untouched.pop()!;
-    assert(slab.loans === 0, "a slab is reused while it is lent", slab.id, slab.loans);
+    assert(!slab.isInUse, "a slab is reused while it is lent or pinned", slab.id, slab.loans);
     this.#unusedCount = Math.min(this.#unusedCount, this.#free.length);
-    slab.bytes ??= new Uint8Array(memoryAt(slab.address, SLAB_BYTES));
+    if (slab.bytes === null) {
+      slab.bytes = new Uint8Array(memoryAt(slab.address, SLAB_BYTES));
+      setPooled(slab.bytes.buffer, slab);
+    }
     slab.isFilling = true;
     return slab;
   }
@@ -104,17 +127,18 @@ export class SlabPool {
     return this.#free.length > 0;
   }
 
-  #freeIfUnused(slab: Slab): void {
-    if (slab.loans > 0 || slab.isFilling) return;
+  readonly #freeIfUnused = (slab: Slab): void => {
+    if (slab.isInUse || slab.isFilling) return;
     if (!slab.isKept) return void this.#free.push(slab);
+    setPooled(slab.bytes!.buffer, null);
     this.#kept.register(slab.bytes!.buffer, slab);
     slab.bytes = null;
-  }
+  };
 
   #grow(): void {
     const { address } = this.#calls.map(SLABS_A_MAPPING * SLAB_BYTES);
     for (let index = 0; index < SLABS_A_MAPPING; index++) {
-      const slab = new Slab(this.#all.length, address + index * SLAB_BYTES);
+      const slab = new Slab(this.#all.length, address + index * SLAB_BYTES, this.#freeIfUnused);
       this.#all.push(slab);
       this.#untouched.push(slab);
     }

@@ -3,13 +3,14 @@ import type { NativeTls, TlsMaterial } from "../../../native/tls.ts";
 import { subjectOf } from "../../core/model/distinguished_name.ts";
 import { NOT_TRUSTED, NO_HANDSHAKE } from "../net.ts";
 import type { PeerIdentity, TlsListening } from "../net.ts";
+import type { TlsEnd } from "./reactor_socket.ts";
 
 /**
  * TlsAcceptor: holds a listener's OpenSSL context, rebuilds it when the keys change, and validates each handshake.
  *
- * Owner: one ReactorListener. `admit`, `tellRefusal` and `end` require a slot that no shard is using.
+ * Owner: one ReactorListener.
  */
-export class TlsAcceptor {
+export class TlsAcceptor implements TlsEnd {
   readonly #tls: NativeTls;
   readonly #listening: TlsListening;
   #material: TlsMaterial | null = null;
@@ -26,7 +27,6 @@ export class TlsAcceptor {
     return acceptor.#currentContext() === null ? null : acceptor;
   }
 
-  /** False: the connection cannot be served. */
   begin(slot: Slot, peer: string): boolean {
     const context = this.#currentContext();
     if (context !== null && this.#tls.begin(slot.address, context, this.#listening.clientAuth)) return true;
@@ -35,7 +35,6 @@ export class TlsAcceptor {
     return false;
   }
 
-  /** Validates the peer after a handshake. Returns null if it is rejected. */
   admit(slot: Slot, peer: string): PeerIdentity | null {
     const { clientAuth, identity, onRefused } = this.#listening;
     const certificate = this.#tls.tell(slot.address, "certificate");
@@ -54,7 +53,7 @@ export class TlsAcceptor {
     return { subject: certificate === null ? null : subjectOf(certificate), serverName };
   }
 
-  /** Reports a failed handshake. Port probes by load balancers and controllers leave no error and are ignored. */
+  /** Port probes by load balancers and controllers leave no error and are ignored. */
   tellRefusal(slot: Slot, peer: string): void {
     const verifyError = this.#tls.tell(slot.address, "verifyError");
     const error = this.errorOf(slot);

@@ -1,7 +1,7 @@
 /** HTTP requests to an identity provider, bounded in time and size. */
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import { requestOnce } from "../bun/web.ts";
-import { ownKeyOf, readStore, trustedCertificatesOf } from "../crypto/tls_stores.ts";
+import { ownKeyOf, readStore, trustedCertificatesOf } from "../pki/tls_stores.ts";
 
 export interface ProviderRequest {
   /** From the `ssl.*` options of the JAAS line. */

@@ -160,14 +160,14 @@ function keysOf(document: string, mayHoldSecrets: boolean): KnownKey[] {
           ? createSecretKey(jwk["k"] as string, "base64url")
           : createPublicKey({ key: jwk, format: "jwk" });
       if ((key.asymmetricKeyDetails?.modulusLength ?? RSA_BITS_MIN) < RSA_BITS_MIN) return [];
-      return [{ id: textOf(jwk["kid"]), algorithm: textOf(jwk["alg"]), key }];
+      return [{ id: stringOrNull(jwk["kid"]), algorithm: stringOrNull(jwk["alg"]), key }];
     } catch {
       return []; // unsupported key
     }
   });
 }
 
-function textOf(value: unknown): string | null {
+function stringOrNull(value: unknown): string | null {
   return typeof value === "string" ? value : null;
 }
 

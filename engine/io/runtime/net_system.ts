@@ -15,9 +15,13 @@ import { ReactorListener } from "../reactor/reactor_listener.ts";
 import type * as ReactorStreams from "../reactor/reactor_stream.ts";
 import type * as TlsAcceptors from "../reactor/tls_acceptor.ts";
 import { descriptorBudget, processDescriptorLimit } from "../system/disk_descriptors.ts";
-import type { Dialer } from "../tcp_stream.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import type * as Dials from "./dial.ts";
 import { onRefusal } from "../../../native/refusals.ts";
+import type { NativeTls } from "../../../native/tls.ts";
+import type * as BorrowingStreams from "../reactor/borrowing_stream.ts";
+import type * as TlsConnectors from "../reactor/tls_connector.ts";
+import type { TlsServer } from "../reactor/tls_connector.ts";
 
 /** One in so many of the descriptors for connections is for the files of responses that are on their way. */
 const FILES_SHARE = 8;
@@ -105,8 +109,19 @@ export class SystemNet implements Net {
       // The reactor knows no zones of IPv6 addresses.
       connect: (host, port, events) => reactor === null || host.includes("%")
         ? connectTcp(host, port, events)
-        : dial(host, port, events, (address, own) => ReactorStream.connect(reactor, address, port, own)),
+        : dial(host, port, events, (address, own) => events.borrows === true
+          ? borrowingStreams().connect(reactor, { address, port }, own)
+          : ReactorStream.connect(reactor, address, port, own)),
     };
+  }
+
+  /** For a receiver that borrows. Null: there are no network threads, or OpenSSL cannot serve. */
+  connectTls(address: string, port: number, server: TlsServer, events: TcpEvents): Promise<TcpStream> | null {
+    const reactor = this.#reactor();
+    const library = reactor === null || reactor.socketThreads === 0 ? null : openSslOf(reactor);
+    if (library === null || address.includes("%")) return null;
+    const tls = (require("../reactor/tls_connector.ts") as typeof TlsConnectors).tlsClientOf(library, server);
+    return tls && borrowingStreams().connect(reactor!, { address, port, tls }, events);
   }
 
   async resolve(host: string): Promise<readonly string[]> {
@@ -151,8 +166,16 @@ export class SystemNet implements Net {
   }
 }
 
+function borrowingStreams(): typeof BorrowingStreams.BorrowingStream {
+  return (require("../reactor/borrowing_stream.ts") as typeof BorrowingStreams).BorrowingStream;
+}
+
+function openSslOf(reactor: Reactor): NativeTls | null {
+  return process.env["MILLRACE_TLS"] === "runtime" ? null : reactor.calls.tls;
+}
+
 function openTls(reactor: Reactor, listening: TlsListening): TlsAcceptors.TlsAcceptor | null {
-  const library = process.env["MILLRACE_TLS"] === "runtime" ? null : reactor.calls.tls;
+  const library = openSslOf(reactor);
   const { TlsAcceptor } = require("../reactor/tls_acceptor.ts") as typeof TlsAcceptors;
   return library && TlsAcceptor.open(library, listening);
 }

@@ -2,15 +2,15 @@ import type * as Crypto from "node:crypto";
 import type * as Tls from "node:tls";
 import { digest } from "../../../native/builtins.ts";
 import type { TlsMaterial } from "../../../native/tls.ts";
-import { expiryOf } from "../../core/model/certificate.ts";
-import type { CertificateExpiry } from "../../core/model/certificate.ts";
+import { expiryOf } from "../pki/pem.ts";
+import type { CertificateExpiry } from "../pki/pem.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { TlsSettings, TlsStore } from "../../core/config/tls_settings.ts";
 import { secureContextOf } from "../bun/secure_context.ts";
-import type * as Verifiers from "../crypto/client_verifier.ts";
-import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../crypto/tls_stores.ts";
-import type { OwnKey } from "../crypto/tls_stores.ts";
-import { readCertificates } from "../crypto/x509.ts";
+import type * as Verifiers from "../pki/client_verifier.ts";
+import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../pki/tls_stores.ts";
+import type { OwnKey } from "../pki/tls_stores.ts";
+import { readCertificates } from "../pki/x509.ts";
 import type { PeerChain } from "../net.ts";
 
 export interface TlsIdentityOptions {
@@ -93,7 +93,7 @@ export class TlsIdentity {
 
   problemOf(peer: PeerChain): string | null {
     const loaded = this.#loaded;
-    const { ClientVerifier } = require("../crypto/client_verifier.ts") as typeof Verifiers;
+    const { ClientVerifier } = require("../pki/client_verifier.ts") as typeof Verifiers;
     return (loaded.verifier ??= new ClientVerifier(loaded.material()?.anchors ?? [])).problemOf(peer);
   }
 

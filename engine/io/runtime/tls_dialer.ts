@@ -1,33 +1,69 @@
+import { loadNative } from "../../../native/native.ts";
 import { connectTls } from "../bun/tls_stream.ts";
-import type { Dialer } from "../tcp_stream.ts";
+import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { TlsRefused } from "../tls_side.ts";
 import { dial } from "./dial.ts";
+import { SystemNet } from "./net_system.ts";
 import type { TlsIdentity } from "./tls_context.ts";
 
 const OTHER_HOST = "ERR_TLS_CERT_ALTNAME_INVALID";
 
+interface Target {
+  readonly host: string;
+  readonly address: string;
+  readonly port: number;
+}
+
 /** Connects over TLS to peers with a certificate from a trusted CA. `checksHost` enables hostname verification. */
 export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
-  return dialerOf(identity, (code) => code === OTHER_HOST && !checksHost);
+  const isHarmless = (code: string): boolean => code === OTHER_HOST && !checksHost;
+  return {
+    connect: (host, port, events) =>
+      dial(host, port, events, async (address, own) => {
+        const target = { host, address, port };
+        const stream = events.borrows === true ? await connectOnThreads(identity, checksHost, target, own) : null;
+        return stream ?? connectOnLoop(identity, isHarmless, target, own);
+      }),
+  };
 }
 
 /** Skips certificate verification, so it is only for a port that this process itself listens on. */
 export function ownTlsDialer(identity: TlsIdentity): Dialer {
-  return dialerOf(identity, () => true);
-}
-
-function dialerOf(identity: TlsIdentity, isHarmless: (code: string) => boolean): Dialer {
   return {
     connect: (host, port, events) =>
-      dial(host, port, events, (address, own) => {
-        const { context, trustsNobody } = identity;
-        const validate = (found: string | null): Error | null => {
-          const code = trustsNobody ? "NO_TRUST_STORE" : found;
-          return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, host));
-        };
-        return connectTls({ host, address, port, context, validate }, own);
-      }),
+      dial(host, port, events, (address, own) => connectOnLoop(identity, () => true, { host, address, port }, own)),
   };
+}
+
+/** Null also after a failed handshake: the runtime's TLS then gives the same verdict and message as for any peer. */
+async function connectOnThreads(
+  identity: TlsIdentity,
+  checksHost: boolean,
+  { address, host, port }: Target,
+  events: TcpEvents,
+): Promise<TcpStream | null> {
+  const { material, trustsNobody } = identity;
+  if (material === null || trustsNobody) return null;
+  const server = { material, verifiedHost: checksHost ? host : null, serverName: host === address ? null : host };
+  try {
+    return await new SystemNet(loadNative()).connectTls(address, port, server, events);
+  } catch (error) {
+    if ((error as { readonly code?: unknown }).code !== "EPROTO") throw error;
+    return null;
+  }
+}
+
+function connectOnLoop(
+  { context, trustsNobody }: TlsIdentity,
+  isHarmless: (code: string) => boolean,
+  target: Target,
+  events: TcpEvents,
+): Promise<TcpStream> {
+  const validate = (found: string | null): Error | null => {
+    const code = trustsNobody ? "NO_TRUST_STORE" : found;
+    return code === null || isHarmless(code) ? null : new TlsRefused(refusalText(code, target.host));
+  };
+  return connectTls({ ...target, context, validate }, events);
 }
 
 function refusalText(code: string, host: string): string {

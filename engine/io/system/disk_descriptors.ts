@@ -197,7 +197,12 @@ export class DescriptorPool {
     const mayTakeLong = slot.isUnlinked || (slot.dropped && !slot.isSynced);
     if (!mayTakeLong) return fs.closeSync(fd);
     this.reserve();
-    fs.close(fd, () => this.unreserve());
+    slot.closing = new Promise((resolve) => {
+      fs.close(fd, () => {
+        this.unreserve();
+        resolve();
+      });
+    });
   }
 
   #linkNewest(slot: DescriptorSlot): void {
@@ -228,6 +233,8 @@ export class DescriptorSlot {
   pins = 0;
   dropped = false;
   isUnlinked = false;
+  /** Resolves when another thread has closed the descriptor. */
+  closing: Promise<void> | null = null;
   /** Numbers of its last write, and of the last that a sync of this file has covered. */
   lastWrite = 0;
   syncedWrite = 0;

@@ -10,7 +10,7 @@ import type { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
 import type {
-  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, ScannedBatch, Soon,
+  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, BatchOrigin, ScannedBatches, Soon,
 } from "../disk.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
@@ -101,8 +101,12 @@ export class NodeDisk implements Disk {
     return new NodeDisk({ native: this.#native, descriptors: this.#descriptors, readOnly: this.#readOnly });
   }
 
-  scanBeside(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
-    return this.#threads?.scan(pieces, bytes) ?? null;
+  scansBeside(bytes: number): boolean {
+    return this.#threads?.scans(bytes) === true;
+  }
+
+  scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
+    return this.#threads?.scan(batches, origin) ?? Promise.resolve(null);
   }
 
   get fault(): DiskFault | null {

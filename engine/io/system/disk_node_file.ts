@@ -22,6 +22,7 @@ import type { SyncPace } from "./sync_pace.ts";
 import { DirtyRun } from "./sync_pace.ts";
 import { IS_WINDOWS } from "./windows_paths.ts";
 import { renameOnWindows } from "./windows_rename.ts";
+import { finishPages } from "../../../native/page_work.ts";
 
 /** A warming read takes steps, so that the thread pool stays open for syncs. */
 const WARM_STEP_BYTES = 1 << 20;
@@ -258,7 +259,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     const covered = slot.lastWrite;
     const startedMs = performance.now();
     const bytes = write?.pages.length ?? this.#run.end - this.#run.start;
-    const isInline = pace.begin(write === undefined ? bytes : 0, startedMs);
+    const isInline = pace.begin(bytes + (write?.zeroBytes ?? 0), startedMs);
     this.#run.start = this.#run.end;
     return new Promise((resolve, reject) => {
       const cohort = pendingSyncs.begin(bytes);
@@ -274,10 +275,27 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
         settleSync(latch, slot.path, error, resolve, reject);
       };
       // Timers and sockets get their turn between two inline fsyncs.
-      if (isInline) setImmediate(done, errorOf(native.fdatasync(fd)));
+      if (isInline) setImmediate(done, this.#syncInline(fd, write));
       else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });
+  }
+
+  /** Returns the error, or null. */
+  #syncInline(fd: number, write: DirectWrite | undefined): unknown {
+    const { latch, native } = this.#context;
+    try {
+      if (write !== undefined) writeWhole(native, latch, this.#buffered(fd, write));
+    } catch (error) {
+      return error;
+    }
+    return errorOf(native.fdatasync(fd));
+  }
+
+  #buffered(fd: number, { pages, position, work, zeroBytes }: DirectWrite): Parameters<typeof writeWhole>[2] {
+    if (work !== undefined) finishPages(pages, work, this.#context.native.crc32c);
+    const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
+    return { fd, path: this.path, pieces, position };
   }
 
   /** Without a free sync thread, the bytes go through the page cache. */
@@ -288,9 +306,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
       else done(errorOf(result));
     }, write);
     if (isTaken) return;
-    const { pages, position, zeroBytes } = write;
-    const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
-    const whole = { fd, path: this.path, pieces, position };
+    const whole = this.#buffered(fd, write);
     const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, done) : done(fault));
     if (threads !== null) return writeWholeBeside(threads, latch, whole, sync);
     try {
@@ -393,8 +409,9 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     return threads === null ? this.remove() : this.#removeBy((path) => threads.unlink(path));
   }
 
-  removeLater(): Promise<void> {
-    return this.#removeBy(unlinkLater);
+  async removeLater(): Promise<void> {
+    await this.#removeBy(unlinkLater);
+    await this.#slot.closing; // the kernel frees the blocks at the last close
   }
 
   async #removeBy(unlink: (path: string) => Promise<void>): Promise<void> {

@@ -3,15 +3,15 @@ import { NativeError, errnoName } from "../../../native/errno.ts";
 import { JobKind, PIECES_A_JOB } from "../../../native/io_threads.ts";
 import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads.ts";
 import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
-import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
-import { takeScan } from "../../../native/shim_native.ts";
-import type { PathFacts, ScannedBatch } from "../disk.ts";
+import { SCAN_PRODUCE } from "../../../native/scan.ts";
+import { scanListOf } from "../../../native/scan_list.ts";
+import type { BatchOrigin, PathFacts, ScannedBatches } from "../disk.ts";
 import { codeOf } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import type { WritePlacement } from "../placement.ts";
 import { isUnavailable, noteRefusal } from "../../../native/refusals.ts";
 
-/** The event loop validates a smaller batch faster than it could hand it to a thread. */
+/** The event loop validates a smaller request faster than it could hand it to a thread. */
 const SCAN_BYTES_MIN = 64 * 1024;
 const JOINED_PIECE_BYTES_MAX = 8 * 1024;
 /** As in io_threads.c. */
@@ -26,6 +26,8 @@ export class DiskThreads {
   readonly placement: WritePlacement;
   readonly #threads: IoThreads;
   readonly #crew: Crew;
+  /** A request may be for several disks, so its scan must not queue behind a write to this one. */
+  readonly #scanners: Crew = { threads: [] };
 
   constructor(threads: IoThreads, placement: WritePlacement, pending: PendingSyncs) {
     this.placement = placement;
@@ -42,15 +44,19 @@ export class DiskThreads {
     });
   }
 
-  /** Returns null if the caller should scan on the event loop. */
-  scan(pieces: readonly Uint8Array[], bytes: number): Promise<ScannedBatch> | null {
-    if (!this.placement.isSpread || bytes < SCAN_BYTES_MIN || pieces.length > PIECES_A_JOB) return null;
+  scans(bytes: number): boolean {
+    if (bytes < SCAN_BYTES_MIN) return false;
+    this.placement.look(performance.now());
+    return this.placement.isSpread;
+  }
+
+  scan(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
+    const flags = origin === "produced" ? SCAN_PRODUCE : 0;
+    const { bytes, results, table } = scanListOf(batches, flags);
+    const job = { kind: JobKind.SCAN, flags, position: batches.length, length: bytes, pieces: [table], keeps: results };
     return new Promise((resolve) => {
-      this.#run({ kind: JobKind.SCAN, flags: SCAN_PRODUCE, pieces }, (reason, out) => {
-        const scan = new BatchScan();
-        takeScan(out, scan, reason, SCAN_PRODUCE);
-        resolve({ reason, scan });
-      });
+      const done = (result: number): void => resolve(result < 0 ? null : results);
+      this.#threads.run(this.#scanners, this.placement.threadCount, job, done);
     });
   }
 

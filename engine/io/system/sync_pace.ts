@@ -12,6 +12,9 @@ const WRITE_BACK_PAUSE_MS = 50;
 /** The event loop runs an fsync itself only up to this size, and while the disk is this fast. */
 const QUICK_BYTES_MAX = 16 * 1024;
 const QUICK_MS_MAX = 1;
+/** After a quick round, a few may take this long. A garbage collection does not make a disk slow or a caller idle. */
+const OUTLIER_MS_MAX = 5;
+const OUTLIERS_MAX = 3;
 
 /** The consecutive writes to one file since its last fsync. */
 export class DirtyRun {
@@ -32,6 +35,8 @@ export class SyncPace {
   #endedMs = -Infinity;
   #writtenBackMs = -Infinity;
   #running = 0;
+  /** Consecutive rounds in which the fsync, or the pause after it, was not quick. */
+  #outliers = Infinity;
   /** No other fsync or write overlapped the last fsync, which suggests a sequential caller. */
   #wasAlone = false;
 
@@ -42,9 +47,12 @@ export class SyncPace {
 
   /** `bytes`: dirty in the page cache. True: the event loop runs the fsync, which saves two wake-ups. */
   begin(bytes: number, nowMs: number): boolean {
-    const isInLoop = this.#wasAlone && this.#running === 0 && nowMs - this.#endedMs <= QUICK_MS_MAX;
+    const isInLoop = this.#wasAlone && this.#running === 0;
+    const longestMs = Math.max(nowMs - this.#endedMs, this.#lastTookMs);
+    if (longestMs <= QUICK_MS_MAX) this.#outliers = 0;
+    else this.#outliers += longestMs <= OUTLIER_MS_MAX ? 1 : Infinity;
     this.#wasAlone = this.#running++ === 0;
-    const isQuick = bytes > 0 && bytes <= QUICK_BYTES_MAX && this.#lastTookMs <= QUICK_MS_MAX;
+    const isQuick = bytes > 0 && bytes <= QUICK_BYTES_MAX && this.#outliers <= OUTLIERS_MAX;
     return this.mayBlock && isInLoop && isQuick;
   }
 

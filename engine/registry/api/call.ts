@@ -3,12 +3,13 @@ import { isJsonObject } from "../../core/base/json_object.ts";
 import { SCHEMA_TYPES } from "../formats/schema.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 import { RESERVATION_SUBJECT } from "../state/id_reservation.ts";
-import { candidateOf } from "../state/lookup.ts";
-import type { Candidate } from "../state/lookup.ts";
+import { candidateOf } from "../state/candidate.ts";
+import type { Candidate } from "../state/candidate.ts";
 import { isInContext, isPositiveInt, isReference } from "../state/model.ts";
 import type { Plan } from "../state/model.ts";
 import type { PlanContext } from "../state/plan_context.ts";
 import type { Permissions } from "./permissions.ts";
+import type { StoredVersion } from "../state/registry_state.ts";
 
 export interface ApiCall extends PlanContext {
   /** The decoded path segments that the route's asterisks matched. */
@@ -19,8 +20,8 @@ export interface ApiCall extends PlanContext {
   readonly clusterId: string;
   /** Makes the plan while no other is made, and resolves when its changes are committed. */
   readonly change: <Result>(plan: () => Plan<Result> | Promise<Plan<Result>>) => Promise<Result>;
-  /** Declares that the response depends only on the record at this offset, so it need not wait for later writes. */
-  readonly dependsOnlyOn: (offset: number) => void;
+  /** Declares that the response depends only on this version, so it need not wait for later writes. */
+  readonly dependsOnlyOn: (stored: StoredVersion) => void;
 }
 
 /** A response body that is sent as it is. Any other result of a handler is sent as JSON. */
@@ -39,8 +40,32 @@ const SUBJECT_LENGTH_MAX = 1_000;
 const CONTRACT_DEPTH_MAX = 16;
 const DEFAULT_CONTEXT = ":.:";
 
+/** The port adds this parameter, because headers are not forwarded to the leader. */
+export const CLIENT_LANGUAGE = "clientLanguage";
+
+/** Confluent's parameters for tags and associations. */
+const UNSUPPORTED_PARAMETERS = ["findTags", "resourceType", "associationType", "lifecycle"];
+
+/** Refuses what no route could honour, before anything is changed. */
+export function parametersOf(text: string): URLSearchParams {
+  const query = new URLSearchParams(text);
+  if (text === "") return query;
+  const unsupported = UNSUPPORTED_PARAMETERS.find((name) => (query.get(name) ?? "") !== "");
+  if (unsupported !== undefined) throw new RegistryError(RegistryCode.UNPROCESSABLE, `${unsupported} is not supported`);
+  if (query.get("format")?.toLowerCase() === "ignore_extensions") {
+    throw new RegistryError(RegistryCode.UNPROCESSABLE, "format=ignore_extensions is not supported");
+  }
+  // Each context has its own ids, so the default context's schema would be the wrong one.
+  const qualified = [query.get("subject"), query.get("subjectPrefix")].find((name) => /^:\.[^:]/.test(name ?? ""));
+  if (qualified != null) subjectNamed(qualified);
+  return query;
+}
+
 export function flag({ query }: ApiCall, name: string): boolean {
-  return query.get(name)?.toLowerCase() === "true";
+  const value = query.get(name)?.toLowerCase();
+  if (value === "1" || value === "yes" || value === "on")
+    throw new RegistryError(RegistryCode.BAD_REQUEST, `${name} must be true or false`);
+  return value === "true";
 }
 
 export function subjectNamed(name: string): string {
@@ -100,9 +125,10 @@ export function candidateIn(call: ApiCall, body: Readonly<Record<string, unknown
   if (!Array.isArray(listed) || !listed.every(isReference)) {
     throw invalid("references must be a list of objects with a name, a subject and a version");
   }
-  for (const name of ["schemaTagsToAdd", "schemaTagsToRemove"]) {
+  for (const name of ["schemaTagsToAdd", "schemaTagsToRemove", "propagateSchemaTags"]) {
     const tags = body[name];
-    if (Array.isArray(tags) && tags.length > 0) throw invalid(`${name} is not supported: put the tags into the schema`);
+    if (tags === true || (Array.isArray(tags) && tags.length > 0))
+      throw invalid(`${name} is not supported: put the tags into the schema`);
   }
   const references = listed.map((each) => ({ ...each, subject: subjectNamed(each.subject) }));
   for (const reference of references) call.permissions.require("Describe", reference.subject);
@@ -113,17 +139,21 @@ export function candidateIn(call: ApiCall, body: Readonly<Record<string, unknown
     metadata: contractIn(body, "metadata"),
     ruleSet: contractIn(body, "ruleSet"),
   };
-  return candidateOf(call, content, flag(call, "normalize") || call.state.config(subject).normalize === true);
+  const normalizedBy = flag(call, "normalize")
+    ? "client"
+    : call.state.config(subject).normalize === true
+      ? "config"
+      : null;
+  return candidateOf(call, { content, normalizedBy, language: call.query.get(CLIENT_LANGUAGE) });
 }
 
-/** Clients send an unset contract as null, or as an object with only empty fields. */
 function contractIn(body: Readonly<Record<string, unknown>>, name: string): object | undefined {
-  const value = body[name] ?? {};
+  const value = body[name] ?? undefined;
+  if (value === undefined) return undefined;
   if (!isJsonObject(value) || !isShallow(value, CONTRACT_DEPTH_MAX)) {
     throw invalid(`${name} must be an object that nests at most ${CONTRACT_DEPTH_MAX} levels`);
   }
-  const isEmpty = (field: unknown): boolean => typeof field === "object" && Object.keys(field ?? {}).length === 0;
-  return Object.values(value).every(isEmpty) ? undefined : value;
+  return value;
 }
 
 function isShallow(value: unknown, levels: number): boolean {

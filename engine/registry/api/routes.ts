@@ -2,6 +2,7 @@ import { releaseVersion } from "../../io/system/version.ts";
 import { SCHEMA_TYPES } from "../formats/schema.ts";
 import { RegistryCode, RegistryError } from "../state/errors.ts";
 import type { Handler } from "./call.ts";
+import * as indexes from "./routes_indexes.ts";
 import * as schemas from "./routes_schemas.ts";
 import * as settings from "./routes_settings.ts";
 import * as subjects from "./routes_subjects.ts";
@@ -18,10 +19,14 @@ const ROUTES = Object.entries<Methods>({
   "schemas/ids/*/subjects": { GET: schemas.listSubjectsOfId },
   "schemas/ids/*/versions": { GET: schemas.listVersionsOfId },
   "schemas/ids/*/names": { GET: schemas.getNamesOfId },
+  "schemas/guids/*": { GET: schemas.getByGuid },
+  "schemas/guids/*/ids": { GET: schemas.listIdsOfGuid },
+  "schemas/guids/*/names": { GET: schemas.getNamesOfGuid },
   "schemas/types": { GET: () => SCHEMA_TYPES },
   schemas: { GET: schemas.listSchemas },
   subjects: { GET: subjects.listSubjects },
   "subjects/*": { POST: subjects.lookUp, DELETE: subjects.deleteSubject },
+  "subjects/*/metadata": { GET: subjects.getLatestWithMetadata },
   "subjects/*/versions": { GET: subjects.listVersions, POST: subjects.register },
   "subjects/*/versions/*": { GET: subjects.getVersion, DELETE: subjects.deleteVersion },
   "subjects/*/versions/*/schema": { GET: subjects.getVersionText },
@@ -32,6 +37,7 @@ const ROUTES = Object.entries<Methods>({
   "config/*": CONFIG,
   mode: MODE,
   "mode/*": MODE,
+  "message-indexes": { GET: indexes.listIdsAtRisk, PUT: indexes.putMapEntries },
   "v1/metadata/id": {
     GET: ({ clusterId }) => ({
       scope: { path: [], clusters: { "kafka-cluster": clusterId, "schema-registry-cluster": "schema-registry" } },
@@ -63,6 +69,12 @@ export function routeOf(method: string, path: string): Route {
   } catch {
     throw new RegistryError(RegistryCode.BAD_REQUEST, "The path is not valid percent-encoded UTF-8");
   }
+}
+
+/** The one subject on which the response to a valid path depends, or null. */
+export function subjectOfPath(path: string): string | null {
+  const name = /^\/+(?:(?:compatibility\/)?subjects|config|mode)\/([^/]+)/.exec(path)?.[1];
+  return name === undefined || path.includes("/referencedby") ? null : decodeURIComponent(name).replace(/^:\.:/, "");
 }
 
 /**

@@ -7,6 +7,9 @@ import { RawBody, flag, pageOf } from "./call.ts";
 import type { ApiCall } from "./call.ts";
 import { schemaResponse, textFor, versionResponse } from "./responses.ts";
 import { visibleSubjects } from "./routes_subjects.ts";
+import { uuidText } from "../formats/text_forms.ts";
+import { bySubject } from "../state/candidate.ts";
+import { rulesOf } from "../state/contracts.ts";
 
 /** What the broker needs to validate a schema id. */
 export interface IdNames {
@@ -20,7 +23,23 @@ const LISTED_TEXT_MAX = 32 * 1024 * 1024;
 export function getById(call: ApiCall): object {
   const stored = storedById(call);
   const maxId = flag(call, "fetchMaxId") ? call.state.highestId : undefined;
-  return { ...schemaResponse(stored, textFor(call, stored)), maxId };
+  const { subject, version } = stored;
+  return { subject, version, ...schemaResponse(stored, textFor(call, stored)), maxId };
+}
+
+export async function getByGuid(call: ApiCall): Promise<object> {
+  const stored = storedById(call, await withGuid(call));
+  return schemaResponse(stored, textFor(call, stored));
+}
+
+export async function listIdsOfGuid(call: ApiCall): Promise<object[]> {
+  const versions = await withGuid(call);
+  const ids = versions.size === 0 ? [] : Array.from(visibleVersions(call, versions), ({ id }) => id);
+  return Array.from(new Set(ids), (id) => ({ context: ".", id }));
+}
+
+export async function getNamesOfGuid(call: ApiCall): Promise<IdNames> {
+  return getNamesOfId(call, await withGuid(call));
 }
 
 export function getTextById(call: ApiCall): RawBody {
@@ -35,9 +54,9 @@ export function listVersionsOfId(call: ApiCall): object[] {
   return pageOf(call, listedVersions(call)).map(({ subject, version }) => ({ subject, version }));
 }
 
-export function getNamesOfId(call: ApiCall): IdNames {
-  const stored = storedById(call);
-  const subjects = [...new Set(Array.from(visibleVersions(call), ({ subject }) => subject))];
+export function getNamesOfId(call: ApiCall, versions = withId(call)): IdNames {
+  const stored = resolveId(visibleVersions(call, versions), null)!;
+  const subjects = [...new Set(Array.from(visibleVersions(call, versions), ({ subject }) => subject))];
   try {
     return { subjects, recordNames: call.schemas.of(stored).recordNames() };
   } catch (error) {
@@ -51,7 +70,11 @@ export function listSchemas(call: ApiCall): object[] {
   const all = visibleSubjects(call).flatMap((subject) =>
     call.state.versions(subject, withDeleted).slice(onlyLatest ? -1 : 0),
   );
-  const page = pageOf(call, all);
+  const ruleType = call.query.get("ruleType") ?? "";
+  const page = pageOf(
+    call,
+    all.filter((stored) => ruleType === "" || rulesOf(stored).some((rule) => rule["type"] === ruleType)),
+  );
   if (page.reduce((sum, { text }) => sum + text.length, 0) > LISTED_TEXT_MAX) {
     throw new RegistryError(
       RegistryCode.UNPROCESSABLE,
@@ -61,9 +84,20 @@ export function listSchemas(call: ApiCall): object[] {
   return page.map((stored) => versionResponse(stored, stored.text));
 }
 
-/** The versions with the id in the path that the user may see. Throws RegistryError if there are none. */
-function* visibleVersions({ args: [text], permissions, state }: ApiCall): Generator<StoredVersion, void, undefined> {
-  const versions = state.withId(/^\d+$/.test(text!) ? Number(text) : -1);
+function withId({ args: [text], state }: ApiCall): ReadonlySet<StoredVersion> {
+  return state.withId(/^\d+$/.test(text!) ? Number(text) : -1);
+}
+
+async function withGuid({ args: [text], paced, state: { guids } }: ApiCall): Promise<ReadonlySet<StoredVersion>> {
+  while (!guids.isComplete) await paced(() => guids.hashSome());
+  return guids.get(uuidText(Buffer.from(text!.replaceAll("-", ""), "hex")));
+}
+
+/** Those of the versions that the user may see. Throws RegistryError if there are none. */
+function* visibleVersions(
+  { args: [text], permissions }: ApiCall,
+  versions: ReadonlySet<StoredVersion>,
+): Generator<StoredVersion, void, undefined> {
   if (versions.size === 0) throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, `Schema ${text} not found`);
   let count = 0;
   for (const stored of versions) {
@@ -74,15 +108,13 @@ function* visibleVersions({ args: [text], permissions, state }: ApiCall): Genera
   if (count === 0) permissions.deny(`Describe on the subjects of schema ${text}: see \`millrace acls --subject\``);
 }
 
-function storedById(call: ApiCall): StoredVersion {
-  const stored = resolveId(visibleVersions(call), call.query.get("subject"))!;
-  call.dependsOnlyOn(stored.offset);
+function storedById(call: ApiCall, versions = withId(call)): StoredVersion {
+  const stored = resolveId(visibleVersions(call, versions), call.query.get("subject"))!;
+  call.dependsOnlyOn(stored);
   return stored;
 }
 
 function listedVersions(call: ApiCall): StoredVersion[] {
   const withDeleted = flag(call, "deleted");
-  const bySubject = (one: StoredVersion, other: StoredVersion): number =>
-    one.subject === other.subject ? one.version - other.version : one.subject < other.subject ? -1 : 1;
-  return [...visibleVersions(call)].filter(({ deleted }) => withDeleted || !deleted).sort(bySubject);
+  return [...visibleVersions(call, withId(call))].filter(({ deleted }) => withDeleted || !deleted).sort(bySubject);
 }

@@ -1,6 +1,6 @@
 /** The routes under /config and /mode. Without a subject they are about the whole registry. */
 import { RegistryCode, RegistryError } from "../state/errors.ts";
-import { LEVELS, MODES } from "../state/model.ts";
+import { MODES, SETTINGS } from "../state/model.ts";
 import type { SubjectConfig } from "../state/model.ts";
 import { planConfig, planDeleteConfig, planDeleteMode, planMode } from "../state/plan_settings.ts";
 import { flag, jsonBody, subjectNamed } from "./call.ts";
@@ -10,31 +10,46 @@ export function getConfig(call: ApiCall): SubjectConfig {
   const subject = subjectOf(call, "Describe");
   if (subject === null || flag(call, "defaultToGlobal")) return call.state.config(subject);
   const own = call.state.ownConfig(subject);
-  if (own !== undefined) return own;
+  if (own !== undefined) return { compatibilityLevel: call.state.config(subject).compatibilityLevel, ...own };
   const text = `Subject '${subject}' does not have subject-level compatibility configured`;
   throw new RegistryError(RegistryCode.NO_SUBJECT_CONFIG, text);
 }
 
 export async function putConfig(call: ApiCall): Promise<object> {
   const subject = subjectOf(call, "AlterConfigs");
-  const { compatibility = null, normalize = null, ...others } = jsonBody(call);
-  const level = LEVELS.find((each) => typeof compatibility === "string" && each === compatibility.toUpperCase());
-  // Clients send the settings that they leave alone as null or false, and some repeat the level under its other name.
-  const isSet = (name: string): boolean =>
-    others[name] !== null && others[name] !== false && !(name === "compatibilityLevel" && others[name] === level);
-  const unknown = Object.keys(others).find(isSet);
-  if (unknown !== undefined || (normalize !== null && typeof normalize !== "boolean")) {
-    const supported = 'a config has "compatibility" and the boolean "normalize"';
-    throw new RegistryError(RegistryCode.UNPROCESSABLE, `${unknown ?? "normalize"} cannot be set so: ${supported}`);
-  }
-  if (compatibility === null && normalize === null)
-    return { compatibility: call.state.config(subject).compatibilityLevel };
-  if (level === undefined && compatibility !== null) {
-    throw new RegistryError(RegistryCode.INVALID_LEVEL, `Invalid compatibility level. Valid are ${LEVELS.join(", ")}`);
-  }
-  const given = { ...(level !== undefined && { compatibilityLevel: level }), ...(normalize !== null && { normalize }) };
-  await call.change(() => planConfig(call.state, subject, given));
-  return { compatibility: level, normalize: normalize ?? undefined };
+  const { compatibility, compatibilityLevel: repeated, ...others } = jsonBody(call);
+  // Some clients repeat the level under the name that responses use.
+  if (repeated != null && repeated !== upperCased(compatibility)) throw unsupported("compatibilityLevel");
+  const entries = Object.entries({
+    ...others,
+    ...(compatibility !== undefined && { compatibilityLevel: compatibility }),
+  });
+  if (entries.length === 0) return { compatibility: call.state.config(subject).compatibilityLevel };
+  const given = Object.fromEntries(entries.map(([name, value]) => [name, settingOf(name, upperCased(value))]));
+  const { compatibilityLevel, ...rest } = await call.change(() => planConfig(call.state, subject, given));
+  return { compatibility: compatibilityLevel, ...rest };
+}
+
+/** Null removes a setting. An unsupported one can only be switched off. */
+function settingOf(name: string, value: unknown): unknown {
+  const allowed = Object.hasOwn(SETTINGS, name) ? SETTINGS[name]! : undefined;
+  if (value === null || (allowed === undefined && value === false)) return null;
+  if (allowed === undefined) throw unsupported(name);
+  if (allowed.some((each) => each === value)) return value;
+  const [code, what] =
+    name === "compatibilityLevel"
+      ? [RegistryCode.INVALID_LEVEL, "compatibility level"]
+      : [RegistryCode.UNPROCESSABLE, name];
+  throw new RegistryError(code, `Invalid ${what}. Valid are ${allowed.join(", ")}`);
+}
+
+function upperCased(value: unknown): unknown {
+  return typeof value === "string" ? value.toUpperCase() : value;
+}
+
+function unsupported(name: string): RegistryError {
+  const supported = "compatibility, compatibilityPolicy, normalize and validateNewSchemas";
+  return new RegistryError(RegistryCode.UNPROCESSABLE, `${name} cannot be set: a config has ${supported}`);
 }
 
 export function deleteConfig(call: ApiCall): Promise<SubjectConfig> {
@@ -54,7 +69,7 @@ export function getMode(call: ApiCall): object {
 export async function putMode(call: ApiCall): Promise<object> {
   const subject = subjectOf(call, "AlterConfigs");
   const given = jsonBody(call)["mode"];
-  const mode = MODES.find((each) => typeof given === "string" && each === given.toUpperCase());
+  const mode = MODES.find((each) => each === upperCased(given));
   if (mode === undefined)
     throw new RegistryError(RegistryCode.INVALID_MODE, `Invalid mode. Valid are ${MODES.join(", ")}`);
   if (mode === "IMPORT") call.permissions.requireAdministrator(); // all subjects share the ids
@@ -64,7 +79,7 @@ export async function putMode(call: ApiCall): Promise<object> {
 
 export async function deleteMode(call: ApiCall): Promise<object> {
   const subject = subjectOf(call, "AlterConfigs");
-  return { mode: await call.change(() => planDeleteMode(call.state, subject)) };
+  return { mode: await call.change(() => planDeleteMode(call.state, subject, flag(call, "recursive"))) };
 }
 
 /** Every user may read the global settings. */

@@ -9,6 +9,8 @@ import type { StoredVersion } from "../state/registry_state.ts";
 import { RawBody, candidateIn, flag, jsonBody, pageOf, subjectNamed, versionNamed } from "./call.ts";
 import type { ApiCall } from "./call.ts";
 import { textFor, versionResponse } from "./responses.ts";
+import { validSchemaOf } from "../state/candidate.ts";
+import { propertiesOf } from "../state/contracts.ts";
 
 /** The subjects that match `subjectPrefix` and that the user may see, including soft-deleted ones, in order. */
 export function visibleSubjects({ permissions, query, state }: ApiCall): string[] {
@@ -25,23 +27,36 @@ export function listSubjects(call: ApiCall): string[] {
 
 export function listVersions(call: ApiCall): number[] {
   const onlyDeleted = flag(call, "deletedOnly");
-  const versions = versionsOf(call, describedSubject(call), onlyDeleted || flag(call, "deleted"));
-  const listed = versions.filter(({ deleted }) => deleted || !onlyDeleted);
-  return pageOf(call, listed).map(({ version }) => version);
+  const negates = flag(call, "deletedAsNegative");
+  const versions = versionsOf(call, describedSubject(call), negates || onlyDeleted || flag(call, "deleted"));
+  const listed = versions.filter(({ deleted }) => deleted || negates || !onlyDeleted);
+  return pageOf(call, listed).map(({ deleted, version }) => (deleted && negates ? -version : version));
+}
+
+export function getLatestWithMetadata(call: ApiCall): object {
+  const [keys, values] = [call.query.getAll("key"), call.query.getAll("value")];
+  if (keys.length !== values.length) throw new RegistryError(RegistryCode.BAD_REQUEST, "Give one value for each key");
+  const stored = versionsOf(call, describedSubject(call), flag(call, "deleted")).findLast(
+    (each) => each.metadata !== undefined && keys.every((key, at) => String(propertiesOf(each)[key]) === values[at]),
+  );
+  if (stored === undefined) throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, "Schema not found");
+  return versionResponse(stored, textFor(call, stored));
 }
 
 export function getVersion(call: ApiCall): object {
-  const stored = namedVersion(call, flag(call, "deleted"));
+  const stored = shownVersion(call);
   return versionResponse(stored, textFor(call, stored));
 }
 
 export function getVersionText(call: ApiCall): RawBody {
-  return new RawBody(textFor(call, namedVersion(call, flag(call, "deleted"))));
+  return new RawBody(textFor(call, shownVersion(call)));
 }
 
 export function listReferrers(call: ApiCall): number[] {
   const referrers = [...call.state.referrersOf(namedVersion(call, true))];
-  const visible = referrers.filter(({ deleted, subject }) => !deleted && call.permissions.may("Describe", subject));
+  const visible = referrers.filter(
+    ({ deleted, subject }) => (!deleted || flag(call, "deleted")) && call.permissions.may("Describe", subject),
+  );
   const ids = [...new Set(visible.map(({ id }) => id))].sort((one, other) => one - other);
   return pageOf(call, ids);
 }
@@ -50,19 +65,48 @@ export async function register(call: ApiCall): Promise<object> {
   const subject = subjectNamed(call.args[0]!);
   call.permissions.require("Write", subject);
   const body = jsonBody(call);
-  const [id, version] = [optionalNumber(body, "id"), optionalNumber(body, "version")];
-  const stored = await call.change(() =>
-    planRegistration(call, { subject, id, version, candidate: candidateIn(call, body, subject) }),
-  );
-  return versionResponse(stored, stored.text);
+  const id = optionalNumber(body, "id");
+  const version = body["version"] === -1 ? "latest" : optionalNumber(body, "version");
+  const stored = await call.change(() => {
+    const candidate = candidateIn(call, withLatestSchema(call, body, subject), subject);
+    return planRegistration(call, { subject, id, version, candidate });
+  });
+  const present = call.state.version(subject, stored.version);
+  if (present === stored && version !== "latest") call.dependsOnlyOn(present);
+  return versionResponse(stored, textFor(call, stored));
+}
+
+/** A registration without a schema changes only the contract of the latest version. */
+function withLatestSchema(
+  { state }: ApiCall,
+  body: Readonly<Record<string, unknown>>,
+  subject: string,
+): Readonly<Record<string, unknown>> {
+  const changesContract = (body["schema"] ?? "") === "" && (body["metadata"] ?? body["ruleSet"]) != null;
+  const latest = changesContract ? state.latest(subject, false) : undefined;
+  return latest === undefined
+    ? body
+    : { ...body, schema: latest.text, schemaType: latest.type, references: latest.references };
 }
 
 export async function lookUp(call: ApiCall): Promise<object> {
   const subject = describedSubject(call);
   const body = jsonBody(call);
   const versions = versionsOf(call, subject, flag(call, "deleted"));
-  const stored = body["schema"] === "" ? undefined : await findAmong(call, versions, candidateIn(call, body, subject));
-  if (stored === undefined) throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, "Schema not found");
+  const candidate = body["schema"] === "" ? undefined : candidateIn(call, body, subject);
+  const match = candidate && (await findAmong(call, versions, candidate));
+  if (match === undefined) {
+    throw candidate?.schema === null
+      ? candidate.violation!
+      : new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, "Schema not found");
+  }
+  const { indexes, stored } = match;
+  if (indexes === "different") {
+    const page = "docs/reference/schema-formats.md#message-indexes";
+    const reason = `version ${stored.version} has other message indexes: see ${page}`;
+    throw new RegistryError(RegistryCode.SCHEMA_NOT_FOUND, `Schema not found; ${reason}`);
+  }
+  if (!stored.deleted) call.dependsOnlyOn(stored);
   return versionResponse(stored, textFor(call, stored));
 }
 
@@ -87,8 +131,9 @@ export async function checkCompatibility(call: ApiCall): Promise<object> {
   const earlier =
     version === null ? live : version === "latest" ? live.slice(-1) : live.filter((each) => each.version === version);
   if (typeof version === "number" && earlier.length === 0) throw versionNotFound(version);
-  const { schema } = candidateIn(call, jsonBody(call), subject);
-  const messages = await incompatibilities(call, schema, earlier, state.config(subject).compatibilityLevel);
+  const validates = state.config(subject).validateNewSchemas !== false;
+  const schema = validSchemaOf(call, candidateIn(call, jsonBody(call), subject), validates);
+  const messages = await incompatibilities(call, schema, earlier, subject);
   return { is_compatible: messages.length === 0, messages: flag(call, "verbose") ? messages : undefined };
 }
 
@@ -102,6 +147,12 @@ function versionsOf({ state }: ApiCall, subject: string, withDeleted: boolean): 
   const versions = state.versions(subject, withDeleted);
   if (versions.length === 0) throw subjectNotFound(subject);
   return versions;
+}
+
+function shownVersion(call: ApiCall): StoredVersion {
+  const stored = namedVersion(call, flag(call, "deleted"));
+  if (versionNamed(call.args[1]!) !== "latest") call.dependsOnlyOn(stored);
+  return stored;
 }
 
 function namedVersion(call: ApiCall, withDeleted: boolean): StoredVersion {

@@ -1,7 +1,10 @@
 /** What the registry stores. */
 import { isJsonObject } from "../../core/base/json_object.ts";
 import { isSameData } from "../../core/base/same_data.ts";
-import type { SchemaType } from "../formats/schema.ts";
+import { POLICIES } from "../formats/schema.ts";
+import type { MapEntries, Policy, SchemaType } from "../formats/schema.ts";
+import { hasSameContract } from "./contracts.ts";
+import type { Contract } from "./contracts.ts";
 
 export const LEVELS = [
   "NONE",
@@ -29,13 +32,14 @@ export interface Reference {
 }
 
 /** What an id stands for. */
-export interface SchemaContent {
+export interface SchemaContent extends Contract {
   readonly type: SchemaType;
   readonly text: string;
   readonly references: readonly Reference[];
-  /** Confluent's data contract. The registry only stores and returns it; clients apply the rules. */
-  readonly metadata?: object | undefined;
-  readonly ruleSet?: object | undefined;
+  /** Absent in a stored schema: "declared". */
+  readonly mapEntries?: MapEntries | undefined;
+  /** Confluent stores the GUID in base64 if it has encrypted a part of the metadata. */
+  readonly md5?: string | undefined;
 }
 
 export interface SubjectVersion extends SchemaContent {
@@ -46,10 +50,20 @@ export interface SubjectVersion extends SchemaContent {
   readonly deleted: boolean;
 }
 
+/** The config settings that the registry applies, with their values. */
+export const SETTINGS: Readonly<Record<string, readonly (string | boolean)[]>> = {
+  compatibilityLevel: LEVELS,
+  compatibilityPolicy: POLICIES,
+  normalize: [true, false],
+  validateNewSchemas: [true, false],
+};
+
 /** Settings from another registry are kept as they are. */
 export interface SubjectConfig {
   readonly compatibilityLevel?: Level;
+  readonly compatibilityPolicy?: Policy;
   readonly normalize?: boolean;
+  readonly validateNewSchemas?: boolean;
   readonly [other: string]: unknown;
 }
 
@@ -72,10 +86,6 @@ export function hasSameReferences(one: SchemaContent, other: SchemaContent): boo
   const sorted = ({ references }: SchemaContent): string[] =>
     references.map(({ name, subject, version }) => JSON.stringify([name, subject, version])).sort();
   return isSameData(sorted(one), sorted(other));
-}
-
-export function hasSameContract(one: SchemaContent, other: SchemaContent): boolean {
-  return isSameData(one.metadata, other.metadata) && isSameData(one.ruleSet, other.ruleSet);
 }
 
 export function isSameContent(one: SchemaContent, other: SchemaContent): boolean {

@@ -1,13 +1,18 @@
 import { BoundedCache } from "../../core/base/bounded_cache.ts";
 import { DEPTH_MAX, REFERENCES_MAX } from "../formats/limits.ts";
 import { parseSchema } from "../formats/parse.ts";
-import { SchemaError } from "../formats/schema.ts";
-import type { Schema, SchemaSource } from "../formats/schema.ts";
+import { SchemaError, orError } from "../formats/schema.ts";
+import type { IndexLayout, Schema, SchemaSource } from "../formats/schema.ts";
 import type { SchemaContent } from "./model.ts";
 import type { RegistryState, StoredVersion } from "./registry_state.ts";
+import { sha256 } from "../../io/crypto/sha256.ts";
 
 /** The parsed form takes several times the memory of the text. */
 const CACHED_TEXT_MAX = 4 * 1024 * 1024;
+const NO_SHIFTS: IndexLayout = { shifts: "", isAmbiguous: false, form: "text" };
+
+/** Unlike other parse errors, it ends when the version is registered, so nothing that follows from it is cached. */
+class MissingReferenceError extends SchemaError {}
 
 /**
  * ParsedSchemas: parses stored schemas on demand, and caches the recent ones.
@@ -16,47 +21,46 @@ const CACHED_TEXT_MAX = 4 * 1024 * 1024;
  */
 export class ParsedSchemas {
   readonly #state: RegistryState;
-  readonly #cached = new BoundedCache<Schema, StoredVersion>(CACHED_TEXT_MAX);
-  readonly #comparableTexts = new WeakMap<StoredVersion, string>();
+  readonly #cached = new BoundedCache<Schema, SchemaContent>(CACHED_TEXT_MAX);
+  readonly #fingerprints = new WeakMap<StoredVersion, string>();
+  readonly #layouts = new WeakMap<StoredVersion, IndexLayout>();
 
   constructor(state: RegistryState) {
     this.#state = state;
   }
 
-  /** Clients keep using a schema that another registry stored, even if it is not valid as a new one. */
-  parse(content: SchemaContent): Schema {
-    const source = this.#sourceOf(content, new Map(), 0);
-    try {
-      return parseSchema(source);
-    } catch (error) {
-      if (!(error instanceof SchemaError) || source.type !== "AVRO") throw error;
-      const schema = parseSchema({ ...source, isStored: true });
-      const [stored] = this.#state.withText(schema.text);
-      if (stored === undefined) throw error;
-      return schema;
-    }
+  parse(content: SchemaContent, isStored: boolean): Schema {
+    return parseSchema({ ...this.#sourceOf(content, new Map(), 0), isStored });
   }
 
-  of(stored: StoredVersion): Schema {
+  layoutOf(stored: StoredVersion): IndexLayout {
+    if (stored.type !== "PROTOBUF") return NO_SHIFTS;
+    const layout = this.#layouts.get(stored) ?? orError(() => this.of(stored).indexLayout!());
+    if (layout instanceof MissingReferenceError) return NO_SHIFTS;
+    this.#layouts.set(stored, layout instanceof SchemaError ? NO_SHIFTS : layout);
+    return this.#layouts.get(stored)!;
+  }
+
+  of(stored: SchemaContent): Schema {
     const cached = this.#cached.get(stored);
     if (cached !== undefined) return cached;
-    const schema = parseSchema({ ...this.#sourceOf(stored, new Map(), 0), isStored: true });
+    const schema = parseSchema({
+      ...this.#sourceOf(stored, new Map(), 0),
+      isStored: true,
+      mapEntries: stored.mapEntries ?? "declared",
+    });
     this.#cached.set(stored, schema, weightOf(stored));
     return schema;
   }
 
-  /** For a schema that does not parse, as may happen after a takeover, this is its stored text. */
-  comparableTextOf(stored: StoredVersion): string {
-    let text = this.#comparableTexts.get(stored);
-    if (text !== undefined) return text;
-    try {
-      text = this.of(stored).comparableText();
-    } catch (error) {
-      if (!(error instanceof SchemaError)) throw error;
+  /** See `fingerprintOf`. A schema that does not parse, as may happen after a takeover, has that of its stored text. */
+  fingerprint(stored: StoredVersion): string {
+    if (!this.#fingerprints.has(stored)) {
+      const schema = orError(() => this.of(stored));
+      if (schema instanceof MissingReferenceError) return sha256(stored.text);
+      this.#fingerprints.set(stored, schema instanceof SchemaError ? sha256(stored.text) : fingerprintOf(schema));
     }
-    if (text === undefined || text === stored.text) text = stored.text; // an equal text is not kept twice
-    this.#comparableTexts.set(stored, text);
-    return text;
+    return this.#fingerprints.get(stored)!;
   }
 
   /** `seen` holds null for a version whose references are being resolved. */
@@ -80,11 +84,19 @@ export class ParsedSchemas {
   }
 }
 
+/** The same for equivalent schemas. One that is too large to normalize is equivalent only to itself. */
+export function fingerprintOf(schema: Schema): string {
+  const text = orError(() => schema.comparableText());
+  return sha256(text instanceof SchemaError ? schema.text : text);
+}
+
 export function missingReference(subject: string, version: number): SchemaError {
-  return new SchemaError(`the referenced version ${version} of subject '${subject}' does not exist: register it first`);
+  return new MissingReferenceError(
+    `the referenced version ${version} of subject '${subject}' does not exist: register it first`,
+  );
 }
 
 /** A parsed schema holds what it references, which is estimated here. */
-function weightOf({ references, text }: StoredVersion): number {
+function weightOf({ references, text }: SchemaContent): number {
   return 256 + text.length + 16 * 1024 * references.length;
 }

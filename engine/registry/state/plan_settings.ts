@@ -1,5 +1,6 @@
 /** Changes of compatibility levels and modes. A null subject means the whole registry. All throw RegistryError. */
 import { notPermitted, subjectNotFound } from "./errors.ts";
+import { DEFAULT_LEVEL } from "./model.ts";
 import type { Mode, Plan, SubjectConfig } from "./model.ts";
 import type { RegistryState } from "./registry_state.ts";
 
@@ -8,12 +9,18 @@ export function requireWritable(state: RegistryState, subject: string | null): v
   throw notPermitted(`${subject === null ? "The registry" : `Subject ${subject}`} is in read-only mode`);
 }
 
-export function planConfig(state: RegistryState, subject: string | null, given: SubjectConfig): Plan<null> {
+/** A null value removes that setting. The result is the new config. */
+export function planConfig(
+  state: RegistryState,
+  subject: string | null,
+  given: Readonly<Record<string, unknown>>,
+): Plan<SubjectConfig> {
   requireWritable(state, subject);
+  const kept = Object.entries({ ...state.ownConfig(subject), ...given }).filter(([, setting]) => setting !== null);
   // Karapace cannot read a config without a level.
-  const { compatibilityLevel } = state.config(subject);
-  const value = { compatibilityLevel, ...state.ownConfig(subject), ...given };
-  return { changes: [{ kind: "config", subject, value }], result: null };
+  const compatibilityLevel = subject === null ? DEFAULT_LEVEL : state.config(null).compatibilityLevel;
+  const result = { compatibilityLevel, ...Object.fromEntries(kept) };
+  return { changes: [{ kind: "config", subject, value: kept.length === 0 ? null : result }], result };
 }
 
 /** The result is the config that applied before. */
@@ -35,8 +42,12 @@ export function planMode(state: RegistryState, subject: string | null, mode: Mod
 }
 
 /** The result is the mode that applied before. */
-export function planDeleteMode(state: RegistryState, subject: string | null): Plan<Mode> {
+export function planDeleteMode(state: RegistryState, subject: string | null, isRecursive: boolean): Plan<Mode> {
   const own = state.ownMode(subject);
   if (subject !== null && own === undefined) throw subjectNotFound(subject);
-  return { changes: [{ kind: "mode", subject, value: null }], result: own ?? state.mode(null) };
+  const cleared = subject === null && isRecursive ? [...state.subjectsWithMode()] : [subject];
+  return {
+    changes: cleared.map((each) => ({ kind: "mode", subject: each, value: null })),
+    result: own ?? state.mode(null),
+  };
 }

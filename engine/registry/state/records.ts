@@ -1,15 +1,19 @@
 /** The records of `_schemas`, in Confluent's format. Compaction compares keys as bytes, so field order matters. */
 import { isJsonObject } from "../../core/base/json_object.ts";
-import { SCHEMA_TYPES } from "../formats/schema.ts";
+import { MAP_ENTRIES, SCHEMA_TYPES } from "../formats/schema.ts";
 import { LEVELS, MODES, isPositiveInt, isReference } from "./model.ts";
 import type { Change, SubjectConfig, SubjectVersion } from "./model.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** "ignored": a record that changes nothing here, such as NOOP. An unreadable one may still show a used id. */
-export type ReadRecord = Change | { readonly kind: "ignored" } | { readonly kind: "unreadable"; readonly id: number };
+export type ReadRecord =
+  | Change
+  | { readonly kind: "ignored"; readonly unknownType?: string }
+  | { readonly kind: "unreadable"; readonly id: number };
 
 const IGNORED = { kind: "ignored" } as const;
+const HARMLESS_TYPES: readonly unknown[] = ["NOOP", "CLEAR_SUBJECT", "CONTEXT"];
 const UNREADABLE = { kind: "unreadable", id: 0 } as const;
 const NO_REFERENCES: SubjectVersion["references"] = [];
 
@@ -40,8 +44,17 @@ export function isTombstone(change: Change): boolean {
 export function valueOf(change: Change): string | null {
   switch (change.kind) {
     case "version": {
-      const { deleted, id, subject, text, version } = change.value;
-      return JSON.stringify({ subject, version, id, ...describedFields(change.value), schema: text, deleted });
+      const { deleted, id, mapEntries, md5, subject, text, version } = change.value;
+      return JSON.stringify({
+        subject,
+        version,
+        id,
+        ...describedFields(change.value),
+        schema: text,
+        deleted,
+        md5,
+        mapEntries,
+      });
     }
     case "removeVersion":
       return null;
@@ -69,7 +82,8 @@ export function readRecord(keyText: string, valueText: string | null): ReadRecor
   if (key === null) return UNREADABLE;
   const { keytype, subject = null, version } = key;
   if (keytype !== "SCHEMA" && keytype !== "DELETE_SUBJECT" && keytype !== "CONFIG" && keytype !== "MODE") {
-    return IGNORED;
+    const isHarmless = valueText === null || HARMLESS_TYPES.includes(keytype);
+    return isHarmless ? IGNORED : { kind: "ignored", unknownType: JSON.stringify(keytype ?? null).slice(0, 100) };
   }
   // Karapace has written its tombstones as empty values.
   const isRemoval = valueText === null || valueText === "" || valueText === "null";
@@ -88,7 +102,7 @@ export function readRecord(keyText: string, valueText: string | null): ReadRecor
 }
 
 function readVersion(subject: string, version: number, value: Fields): ReadRecord {
-  const { deleted, id, metadata, ruleSet, schema: text } = value;
+  const { deleted, id, mapEntries, md5, metadata, ruleSet, schema: text } = value;
   if (id !== 0 && !isPositiveInt(id)) return UNREADABLE;
   const type = SCHEMA_TYPES.find((each) => each === (value["schemaType"] ?? "AVRO"));
   const references: unknown = value["references"] ?? NO_REFERENCES;
@@ -106,6 +120,8 @@ function readVersion(subject: string, version: number, value: Fields): ReadRecor
       references,
       metadata: isJsonObject(metadata) ? metadata : undefined,
       ruleSet: isJsonObject(ruleSet) ? ruleSet : undefined,
+      mapEntries: MAP_ENTRIES.find((each) => each === mapEntries),
+      md5: typeof md5 === "string" ? md5 : undefined,
       deleted: deleted === true,
     },
   };

@@ -1,9 +1,11 @@
+import { assert } from "../../core/base/assert.ts";
 import { SetMap } from "../../core/base/set_map.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { RESERVATION_SUBJECT } from "./id_reservation.ts";
 import { DEFAULT_LEVEL, DEFAULT_MODE, isInContext } from "./model.ts";
 import type { Change, Level, Mode, SubjectConfig, SubjectVersion } from "./model.ts";
 import { isTombstone, keyOf, readRecord, valueOf } from "./records.ts";
+import { GuidIndex } from "./guid.ts";
 
 export interface StoredVersion extends SubjectVersion {
   /** Of the record in `_schemas`. */
@@ -14,6 +16,7 @@ export interface StoredVersion extends SubjectVersion {
 export interface SkippedRecords {
   readonly unreadableOffsets: number[];
   readonly contexts: Set<string>;
+  readonly keyTypes: Set<string>;
 }
 
 const NO_VERSIONS: readonly StoredVersion[] = [];
@@ -24,12 +27,15 @@ const decoder = new TextDecoder();
  * RegistryState: the subjects, schemas and settings that a replay of `_schemas` gives. It parses no schema, so that
  * loading stays fast.
  *
- * Invariant: `highestId` never decreases, and covers every id in the records replayed so far.
+ * Invariants: `highestId` never decreases, and covers every id in the records replayed so far. The indexes hold exactly
+ * the versions of the subjects.
  *
  * Owner: one shard of the coordinator runtime. Errors: none; unreadable records are noted in `skipped`.
  */
 export class RegistryState implements StateMachine {
-  readonly skipped: SkippedRecords = { unreadableOffsets: [], contexts: new Set() };
+  readonly skipped: SkippedRecords = { unreadableOffsets: [], contexts: new Set(), keyTypes: new Set() };
+  readonly guids = new GuidIndex<StoredVersion>();
+  isUnloaded = false;
   /** Each list is in ascending order and never empty. */
   readonly #subjects = new Map<string, StoredVersion[]>();
   readonly #byId = new SetMap<number, StoredVersion>();
@@ -58,6 +64,10 @@ export class RegistryState implements StateMachine {
 
   subjects(): Iterable<string> {
     return this.#subjects.keys();
+  }
+
+  *allVersions(): Iterable<StoredVersion> {
+    for (const versions of this.#subjects.values()) yield* versions;
   }
 
   /** In ascending order. The result is a copy. */
@@ -100,6 +110,10 @@ export class RegistryState implements StateMachine {
     return this.#configs;
   }
 
+  subjectsWithMode(): Iterable<string | null> {
+    return this.#modes.keys();
+  }
+
   ownMode(subject: string | null): Mode | undefined {
     return this.#modes.get(subject);
   }
@@ -120,7 +134,7 @@ export class RegistryState implements StateMachine {
   replay({ key, value }: StateRecord, { offset }: Pick<RecordContext, "offset">): void {
     const keyText = decoder.decode(key);
     const read = readRecord(keyText, value && decoder.decode(value));
-    if (read.kind === "ignored") return;
+    if (read.kind === "ignored") return this.#skip("keyTypes", read.unknownType);
     if (read.kind === "unreadable") {
       this.#highestId = Math.max(this.#highestId, read.id);
       if (this.skipped.unreadableOffsets.length < SKIPPED_MAX) this.skipped.unreadableOffsets.push(offset);
@@ -138,9 +152,17 @@ export class RegistryState implements StateMachine {
     this.#onLoaded();
   }
 
-  unloaded(): void {}
+  unloaded(): void {
+    this.isUnloaded = true;
+  }
+
+  #skip(kind: "contexts" | "keyTypes", name: string | undefined): void {
+    if (name !== undefined && this.skipped[kind].size < SKIPPED_MAX) this.skipped[kind].add(name);
+  }
 
   #apply(change: Change, offset: number): void {
+    if ("subject" in change && change.subject !== null && isInContext(change.subject))
+      return this.#skip("contexts", change.subject.split(":")[1]);
     switch (change.kind) {
       case "version":
         return this.#put({ ...change.value, offset });
@@ -164,10 +186,7 @@ export class RegistryState implements StateMachine {
     // Also a context's ids are skipped: its messages must not resolve to a new schema.
     this.#highestId = Math.max(this.#highestId, id);
     if (subject === RESERVATION_SUBJECT) return void (this.#reservedId = id);
-    if (isInContext(subject)) {
-      if (this.skipped.contexts.size < SKIPPED_MAX) this.skipped.contexts.add(subject.split(":")[1]!);
-      return;
-    }
+    if (isInContext(subject)) return this.#skip("contexts", subject.split(":")[1]);
     const versions = this.#subjects.get(subject) ?? [];
     const at = placeOf(versions, version);
     const isReplacing = versions[at]?.version === version;
@@ -187,7 +206,10 @@ export class RegistryState implements StateMachine {
   }
 
   #index(action: "add" | "delete", stored: StoredVersion): void {
+    assert(this.withId(stored.id).has(stored) === (action === "delete"), "the id index has diverged", stored.id);
+    assert(stored.id <= this.#highestId, "a stored id could be assigned again", stored.id);
     this.#byId[action](stored.id, stored);
+    this.guids[action](stored);
     this.#byText[action](stored.text, stored);
     for (const { subject, version } of stored.references) this.#referrers[action](`${version} ${subject}`, stored);
   }

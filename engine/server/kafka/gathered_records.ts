@@ -24,7 +24,7 @@ export class GatheredRecords {
     const loaded = ranges.length === 1 ? ranges[0]!.loaded?.take() : null;
     if (loaded != null) return loaded;
     const start = this.#byteCount;
-    const fits = byteCount <= SMALL_FETCH_BYTES_MAX && start + byteCount <= this.#scratch.length;
+    const fits = byteCount <= bytesMaxOf(ranges[0]!) && start + byteCount <= this.#scratch.length;
     if (!fits || !ranges.every(isResident)) return new FileHole(ranges, byteCount);
     for (const { file, position, length } of ranges) {
       const got = file.read(this.#scratch, this.#byteCount, length, position);
@@ -38,13 +38,15 @@ export class GatheredRecords {
   recentRecordsOf(range: FileRange): Uint8Array | FileHole {
     const { file, length, position } = range;
     const start = this.#byteCount;
-    const isInTail = file.tail !== null && position >= file.tail.from;
-    const bytesMax = isInTail ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
-    const fits = length <= bytesMax && start + length <= this.#scratch.length;
+    const fits = length <= bytesMaxOf(range) && start + length <= this.#scratch.length;
     if (!fits || file.readCached(this.#scratch, start, length, position) < length) return new FileHole([range], length);
     this.#byteCount += length;
     return this.#scratch.subarray(start, this.#byteCount);
   }
+}
+
+function bytesMaxOf({ file: { tail }, position }: FileRange): number {
+  return tail !== null && position >= tail.from ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
 }
 
 function isResident({ file, position, length }: FileRange): boolean {

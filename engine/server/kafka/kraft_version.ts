@@ -6,7 +6,7 @@ import { whyUnsupportedBy } from "../../cluster/metadata/known_features.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
-import { KRAFT_VERSIONS } from "../../cluster/raft/voter_set.ts";
+import { KRAFT_VERSIONS } from "../../cluster/raft/voters/voter_set.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
 import { updateFeaturesRequest, updateFeaturesResponse } from "../../core/wire/api/57_update_features.ts";
 import { findApi } from "../../core/wire/apis.ts";

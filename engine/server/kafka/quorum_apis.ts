@@ -1,7 +1,7 @@
 import { znodeVotersOf } from "../../cluster/metadata/configs/znode_configs.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
-import { FORWARDED_WRITE_API, RAFT_APIS, VOTER_CHANGE_APIS } from "../../cluster/raft/quorum_table.ts";
-import type { FindQuorum, QuorumApi, QuorumTable } from "../../cluster/raft/quorum_table.ts";
+import { FORWARDED_WRITE_API, RAFT_APIS, VOTER_CHANGE_APIS } from "../../cluster/raft/voters/quorum_table.ts";
+import type { FindQuorum, QuorumApi, QuorumTable } from "../../cluster/raft/voters/quorum_table.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../core/wire/api/55_describe_quorum.ts";
 import { findApi } from "../../core/wire/apis.ts";
 import type { Message } from "../../core/wire/schema.ts";

@@ -14,6 +14,8 @@ export interface RegistryRequest {
 export interface RegistryResponse {
   readonly status: number;
   readonly body: string;
+  /** Of `_schemas`, if its leader has responded. */
+  readonly highWatermark?: number;
 }
 
 /** An authenticated user, whose ACLs apply. */
@@ -27,6 +29,15 @@ export interface RegistryService {
   respond(request: RegistryRequest, caller: RegistryCaller | null): Promise<RegistryResponse>;
   /** Rejects with a KafkaError if the request may be retried at the leader. */
   respondAsLeader(request: RegistryRequest, caller: RegistryCaller | null): Promise<RegistryResponse>;
+  /**
+   * Responds from the committed records of this broker's replica. The client may have seen all below `seenOffset`.
+   * Rejects with a KafkaError if only the leader can respond.
+   */
+  respondAsReplica(
+    request: RegistryRequest,
+    caller: RegistryCaller | null,
+    seenOffset: number,
+  ): Promise<RegistryResponse>;
   /** Checks the schema ids in a batch, as the topic's config requires. */
   validate(partition: Partition, records: readonly Uint8Array[]): Promise<BatchRefusal | null>;
   /** Creates or takes over `_schemas`, retrying in the background. Resolves after the first attempt. */

@@ -32,6 +32,12 @@ export class ProcessMetrics {
     page
       .family("millrace_event_loop_delay_seconds", "summary", "Event loop lag")
       .addSeconds(this.#loopDelays, this.#clock.monotonicMs());
+    // Deno and older versions of Node.js cannot measure one thread.
+    const loop = (process as Partial<typeof process>).threadCpuUsage?.();
+    if (loop === undefined) return;
+    page
+      .counter("millrace_event_loop_cpu_seconds_total", "Processor time of the event loop's thread")
+      .add((loop.user + loop.system) / 1e6);
   }
 
   #watchLoop(): void {

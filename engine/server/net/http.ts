@@ -3,9 +3,12 @@ import type { Listener, Net, Socket, SocketHandler, TlsListening } from "../../i
 import { SOCKET_CLOSED, SYSTEM_BUFFERS } from "../../io/net.ts";
 import { HttpReader } from "./http_reader.ts";
 import type { HttpHead, HttpLimits } from "./http_reader.ts";
+import { OpenSockets } from "./http_sockets.ts";
+import type { SocketLimits } from "./http_sockets.ts";
 
 /** The number of response bytes written before yielding to the event loop. */
 const TURN_BYTES = 512 * 1024;
+const NO_BODY = new Uint8Array(0);
 const CONTINUE = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n");
 
 export interface HttpRequest extends Omit<HttpHead, "isPersistent"> {
@@ -24,16 +27,14 @@ export interface HttpResponse {
   readonly body: HttpBody;
 }
 
-export interface HttpOptions extends HttpLimits {
+export interface HttpOptions extends HttpLimits, SocketLimits {
   readonly host: string;
   readonly port: number;
   readonly tls?: TlsListening;
-  /** At this limit, a new connection evicts the one that has been silent longest. */
-  readonly connectionsMax: number;
-  /** For partial requests and unsent responses together. Beyond it, their connections are evicted in the same order. */
-  readonly heldBytesMax?: number;
   /** A connection may carry more than one request. */
   readonly keepsAlive?: boolean;
+  /** Sees each request before its body is read, and returns the refusal or null. */
+  readonly authenticate?: (request: HttpRequest) => Promise<HttpResponse | null>;
   /** A rejection becomes a 500 response with the error text. */
   readonly respond: (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 }
@@ -88,47 +89,8 @@ export function textResponse(status: string, line: string): HttpResponse {
   return { status, headers: { "Content-Type": "text/plain; charset=utf-8" }, body: `${line}\n` };
 }
 
-/** The connections of one server with the bytes that each holds, the least recently active first. */
-class OpenSockets {
-  readonly #options: HttpOptions;
-  readonly #held = new Map<Socket, number>();
-  #heldBytes = 0;
-
-  constructor(options: HttpOptions) {
-    this.#options = options;
-  }
-
-  add(socket: Socket): void {
-    const [oldest] = this.#held.keys();
-    if (this.#held.size >= this.#options.connectionsMax) this.#close(oldest!);
-    this.#held.set(socket, 0);
-  }
-
-  /** Records that the socket is active and holds `bytes`. */
-  touch(socket: Socket, bytes: number): void {
-    if (!this.delete(socket)) return;
-    this.#held.set(socket, bytes);
-    this.#heldBytes += bytes;
-    const { heldBytesMax = Infinity } = this.#options;
-    if (this.#heldBytes <= heldBytesMax) return;
-    for (const [other, held] of this.#held) {
-      if (this.#heldBytes > heldBytesMax && held > 0 && other !== socket) this.#close(other);
-    }
-  }
-
-  delete(socket: Socket): boolean {
-    this.#heldBytes -= this.#held.get(socket) ?? 0;
-    return this.#held.delete(socket);
-  }
-
-  closeAll(): void {
-    for (const socket of this.#held.keys()) this.#close(socket);
-  }
-
-  #close(socket: Socket): void {
-    this.delete(socket);
-    socket.close();
-  }
+function failureResponse(error: unknown): HttpResponse {
+  return textResponse("500 Internal Server Error", String(error));
 }
 
 class HttpConnection implements SocketHandler {
@@ -139,6 +101,7 @@ class HttpConnection implements SocketHandler {
   #state: "reading" | "answering" | "blocked" | "done" = "reading";
   /** The response under way ends the connection. */
   #isLast = false;
+  #isAuthenticated = false;
   #isPaused = false;
   #hasPeerEnded = false;
   /** Of the request under way, and then of its response. */
@@ -150,15 +113,16 @@ class HttpConnection implements SocketHandler {
     this.#socket = socket;
     this.#options = options;
     this.#sockets = sockets;
-    this.#reader = new HttpReader(options);
+    this.#reader = new HttpReader(options, options.authenticate !== undefined);
   }
 
   onData(bytes: Uint8Array): void {
     if (this.#isLast) return;
     this.#reader.push(bytes);
     if (this.#state === "reading") return this.#read();
-    this.#isPaused = true; // the client pipelines its requests
+    this.#isPaused = true; // the client pipelines its requests, or is being authenticated
     this.#socket.pause();
+    this.#hold(this.#workBytes);
   }
 
   onWritable(): void {
@@ -187,6 +151,8 @@ class HttpConnection implements SocketHandler {
         return void (this.#isPaused = false);
       case "headTooLarge":
         return this.#socket.close();
+      case "head":
+        return void this.#authenticate(step.head);
       case "continue":
         this.#unsent = [CONTINUE];
         return this.#send();
@@ -198,17 +164,30 @@ class HttpConnection implements SocketHandler {
     }
   }
 
+  async #authenticate(head: HttpHead): Promise<void> {
+    this.#state = "answering";
+    const refusal = await this.#options.authenticate!(this.#requestOf(head, NO_BODY)).catch(failureResponse);
+    this.#isAuthenticated = refusal === null;
+    if (refusal === null) return this.#read();
+    this.#isLast = true;
+    // A client reads the refusal only after it has sent its body, which is discarded.
+    if (this.#isPaused) this.#socket.resume();
+    this.#respond(head, refusal);
+  }
+
+  #requestOf({ headers, method, path, query }: HttpHead, body: Uint8Array): HttpRequest {
+    const { identity, remoteAddress } = this.#socket;
+    return { method, path, query, headers, body, remoteAddress, clientSubject: identity?.subject ?? null };
+  }
+
   #serve(head: HttpHead, body: Uint8Array): void {
     this.#state = "answering";
     this.#isLast = this.#options.keepsAlive !== true || !head.isPersistent;
-    const { identity, remoteAddress } = this.#socket;
-    const { headers, method, path, query } = head;
-    const clientSubject = identity?.subject ?? null;
-    const result = this.#options.respond({ method, path, query, headers, body, remoteAddress, clientSubject });
+    const result = this.#options.respond(this.#requestOf(head, body));
     if (!(result instanceof Promise)) return this.#respond(head, result);
     result.then(
       (response) => this.#respond(head, response),
-      (error: unknown) => this.#respond(head, textResponse("500 Internal Server Error", String(error))),
+      (error: unknown) => this.#respond(head, failureResponse(error)),
     );
   }
 
@@ -253,6 +232,6 @@ class HttpConnection implements SocketHandler {
 
   #hold(workBytes: number): void {
     this.#workBytes = workBytes;
-    this.#sockets.touch(this.#socket, this.#reader.heldBytes + workBytes);
+    this.#sockets.touch(this.#socket, this.#reader.heldBytes + workBytes, this.#isAuthenticated);
   }
 }

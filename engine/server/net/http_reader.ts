@@ -22,6 +22,8 @@ export interface HttpLimits {
 export type ReadStep =
   | { readonly kind: "incomplete" }
   | { readonly kind: "headTooLarge" }
+  /** Only if the reader announces heads. The body has not been read yet. */
+  | { readonly kind: "head"; readonly head: HttpHead }
   /** The client waits for "100 Continue" before it sends the body. */
   | { readonly kind: "continue" }
   | { readonly kind: "refused"; readonly head: HttpHead; readonly status: string; readonly reason: string }
@@ -35,15 +37,17 @@ const HEAD_END = Buffer.from("\r\n\r\n");
 /** HttpReader: holds only bytes that have arrived, whatever length a request announces. */
 export class HttpReader {
   readonly #limits: HttpLimits;
+  readonly #announcesHeads: boolean;
   #input: Buffer = NOTHING;
   #head: HttpHead | null = null;
   /** In a chunked body, "size" and "trailer" wait for a line, and "chunkEnd" for the empty line after the data. */
-  #expecting: "body" | "size" | "chunk" | "chunkEnd" | "trailer" = "body";
+  #expecting: "framing" | "body" | "size" | "chunk" | "chunkEnd" | "trailer" = "body";
   #missingBytes = 0;
   #body: Buffer = NOTHING;
   #bodyBytes = 0;
 
-  constructor(limits: HttpLimits) {
+  constructor(limits: HttpLimits, announcesHeads = false) {
+    this.#announcesHeads = announcesHeads;
     this.#limits = limits;
   }
 
@@ -58,10 +62,16 @@ export class HttpReader {
 
   /** Must not be called again after "headTooLarge" or "refused". */
   next(): ReadStep {
-    if (this.#head !== null) return this.#readBody(this.#head);
+    if (this.#head !== null)
+      return this.#expecting === "framing" ? this.#beginBody(this.#head) : this.#readBody(this.#head);
     const text = this.#takeUntil(HEAD_END);
     if (text === null) return this.#awaitMore();
     const head = (this.#head = parseHead(text));
+    this.#expecting = "framing";
+    return this.#announcesHeads ? { kind: "head", head } : this.#beginBody(head);
+  }
+
+  #beginBody(head: HttpHead): ReadStep {
     const { bodyBytesMax } = this.#limits;
     const coding = head.headers.get("transfer-encoding")?.toLowerCase();
     const length = head.headers.get("content-length");

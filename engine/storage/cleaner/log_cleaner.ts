@@ -20,6 +20,7 @@ import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { SlicedWork } from "../../io/async/sliced_work.ts";
 import { enforceAndTell } from "../log/logged_retention.ts";
+import { trimFront } from "./trim_front.ts";
 
 /** Kafka's log.cleaner.* configs. */
 export interface CleanerSettings {
@@ -155,11 +156,28 @@ export class LogCleaner {
    */
   async compact(log: Log): Promise<boolean> {
     if (this.#running.has(log) || this.#left.has(log)) return false;
-    const work = this.#compactFully(log);
+    await this.#asWorker(this.#compactFully(log));
+    return true;
+  }
+
+  /** See trim_front.ts. Resolves to false if the log is busy, or changes meanwhile. Rejects with KafkaError. */
+  async trimFront(log: Log, offset: Offset): Promise<boolean> {
+    const { environment } = this.#options;
+    const pace = new CleaningPace(environment.clock, this.#budget);
+    try {
+      await this.#asWorker(this.exclusively(log, pace, () => trimFront(log, offset, environment, pace)));
+      return true;
+    } catch (error) {
+      if (error instanceof CleaningAborted) return false;
+      throw error;
+    }
+  }
+
+  /** `stop` waits for the workers. */
+  #asWorker(work: Promise<void>): Promise<void> {
     const worker = work.then(ignore, ignore).finally(() => this.#workers.delete(worker));
     this.#workers.add(worker);
-    await work;
-    return true;
+    return work;
   }
 
   /** A pass ends early when its offset map is full, so several may be needed. */

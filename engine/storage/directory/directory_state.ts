@@ -9,6 +9,7 @@ import {
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
   ZNODE_LOG_DIRECTORY,
+  RESERVE_FILE,
   RESTORING_DIRECTORY,
   parsePartitionDirectory,
 } from "../log/directory_names.ts";
@@ -54,6 +55,7 @@ const FORMAT_FILES: ReadonlySet<string> = new Set([
   ...OFFSET_CHECKPOINT_FILES,
   CLEAN_SHUTDOWN_FILE,
   SCRUB_NOTE_FILE,
+  RESERVE_FILE,
 ]);
 
 /**

@@ -366,6 +366,19 @@ export class LogDirectories {
     return this.#homeOf(log.topic, log.partition).cleaner.compact(log);
   }
 
+  async trimFront(log: Log): Promise<boolean> {
+    const [home, { logStartOffset }] = [this.#homeOf(log.topic, log.partition), log];
+    await home.persistLogStarts();
+    return home.cleaner.trimFront(log, logStartOffset);
+  }
+
+  async checkSpace(): Promise<void> {
+    for (const { space } of this.#working()) {
+      space.look();
+      await space.looking;
+    }
+  }
+
   reopenLog(log: Log): Log {
     return this.#homeOf(log.topic, log.partition).reopenLog(log);
   }

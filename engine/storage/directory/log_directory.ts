@@ -4,7 +4,7 @@ import { ignore } from "../../io/async/wait.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -47,6 +47,7 @@ import type { LastRun } from "./run_note.ts";
 import { LogVerdicts } from "./log_verdicts.ts";
 import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import { removeDamageNote, replaceDamageNote, withDamageNote } from "../log/damage_note.ts";
+import { notWritable, takeLock } from "./directory_lock.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
@@ -1034,30 +1035,4 @@ function markForRecovery(entry: PartitionEntry, isTruncating: boolean): void {
 
 function gone(topic: string, partition: number): KafkaError {
   return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${topic}-${partition} is gone`);
-}
-
-function notWritable(dir: string, cause?: unknown): DataDirectoryError {
-  return new DataDirectoryError("READ_ONLY", `${dir} cannot be written to: check its owner and mount`, cause);
-}
-
-function notLockable(dir: string, code: string, cause: unknown): DataDirectoryError {
-  const advice = "use a file system that has locks, and do not disable Bun's JIT or node:sqlite";
-  return new DataDirectoryError("LOCKED", `${dir} cannot be locked (${code}): ${advice}`, cause);
-}
-
-function takeLock(disk: Disk, dir: string, path: string): DiskLock {
-  let lock: DiskLock | null;
-  try {
-    lock = disk.lock(path);
-  } catch (error) {
-    const code = error instanceof DiskFault ? error.systemCode : "";
-    if (code === "EROFS" || code === "EACCES" || code === "EPERM") throw notWritable(dir, error);
-    if (code === "ENOSYS" || code === "ENOLCK") throw notLockable(dir, code, error);
-    throw error;
-  }
-  if (lock !== null) return lock;
-  throw new DataDirectoryError(
-    "LOCKED",
-    `${dir} is in use by another process, which holds ${path}: stop it or name another directory`,
-  );
 }

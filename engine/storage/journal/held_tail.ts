@@ -2,21 +2,31 @@ import { assert } from "../../core/base/assert.ts";
 import type { DiskFile, Soon } from "../../io/disk.ts";
 import { andThen, attempt } from "../../io/file_steps.ts";
 import type { FileTail } from "../../io/file_tail.ts";
-
-export const CHUNK_BYTES = 32 * 1024;
+import { CHUNK_BYTES } from "./tail_memory.ts";
+import type { Chunk, TailBuffer, TailMemory } from "./tail_memory.ts";
 
 /** What a tail needs of its WriteBehind. */
 export interface TailOwner {
-  takeChunk(): Uint8Array;
-  /** Called once these chunks are written to the file. */
-  wrote(tail: HeldTail, chunks: readonly Uint8Array[]): void;
+  readonly memory: TailMemory;
+  /** The file has all that the tail held. */
+  emptied(tail: HeldTail): void;
+}
+
+/** Bytes [position, end) of the file, which lie in `bytes` from `at` on. It is one user of its buffer. */
+interface Extent {
+  readonly position: number;
+  end: number;
+  readonly bytes: Uint8Array;
+  readonly at: number;
+  readonly buffer: TailBuffer;
 }
 
 /**
- * HeldTail: the end of one segment file, in chunks that are aligned to positions in the file.
+ * HeldTail: the end of one segment file. Large batches stay in the buffers in which they were received, and small ones
+ * are copied into chunks.
  *
- *   file     | written ......... | reserved ....................... |
- *   chunks                 | ... from | ....... | .... to      |
+ *   file      | written ......... | reserved ....................... |
+ *   extents                | ... from | ..... | . | ....... to
  *
  * Owner: a WriteBehind. Concurrency: one write at a time; bytes may be added meanwhile.
  */
@@ -24,33 +34,54 @@ export class HeldTail implements FileTail {
   readonly file: DiskFile;
   from: number;
   to: number;
+  /** The journal has the bytes below it. */
+  durableTo = 0;
   /** The error of the last write, if it failed. */
   fault: unknown = null;
   /** The number of consecutive sweeps that found `fault` set. */
   failedSweeps = 0;
-  readonly chunks: Uint8Array[] = [];
   readonly #owner: TailOwner;
-  /** Where the first chunk begins. */
-  #base: number;
+  readonly #extents: Extent[] = [];
+  /** The chunk that is being filled, for as long as an extent uses it. */
+  #chunk: Chunk | null = null;
+  #pinnedTo = 0;
   #writing: Promise<void> | null = null;
 
   constructor(owner: TailOwner, file: DiskFile, position: number) {
     this.#owner = owner;
     this.file = file;
     this.from = this.to = position;
-    this.#base = position - (position % CHUNK_BYTES);
   }
 
   get isWriting(): boolean {
     return this.#writing !== null;
   }
 
+  get pinsBuffers(): boolean {
+    return this.#pinnedTo > this.from;
+  }
+
   add(piece: Uint8Array): void {
+    const buffer = this.#owner.memory.pin(piece);
+    if (buffer === null) return this.#copy(piece);
+    this.#extents.push({ position: this.to, end: this.to + piece.length, bytes: piece, at: 0, buffer });
+    this.#pinnedTo = this.to += piece.length;
+  }
+
+  #copy(piece: Uint8Array): void {
     for (let done = 0; done < piece.length;) {
-      const at = (this.to - this.#base) | 0;
-      const chunk = (this.chunks[(at / CHUNK_BYTES) | 0] ??= this.#owner.takeChunk());
-      const count = Math.min(piece.length - done, CHUNK_BYTES - (at % CHUNK_BYTES));
-      chunk.set(count === piece.length ? piece : piece.subarray(done, done + count), at % CHUNK_BYTES);
+      if (this.#chunk === null || this.#chunk.usedBytes === CHUNK_BYTES) this.#chunk = this.#owner.memory.takeChunk();
+      const chunk = this.#chunk;
+      const { bytes, usedBytes: at } = chunk;
+      const count = Math.min(piece.length - done, CHUNK_BYTES - at);
+      bytes.set(count === piece.length ? piece : piece.subarray(done, done + count), at);
+      const last = this.#extents.at(-1);
+      if (last?.buffer === chunk) last.end += count;
+      else {
+        this.#extents.push({ position: this.to, end: this.to + count, bytes, at, buffer: chunk });
+        chunk.users++;
+      }
+      chunk.usedBytes += count;
       done += count;
       this.to += count;
     }
@@ -58,10 +89,23 @@ export class HeldTail implements FileTail {
 
   viewAt(position: number, length: number): Uint8Array {
     assert(position >= this.from && position + length <= this.to, "a read outside the tail", position, length);
-    const at = (position - this.#base) | 0;
-    const start = at % CHUNK_BYTES;
-    const chunk = this.chunks[(at / CHUNK_BYTES) | 0]!;
-    return start === 0 && length >= CHUNK_BYTES ? chunk : chunk.subarray(start, start + length);
+    const extent = this.#extentAt(position);
+    const start = extent.at + position - extent.position;
+    const count = Math.min(length, extent.end - position);
+    return count === extent.bytes.length ? extent.bytes : extent.bytes.subarray(start, start + count);
+  }
+
+  #extentAt(position: number): Extent {
+    const extents = this.#extents;
+    let [low, high] = [0, extents.length - 1];
+    // Followers and the journal read what was added last.
+    if (extents[high]!.position <= position) return extents[high]!;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (extents[middle]!.end <= position) low = middle + 1;
+      else high = middle;
+    }
+    return extents[low]!;
   }
 
   piecesUpTo(end: number): Uint8Array[] {
@@ -85,12 +129,28 @@ export class HeldTail implements FileTail {
     return writing;
   }
 
+  /** Frees its buffers, once no thread reads them. Nobody may use the tail afterwards. */
+  drop(): void {
+    const free = (): void => this.#freeUpTo(Infinity);
+    if (this.#writing === null) free();
+    else void this.#writing.then(free, free);
+  }
+
   #wrote(end: number): void {
     this.#writing = this.fault = null;
     this.failedSweeps = 0;
     this.from = end;
-    const count = end === this.to ? this.chunks.length : Math.floor((end - this.#base) / CHUNK_BYTES);
-    this.#base += count * CHUNK_BYTES;
-    this.#owner.wrote(this, this.chunks.splice(0, count));
+    this.#freeUpTo(end);
+    if (end === this.to && this.file.tail === this) this.#owner.emptied(this);
+  }
+
+  #freeUpTo(end: number): void {
+    const extents = this.#extents;
+    let count = 0;
+    for (; count < extents.length && extents[count]!.end <= end; count++) {
+      this.#owner.memory.release(extents[count]!.buffer);
+    }
+    extents.splice(0, count);
+    if (this.#chunk?.users === 0) this.#chunk = null;
   }
 }

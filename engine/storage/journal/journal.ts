@@ -6,17 +6,19 @@ import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk, Soon } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
-import { KafkaError } from "../../core/model/errors.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import { scans } from "../../io/scans.ts";
 import { JOURNAL_DIRECTORY } from "../log/directory_names.ts";
 import { FileSyncer } from "../segment/syncer.ts";
-import type { AppendedBytes, Journaled, SyncJob, SyncWaiter, Syncer, TailHolder } from "../segment/syncer.ts";
+import type {
+  AppendedBytes, JointEntry, JointSyncer, Journaled, SyncJob, SyncWaiter, Syncer, TailHolder,
+} from "../segment/syncer.ts";
 import { JournalBlock, roomForEntry } from "./journal_block.ts";
 import { JournalFile } from "./journal_file.ts";
 import { BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, JOURNAL_FILES } from "./journal_format.ts";
-import type { Crc32c } from "./journal_format.ts";
 import { WriteBehind } from "./write_behind.ts";
+import { PINNED_BYTES_MIN } from "../../io/pins.ts";
+import { SYNC_STAGE } from "../../io/disk_fault.ts";
 
 export interface JournalSettings {
   /** So many logs must want a sync at one time before they share one: fewer sync their own files. */
@@ -42,6 +44,10 @@ export interface JournalSettings {
   readonly idleMs: number;
   /** Memory for what the segments do not have yet. */
   readonly heldBytesMax: number;
+  /** Receive buffers that may be pinned for the same purpose, which saves a copy. Tails are written at half of it. */
+  readonly pinnedBytesMax: number;
+  /** A shorter piece of a batch is copied. */
+  readonly pinnedFromBytes: number;
   /** A shorter segment is written at once: a held tail needs reserved blocks, and most logs are small. */
   readonly heldFromBytes: number;
   /** A held tail of this size is written without waiting for the sweep. */
@@ -60,6 +66,8 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
   fileBytesMax: 256 << 20,
   idleMs: 1_000,
   heldBytesMax: 16 << 20,
+  pinnedBytesMax: 32 << 20,
+  pinnedFromBytes: PINNED_BYTES_MIN,
   heldFromBytes: 32 * 1024,
   pieceBytes: 1 << 20,
   sweepMs: 200,
@@ -68,6 +76,9 @@ export const JOURNAL_DEFAULTS: JournalSettings = {
 
 /** Files that catch up at one time: the threads also serve the journal's own syncs. */
 const SETTLING_AT_ONCE = 2;
+
+/** Joint commits come from an embedded database, whose journal should stay as small as SQLite's. */
+const JOINT_FILE_BYTES = 8 << 20;
 
 export interface JournalOptions {
   readonly disk: Disk;
@@ -85,6 +96,8 @@ interface WaitingJob {
   readonly tail: AppendedBytes;
   readonly waiter: SyncWaiter;
 }
+
+type BlockEntries = readonly { readonly tail: AppendedBytes }[];
 
 const NO_JOBS: readonly WaitingJob[] = [];
 
@@ -104,21 +117,22 @@ const NO_JOBS: readonly WaitingJob[] = [];
  *  N3  its directory exists, durably, before anything is answered "journal"; it goes when nothing is left
  *  N4  what the journal cannot take (no room, a fault that does not latch) goes to the files
  *  N5  all entries that name a file are of one life of it: no log creates its files before `release`
+ *  N6  the entries of a joint commit are in one block, and in their files before their logs settle
  *
  * Owner: one data directory. Concurrency: one block or turn at a time (`#run`). Errors: as a Syncer.
  */
 export class Journal implements Syncer {
   readonly journaled: Journaled = { blocks: 0, entries: 0, bytes: 0 };
+  readonly joint: JointSyncer;
   readonly #options: JournalOptions;
   readonly #settings: JournalSettings;
   readonly #dir: string;
   readonly #files: FileSyncer;
-  readonly #crc32c: Crc32c;
   readonly #writeBehind: WriteBehind;
   readonly #block: JournalBlock;
   #waiting: WaitingJob[] = [];
   /** The jobs in the block that is being written. */
-  #writing = NO_JOBS;
+  #writing: BlockEntries = NO_JOBS;
   #tasks: (() => Promise<void>)[] = [];
   #isRunning = false;
   /** Logs that sync their own files now. */
@@ -131,6 +145,8 @@ export class Journal implements Syncer {
   #generation = 0;
   #stopLooking: Cancel | null = null;
   #isUsed = false;
+  /** A joint commit cannot do without the journal, so its files stay while it is idle. */
+  #isKept = false;
   #isClosed = false;
   #isStopped = false;
   /** Syncs that since then several logs wanted at one time, while there is no journal. */
@@ -140,18 +156,20 @@ export class Journal implements Syncer {
   #sharedMs = 0;
 
   constructor(options: JournalOptions) {
-    const native = scans();
     this.#options = options;
     this.#settings = { ...JOURNAL_DEFAULTS, ...options.settings };
     const { entryBytesMax, fileBytes } = this.#settings;
     const blockBytesMax = Math.min(BLOCK_BYTES_MAX, fileBytes);
     const largest = BLOCK_HEADER_BYTES + roomForEntry(entryBytesMax);
     assert(largest <= blockBytesMax, "an entry larger than a block", largest, blockBytesMax);
-    this.#block = new JournalBlock(options.dir, blockBytesMax);
+    this.#block = new JournalBlock(options.dir, blockBytesMax, this.#settings.pinnedFromBytes);
     this.#writeBehind = new WriteBehind(options.disk, options.clock, this.#settings);
     this.#dir = `${options.dir}/${JOURNAL_DIRECTORY}`;
     this.#files = new FileSyncer(options.disk, options.clock, options.sharedSyncMin);
-    this.#crc32c = native.crc32c;
+    this.joint = {
+      jointBytesMax: blockBytesMax - BLOCK_HEADER_BYTES,
+      commitJointly: (entries) => this.#alone(() => this.#commitJointly(entries)),
+    };
   }
 
   /** Only in a node that serves: a program that embeds a log finds each of its records in the file. */
@@ -292,14 +310,52 @@ export class Journal implements Syncer {
       this.#pair ??= await this.#create();
       jobs = withoutFailed(jobs);
       for (const { tail } of jobs) block.add(tail);
-      await this.#write(block, (this.#writing = jobs));
-      this.#isUsed = true;
+      this.#writing = jobs;
+      if (!this.#pair.current.hasRoomFor(block.pageBytes, this.#settings.fileBytes)) {
+        await this.#makeRoom(block.pageBytes);
+      }
+      await this.#write(block, jobs);
+      for (const { tail } of jobs) this.#writeBehind.journaled(tail.file, tail.to);
       return jobs;
     } catch (error) {
       // A disk that has latched refuses there, too.
       if (error instanceof KafkaError) for (const job of jobs) this.#syncAlone(job);
       else for (const { waiter } of jobs) waiter.syncFailed(error as Error);
       return NO_JOBS;
+    } finally {
+      block.clear();
+      this.#writing = NO_JOBS;
+    }
+  }
+
+  /** N6 */
+  async #commitJointly(entries: readonly JointEntry[]): Promise<void> {
+    const block = this.#block;
+    let mayBeDurable = false;
+    try {
+      if (this.#isClosed) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.#options.dir} is closed`);
+      this.#isKept = true;
+      this.#pair ??= await this.#create();
+      for (const entry of entries) {
+        if (entry.tail.log.failure !== null) throw entry.tail.log.failure;
+        block.addUnwritten(entry);
+      }
+      this.#writing = entries;
+      const fileBytes = Math.min(JOINT_FILE_BYTES, this.#settings.fileBytes);
+      if (!this.#pair.current.hasRoomFor(block.pageBytes, fileBytes)) await this.#makeRoom(block.pageBytes);
+      await this.#pair.current.reserve(block.pageBytes);
+      mayBeDurable = true;
+      await this.#write(block, entries);
+      for (const { store, tail } of entries) {
+        const storing = tail.log.failure === null ? store() : undefined;
+        if (storing instanceof Promise) await storing;
+      }
+    } catch (error) {
+      // The logs undo their parts. If one reused those offsets, a replay would restore only the other parts.
+      if (mayBeDurable && error instanceof DiskFault) {
+        this.#options.disk.report(new DiskFault(SYNC_STAGE, error.path, error.systemCode, error));
+      }
+      throw error;
     } finally {
       block.clear();
       this.#writing = NO_JOBS;
@@ -320,13 +376,11 @@ export class Journal implements Syncer {
     return waiting.slice(0, count);
   }
 
-  async #write(block: JournalBlock, jobs: readonly WaitingJob[]): Promise<void> {
-    if (!this.#pair!.current.hasRoomFor(block.pageBytes, this.#settings.fileBytes)) {
-      await this.#makeRoom(block.pageBytes);
-    }
+  async #write(block: JournalBlock, jobs: BlockEntries): Promise<void> {
     const { current } = this.#pair!;
     for (const { tail } of jobs) current.tellOf(tail.log);
-    await current.append(block.seal(current.use, this.#crc32c), jobs);
+    await current.append(block.seal(current.use), jobs);
+    this.#isUsed = true;
     this.journaled.blocks++;
     this.journaled.entries += jobs.length;
     this.journaled.bytes += block.pageBytes;
@@ -404,7 +458,7 @@ export class Journal implements Syncer {
   async #remove(): Promise<void> {
     const { dir, disk } = this.#options;
     const pair = this.#pair;
-    if (this.#isStopped) return;
+    if (this.#isStopped || (this.#isKept && !this.#isClosed)) return;
     if (pair !== null) {
       if (!pair.current.isVoid || !pair.other.isVoid) return;
       this.#pair = null;

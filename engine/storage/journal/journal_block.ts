@@ -1,10 +1,13 @@
 import { alignedBytes } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { AppendedBytes, JournalNote } from "../segment/syncer.ts";
+import type { AppendedBytes, JointEntry, JournalNote } from "../segment/syncer.ts";
 import {
-  BLOCK_HEADER_BYTES, PAGE_BYTES, encodePlace, pagesUpTo, sealBlock, writeEntryHead,
+  BLOCK_HEADER_BYTES, PAGE_BYTES, beginSeal, encodePlace, pagesUpTo, writeEntryHead,
 } from "./journal_format.ts";
-import type { Crc32c, Use } from "./journal_format.ts";
+import type { Use } from "./journal_format.ts";
+import type { PageCopy, PageWork } from "../../../native/page_work.ts";
+import type { DiskFile } from "../../io/disk.ts";
+import { Pins } from "../../io/pins.ts";
 
 /** What the place of an entry takes at most: names of directory and file, ids. */
 const PLACE_BYTES_MAX = 512;
@@ -13,6 +16,12 @@ const BUFFER_BYTES_MIN = 256 * 1024;
 
 /** No use of a journal file has this generation. */
 const NEVER = 0;
+
+/** Whole pages, and what the thread that writes them has to do first. */
+export interface SealedBlock {
+  readonly pages: Uint8Array;
+  readonly work: PageWork;
+}
 
 /** What an entry takes of a block at most. */
 export function roomForEntry(appendedBytes: number): number {
@@ -29,11 +38,16 @@ export function roomForEntry(appendedBytes: number): number {
 export class JournalBlock {
   readonly #dir: string;
   readonly #bytesMax: number;
+  readonly #pinnedFromBytes: number;
   #bytes: Uint8Array = new Uint8Array(0);
   #length = BLOCK_HEADER_BYTES;
+  /** Batches that are still in their receive buffers. */
+  #copies: PageCopy[] = [];
+  readonly #pins = new Pins();
 
   /** `dir`: the data directory, from which entries name their files. */
-  constructor(dir: string, bytesMax: number) {
+  constructor(dir: string, bytesMax: number, pinnedFromBytes: number) {
+    this.#pinnedFromBytes = pinnedFromBytes;
     this.#dir = dir;
     this.#bytesMax = bytesMax;
   }
@@ -45,17 +59,38 @@ export class JournalBlock {
   /** From the tail of the log's file, or its page cache. Throws a DiskFault. */
   add(tail: AppendedBytes): void {
     const { file, from, to } = tail;
-    const at = this.#begin(tail);
-    let count = file.readCached(this.#bytes, at, to - from, from);
-    if (count < to - from) count = file.read(this.#bytes, at, to - from, from);
-    assert(count === to - from, "a log file shorter than what was appended", file.path, to);
-    this.#length = at + count;
+    const origin = this.#begin(tail) - from;
+    const heldFrom = Math.min(to, Math.max(from, file.tail?.from ?? to));
+    if (from < heldFrom) this.#read(file, from, heldFrom - from, origin + from);
+    for (let position = heldFrom; position < to;) {
+      const source = file.tail!.viewAt(position, to - position);
+      const at = origin + position;
+      if (source.length >= this.#pinnedFromBytes && this.#pins.add(source)) this.#copies.push({ source, at });
+      else this.#bytes.set(source, at);
+      position += source.length;
+    }
+    this.#length = origin + to;
   }
 
-  /** Complete, in whole pages. It stays as it is until `clear`. */
-  seal(use: Use, crc32c: Crc32c): Uint8Array {
-    sealBlock(this.#bytes, this.#length, use, crc32c);
-    return this.#bytes.subarray(0, this.pageBytes);
+  addUnwritten({ pieces, tail }: JointEntry): void {
+    this.#length = this.#begin(tail);
+    for (const piece of pieces) {
+      this.#bytes.set(piece, this.#length);
+      this.#length += piece.length;
+    }
+    assert(this.#length <= this.#bytesMax, "a joint commit larger than a block", this.#length);
+  }
+
+  #read(file: DiskFile, position: number, length: number, at: number): void {
+    let count = file.readCached(this.#bytes, at, length, position);
+    if (count < length) count = file.read(this.#bytes, at, length, position);
+    assert(count === length, "a log file shorter than what was appended", file.path, position + length);
+  }
+
+  /** It stays as it is until `clear`. */
+  seal(use: Use): SealedBlock {
+    const work = beginSeal(this.#bytes, this.#length, use, this.#copies);
+    return { pages: this.#bytes.subarray(0, this.pageBytes), work };
   }
 
   get pageBytes(): number {
@@ -63,6 +98,8 @@ export class JournalBlock {
   }
 
   clear(): void {
+    this.#copies = [];
+    this.#pins.release();
     this.#length = BLOCK_HEADER_BYTES;
   }
 

@@ -1,11 +1,13 @@
 import { alignedBytes } from "../../../native/builtins.ts";
 import { DIRECT_ZERO_BYTES_MAX } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
 import type { AppendedBytes, JournaledLog } from "../segment/syncer.ts";
 import type { Use } from "./journal_format.ts";
 import { JOURNAL_FILES, PAGE_BYTES } from "./journal_format.ts";
 import { ReceiptWriter } from "./receipts.ts";
+import type { SealedBlock } from "./journal_block.ts";
+import { reserveBlocks } from "../../io/reserve_blocks.ts";
 
 /**
  * The first use of a file makes it grow, and each fsync then has to write metadata too. So a block of up to
@@ -75,15 +77,21 @@ export class JournalFile {
     return this.#position + bytes <= upTo;
   }
 
+  /** After this, a full disk cannot fail the `append` of so many bytes. */
+  reserve(bytes: number): Soon<void> {
+    const missing = this.#position + bytes - this.#writtenBytes;
+    if (missing > 0) return reserveBlocks(this.#file, this.#writtenBytes, missing + DIRECT_ZERO_BYTES_MAX);
+  }
+
   /** Writes whole pages and waits until they are on the device. */
-  async append(pages: Uint8Array, entries: readonly { readonly tail: AppendedBytes }[]): Promise<void> {
+  async append({ pages, work }: SealedBlock, entries: readonly { readonly tail: AppendedBytes }[]): Promise<void> {
     assert(pages.length % PAGE_BYTES === 0, "a block that ends within a page", pages.length);
     const end = this.#position + pages.length;
     const wantsZeros = end > this.#writtenBytes && pages.length <= ZEROED_BLOCK_BYTES_MAX;
     const room = Math.max(0, Math.floor((this.#bytesMax - end) / PAGE_BYTES) * PAGE_BYTES);
     const zeroBytes = wantsZeros ? Math.min(DIRECT_ZERO_BYTES_MAX, room) : 0;
     this.#isVoid = false; // a write that fails may have written the whole block
-    await this.#file.writeDurably({ pages, zeroBytes, position: this.#position });
+    await this.#file.writeDurably({ pages, zeroBytes, position: this.#position, work });
     this.#writtenBytes = Math.max(this.#writtenBytes, end + zeroBytes);
     this.#position = end;
     this.#receipts.add(this.#use, end, entries);

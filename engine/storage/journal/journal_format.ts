@@ -5,6 +5,8 @@ import { assert } from "../../core/base/assert.ts";
 import { uuidFromBytes } from "../../core/base/uuid.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { writeUuid } from "../../core/wire/uuid_text.ts";
+import { finishPages } from "../../../native/page_work.ts";
+import type { PageCopy, PageWork } from "../../../native/page_work.ts";
 
 /**
  * The bytes of a journal file: blocks, each written with one sync, each at the start of a page.
@@ -83,11 +85,16 @@ export function writeEntryHead(
 
 /** Completes a block whose entries stand in [BLOCK_HEADER_BYTES, length). */
 export function sealBlock(block: Uint8Array, length: number, use: Use, crc32c: Crc32c): void {
+  finishPages(block, beginSeal(block, length, use, []), crc32c);
+}
+
+/** Writes the header, and returns the work that completes the block. `copies`: what its entries still lack. */
+export function beginSeal(block: Uint8Array, length: number, use: Use, copies: readonly PageCopy[]): PageWork {
   writeInt32(block, 0, MAGIC);
   writeInt64(block, GENERATION_AT, use.generation);
   writeUuid(use.key, block, KEY_AT);
   writeInt32(block, LENGTH_AT, length);
-  writeInt32(block, CRC_AT, crc32c(block, GENERATION_AT, length) | 0);
+  return { copies, checkedStart: GENERATION_AT, checkedEnd: length, checksumAt: CRC_AT };
 }
 
 export function pagesUpTo(length: number): number {

@@ -17,6 +17,7 @@ import type { AppendedBytes } from "../segment/syncer.ts";
 import { BLOCK_HEADER_BYTES, PAGE_BYTES, readBlock, readEntries, sealBlock, writeEntryHead } from "./journal_format.ts";
 import type { Place, Use } from "./journal_format.ts";
 import { withFile } from "../../io/with_file.ts";
+import { newBytes } from "../../io/small_arrays.ts";
 
 export const RECEIPTS_SUFFIX = ".receipts";
 
@@ -96,7 +97,7 @@ export class ReceiptWriter {
   add(use: Use, blockEnd: number, entries: readonly { readonly tail: AppendedBytes }[]): void {
     let length = BLOCK_HEADER_BYTES + END_BYTES;
     for (const { tail } of entries) length += tail.log.journalNote!.place.length;
-    const receipt = new Uint8Array(length);
+    const receipt = newBytes(length);
     let at = BLOCK_HEADER_BYTES;
     for (const { tail } of entries) at = writeEntryHead(receipt, at, tail.log.journalNote!.place, tail.endOffset, 0);
     writeInt64(receipt, at, blockEnd);

@@ -7,14 +7,17 @@ import type { Disk, DiskFile } from "../../io/disk.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
 import { attempt } from "../../io/file_steps.ts";
 import type { TailHolder } from "../segment/syncer.ts";
-import { CHUNK_BYTES, HeldTail } from "./held_tail.ts";
+import { HeldTail } from "./held_tail.ts";
 import type { TailOwner } from "./held_tail.ts";
+import { CHUNK_BYTES, TailMemory } from "./tail_memory.ts";
 
 const FAILING_MS_MAX = 30_000;
 
 /** See JournalSettings. */
 interface WriteBehindSettings {
   readonly heldBytesMax: number;
+  readonly pinnedBytesMax: number;
+  readonly pinnedFromBytes: number;
   readonly pieceBytes: number;
   readonly sweepMs: number;
 }
@@ -31,14 +34,14 @@ interface WriteBehindSettings {
  * Owner: one Journal.
  */
 export class WriteBehind implements TailHolder, TailOwner {
+  readonly memory: TailMemory;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #bytesMax: number;
+  readonly #pinnedBytesMax: number;
   readonly #pieceBytes: number;
   readonly #sweepMs: number;
   readonly #tails = new Map<DiskFile, HeldTail>();
-  #spareChunks: Uint8Array[] = [];
-  #heldBytes = 0;
   #stopSweeping: Cancel | null = null;
   #isStopped = false;
 
@@ -46,23 +49,31 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#disk = disk;
     this.#clock = clock;
     this.#bytesMax = settings.heldBytesMax;
+    this.#pinnedBytesMax = settings.pinnedBytesMax;
+    this.memory = new TailMemory(settings.pinnedBytesMax, settings.pinnedFromBytes);
     this.#pieceBytes = settings.pieceBytes;
     this.#sweepMs = settings.sweepMs;
   }
 
   hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean {
-    const hasRoom = this.#heldBytes + (to - from) + 2 * CHUNK_BYTES <= this.#bytesMax;
+    const { memory } = this;
+    const hasRoom = memory.chunkBytes + (to - from) + 2 * CHUNK_BYTES <= this.#bytesMax;
     if (!hasRoom) probe("write-behind out of memory");
     if (!hasRoom || this.#isStopped) return false;
+    if (2 * memory.newlyPinnedBytes > this.#pinnedBytesMax) this.#unpinSoon();
     const tail = this.#tails.get(file) ?? this.#open(file, from);
     if (tail.fault !== null) return false;
     assert(tail.to === from, "a write that does not follow the tail", from, tail.to);
     for (const piece of pieces) tail.add(piece);
     // Under memory pressure, smaller writes let many busy logs share the budget.
-    const pieceBytes = 2 * this.#heldBytes > this.#bytesMax ? 2 * CHUNK_BYTES : this.#pieceBytes;
-    // The newest batches are excluded: if a kill tore the write, the journal could not restore them yet.
-    if (from - tail.from >= pieceBytes) this.#write(tail, from);
+    const pieceBytes = 2 * memory.chunkBytes > this.#bytesMax ? 2 * CHUNK_BYTES : this.#pieceBytes;
+    if (tail.durableTo - tail.from >= pieceBytes) this.#write(tail);
     return true;
+  }
+
+  /** A journal block with the file's bytes up to `to` is durable. */
+  journaled({ tail }: DiskFile, to: number): void {
+    if (tail instanceof HeldTail) tail.durableTo = to;
   }
 
   release(file: DiskFile): void {
@@ -73,8 +84,7 @@ export class WriteBehind implements TailHolder, TailOwner {
     } catch (error) {
       this.#latch(error);
     }
-    // A thread may still read the chunks, so they are not reused.
-    this.#heldBytes -= tail.chunks.splice(0).length * CHUNK_BYTES;
+    tail.drop();
     this.#forget(file);
   }
 
@@ -92,15 +102,14 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#stopSweeping?.();
   }
 
-  takeChunk(): Uint8Array {
-    this.#heldBytes += CHUNK_BYTES;
-    return this.#spareChunks.pop() ?? new Uint8Array(new ArrayBuffer(CHUNK_BYTES));
+  emptied({ file }: HeldTail): void {
+    this.#forget(file);
   }
 
-  wrote(tail: HeldTail, chunks: readonly Uint8Array[]): void {
-    this.#heldBytes -= chunks.length * CHUNK_BYTES;
-    for (const chunk of chunks) this.#spareChunks.push(chunk);
-    if (tail.from === tail.to) this.#forget(tail.file);
+  /** One batch of a slow partition keeps a whole buffer from being reused, so all tails that pin are written. */
+  #unpinSoon(): void {
+    this.memory.newlyPinnedBytes = 0;
+    for (const tail of this.#tails.values()) if (tail.pinsBuffers && tail.fault === null) this.#write(tail);
   }
 
   #open(file: DiskFile, position: number): HeldTail {
@@ -116,8 +125,13 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#tails.delete(file);
   }
 
-  #write(tail: HeldTail, end: number = tail.to): void {
-    if (!tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
+  /**
+   * Newer batches stay: the journal and the followers are about to read them, and if a kill tore their write, the
+   * journal could not restore them. After a fault no append is held, so the retry has to write them all.
+   */
+  #write(tail: HeldTail): void {
+    const end = tail.fault === null ? tail.durableTo : tail.to;
+    if (end > tail.from && !tail.isWriting) void attempt(() => tail.writeOut(end), throwUnlessFault);
   }
 
   #sweepLater(): void {
@@ -126,10 +140,8 @@ export class WriteBehind implements TailHolder, TailOwner {
 
   #sweep(): void {
     this.#stopSweeping = null;
-    if (this.#tails.size === 0 || this.#disk.fault !== null) {
-      this.#spareChunks = [];
-      return;
-    }
+    this.memory.newlyPinnedBytes = 0;
+    if (this.#tails.size === 0 || this.#disk.fault !== null) return this.memory.dropSpareChunks();
     for (const tail of this.#tails.values()) {
       if (tail.fault !== null && ++tail.failedSweeps * this.#sweepMs > FAILING_MS_MAX) return this.#latch(tail.fault);
       this.#write(tail);

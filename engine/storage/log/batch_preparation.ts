@@ -26,6 +26,7 @@ import { inspectNow, inspectRecords, packedRecords, refuseDamage } from "./recor
 import type { Inspection } from "./record_inspection.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
+import type { ScannedBatch } from "../../io/disk.ts";
 
 /** Of the whole process: so many batches at a time have in memory what they unpack to, or a piece of it. */
 const UNPACKING = new Semaphore(4);
@@ -81,9 +82,10 @@ export function prepareNow(
   rules: AppendRules,
   native: Scans,
   codecs: Codecs,
+  scanned?: ScannedBatch,
 ): Prepared | null {
   if (preparation === "recompress" || totalBytes(records) > PACKED_NOW_BYTES_MAX) return null;
-  const inspection = beginInspection(records, rules, native, codecs);
+  const inspection = beginInspection(records, rules, native, codecs, scanned);
   if (inspection === null) return { ok: true, records };
   const refused = inspectNow(inspection, UNPACKED_NOW_BYTES_MAX);
   if (refused === "undecided" || isOfManyRecords(refused)) return null;
@@ -97,8 +99,9 @@ export async function prepareBatch(
   rules: AppendRules,
   native: Scans,
   { codecs, unpackedBytesMax }: Pick<LogEnvironment, "codecs" | "unpackedBytesMax">,
+  scanned?: ScannedBatch,
 ): Promise<Prepared> {
-  const inspection = beginInspection(records, rules, native, codecs);
+  const inspection = beginInspection(records, rules, native, codecs, scanned);
   if (inspection === null) return { ok: true, records };
   return UNPACKING.run(async () => {
     // The cleaner needs each record in one piece.
@@ -126,10 +129,12 @@ function beginInspection(
   rules: AppendRules,
   native: Scans,
   codecs: Codecs,
+  scanned?: ScannedBatch,
 ): Inspection | null {
   const scan = new BatchScan();
   if (refuseByHeader(batch[0]!, totalBytes(batch), rules) !== null) return null;
-  if (native.scanBatch(batch, scan, SCAN_DENSE) !== SCAN_OK || refuseClientHeader(scan) !== null) return null;
+  const reason = scanned?.readInto(scan) ?? native.scanBatch(batch, scan, SCAN_DENSE);
+  if (reason !== SCAN_OK || refuseClientHeader(scan) !== null) return null;
   return { batch, scan, rules, native, codecs };
 }
 

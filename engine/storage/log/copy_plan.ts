@@ -15,6 +15,7 @@ import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { refusal, refuseScan } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
+import type { ScannedBatch } from "../../io/disk.ts";
 
 /**
  * Verifies one batch that a follower copies, in any message format, and describes it in `scan`. The topic's
@@ -25,6 +26,7 @@ export function planCopy(
   records: readonly Uint8Array[],
   scan: BatchScan,
   logEndOffset: Offset,
+  scanned?: ScannedBatch,
 ): AppendPlan | AppendRefusal {
   const magic = records[0]![batch.MAGIC_AT] ?? -1;
   if (magic === 0 || magic === 1) {
@@ -34,7 +36,7 @@ export function planCopy(
     if (!isIntact) return refusal(ErrorCode.CORRUPT_MESSAGE, `not a valid message of format ${magic}`);
     describeMessage(message, scan, logEndOffset);
   } else {
-    const reason = native.scanBatch(records, scan, 0);
+    const reason = scanned?.readInto(scan) ?? native.scanBatch(records, scan, 0);
     if (reason !== SCAN_OK) return refuseScan(reason, scan, magic);
   }
   return {

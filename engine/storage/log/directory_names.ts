@@ -117,7 +117,10 @@ export const CRASH_NOTE_FILE = "millrace.epoch";
 /** Begins the names of a key index's files in a partition's directory: see embed/database/keys/index_files.ts. */
 export const KEY_INDEX_FILE = "millrace.keys";
 
-/** See cluster/tier/owner_file.ts. Kafka ignores a file of this name. */
+/** See embed/database/space/reserve.ts. Kafka ignores a file of this name. */
+export const RESERVE_FILE = "millrace.reserve";
+
+/** See cluster/tier/ownership/owner_file.ts. Kafka ignores a file of this name. */
 export const REMOTE_OWNER_FILE = "millrace.remote";
 
 /** Where the data is when neither --dir nor log.dirs names a directory. */

@@ -13,31 +13,38 @@ import type {
  * `promise` is what `Appended.settled` hands out.
  */
 export class WriteGroup {
-  readonly promise: Promise<void>;
-  readonly #resolve: () => void;
-  readonly #reject: (error: Error) => void;
   /** The appends of the next write of the same tick: settled after these, and like them. */
   next: WriteGroup | null = null;
   /** One past the last offset of the group; known once it is written. */
   endOffset: Offset = 0 as Offset;
+  /** Null until somebody asks: a follower that streams watches the stable offset instead. */
+  #awaited: PromiseWithResolvers<void> | null = null;
+  #isSettled = false;
 
-  constructor() {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.promise = promise;
-    this.#resolve = resolve;
-    this.#reject = reject;
+  get promise(): Promise<void> {
+    assert(this.#awaited !== null || !this.#isSettled, "a write is awaited after it has settled");
+    return (this.#awaited ??= Promise.withResolvers()).promise;
   }
 
   resolve(): void {
-    for (let group: WriteGroup | null = this; group !== null; group = group.next) group.#resolve();
+    this.#resolveOwn();
+    for (let group = this.next; group !== null; group = group.next) group.#resolveOwn();
   }
 
   reject(error: Error): void {
-    for (let group: WriteGroup | null = this; group !== null; group = group.next) {
-      // A producer that asked for no answer leaves nobody to hear of it.
-      group.promise.catch(ignore);
-      group.#reject(error);
-    }
+    this.#rejectOwn(error);
+    for (let group = this.next; group !== null; group = group.next) group.#rejectOwn(error);
+  }
+
+  #resolveOwn(): void {
+    this.#isSettled = true;
+    this.#awaited?.resolve();
+  }
+
+  #rejectOwn(error: Error): void {
+    // A producer that asked for no answer leaves nobody to hear of it.
+    this.promise.catch(ignore);
+    this.#awaited!.reject(error);
   }
 }
 
@@ -140,6 +147,11 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     return this.#tail !== null || this.#mustReachFiles;
   }
 
+  /** `flush` would resolve at once. */
+  get isDurable(): boolean {
+    return !this.isDirty && this.#inFlight === null && this.#failure === null;
+  }
+
   get hasUnsyncedNames(): boolean {
     return this.#directories.size > 0 || (this.#inFlight?.directories.length ?? 0) > 0;
   }
@@ -186,6 +198,12 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     } else {
       this.touchFile(file);
     }
+  }
+
+  /** Like `wrote`, for bytes that a JointCommit made durable before they were written. */
+  wroteDurable(endOffset: Offset): void {
+    assert(this.#syncedOffset === this.#writtenOffset, "durable records follow others that are not", endOffset);
+    this.#writtenOffset = this.#syncedOffset = endOffset;
   }
 
   /** `group` wants to be durable: with the next sync, which starts now unless one is in flight. */

@@ -26,7 +26,8 @@ import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
-import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
+import { SETTLED } from "./append_result.ts";
+import type { AppendRefused, AppendResult, AppendSource, Appended } from "./append_result.ts";
 import { preparationOf, prepareBatch, prepareNow } from "./batch_preparation.ts";
 import type { Prepared } from "./batch_preparation.ts";
 import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts";
@@ -35,7 +36,7 @@ import { planCopy } from "./copy_plan.ts";
 import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
-import { GroupCommit } from "./group_commit.ts";
+import { GroupCommit, WriteGroup } from "./group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
 import { LogSegments, segmentSettings } from "./log_segments.ts";
@@ -69,12 +70,19 @@ import type { Writeback } from "./unwritten_pages.ts";
 import type { Evidence } from "./verdict.ts";
 import { findBatchRange } from "./batch_range.ts";
 import type { BatchRange } from "./batch_range.ts";
+import type { JointCommit } from "./joint_commit.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
 
 /** Of all logs of a directory. Requests that have timed out no longer hold their producers back. */
 const UNWRITTEN_BYTES_MAX = 512 << 20;
+
+/** More records than the batches of one journal block can hold. */
+const JOINT_OFFSETS_MAX = 2 ** 28;
+
+/** The write that settles a batch, null if it is settled already, or why it was refused. */
+type Stored = WriteGroup | null | AppendRefusal;
 
 export interface LogOptions {
   readonly environment: LogEnvironment;
@@ -393,26 +401,20 @@ export class Log {
     return preparationOf(this.#config, records[0]!, isOwn) !== "none";
   }
 
-  /** Checks a large batch that needs no preparation on an I/O thread. Null: `appendAsLeader` is to do it. */
-  scanBeside(records: readonly Uint8Array[]): Promise<ScannedBatch> | null {
-    const { disk } = this.#environment;
-    return disk.hasThreads ? disk.scanBeside(records, totalBytes(records)) : null;
-  }
-
   /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
-  prepareNow(records: readonly Uint8Array[], isOwn = false): Prepared | null {
+  prepareNow(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Prepared | null {
     const preparation = preparationOf(this.#config, records[0]!, isOwn);
     if (preparation === "none") return { ok: true, records };
     const { codecs } = this.#environment;
-    return prepareNow(records, preparation, this.#clientRules(), scans(), codecs);
+    return prepareNow(records, preparation, this.#clientRules(), scans(), codecs, scanned);
   }
 
   /** Any batch, off the loop unless it is small; packs anew, too. */
-  async prepare(records: readonly Uint8Array[], isOwn = false): Promise<Prepared> {
-    const prepared = this.prepareNow(records, isOwn);
+  async prepare(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Promise<Prepared> {
+    const prepared = this.prepareNow(records, isOwn, scanned);
     if (prepared !== null) return prepared;
     const preparation = preparationOf(this.#config, records[0]!, isOwn) as "inspect" | "recompress";
-    return prepareBatch(records, preparation, this.#clientRules(), scans(), this.#environment);
+    return prepareBatch(records, preparation, this.#clientRules(), scans(), this.#environment, scanned);
   }
 
   #clientRules(): AppendRules {
@@ -423,7 +425,7 @@ export class Log {
    * Checks and appends exactly one batch, given as the pieces it arrived in (the first holds at least
    * the 61-byte header, when there are so many). Offsets are decided when this returns. The bytes are
    * stamped in place; the arrays belong to the log until `settled`. `guard`: for a transactional batch,
-   * that its coordinator was asked; null, the caller does not verify. `scanned`: from `scanBeside`.
+   * that its coordinator was asked; null, the caller does not verify. `scanned`: from Disk.scanBeside.
    */
   appendAsLeader(
     records: readonly Uint8Array[],
@@ -440,7 +442,7 @@ export class Log {
     const { clock } = this.#environment;
     const native = scans();
     const { crc32c } = native;
-    const batch = encodeMarker(end, clock.wallMs(), crc32c);
+    const batch = encodeMarker(end, end.timestamp ?? clock.wallMs(), crc32c);
     return this.#appendChecked([batch], leaderEpoch, "coordinator", null, end.transactionVersion);
   }
 
@@ -471,8 +473,7 @@ export class Log {
     const rules = { config: this.#config, source, nowMs: clock.wallMs() };
     const early = refuseByHeader(head, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
-    if (scanned !== undefined) Object.assign(scan, scanned.scan);
-    const reason = scanned?.reason ?? scans().scanBatch(records, scan);
+    const reason = scanned?.readInto(scan) ?? scans().scanBatch(records, scan);
     const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
     if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
     let marker: EndTransactionMarker | null = null;
@@ -491,7 +492,9 @@ export class Log {
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     stampBatch(head, 0, baseOffset, leaderEpoch);
     if (plan.rewritesHeader) this.#rewriteHeader(records, plan);
-    return this.#store(records, batchBytes, baseOffset, plan, marker);
+    const stored = this.#store(records, batchBytes, baseOffset, plan, marker);
+    if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
+    return this.#appended(baseOffset, plan.logAppendTimeMs, stored);
   }
 
   /**
@@ -500,18 +503,30 @@ export class Log {
    * DeleteRecords can put the leader's start offset inside a batch.
    */
   appendAsFollower(records: readonly Uint8Array[]): AppendResult {
+    const stored = this.#copy(records, undefined);
+    if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
+    return this.#appended(this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP, stored);
+  }
+
+  /** The same for a follower that watches the stable offset, and so needs no result. False: it was refused. */
+  appendStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
+    const stored = this.#copy(records, scanned);
+    return stored === null || stored instanceof WriteGroup;
+  }
+
+  #copy(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): Stored {
     const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
-    if (unavailable !== null) return this.#refuse(unavailable);
+    if (unavailable !== null) return unavailable;
     const { scan } = this.#environment;
     const batchBytes = totalBytes(records);
-    const plan = planCopy(scans(), records, scan, this.logEndOffset);
-    if (!plan.ok) return this.#refuse(plan);
+    const plan = planCopy(scans(), records, scan, this.logEndOffset, scanned);
+    if (!plan.ok) return plan;
     const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
     if (scan.baseOffset < this.logEndOffset && (lastOffset < this.logEndOffset || this.sizeBytes > 0)) {
-      return this.#refuse(refusal(
+      return refusal(
         ErrorCode.OFFSET_OUT_OF_RANGE,
         `batch at ${scan.baseOffset}, the log ends at ${this.logEndOffset}`,
-      ));
+      );
     }
     const isControl = (scan.attributes & CONTROL_BIT) !== 0;
     const marker = isControl
@@ -520,7 +535,7 @@ export class Log {
     const baseOffset = scan.baseOffset as Offset;
     const epoch = scan.leaderEpoch as LeaderEpoch;
     const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch);
-    if (fault !== null) return this.#refuse(refusedByDisk(fault));
+    if (fault !== null) return refusedByDisk(fault);
     return this.#store(records, batchBytes, baseOffset, plan, marker);
   }
 
@@ -581,10 +596,12 @@ export class Log {
     baseOffset: Offset,
     maxTimestamp: TimestampMs,
     leaderEpoch: LeaderEpoch,
+    lastOffsetDelta = this.#environment.scan.lastOffsetDelta,
   ): DiskFault | null {
+    if (this.#tail.joint?.isAppending === true) return null; // `prepareJoint` has made it
     const segments = this.#segments;
     const nowMs = this.#environment.clock.wallMs();
-    const lastOffset = (baseOffset + this.#environment.scan.lastOffsetDelta) as Offset;
+    const lastOffset = (baseOffset + lastOffsetDelta) as Offset;
     try {
       const isNew = segments.newest === null;
       // Compaction may have removed the first batches; the segment's name keeps the log start offset.
@@ -623,23 +640,41 @@ export class Log {
     baseOffset: Offset,
     plan: AppendPlan,
     marker: EndTransactionMarker | null,
-  ): AppendResult {
+  ): Stored {
     const producer = this.#environment.scan;
     const { maxTimestamp } = plan;
     this.#parts.changes++;
-    const lastOffset = (baseOffset + producer.lastOffsetDelta) as Offset;
-    const batch = { records, batchBytes, baseOffset, maxTimestamp, producer, marker };
-    const settled = this.#tail.append(batch);
-    if (settled instanceof DiskFault) return this.#refuse(refusedByDisk(settled));
+    const group = this.#tail.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker });
+    return group instanceof DiskFault ? refusedByDisk(group) : group;
+  }
+
+  #appended(baseOffset: Offset, logAppendTimeMs: TimestampMs, group: WriteGroup | null): Appended {
     return {
       ok: true,
       baseOffset,
-      lastOffset,
-      logAppendTimeMs: plan.logAppendTimeMs,
+      lastOffset: (this.logEndOffset - 1) as Offset,
+      logAppendTimeMs,
       logStartOffset: this.#logStartOffset,
       duplicate: false,
-      settled,
+      settled: group?.promise ?? SETTLED,
     };
+  }
+
+  /**
+   * Makes room in one segment for the next `bytes`, before `join`. A roll seals the commit that the log is in.
+   * Throws KafkaError.
+   */
+  prepareJoint(bytes: number, maxTimestamp: TimestampMs, leaderEpoch: LeaderEpoch, source: AppendSource): void {
+    const refused = this.#refuseNow(source);
+    if (refused !== null) throw new KafkaError(refused.errorCode, refused.message);
+    this.writeStaged();
+    const fault = this.#makeRoom(bytes, this.logEndOffset, maxTimestamp, leaderEpoch, JOINT_OFFSETS_MAX);
+    if (fault !== null) throw fault;
+  }
+
+  /** All appends until `joint` is sealed become part of it. */
+  join(joint: JointCommit): void {
+    this.#tail.join(joint);
   }
 
   /** Writes what is staged now instead of at the end of the tick. */
@@ -649,6 +684,7 @@ export class Log {
 
   /** When all that was appended is written or rejected: the log needs none of its arrays any more. */
   written(): Soon<void> {
+    this.#tail.joint?.seal();
     this.writeStaged();
     return this.#queue.drained();
   }
@@ -819,6 +855,11 @@ export class Log {
     return this.#segments.sealed;
   }
 
+  /** Whether a record at or after `offset` may have made the cleaner remove an older one, since the log was opened. */
+  isCompactedBeyond(offset: number): boolean {
+    return this.compaction.reachedOffset > offset;
+  }
+
   /** Where the segment starts that still grows. */
   get activeBaseOffset(): Offset {
     return this.#segments.active?.baseOffset ?? this.logEndOffset;
@@ -837,6 +878,7 @@ export class Log {
    */
   async close(): Promise<void> {
     assert(this.#state === "open", "closing a log that is closed", this.dir);
+    this.#tail.joint?.seal();
     this.writeStaged();
     this.#state = "closing";
     try {

@@ -8,6 +8,8 @@ type PersistRecoveryPoint = (offset: Offset) => Promise<void>;
 export class LogCompaction {
   /** Since the log was opened, only records below this offset have made the cleaner remove older ones. */
   reachedOffset = 0;
+  /** Each swap may move records within their files. */
+  swapCount = 0;
   readonly #parts: LogParts;
   readonly #persistRecoveryPoint: PersistRecoveryPoint | undefined;
 
@@ -29,6 +31,7 @@ export class LogCompaction {
     while (segments.retention !== null) await segments.retention;
     if (!log.isOpen) return false;
     this.#parts.changes++;
+    this.swapCount++;
     return segments.swap(old, cleaned, contentEnd, log.config.fileDeleteDelayMs);
   }
 

@@ -26,6 +26,12 @@ export class LogRetention {
     return this.#parts.segments.deletionSync;
   }
 
+  /** Removes the files of deleted segments without waiting for file.delete.delay.ms. */
+  removeDeletedFiles(): Promise<void> {
+    this.#parts.segments.hurryDeletions();
+    return this.#parts.segments.ended();
+  }
+
   /** Returns the number of segments that were due, of which it deletes at most `countMax`. */
   enforce(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
     if (this.running !== null) return 0;

@@ -1,3 +1,4 @@
+import { assert } from "../../core/base/assert.ts";
 import { probe } from "../../core/base/probes.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
@@ -22,6 +23,8 @@ import { unattended } from "./step_queue.ts";
 import type { StepQueue } from "./step_queue.ts";
 import type { StagedTail } from "../segment/tail_writer.ts";
 import type { TailSource } from "../segment/syncer.ts";
+import type { JointCommit, JointMember } from "./joint_commit.ts";
+import { writeJointly } from "./joint_write.ts";
 
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
@@ -54,6 +57,7 @@ interface TailWrite {
   readonly endOffset: Offset;
   readonly epochs: EpochHistory["entries"];
   readonly remember: Steps | null;
+  readonly joint: JointCommit | null;
   group: WriteGroup | null;
   /** It was not done when its job was given. */
   isLate: boolean;
@@ -76,7 +80,8 @@ export interface AcceptedBatch {
  *   accepted -> staged -- end of the tick --> queued -> written -> settled (os)
  *            `-> large: queued at once                   `-> synced -> settled (commit)
  *
- * While a write is with an I/O thread, everything that comes is staged for the next one.
+ * While a write is with an I/O thread, everything that comes is staged for the next one. In an open
+ * JointCommit, everything is staged until that is sealed, and becomes durable before it is written.
  *
  * Invariants:
  *  T1  what is written in one tick is settled together; a job that fails rejects all that is not written
@@ -86,7 +91,7 @@ export interface AcceptedBatch {
  *
  * Owner: one Log. Concurrency: the log's queue runs one job at a time. Errors: DiskFault as a value.
  */
-export class LogTail implements StagedTail {
+export class LogTail implements StagedTail, JointMember {
   onUndone: ((error: Error) => void) | null = null;
   readonly #environment: LogEnvironment;
   readonly #segments: LogSegments;
@@ -108,6 +113,8 @@ export class LogTail implements StagedTail {
   #sharesCommits = false;
   /** The appends that are staged. */
   #group: WriteGroup | null = null;
+  /** The open commit to which the staged appends belong. */
+  #joint: JointCommit | null = null;
   /** Oldest first. */
   readonly #writes: TailWrite[] = [];
   #unwrittenBytes = 0;
@@ -186,11 +193,12 @@ export class LogTail implements StagedTail {
     this.stableMayHaveMoved();
   }
 
-  /** Takes the batch in: stages it, or writes it with all that is staged. Returns when it settles. */
-  append(batch: AcceptedBatch): Promise<void> | DiskFault {
+  /** Takes the batch in: stages it, or writes it with all that is staged. Null: it is settled already. */
+  append(batch: AcceptedBatch): WriteGroup | DiskFault | null {
     const segment = this.#segments.newest!;
     const { batchBytes, marker, maxTimestamp, producer, records } = batch;
     const lastOffset = (batch.baseOffset + producer.lastOffsetDelta) as Offset;
+    if (this.#joint?.isAppending === false && !this.#joint.accepts(batchBytes)) this.#joint.seal();
     segment.account(batchBytes, lastOffset, maxTimestamp);
     this.#unrememberedBytes += batchBytes + BATCH_SCAN_BYTES;
     this.#countUnwritten(batchBytes);
@@ -198,26 +206,46 @@ export class LogTail implements StagedTail {
     if (aborted !== null) segment.addAborted(aborted);
     this.#endOffset = (lastOffset + 1) as Offset;
     segment.stage(records);
+    if (this.#joint !== null) {
+      this.#joint.count(batchBytes);
+      return (this.#group ??= new WriteGroup());
+    }
     const { stagedBatchBytesMax } = this.#environment.thresholds;
     const isStaged = batchBytes < stagedBatchBytesMax && segment.stagedBytes <= STAGED_BYTES_MAX;
     if (isStaged || this.#writes.length > 0) return this.#atEndOfTick(this.#group ??= new WriteGroup());
     const write = this.#write();
     probe("batch written without staging");
     if (write.fault !== null) return write.fault;
-    if (write.isLate) return (write.group ??= new WriteGroup()).promise;
+    if (write.isLate) return (write.group ??= new WriteGroup());
     if (this.#written === null) {
-      if (!this.#wantsSync) return SETTLED;
+      if (!this.#wantsSync) return null;
       this.#addWritten(new WriteGroup());
     }
     return this.#atEndOfTick(this.#lastWritten!);
   }
 
-  #atEndOfTick(group: WriteGroup): Promise<void> {
+  get joint(): JointCommit | null {
+    return this.#joint;
+  }
+
+  join(joint: JointCommit): void {
+    if (this.#joint === joint) return;
+    assert(this.#joint === null && !this.#segments.newest!.hasStaged, "a log joins a commit with staged batches");
+    (this.#joint = joint).add(this);
+  }
+
+  sealJoint(): void {
+    const joint = this.#joint;
+    this.#joint = null;
+    if (joint !== null && this.#segments.newest!.hasStaged) this.#write(joint);
+  }
+
+  #atEndOfTick(group: WriteGroup): WriteGroup {
     if (!this.#isRegistered) {
       this.#isRegistered = true;
       this.#environment.tailWriter.writeAtEndOfTick(this);
     }
-    return group.promise;
+    return group;
   }
 
   /** When the batch that ends before `endOffset`, appended earlier, is settled. */
@@ -247,7 +275,7 @@ export class LogTail implements StagedTail {
    */
   writeStaged(): void {
     if (this.#isClosed) return;
-    if (this.#segments.newest?.hasStaged === true) this.#write();
+    if (this.#joint === null && this.#segments.newest?.hasStaged === true) this.#write();
     this.#settleWritten();
   }
 
@@ -266,6 +294,7 @@ export class LogTail implements StagedTail {
    * `plan` changes what is in memory and returns them. Throws or rejects with a DiskFault.
    */
   change(plan: () => Steps): Soon<void> {
+    this.#joint?.seal();
     // The appends of this write are settled at the end of the tick: more may go to the next segment.
     const fault = this.#segments.newest?.hasStaged === true ? this.#write().fault : null;
     if (fault !== null) throw fault;
@@ -289,7 +318,7 @@ export class LogTail implements StagedTail {
   }
 
   /** Queues what is staged. On a fault everything unwritten is undone, and its groups rejected. */
-  #write(): TailWrite {
+  #write(joint: JointCommit | null = null): TailWrite {
     const segment = this.#segments.newest!;
     const intervals = Math.max(1, this.#producers.size / PRODUCERS_PER_INTERVAL);
     const remembers = this.#unrememberedBytes > intervals * this.#environment.unrememberedBytesMax;
@@ -299,18 +328,14 @@ export class LogTail implements StagedTail {
       part: segment.takeStaged(),
       endOffset: this.#endOffset,
       epochs: this.#epochs.entries,
-      remember: remembers ? this.#remember() : null,
+      remember: remembers && joint === null ? this.#remember() : null,
+      joint,
       group: this.#group,
       isLate: false,
       fault: null,
     };
     this.#group = null;
-    const isFirst = !this.#queue.isBusy && !remembers;
-    const journal = this.#commit.isJournaled ? this.#tails : null;
-    const isDeviceBusy = this.#commit.isSyncingBelow(segment.baseOffset);
-    const writing = isFirst
-      ? segment.beginWrite(write.part, journal, isDeviceBusy)
-      : segment.write(write.part, journal, isDeviceBusy);
+    const writing = this.#begin(write);
     if (writing === null) {
       this.#producers.settle();
       this.#wrote(write);
@@ -321,7 +346,18 @@ export class LogTail implements StagedTail {
     const job = this.#queue.run(this.#steps(write, writing));
     write.isLate = job instanceof Promise;
     unattended(job);
+    // As a job of its own, it cannot delay one part of the commit.
+    if (remembers && joint !== null) unattended(this.#queue.run(this.#remember()));
     return write;
+  }
+
+  /** Null: it is written already. */
+  #begin({ joint, part, remember, segment }: TailWrite): Steps | null {
+    if (joint !== null) return writeJointly(joint, this.#commit, segment, part);
+    const isFirst = !this.#queue.isBusy && remember === null;
+    const journal = this.#commit.isJournaled ? this.#tails : null;
+    const isDeviceBusy = this.#commit.isSyncingBelow(segment.baseOffset);
+    return isFirst ? segment.beginWrite(part, journal, isDeviceBusy) : segment.write(part, journal, isDeviceBusy);
   }
 
   *#steps(write: TailWrite, writing: Steps): Steps {
@@ -345,7 +381,8 @@ export class LogTail implements StagedTail {
     }
     this.#writes.shift();
     this.#producers.settleMark();
-    this.#wrote(write);
+    if (write.joint === null) this.#wrote(write);
+    else this.#wroteDurable(write);
     if (!write.isLate) return;
     this.#settleWritten();
     if (this.#writes.length === 0) this.writeStaged();
@@ -365,6 +402,16 @@ export class LogTail implements StagedTail {
       this.#marks.push({ offset: endOffset, file: segment.file, position: part.to });
       if (this.#sharesCommits) this.#listener?.();
     }
+  }
+
+  #wroteDurable({ endOffset, epochs, group, part, segment }: TailWrite): void {
+    this.#countUnwritten(part.from - part.to);
+    this.#writtenEpochs = epochs;
+    this.#commit.wroteDurable(endOffset);
+    if (segment.hasTxnFile) this.#commit.touchDerived(segment.files.txnIndex);
+    this.#marks.push({ offset: endOffset, file: segment.file, position: part.to });
+    this.stableMayHaveMoved();
+    group?.resolve();
   }
 
   #countUnwritten(bytes: number): void {
@@ -393,7 +440,11 @@ export class LogTail implements StagedTail {
 
   #rejectUnwritten(reason: Error): void {
     const writes = this.#writes.splice(0);
+    const open = this.#joint;
+    this.#joint = null;
     for (const { group } of writes) group?.reject(reason);
+    for (const { joint } of writes) joint?.abort(reason);
+    open?.abort(reason);
     this.#group?.reject(reason);
     this.#group = null;
     this.#countUnwritten(-this.#unwrittenBytes);

@@ -5,7 +5,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
-import { LOG_START_FILE, parseOffsetCheckpoint } from "./checkpoint_file.ts";
+import { CLEANER_FILE, LOG_START_FILE, parseOffsetCheckpoint } from "./checkpoint_file.ts";
 import { partitionDirectoryName } from "./directory_names.ts";
 import { ForeignSegment, LastIndex } from "../segment/foreign_segment.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
@@ -38,6 +38,11 @@ export interface ReadOnlyLogOptions {
 /** Read at a time from the tail; a larger batch makes the buffer grow to its size. */
 const TAIL_CHUNK_BYTES = 256 * 1024;
 
+/** Most refreshes find only the zeros behind the last batch. */
+const FIRST_TAIL_BYTES = 4 * 1024;
+
+const REFRESHES_MAX = 10;
+
 const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
 
 /**
@@ -61,6 +66,9 @@ export class ReadOnlyLog {
   readonly #journaled: Map<string, JournaledRun>;
   #chunk = new Uint8Array(TAIL_CHUNK_BYTES);
   #segments: ForeignSegment[] = [];
+  readonly #identities = new WeakMap<ForeignSegment, string | null>();
+  /** Of partition.metadata. A restored directory has the same topic id, but another history. */
+  #identity: string | null = null;
   #logStartOffset = 0 as Offset;
   /** Bases of segments that have a `.swap` name only. */
   #swapped: ReadonlySet<Offset> = new Set();
@@ -80,6 +88,22 @@ export class ReadOnlyLog {
     throw new DataDirectoryError("DAMAGED", `${this.dir} has records only in the journal: ${advice}`);
   }
 
+  get disk(): Disk {
+    return this.#options.disk;
+  }
+
+  get readableSegments(): readonly ForeignSegment[] {
+    return this.#segments;
+  }
+
+  /** As Log.isCompactedBeyond. The cleaner's checkpoint lags while the files of a swap are there. */
+  isCompactedBeyond(offset: number): boolean {
+    if (this.#checkpointed(CLEANER_FILE) === undefined) return false;
+    const files = this.disk.list(this.dir).flatMap((name) => parseSegmentFileName(name) ?? []);
+    if (!files.some(({ baseOffset, kind }) => kind === LOG_SUFFIX && baseOffset > offset)) return false;
+    return files.some(({ state }) => state !== "") || (this.#checkpointed(CLEANER_FILE) ?? 0) > offset;
+  }
+
   get isGone(): boolean {
     return this.#isGone;
   }
@@ -95,19 +119,50 @@ export class ReadOnlyLog {
 
   /** Looks for what has changed. */
   refresh(): void {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return this.#refresh();
+      } catch (error) {
+        // The owner has renamed a segment since it was listed.
+        if (!(error instanceof DiskFault) || error.systemCode !== "ENOENT" || attempt === REFRESHES_MAX) throw error;
+        for (const segment of this.#segments) segment.close();
+        this.#segments = [];
+      }
+    }
+  }
+
+  #refresh(): void {
     if (this.#isGone) return;
     const bases = this.#listBases();
     if (bases === null) {
-      this.#isGone = this.#segments.length > 0;
+      this.#isGone = this.#segments.length > 0 || this.#identity !== null;
       return;
     }
     const isSame = bases.length === this.#segments.length &&
       bases.every((base, index) => this.#segments[index]!.baseOffset === base);
+    const start = Math.max(this.#logStartOffset, this.#checkpointed(LOG_START_FILE) ?? 0, bases[0] ?? 0);
     if (!isSame) this.#follow(bases);
     const tail = this.#segments.at(-1);
     if (tail === undefined) return;
     this.#addJournaled(tail.file);
     this.#extendTail(tail);
+    this.#logStartOffset = Math.min(start, this.logEndOffset) as Offset;
+  }
+
+  /** For when a compaction may have put other files in the place of those that are open. */
+  reopen(): void {
+    for (const segment of this.#segments) segment.close();
+    const hadSegments = this.#segments.length > 0;
+    this.#segments = [];
+    this.refresh();
+    this.#isGone ||= hadSegments && this.#listBases() === null;
+  }
+
+  /** A deleted file keeps its disk space for as long as any process has it open. */
+  async closeDeletedFiles(): Promise<void> {
+    for (const segment of this.#segments) {
+      if ((await this.disk.identityLater(segment.file.path)) !== this.#identities.get(segment)) return this.reopen();
+    }
   }
 
   /** Until the file has them, its last batches are read from memory. */
@@ -127,26 +182,24 @@ export class ReadOnlyLog {
   }
 
   /** As Log.planRead. */
-  planRead(from: Offset, maxBytes: number, minOneBatch: boolean): ReadPlan | OutOfRange {
-    const plan = this.#tryPlan(from, maxBytes, minOneBatch, true);
+  planRead(from: Offset, maxBytes: number, minOneBatch: boolean, bound = Infinity): ReadPlan | OutOfRange {
+    const plan = this.#tryPlan(from, bound, maxBytes, minOneBatch, true);
     if (plan !== null) return plan;
-    // A compaction has put other files in the place of those that were known.
-    for (const segment of this.#segments) segment.close();
-    this.#segments = [];
-    this.refresh();
-    return this.#tryPlan(from, maxBytes, minOneBatch, false)!;
+    this.reopen();
+    return this.#tryPlan(from, bound, maxBytes, minOneBatch, false)!;
   }
 
   /** Null, if it may be: the files are not those that were looked at. */
   #tryPlan(
     from: Offset,
+    bound: number,
     maxBytes: number,
     minOneBatch: boolean,
     mayBeNull: boolean,
   ): ReadPlan | OutOfRange | null {
-    const upTo = this.logEndOffset;
-    if (from < this.#logStartOffset || from > upTo) return OUT_OF_RANGE;
-    if (from === upTo) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
+    const upTo = Math.min(bound, this.logEndOffset) as Offset;
+    if (from < this.#logStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
+    if (from >= upTo) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
     const request = { from, upTo, maxBytes, minOneBatch, known: NOWHERE };
     try {
       const plan = planRead(this.#segments, this.#scanner, request);
@@ -183,9 +236,12 @@ export class ReadOnlyLog {
   #listBases(): Offset[] | null {
     const { disk, topicId } = this.#options;
     try {
-      const stored = disk.readAll(`${this.dir}/${PARTITION_METADATA_FILE}`);
+      const path = `${this.dir}/${PARTITION_METADATA_FILE}`;
+      const stored = disk.readAll(path);
       const metadata = stored === null ? null : parsePartitionMetadata(stored);
       if (metadata?.ok === true && metadata.value.topicId !== topicId) return null;
+      const identity = metadata?.ok === true ? disk.identityOf(path) : this.#identity;
+      if (identity !== (this.#identity ??= identity)) return null;
       const names = disk.list(this.dir).map(parseSegmentFileName);
       const logs = names.filter((name) => name !== null && name.kind === LOG_SUFFIX);
       const inState = (state: SegmentFileState) =>
@@ -212,7 +268,9 @@ export class ReadOnlyLog {
         return segment;
       }
       const state = this.#swapped.has(base) ? SWAP_SUFFIX : "";
-      return new ForeignSegment(new SegmentFiles(disk, this.dir, base, state), this.#scanner, this.#indexes);
+      const added = new ForeignSegment(new SegmentFiles(disk, this.dir, base, state), this.#scanner, this.#indexes);
+      this.#identities.set(added, disk.identityOf(added.file.path));
+      return added;
     });
     for (const segment of known.values()) segment.close();
     this.#segments.forEach((segment, index) => {
@@ -222,16 +280,13 @@ export class ReadOnlyLog {
       segment.file.tail = null;
       segment.extend(segment.file.size(), next.baseOffset);
     });
-    this.#logStartOffset = this.#readLogStart(bases[0]);
   }
 
-  /** The checkpoint is written now and then only: what was deleted since may still be read. */
-  #readLogStart(firstBase: Offset | undefined): Offset {
+  #checkpointed(file: string): number | undefined {
     const { disk, dir, partition, topic } = this.#options;
-    const bytes = disk.readAll(`${dir}/${LOG_START_FILE}`);
+    const bytes = disk.readAll(`${dir}/${file}`);
     const checkpoint = bytes === null ? null : parseOffsetCheckpoint(bytes);
-    const stored = checkpoint?.ok === true ? checkpoint.value.get(topic, partition) ?? 0 : 0;
-    return Math.max(stored, firstBase ?? 0) as Offset;
+    return checkpoint?.ok === true ? checkpoint.value.get(topic, partition) : undefined;
   }
 
   /** Takes in the whole batches that follow the known ones. */
@@ -248,8 +303,8 @@ export class ReadOnlyLog {
       if (isBatch) end = this.#scanner.baseOffset;
       else position = 0;
     }
-    while (position < fileBytes) {
-      const wanted = Math.min(this.#chunk.length, fileBytes - position);
+    for (let isFirst = true; position < fileBytes; isFirst = false) {
+      const wanted = Math.min(isFirst ? FIRST_TAIL_BYTES : this.#chunk.length, fileBytes - position);
       const count = tail.file.read(this.#chunk, 0, wanted, position);
       const result = scanStored(scans(), this.#chunk, count, this.#scan);
       for (let row = 0; row < this.#scan.count; row++) {
@@ -262,7 +317,7 @@ export class ReadOnlyLog {
       const needed = this.#scan.neededBytes;
       if (result !== SCAN_PARTIAL || count < wanted || needed > fileBytes - position) return;
       if (needed > this.#chunk.length) this.#chunk = new Uint8Array(needed);
-      else if (this.#scan.count === 0) return;
+      else if (this.#scan.count === 0 && !isFirst) return;
     }
   }
 }

@@ -342,6 +342,13 @@ export class Partition {
     return this.#log.appendAsFollower(records);
   }
 
+  /** See Log.appendStreamed. */
+  replicateStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
+    if (this.#isGone || !this.isFollowing) return false;
+    this.traffic.replicationBytesIn += totalBytes(records);
+    return this.#log.appendStreamed(records, scanned);
+  }
+
   /** What the leader says is committed, and where its log begins. */
   followOffsets(highWatermark: Offset, logStartOffset: Offset): void {
     if (!this.isFollowing) return;
@@ -442,20 +449,16 @@ export class Partition {
     records: readonly Uint8Array[],
     guard: VerificationGuard | null = null,
     isOwn = false,
+    scanned?: ScannedBatch,
   ): AppendResult | Promise<AppendResult> {
     const { log } = this;
     const before = this.#preparing;
-    const needsPreparation = log.needsPreparation(records, isOwn);
-    const scanning = needsPreparation ? null : log.scanBeside(records);
-    if (before === null && scanning === null) {
-      if (!needsPreparation) return this.append(records, "client", guard);
-      const prepared = log.prepareNow(records, isOwn);
-      if (prepared !== null) return this.#appendPrepared(prepared, guard);
+    if (before === null) {
+      if (!log.needsPreparation(records, isOwn)) return this.append(records, "client", guard, scanned);
+      const prepared = log.prepareNow(records, isOwn, scanned);
+      if (prepared !== null) return this.#appendPrepared(prepared, guard, scanned);
     }
-    const result = scanning === null
-      ? this.#prepareAndAppend(records, guard, isOwn, before)
-      : this.#appendScanned(records, guard, scanning, before);
-    return this.#holdBackLater(result);
+    return this.#holdBackLater(this.#prepareAndAppend(records, guard, isOwn, before, scanned));
   }
 
   /** Like `appendInOrder`, for a batch that `check` may refuse. The checks of one partition run one at a time. */
@@ -488,26 +491,17 @@ export class Partition {
     guard: VerificationGuard | null,
     isOwn: boolean,
     before: Promise<unknown> | null,
+    scanned?: ScannedBatch,
   ): Promise<AppendResult> {
-    const prepared = await this.log.prepare(records, isOwn);
+    const prepared = await this.log.prepare(records, isOwn, scanned);
     await before;
-    return this.#appendPrepared(prepared, guard);
+    const isUnchanged = prepared.ok && prepared.records === records;
+    return this.#appendPrepared(prepared, guard, isUnchanged ? scanned : undefined);
   }
 
-  async #appendScanned(
-    records: readonly Uint8Array[],
-    guard: VerificationGuard | null,
-    scanning: Promise<ScannedBatch>,
-    before: Promise<unknown> | null,
-  ): Promise<AppendResult> {
-    const scanned = await scanning;
-    if (before !== null) await before;
-    return this.append(records, "client", guard, scanned);
-  }
-
-  #appendPrepared(prepared: Prepared, guard: VerificationGuard | null): AppendResult {
+  #appendPrepared(prepared: Prepared, guard: VerificationGuard | null, scanned?: ScannedBatch): AppendResult {
     if (!prepared.ok) return { ...prepared, logStartOffset: this.log.logStartOffset };
-    return this.append(prepared.records, "client", guard);
+    return this.append(prepared.records, "client", guard, scanned);
   }
 
   /**

@@ -17,7 +17,8 @@ const SEQUENCE_RANGE = 2 ** 31;
 
 /** Sequences run from 0 to 2^31 - 1 and then start over. */
 export function incrementSequence(sequence: number, by: number): number {
-  return (sequence + by) % SEQUENCE_RANGE;
+  const sum = sequence + by;
+  return sum < SEQUENCE_RANGE ? sum : sum % SEQUENCE_RANGE; // this modulus is a call into the C library
 }
 
 export function decrementSequence(sequence: number, by: number): number {

@@ -7,6 +7,7 @@ import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { ProducerState } from "./producer_state.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
+import type { AbortedTransaction } from "../segment/txn_index.ts";
 
 /**
  * Takes the batches in [producers.endOffset, upTo) into the state, by their headers. False: damage was
@@ -17,6 +18,7 @@ export function replayProducers(
   segments: readonly ReadableSegment[],
   scanner: HeaderScanner,
   upTo: Offset,
+  onAborted?: (aborted: AbortedTransaction) => void,
 ): boolean {
   let isWhole = true;
   for (const segment of segments) {
@@ -29,7 +31,8 @@ export function replayProducers(
     while (scanner.next() && scanner.lastOffset < upTo) {
       if (scanner.producerId < 0) continue;
       const marker = (scanner.attributes & CONTROL_BIT) === 0 ? null : readMarker(segment, scanner);
-      producers.apply(scanner, scanner.baseOffset, scanner.maxTimestamp, marker);
+      const aborted = producers.apply(scanner, scanner.baseOffset, scanner.maxTimestamp, marker);
+      if (aborted !== null) onAborted?.(aborted);
     }
     if (scanner.ended !== "end") isWhole = false;
   }

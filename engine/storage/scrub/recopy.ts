@@ -3,19 +3,18 @@ import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT, attributesOf, producerIdOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
-import { CleanedOutput } from "../cleaner/clean_output.ts";
+import type { CleanedOutput } from "../cleaner/clean_output.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import type { CleaningPace } from "../cleaner/clean_pace.ts";
 import { endTransactionMarker } from "../segment/control_record.ts";
 import type { Log } from "../log/log.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { segmentSettings } from "../log/log_segments.ts";
 import { isOutOfRange } from "../segment/read_plan.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
-import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../segment/txn_index.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
 import type { CopiedBatch, Copy, CopySource } from "./copy_stream.ts";
+import { copyAborted, rewriteSegment } from "../cleaner/rewrite_segment.ts";
 
 export interface RecopyTask {
   readonly environment: LogEnvironment;
@@ -35,7 +34,6 @@ export interface RecopyTask {
 /** The first offset of each producer's open transaction. */
 type OpenTransactions = Map<number, Offset>;
 
-const BUFFER_BYTES = 256 * 1024;
 /** Indexes hold positions in 31 bits. */
 const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
 
@@ -75,35 +73,16 @@ export async function recopySegment(task: RecopyTask): Promise<void> {
 
 /** `open` null: the batches are the same as before, and so is the transaction index. */
 async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransactions | null): Promise<void> {
-  const { environment, log, pace } = task;
-  const { disk } = environment;
+  const { environment } = task;
   guard(task, old);
-  const freeBytes = await disk.freeBytesSoon(log.dir);
-  if (freeBytes < old.readableBytes) throw new DiskFault("repair", old.file.path, "ENOSPC");
-  const output = new CleanedOutput({
-    environment,
-    dir: log.dir,
-    baseOffset: old.baseOffset,
-    settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
-    bufferBytes: BUFFER_BYTES,
-  });
-  let sealed: SealedSegment | null = null;
-  try {
-    await output.begin();
-    if (open === null) copyTransactionIndex(old, output);
+  await rewriteSegment(task, old, old.readableBytes, async (output) => {
+    if (open === null) copyAborted(old, output);
     for await (const run of batchesOf(task, old)) {
       if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");
       for (const copied of run) add(output, copied, open);
       if (output.isFull) await output.flush();
     }
-    sealed = await output.seal(old.nextOffset, old.file);
-    for (const file of output.writtenFiles) await pace.during(file.sync());
-    await pace.during(task.beforeSwap());
-    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset);
-    if (!isSwapped) throw new CleaningAborted("the log changed during its repair");
-  } finally {
-    if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();
-  }
+  });
 }
 
 function add(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {
@@ -114,13 +93,6 @@ function add(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions 
   const aborted = open === null ? null : abortedBy(open, copied);
   if (aborted !== null) output.addAborted(aborted);
   output.add(bytes, 0, bytes.length, head.lastOffset, head.maxTimestamp);
-}
-
-function copyTransactionIndex(old: SealedSegment, output: CleanedOutput): void {
-  const index = old.abortedTransactions();
-  for (let at = 0; at + TXN_ENTRY_BYTES <= index.length; at += TXN_ENTRY_BYTES) {
-    output.addAborted(decodeTxnEntry(index, at));
-  }
 }
 
 async function* batchesOf(task: RecopyTask, segment: SealedSegment): AsyncGenerator<readonly CopiedBatch[]> {

@@ -26,6 +26,7 @@ import { TXN_ENTRY_BYTES, encodeTxnEntry } from "./txn_index.ts";
 import type { AbortedTransaction } from "./txn_index.ts";
 import { ZerosAhead } from "./zeros_ahead.ts";
 import type { TailHolder, TailSource } from "./syncer.ts";
+import { reserveBlocks } from "../../io/reserve_blocks.ts";
 
 export const SEGMENT_OFFSET_SPAN_MAX = 2 ** 31 - 1;
 
@@ -326,6 +327,18 @@ export class ActiveSegment implements ReadableSegment {
     return null;
   }
 
+  isReservedFor({ to }: SegmentWrite): boolean {
+    return !this.#hasRemains && to <= this.#allocatedBytes;
+  }
+
+  /** For a write that must not fail for lack of space. Throws DiskFault if the disk is full. */
+  *reserve({ to }: SegmentWrite): Steps {
+    if (this.#hasRemains) yield* this.#cut();
+    const [from, end] = [this.#allocatedBytes, this.#reservedEnd(to)];
+    yield* step.waitFor(reserveBlocks(this.files.log, from, end - from));
+    this.#allocatedBytes = end;
+  }
+
   /** Only over reserved blocks: a full disk has to refuse a batch before it is acknowledged. */
   #hold(write: SegmentWrite, journal: TailSource | null): boolean {
     const holder = this.#holderFor(write, journal);
@@ -592,9 +605,7 @@ export class ActiveSegment implements ReadableSegment {
     const { log } = this.files;
     const from = this.#allocatedBytes;
     if (reserve === "room") return yield* this.#room.prepare(log, from, endBytes, segmentBytes);
-    const more = Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, endBytes));
-    const wanted = reserve === "segment" ? segmentBytes : Math.min(endBytes + more, segmentBytes);
-    const end = Math.max(endBytes, wanted);
+    const end = this.#reservedEnd(endBytes);
     if (journal !== null) journal.gate.reservableBytes -= end - from;
     try {
       yield* step.waitFor(log.allocateSoon(from, end - from));
@@ -603,6 +614,12 @@ export class ActiveSegment implements ReadableSegment {
       // Reserving is a help, not a need: a nearly full disk may still hold the batch itself.
       if (!(error instanceof DiskFault)) throw error;
     }
+  }
+
+  #reservedEnd(endBytes: number): number {
+    const { reserve, segmentBytes } = this.#settings;
+    const more = Math.min(RESERVE_BYTES_MAX, Math.max(RESERVE_BYTES_MIN, endBytes));
+    return Math.max(endBytes, reserve === "segment" ? segmentBytes : Math.min(endBytes + more, segmentBytes));
   }
 
   #accounts(): SettledTail {

@@ -1,11 +1,12 @@
-import { readInt16, readInt32, writeInt16, writeInt32 } from "../../core/base/int64.ts";
+import { readInt16, readInt32, writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import { VarintCursor } from "../../core/base/varint.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
 import {
-  BATCH_HEADER_BYTES, CONTROL_BIT, NO_SEQUENCE, TRANSACTIONAL_BIT,
+  ATTRIBUTES_AT, BATCH_HEADER_BYTES, CONTROL_BIT, CRC_AT, PRODUCER_EPOCH_AT, PRODUCER_ID_AT, TRANSACTIONAL_BIT,
 } from "../../core/model/record_batch.ts";
-import { encodeRecords, sealBatch } from "../../core/model/records.ts";
+import { plainBatch } from "../../core/model/records.ts";
 import type { Crc32c } from "../../core/model/records.ts";
+import { newBytes } from "../../io/small_arrays.ts";
 
 /** Control record types that the log itself acts on; others pass through it unread. */
 export const CONTROL_ABORT = 0;
@@ -26,6 +27,8 @@ export interface TransactionEnd {
   readonly committed: boolean;
   /** Of the transaction: 2 means that `producerEpoch` was raised for the marker (KIP-890). */
   readonly transactionVersion: number;
+  /** Absent: the time of the append. */
+  readonly timestamp?: TimestampMs;
 }
 
 const MARKER_KEY_BYTES = 4;
@@ -37,14 +40,11 @@ export function encodeMarker(end: TransactionEnd, nowMs: TimestampMs, crc32c: Cr
   writeInt16(key, 2, end.committed ? CONTROL_COMMIT : CONTROL_ABORT);
   const value = new Uint8Array(MARKER_VALUE_BYTES);
   writeInt32(value, 2, end.coordinatorEpoch);
-  const region = encodeRecords([{ key, value }], nowMs);
-  return sealBatch(region, {
-    packed: region.bytes,
-    attributes: TRANSACTIONAL_BIT | CONTROL_BIT,
-    producerId: end.producerId,
-    producerEpoch: end.producerEpoch,
-    baseSequence: NO_SEQUENCE,
-  }, crc32c);
+  const bytes = plainBatch([{ key, value }], nowMs, () => 0, TRANSACTIONAL_BIT | CONTROL_BIT, newBytes);
+  writeInt64(bytes, PRODUCER_ID_AT, end.producerId);
+  writeInt16(bytes, PRODUCER_EPOCH_AT, end.producerEpoch);
+  writeInt32(bytes, CRC_AT, crc32c(bytes, ATTRIBUTES_AT, bytes.length));
+  return bytes;
 }
 
 /** Longest marker batch worth reading: one record of a 4-byte key and a 6-byte value is 78 bytes. */

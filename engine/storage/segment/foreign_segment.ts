@@ -7,8 +7,10 @@ import { OFFSET_ENTRY_BYTES, entryPosition, findOffsetEntry, likelyPosition } fr
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
 import type { SegmentFiles } from "./segment_files.ts";
 import { TIME_ENTRY_BYTES, entryTimestamp, findTimeEntry, timeEntryOffset } from "./time_index.ts";
+import { partitionPoint } from "../../core/base/partition_point.ts";
 
 const NOTHING = new Uint8Array(0);
+const BOUNDARY_INTERVAL_BYTES = 16 << 10;
 
 /**
  * ForeignSegment: a segment that another process may be writing, looked at from outside.
@@ -26,6 +28,8 @@ export class ForeignSegment implements ReadableSegment {
   readonly #indexes: LastIndex;
   readableEnd: Offset;
   readableBytes = 0;
+  /** The owner writes its index late, so these are the batch boundaries that this reader has seen. */
+  readonly #boundaries: { readonly offset: Offset; readonly position: number }[] = [];
 
   constructor(files: SegmentFiles, scanner: HeaderScanner, indexes: LastIndex) {
     this.files = files;
@@ -41,6 +45,10 @@ export class ForeignSegment implements ReadableSegment {
 
   /** Batches are whole in the first `readableBytes`, and the next one, if any, starts at `readableEnd`. */
   extend(readableBytes: number, readableEnd: Offset): void {
+    if (readableBytes < this.readableBytes) this.#boundaries.length = 0;
+    if (readableBytes >= (this.#boundaries.at(-1)?.position ?? 0) + BOUNDARY_INTERVAL_BYTES) {
+      this.#boundaries.push({ offset: readableEnd, position: readableBytes });
+    }
     this.readableBytes = readableBytes;
     this.readableEnd = readableEnd;
   }
@@ -48,7 +56,8 @@ export class ForeignSegment implements ReadableSegment {
   positionBefore(offset: Offset): number {
     const bytes = this.#indexes.entries(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
     const entry = findOffsetEntry(bytes, bytes.length / OFFSET_ENTRY_BYTES, this.baseOffset, offset);
-    const position = entry < 0 ? 0 : entryPosition(bytes, entry);
+    const seen = partitionPoint(this.#boundaries.length, (at) => this.#boundaries[at]!.offset <= offset);
+    const position = Math.max(entry < 0 ? 0 : entryPosition(bytes, entry), this.#boundaries[seen - 1]?.position ?? 0);
     return position >= 0 && position < this.readableBytes ? position : 0;
   }
 
@@ -98,7 +107,7 @@ export class ForeignSegment implements ReadableSegment {
     return largest;
   }
 
-  /** Whoever reads from outside cannot tell open transactions, so that nobody asks. */
+  /** A reader in another process asks ReadOnlyTransactions instead. */
   abortedTransactions(): Uint8Array {
     return NOTHING;
   }

@@ -30,6 +30,23 @@ export interface AppendedBytes {
   readonly endOffset: number;
 }
 
+/** Bytes of a log that are not in their file yet. See JointCommit. */
+export interface JointEntry {
+  readonly tail: AppendedBytes;
+  readonly pieces: readonly Uint8Array[];
+  /** Writes them to the file, which the log's next `settle` then covers. */
+  store(): Soon<void>;
+}
+
+export interface JointSyncer {
+  readonly jointBytesMax: number;
+  /**
+   * Makes all entries durable with one fsync, and then stores them. After a rejection either nothing was written, or
+   * the disk has latched and the next start finds all entries or none.
+   */
+  commitJointly(entries: readonly JointEntry[]): Promise<void>;
+}
+
 /** Keeps appended bytes in memory, as the `tail` of their file, in place of a write. */
 export interface TailHolder {
   /** Bytes [from, to) of the file, whose blocks are reserved. False: the caller has to write them. */
@@ -88,6 +105,7 @@ export interface SyncWaiter {
 export interface Syncer {
   /** Absent: it keeps no journal. */
   readonly journaled?: Readonly<Journaled>;
+  readonly joint?: JointSyncer;
   /** For a write of bytes [from, to) of a journaled log's segment. Null: it goes to the file. */
   holderFor?(from: number, to: number): TailHolder | null;
   problems?(): Iterable<Problem>;

@@ -1,10 +1,10 @@
 /**
  * How a node relates to the backups in its target. Cluster and node IDs prove nothing, because images fix them and
- * copies keep them, so this compares the histories of the Raft logs (cluster/raft/history.ts). No I/O.
+ * copies keep them, so this compares the histories of the Raft logs (cluster/raft/history/history.ts). No I/O.
  */
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { NO_STAMP, endOf, relate, spansOf } from "../../cluster/raft/history.ts";
-import type { History } from "../../cluster/raft/history.ts";
+import { NO_STAMP, endOf, relate, spansOf } from "../../cluster/raft/history/history.ts";
+import type { History } from "../../cluster/raft/history/history.ts";
 import { endOfLog, nameOf } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import type { RestoredFrom } from "./restored_from.ts";

@@ -3,8 +3,8 @@ import { sha256 } from "../../io/crypto/sha256.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
-import type { History } from "../../cluster/raft/history.ts";
-import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
+import type { History } from "../../cluster/raft/history/history.ts";
+import type { StoreLocation } from "../../cluster/tier/ownership/owner_file.ts";
 
 /** Bytes that are stored once, under their SHA-256. */
 export interface Chunk {

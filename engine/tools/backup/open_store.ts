@@ -1,7 +1,7 @@
 /** Opens a tiered store for CLI commands. */
-import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
-import { StoreNotes } from "../../cluster/tier/store_notes.ts";
-import { DirectTransfers } from "../../cluster/tier/transfers.ts";
+import type { StoreLocation } from "../../cluster/tier/ownership/owner_file.ts";
+import { StoreNotes } from "../../cluster/tier/ownership/store_notes.ts";
+import { DirectTransfers } from "../../cluster/tier/transfer/transfers.ts";
 import { defaultBucket, parseRemoteFlag } from "../../core/config/remote_settings.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";

@@ -1,5 +1,5 @@
-import { NEW_REPLICA, formatHistoryFile, historyPath } from "../../cluster/raft/history_file.ts";
-import { snapshotFileName } from "../../cluster/raft/snapshot_file.ts";
+import { NEW_REPLICA, formatHistoryFile, historyPath } from "../../cluster/raft/history/history_file.ts";
+import { snapshotFileName } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
 import type { AppendResult } from "../../storage/log/append_result.ts";
@@ -9,7 +9,7 @@ import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/
 import { LOG_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
 import { SHARED_SYNC_MIN } from "../../storage/segment/syncer.ts";
 import { BOOTSTRAP_FILE, newDirectoryId } from "../../cluster/metadata/log/format.ts";
-import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/raft/quorum_state.ts";
+import { QUORUM_STATE_FILE, formatQuorumState } from "../../cluster/raft/election/quorum_state.ts";
 import { encodeSnapshot } from "../../cluster/metadata/log/snapshot.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
@@ -38,7 +38,7 @@ import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
 import { batchesOfChunk, truncateBatch } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
-import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/owner_file.ts";
+import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { topicsWithCopies } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { RewoundMark } from "../../cluster/metadata/rewound.ts";

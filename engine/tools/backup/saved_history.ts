@@ -1,9 +1,9 @@
 /** The history of a Raft log in a backup. */
-import { readCommitMark } from "../../cluster/raft/commit_mark.ts";
-import { EMPTY_HISTORY, boundSpans, endOf, mergeSpans, spansBelow } from "../../cluster/raft/history.ts";
-import type { EpochSpan, History } from "../../cluster/raft/history.ts";
-import { readHistoryFile } from "../../cluster/raft/history_file.ts";
-import { LogOutline } from "../../cluster/raft/log_outline.ts";
+import { readCommitMark } from "../../cluster/raft/log/commit_mark.ts";
+import { EMPTY_HISTORY, boundSpans, endOf, mergeSpans, spansBelow } from "../../cluster/raft/history/history.ts";
+import type { EpochSpan, History } from "../../cluster/raft/history/history.ts";
+import { readHistoryFile } from "../../cluster/raft/history/history_file.ts";
+import { LogOutline } from "../../cluster/raft/log/log_outline.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";

@@ -4,7 +4,7 @@ import { readRaftBatches } from "../../cluster/metadata/log/metadata_batch.ts";
 import { MetadataReplay } from "../../cluster/metadata/log/metadata_replay.ts";
 import { decodeSnapshot } from "../../cluster/metadata/log/snapshot.ts";
 import type { Snapshot } from "../../cluster/metadata/log/snapshot.ts";
-import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
+import { parseSnapshotName } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { batchChunksOf } from "./manifest.ts";
 import type { SavedLog, SavedMetadata } from "./manifest.ts";

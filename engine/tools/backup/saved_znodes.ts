@@ -1,4 +1,4 @@
-import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
+import { parseSnapshotName } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { replay } from "../../zookeeper/stored_znodes.ts";
 import { batchChunksOf } from "./manifest.ts";

@@ -1,5 +1,5 @@
-import { readBallotFile } from "../../cluster/raft/ballot_box.ts";
-import { parseSnapshotName } from "../../cluster/raft/snapshot_file.ts";
+import { readBallotFile } from "../../cluster/raft/election/ballot_box.ts";
+import { parseSnapshotName } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { TRANSACTION_STATE_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { pause } from "../../io/clock.ts";
 import { METADATA_LOG_DIRECTORY, MEMBER_STATE_FILE, ZNODE_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
@@ -14,12 +14,12 @@ import {
 import { BOOTSTRAP_FILE } from "../../cluster/metadata/log/format.ts";
 import { EMPTY_IMAGE } from "../../cluster/metadata/image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { QUORUM_STATE_FILE } from "../../cluster/raft/quorum_state.ts";
+import { QUORUM_STATE_FILE } from "../../cluster/raft/election/quorum_state.ts";
 import { DataDirectoryError, DiskFault, UsageError } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { readReplica } from "../../zookeeper/quorum/replica_file.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
-import { endAtBackup } from "./truncation_points.ts";
+import { endAtBackup, hasCommitBy } from "./truncation_points.ts";
 import { refuseMergedFolders } from "./letter_case.ts";
 import type { Checkpoints, LiveNode, Place } from "./live_node.ts";
 import { endOfLog, endOfSegment, nameOf } from "./manifest.ts";
@@ -36,7 +36,7 @@ import { Unsteady, retryUntilConsistent } from "./unsteady.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import { readOwnerFile } from "../../cluster/tier/owner_file.ts";
+import { readOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 
 export interface BackupOptions {
@@ -128,7 +128,7 @@ class Backup {
     for (let pass = 0; pass < PASSES_MAX; pass++) {
       const timeMs = this.#tools.clock.wallMs();
       await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
-      const copied = await this.#pass(before);
+      const copied = await (isMember ? this.#pass(before) : this.#passesUpTo(timeMs, before));
       const { image, metadata } = await retryUntilConsistent(() => this.#copyMetadata());
       refuseMergedFolders(this.#node, image, copied.values());
       const logs = [...copied.values()]
@@ -150,6 +150,21 @@ class Backup {
       before = copied;
     }
     throw new UsageError("logs are compacted faster than they can be copied: raise min.compaction.lag.ms");
+  }
+
+  /**
+   * An atomic write of an embedded database has its timestamp before it is in any file, so a pass may catch only some
+   * of its parts. The next pass begins with the journal, which had all parts before the first one was written.
+   */
+  async #passesUpTo(timeMs: number, settled: Logs): Promise<Logs> {
+    let before = settled;
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      const copied = await this.#pass(settled);
+      const isLate = (log: SavedLog) => hasCommitBy(this.#tools, log, before.get(nameOf(log)), timeMs);
+      if (!(await Array.fromAsync(copied.values(), isLate)).includes(true)) return copied;
+      before = copied;
+    }
+    throw new UsageError("the clock was set back during the backup: try again");
   }
 
   /** Resolves to the newest sound backup. */

@@ -18,6 +18,19 @@ export async function endAtBackup(tools: Tools, log: SavedLog, timeMs: number): 
   return endOfLog(log);
 }
 
+/** Whether the first marker or internal batch that `log` has gained since `earlier` is one that a restore keeps. */
+export async function hasCommitBy(
+  tools: Tools,
+  log: SavedLog,
+  earlier: SavedLog | undefined,
+  timeMs: number,
+): Promise<boolean> {
+  for await (const batch of batchesOf(tools, log, earlier?.topicId === log.topicId ? endOfLog(earlier) : 0)) {
+    if (isInternalTopic(log.topic) || batch.kind === "marker") return batch.timeMs <= timeMs;
+  }
+  return false;
+}
+
 /**
  * Ends the log before the first record after `timeMs`. A record is kept despite its timestamp if it precedes the
  * end of a transaction committed by `timeMs`, because its producer's clock must have been ahead.

@@ -1,11 +1,11 @@
 /** For `backup --verify`: whether the tiered store still has the records that backups rely on. */
-import { locationText } from "../../cluster/tier/owner_file.ts";
-import type { StoreLocation } from "../../cluster/tier/owner_file.ts";
+import { locationText } from "../../cluster/tier/ownership/owner_file.ts";
+import type { StoreLocation } from "../../cluster/tier/ownership/owner_file.ts";
 import { uncovered } from "../../cluster/tier/plans.ts";
 import type { Gap } from "../../cluster/tier/plans.ts";
-import type { PartitionId } from "../../cluster/tier/remote_segment.ts";
-import type { StoreNotes } from "../../cluster/tier/store_notes.ts";
-import { describeCopies, listCopies } from "../../cluster/tier/stored_segments.ts";
+import type { PartitionId } from "../../cluster/tier/catalog/remote_segment.ts";
+import type { StoreNotes } from "../../cluster/tier/ownership/store_notes.ts";
+import { describeCopies, listCopies } from "../../cluster/tier/objects/stored_segments.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { nameOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";

@@ -1,3 +1,6 @@
+import { HostSharing } from "./host_sharing.ts";
+import type { HostedBroker } from "./host_sharing.ts";
+
 /** The input to the risk checks of `millrace cluster`. */
 export interface ClusterState {
   readonly brokers: readonly BrokerState[];
@@ -8,8 +11,7 @@ export interface ClusterState {
   readonly isQuorumHidden?: boolean;
 }
 
-export interface BrokerState {
-  readonly id: number;
+export interface BrokerState extends HostedBroker {
   readonly isInService: boolean;
   /** The broker's port responds, whether or not it is in service. Defaults to false. */
   readonly isRunning?: boolean;
@@ -54,7 +56,7 @@ const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state)].sort(
+  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state), ...hostRisks(state)].sort(
     (one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"),
   );
 }
@@ -101,7 +103,7 @@ function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
   for (const { id, unreachableAt } of brokers) {
     if (unreachableAt === undefined) continue;
     const what = `node ${id} is in service, but cannot be reached from here at ${unreachableAt}`;
-    const check = "check its --host or advertised.listeners, and the network";
+    const check = "check its --host or advertised.listeners, its TLS certificate, and the network";
     yield { kind: "at risk", what, advice: `start it if it has stopped; else ${check}` };
   }
 }
@@ -141,6 +143,29 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     const what = `${counted(tight)} no more replicas than min.insync.replicas: all must run for acks=all`;
     yield { kind: "at risk", what, advice: "give them more replicas, or lower min.insync.replicas" };
   }
+}
+
+/** Several brokers on a machine fail together. A cluster that has only one machine has no choice, and is not warned. */
+function* hostRisks({ brokers, partitions, quorum }: ClusterState): Generator<Risk> {
+  const sharing = new HostSharing(brokers);
+  if (sharing.hostCount < 2) return;
+  const movable = partitions.filter(({ replicas }) => sharing.hasRoomFor(replicas));
+  if (movable.length > 0) {
+    const what = `${counted(movable)} replicas that share a host, although another host has none`;
+    const advice = sharing.areRacksHosts ? "run" : "give each host one broker.rack of its own, then run";
+    yield { kind: "at risk", what, advice: `${advice} \`millrace rebalance\`` };
+  }
+  const fragile = partitions.filter(
+    ({ minInSync, replicas }) => !sharing.hasRoomFor(replicas) && sharing.isFragile(replicas, minInSync),
+  );
+  if (fragile.length > 0) {
+    const what = `${counted(fragile)} replicas that share a host, whose loss leaves fewer than min.insync.replicas`;
+    yield { kind: "at risk", what, advice: "add or undrain a broker on another machine, and rebalance" };
+  }
+  const voters = quorum?.voters.map(({ id }) => id) ?? [];
+  if (!sharing.isFragile(voters, Math.floor(voters.length / 2) + 1)) return;
+  const what = `controllers ${distinct(sharing.largestGroup(voters)).join(", ")} share a host that the quorum needs`;
+  yield { kind: "at risk", what, advice: 'move one: see "Several brokers on a machine" in docs/operate/sizing.md' };
 }
 
 /** Gives advice for the first detectable cause of leaderless or under-replicated partitions. */

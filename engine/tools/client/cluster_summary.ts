@@ -16,7 +16,7 @@ const BROKER_RESOURCE = 4;
 
 export interface State extends ClusterState {
   readonly clusterId: string | null;
-  readonly brokers: readonly (BrokerState & { readonly address: string | null; readonly isDrained?: boolean })[];
+  readonly brokers: readonly (BrokerState & { readonly address: string | null })[];
 }
 
 /** Resolves to null if the controllers do not respond in time. */

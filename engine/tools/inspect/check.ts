@@ -39,6 +39,7 @@ import {
   ZNODE_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
   REMOTE_OWNER_FILE,
+  RESERVE_FILE,
   parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
@@ -367,6 +368,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   SCRUB_NOTE_FILE,
   CRASH_NOTE_FILE,
   REMOTE_OWNER_FILE,
+  RESERVE_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
 

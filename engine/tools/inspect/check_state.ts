@@ -98,6 +98,8 @@ export class LogContinuity {
     const { baseOffset, lastOffsetDelta, recordsCount } = scan;
     const expected = this.#expected;
     const next = (baseOffset + lastOffsetDelta + 1) as Offset;
+    // A database replaces the deleted front of its first segment with one empty batch.
+    if (recordsCount === 0 && baseOffset === this.#firstBase) this.#firstBase = next;
     // `millrace recover --accept-loss` fills lost offsets with empty batches.
     const isDense = recordsCount === lastOffsetDelta + 1 || recordsCount === 0;
     if (expected === null || baseOffset === expected || baseOffset === this.#otherExpected) {

@@ -1,10 +1,9 @@
-import { writeInt32 } from "../../core/base/int64.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import * as batch from "../../core/model/record_batch.ts";
-import { sealBatch } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import type { EpochLine } from "../../storage/log/epoch_checkpoint.ts";
 import { encodeMarker } from "../../storage/segment/control_record.ts";
+import { emptyBatch } from "../../storage/segment/empty_batch.ts";
 import type { Gap, Marker } from "./lost_markers.ts";
 
 /** Each takes one offset. A gap had room for those that are known to have been there, so they go first. */
@@ -32,23 +31,4 @@ export function gapBatches(gap: Gap, epochs: readonly EpochLine[]): Uint8Array[]
 function markerBatch(marker: Marker, timestamp: TimestampMs): Uint8Array {
   const end = { ...marker, committed: marker.outcome === "committed", coordinatorEpoch: 0, transactionVersion: 0 };
   return encodeMarker(end, timestamp, scans().crc32c);
-}
-
-function emptyBatch(offsets: number, timestamp: TimestampMs): Uint8Array {
-  const { crc32c } = scans();
-  const packed = new Uint8Array(0);
-  const bytes = sealBatch(
-    { bytes: packed, count: offsets, baseTimestamp: timestamp, maxTimestamp: timestamp },
-    {
-      packed,
-      attributes: 0,
-      producerId: batch.NO_PRODUCER_ID,
-      producerEpoch: batch.NO_PRODUCER_EPOCH,
-      baseSequence: batch.NO_SEQUENCE,
-    },
-    crc32c,
-  );
-  writeInt32(bytes, batch.RECORDS_COUNT_AT, 0);
-  writeInt32(bytes, batch.CRC_AT, crc32c(bytes, batch.ATTRIBUTES_AT, bytes.length) | 0);
-  return bytes;
 }

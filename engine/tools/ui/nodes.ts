@@ -1,6 +1,6 @@
 import { DESCRIBE_CLUSTER, DESCRIBE_TOPIC } from "../../server/security/needs.ts";
 import { risksOf } from "../client/cluster_risks.ts";
-import type { PartitionState } from "../client/cluster_risks.ts";
+import type { BrokerState, PartitionState } from "../client/cluster_risks.ts";
 import { quorumOf, summaryOf } from "../client/cluster_summary.ts";
 import { Turn } from "../../io/async/turn.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -10,6 +10,8 @@ import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
 import { partitionCountOf, stateOf, visibleTopics } from "./topics.ts";
 import { requirePermission, may } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
+import { hostOf } from "../../cluster/metadata/plans/failure_domains.ts";
+import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
 
 const ROWS_MAX = 8;
 const topicProblems = new WeakMap<MetadataImage, readonly string[]>();
@@ -95,8 +97,17 @@ export async function describeCluster(context: RequestContext): Promise<ClusterV
   }
   const brokers = brokersOf(store).map((broker) => {
     const address = link.addressOf(broker.id);
-    return { ...broker, address: address === undefined ? null : formatHostAndPort(address.host, address.port) };
+    return {
+      ...broker,
+      ...locationOf(store.image, broker.id),
+      address: address === undefined ? null : formatHostAndPort(address.host, address.port),
+    };
   });
   const state = { clusterId: store.clusterId, brokers, partitions, quorum };
   return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(context) };
+}
+
+function locationOf(image: MetadataImage, id: number): Pick<BrokerState, "host" | "rack" | "isDrained"> {
+  const broker = image.brokers.get(id);
+  return isActive(broker) ? { host: hostOf(broker), rack: broker.rack, isDrained: isCordoned(image, broker) } : {};
 }

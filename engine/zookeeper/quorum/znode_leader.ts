@@ -1,4 +1,4 @@
-import { encodeFrames } from "../../cluster/raft/raft_batch.ts";
+import { encodeFrames } from "../../cluster/raft/log/raft_batch.ts";
 import type { WriteBatch } from "../../cluster/raft/leading.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";

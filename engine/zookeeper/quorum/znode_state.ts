@@ -1,10 +1,10 @@
 import { NO_POSITION } from "../../cluster/raft/position.ts";
 import type { LogPosition } from "../../cluster/raft/position.ts";
-import { isOfVoters, readRawBatches } from "../../cluster/raft/raft_batch.ts";
-import type { ControlRecord } from "../../cluster/raft/raft_batch.ts";
+import { isOfVoters, readRawBatches } from "../../cluster/raft/log/raft_batch.ts";
+import type { ControlRecord } from "../../cluster/raft/log/raft_batch.ts";
 import type { ReplicatedState } from "../../cluster/raft/replicated_state.ts";
-import { readSnapshot } from "../../cluster/raft/snapshot_file.ts";
-import type { SnapshotId, SnapshotSource } from "../../cluster/raft/snapshot_file.ts";
+import { readSnapshot } from "../../cluster/raft/snapshots/snapshot_file.ts";
+import type { SnapshotId, SnapshotSource } from "../../cluster/raft/snapshots/snapshot_file.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import { scans } from "../../io/scans.ts";

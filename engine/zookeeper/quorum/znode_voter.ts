@@ -1,7 +1,7 @@
-import { encodeFrames, readRawBatches } from "../../cluster/raft/raft_batch.ts";
+import { encodeFrames, readRawBatches } from "../../cluster/raft/log/raft_batch.ts";
 import type { Leader, WriteBatch } from "../../cluster/raft/leading.ts";
 import { isPeerError } from "../../cluster/raft/peers.ts";
-import { RaftLog } from "../../cluster/raft/raft_log.ts";
+import { RaftLog } from "../../cluster/raft/log/raft_log.ts";
 import { QUORUM_TIMES, RaftVoter } from "../../cluster/raft/raft_voter.ts";
 import type { VoterOptions } from "../../cluster/raft/raft_voter.ts";
 import type { Progress } from "../../cluster/raft/replica_progress.ts";

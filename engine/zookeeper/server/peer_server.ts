@@ -1,6 +1,6 @@
 /** The port on which the servers of an ensemble reach each other. It serves Raft's requests and no others. */
-import { FORWARDED_WRITE_API, RAFT_APIS } from "../../cluster/raft/quorum_table.ts";
-import type { FindQuorum, QuorumApi, ServedQuorum } from "../../cluster/raft/quorum_table.ts";
+import { FORWARDED_WRITE_API, RAFT_APIS } from "../../cluster/raft/voters/quorum_table.ts";
+import type { FindQuorum, QuorumApi, ServedQuorum } from "../../cluster/raft/voters/quorum_table.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { describeError } from "../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";

@@ -38,8 +38,9 @@ Usage: bun run conformance [SUITE[:PATTERN] ...] [flags]
   --obtain         only fetch and build what is missing of the suites
   --json           results as JSON on standard output
 
-A whole suite against Millrace goes into test/external/conformance/REPORT.md and docs/kafka.md, one against Apache Kafka
-into test/external/conformance/BASELINE.md; a part of one, or another broker, is only shown. The exit code is 0 when every
+A whole suite against Millrace goes into test/external/conformance/REPORT.md and docs/reference/conformance.md,
+one against Apache Kafka into test/external/conformance/BASELINE.md;
+a part of one, or another broker, is only shown. The exit code is 0 when every
 suite could be obtained and every case of must_pass.txt passed.
 `;
 

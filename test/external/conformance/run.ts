@@ -23,7 +23,7 @@ import { judge, type Verdict } from "./verdict.ts";
 const REPORT = join(import.meta.dir, "REPORT.md");
 const BASELINE = join(import.meta.dir, "BASELINE.md");
 /** Holds the report card. */
-const PAGE = join(import.meta.dir, "../../../docs/kafka.md");
+const PAGE = join(import.meta.dir, "../../../docs/reference/conformance.md");
 
 /** Folders of brokers, for a run that is interrupted. */
 const temporaryFolders = new Set<string>();

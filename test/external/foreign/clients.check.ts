@@ -1,4 +1,4 @@
-/** Runs the docs/clients.md examples on a plain broker and a `millrace secure` one, changing only the port. */
+/** Runs the docs/develop/clients.md examples on a plain broker and a `millrace secure` one, changing only the port. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ interface Example {
   run(file: string, cwd: string): Promise<string>;
 }
 
-const PAGE = readPage("docs/clients.md");
+const PAGE = readPage("docs/develop/clients.md");
 /** The comments that the page's snippets replace, in their order. */
 const PLACEHOLDER = /(?:\/\/|#) security \w+/g;
 const RUN_TIMEOUT_MS = 180_000;
@@ -71,7 +71,7 @@ const EXAMPLES: readonly Example[] = [
   },
 ];
 for (const { heading, whyNot } of EXAMPLES) {
-  if (whyNot !== null) console.error(`skipped: the ${heading} example of docs/clients.md: ${whyNot}`);
+  if (whyNot !== null) console.error(`skipped: the ${heading} example of docs/develop/clients.md: ${whyNot}`);
 }
 
 function sourceOf({ heading, language }: Example, isSecured: boolean): string {
@@ -110,7 +110,7 @@ function newFolder(name: string): string {
   return join(root, name);
 }
 
-describe("docs/clients.md", () => {
+describe("docs/develop/clients.md", () => {
   beforeAll(() => printed([process.execPath, MAIN, "secure"], root), PAGE_TIMEOUT_MS);
 
   test("has no client that is not run here", () => {

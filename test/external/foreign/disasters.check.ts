@@ -1,4 +1,4 @@
-/** Tests each row of "Disaster recovery" in docs/cluster.md on three node processes. */
+/** Tests each row of "Disaster recovery" in docs/reference/cluster-failures.md on three node processes. */
 import { afterEach, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -192,7 +192,7 @@ const FATAL_CALLS = [
   { call: "mkdir,mkdirat", most: 50 },
   { call: "write", most: 300 },
 ] as const;
-const NTH = [1, 2, 3, 5, 8, 13, 25];
+const NTH = process.env["MILLRACE_NTH"]?.split(",").map(Number) ?? [1, 2, 3, 5, 8, 13, 25];
 const NTH_RANDOM_COUNT = Number(process.env["MILLRACE_ROUNDS"] ?? 4);
 const CODE_OF_SIGKILL = 128 + 9;
 

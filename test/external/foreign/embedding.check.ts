@@ -18,6 +18,7 @@ import { join } from "node:path";
 import { Kafka as Client, logLevel } from "kafkajs";
 import { openLog } from "../../../engine/embed/index.ts";
 import { Kafka, whyNoKafka } from "../../support/kafka/kafka.ts";
+import { writeManifest } from "../../support/programs/manifest.ts";
 import { hasProgram, Program, run } from "../../support/programs/process.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
@@ -51,13 +52,15 @@ async function newProject(name: string, source: string): Promise<string> {
   const folder = join(base, name);
   mkdirSync(folder);
   await must([process.execPath, "init", "-y"], folder);
+  writeManifest(folder, JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as object);
   await must([process.execPath, "add", source], folder);
   return folder;
 }
 
 /** Programs in README.md and the docs. */
 function examples(): string[] {
-  const pages = [join(ROOT, "README.md"), ...readdirSync(join(ROOT, "docs")).map((name) => join(ROOT, "docs", name))];
+  const names = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" });
+  const pages = [join(ROOT, "README.md"), ...names.map((name) => join(ROOT, "docs", name))];
   return pages
     .filter((path) => path.endsWith(".md"))
     .flatMap((path) => [...readFileSync(path, "utf8").matchAll(/^```ts\n([\s\S]*?)^```$/gm)])

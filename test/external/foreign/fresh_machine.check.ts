@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, 
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { blocksOf, onPort, readPage } from "../../support/docs/pages.ts";
+import { writeManifest } from "../../support/programs/manifest.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
 import { hasProgram, Program, type RunResult, run } from "../../support/programs/process.ts";
 import { until } from "../../support/programs/until.ts";
@@ -138,7 +139,7 @@ describe.skipIf(WHY_NOT !== null)("a machine with Node.js and npm alone", () => 
     expect(existsSync(join(cwd, "node_modules/kafkajs"))).toBe(true);
   }, TIMEOUT_MS * 2);
 
-  test("npm pack, installed in an empty folder, gives npx millrace", async () => {
+  test("npm pack, installed in a new project, gives npx millrace", async () => {
     const root = newRoot();
     offer(root, "node", "npm", "npx", "sh");
     const cwd = await clone(root);
@@ -146,6 +147,7 @@ describe.skipIf(WHY_NOT !== null)("a machine with Node.js and npm alone", () => 
     expect(packed.code, packed.stderr).toBe(0);
     const folder = join(root, "user");
     mkdirSync(folder);
+    writeManifest(folder);
     const installed = await runBare(root, ["npm", "install", "--no-audit", join(cwd, packed.stdout.trim())], { cwd: folder });
     expect(installed.code, installed.stderr).toBe(0);
     rmSync(cwd, { recursive: true }); // nothing of it may be needed

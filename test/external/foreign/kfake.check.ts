@@ -5,11 +5,11 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
-import { BenchSession } from "../../../engine/cli/bench/bench_session.ts";
-import { openSide } from "../../../engine/cli/bench/open_side.ts";
-import { DEFAULT_PLANS } from "../../../engine/cli/bench/plan.ts";
+import { BenchSession } from "../../../engine/tools/bench/bench_session.ts";
+import { openSide } from "../../../engine/tools/bench/open_side.ts";
+import { DEFAULT_PLANS } from "../../../engine/tools/bench/plan.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
-import { SystemProcessHost } from "../../../engine/cli/bench/process_host.ts";
+import { SystemProcessHost } from "../../../engine/tools/bench/process_host.ts";
 import { sessionOptions } from "../../support/bench/session_options.ts";
 import { hasProgram } from "../../support/programs/process.ts";
 import { DOWNLOAD, retry } from "../../support/programs/retry.ts";

@@ -41,7 +41,7 @@ beforeAll(async () => {
   symlinkSync(join(ROOT, "node_modules"), join(clone, "node_modules"));
   const archive = (await mustRun(["npm", "pack", "--silent"], { cwd: clone })).stdout.trim();
   await mustRun(["tar", "xf", join(clone, archive)], { cwd: root });
-  await mustRun(["npm", "run", "compile"], { cwd: clone });
+  await mustRun(["npm", "run", "compile"], { cwd: clone, env: { MILLRACE_COMMIT: "0123456789abcdef" } });
   renameSync(join(clone, "build/millrace"), FILE);
   rmSync(clone, { recursive: true });
   mkdirSync(BARE.env.TMPDIR);
@@ -82,6 +82,10 @@ test.skipIf(!HAS_BOTH)("the archive has a library for each processor, which asks
 test.skipIf(!HAS_COMPILER)("the package loads its library without a compiler", async () => {
   const script = 'console.log(require("./package/native/native.ts").loadNative("cc").build)';
   expect((await mustRun([process.execPath, "-e", script], BARE)).stdout).toBe("cc\n");
+});
+
+test("the executable names the commit that its build was given", async () => {
+  expect((await mustRun([FILE, "--version"], BARE)).stdout).toEndWith(" (01234567)\n");
 });
 
 test("one file: every codec, in and out and packed anew by the broker; metrics; the image's health check", async () => {

@@ -1,5 +1,5 @@
 /**
- * A real Prometheus, configured from docs/monitoring, scrapes a node under load for MILLRACE_SECONDS. The tests compare
+ * A real Prometheus, configured from deploy/monitoring, scrapes a node under load for MILLRACE_SECONDS. The tests compare
  * its samples with the clients' own counts.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -14,7 +14,7 @@ import type { Series } from "../../support/scrape.ts";
 import { startPeer } from "../../support/programs/peer.ts";
 import { Program, freePort, hasProgram, mustRun, run } from "../../support/programs/process.ts";
 
-const DOCS = join(import.meta.dir, "../../../docs/monitoring");
+const DOCS = join(import.meta.dir, "../../../deploy/monitoring");
 const ALERTS = join(DOCS, "alerts.yml");
 const SECONDS = Number(process.env["MILLRACE_SECONDS"] ?? 10);
 /** The scrape interval also caps the scrape timeout, and the machine may be busy. */
@@ -40,6 +40,7 @@ const ALERT_CASES: Record<string, [series: string, quiet: string, firing: string
   Problem: ['millrace_problems{kind="disk_nearly_full",level="error"}', "0+0x70", "1+0x70"],
   SlowSyncs: ['millrace_sync_seconds{quantile="0.99"}', "0.01+0x70", "2+0x70"],
   EventLoopLate: ['millrace_event_loop_delay_seconds{quantile="0.99"}', "0.002+0x70", "1+0x70"],
+  EventLoopBusy: ["millrace_event_loop_cpu_seconds_total{}", "0+30x70", "0+55x70"],
   RecordsRefused: ['kafka_server_brokertopicmetrics_failedproducerequests_total{topic="orders"}', "5+0x70", "0+5x70"],
   CompactionBehind: ["millrace_compaction_backlog_bytes{}", "2e9+0x30 0 2e9+0x40", "2e9+0x70"],
   ConsumerLagGrows: ["kafka_consumergroup_lag_sum{}", "9000-10x70", "9000+10x70"],

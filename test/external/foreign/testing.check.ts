@@ -1,10 +1,11 @@
-/** The examples of docs/testing.md, in a project that has installed the archive of `npm pack`. */
+/** The examples of docs/develop/testing.md, in a project that has installed the archive of `npm pack`. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { devDependencies } from "../../../package.json";
 import { PAGE_TIMEOUT_MS, ROOT, WHY_NOT, blocksOf, readPage } from "../../support/docs/pages.ts";
+import { writeManifest } from "../../support/programs/manifest.ts";
 import { hasProgram, mustRun, run } from "../../support/programs/process.ts";
 
 const HAS_OTHERS = hasProgram("python3") && hasProgram("kcat");
@@ -14,10 +15,10 @@ if (!HAS_OTHERS) console.error("skipped: the test kit from Python: no python3 or
 describe.skipIf(WHY_NOT !== null)("millrace/testing, installed", () => {
   const cwd = mkdtempSync(join(tmpdir(), "millrace-installed-"));
   const must = (...command: string[]) => mustRun(command, { cwd, timeoutMs: PAGE_TIMEOUT_MS });
-  const example = (language: string) => blocksOf(readPage("docs/testing.md"), language)[0]!.text;
+  const example = (language: string) => blocksOf(readPage("docs/develop/testing.md"), language)[0]!.text;
   beforeAll(async () => {
     const archive = (await must("npm", "pack", "--silent", "--ignore-scripts", ROOT)).stdout.trim();
-    writeFileSync(join(cwd, "package.json"), '{ "type": "module" }');
+    writeManifest(cwd, { type: "module" });
     const others = (["kafkajs", "bun-types"] as const).map((name) => `${name}@${devDependencies[name]}`);
     await must("npm", "install", "--prefer-offline", "--no-audit", "--no-fund", `./${archive}`, ...others);
   }, PAGE_TIMEOUT_MS);

@@ -3,9 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { version } from "../../../package.json";
+import { writeManifest } from "../../support/programs/manifest.ts";
 import { Program, freePort, mustFetch, mustRun } from "../../support/programs/process.ts";
 import { ROOT, pack } from "../../support/runtimes/runtimes.ts";
+import { VERSION_LINE } from "../../support/programs/version.ts";
 
 const TIMEOUT_MS = 900_000;
 const YARN = "@yarnpkg/cli-dist@4.19.0";
@@ -22,7 +23,7 @@ test(
     const [tools, cwd] = [join(base, "tools"), join(base, "project")];
     for (const folder of [tools, cwd]) {
       mkdirSync(folder);
-      writeFileSync(join(folder, "package.json"), '{ "private": true }');
+      writeManifest(folder);
     }
     writeFileSync(join(cwd, "yarn.lock"), "");
     await mustFetch(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", YARN], { cwd: tools });
@@ -35,7 +36,7 @@ test(
     };
     await mustFetch([...yarn, "add", `millrace@file:${await pack(base)}`], { cwd, env, timeoutMs: TIMEOUT_MS });
     const millrace = (args: string[], input = "") => mustRun([...yarn, "millrace", ...args], { cwd, env, input });
-    expect((await millrace(["--version"])).stdout).toBe(`millrace ${version}\n`);
+    expect((await millrace(["--version"])).stdout).toBe(VERSION_LINE);
 
     const port = String(freePort());
     const serve = ["serve", "--dir", join(base, "data"), "--port", port, "--page-port", "off"];

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bundleForNodejs } from "../../../engine/cli/package/nodejs_bundle.ts";
+import { bundleForNodejs } from "../../../engine/packaging/nodejs_bundle.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 

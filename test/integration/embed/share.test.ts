@@ -254,7 +254,7 @@ describe("readOnly", () => {
       expect(await log.offsetForTimestamp(4500)).toBe(4 as never);
       expect(await codeOf(log.append({ value: "x" }))).toBe("USAGE");
       expect(await codeOf(log.flush())).toBe("USAGE");
-      expect(await codeOf(log.read({ isolation: "committed" }).next())).toBe("USAGE");
+      expect(await values(log.read({ isolation: "committed" }))).toEqual(["1000", "2000", "3000", "p", "q"]);
       expect(await codeOf(log.read({ from: 6 }).next())).toBe("OFFSET_OUT_OF_RANGE");
     }
     expect(snapshotOf(dir)).toEqual(before);

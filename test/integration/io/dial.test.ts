@@ -11,6 +11,7 @@ import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
 import type { TcpEvents, TcpStream } from "../../../engine/io/tcp_stream.ts";
 import { freePorts, hasProgram, run } from "../../support/programs/process.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";
+import { VERSION_LINE } from "../../support/programs/version.ts";
 
 const DEAF: TcpEvents = { onData() {}, onEnd() {} };
 const CLI = `${import.meta.dir}/../../../engine/cli/main.ts`;
@@ -126,6 +127,6 @@ describe.skipIf(!hasNamespaces || loadNative().build === "off")("in a network na
       process.argv = ["bun", "millrace", "--version"];
       await import("${CLI}");`,
     );
-    expect([code, stdout]).toEqual([0, expect.stringMatching(/^millrace \S+\n$/)]);
+    expect([code, stdout]).toEqual([0, VERSION_LINE]);
   }, 90_000);
 });

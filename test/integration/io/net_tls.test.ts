@@ -214,7 +214,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
       await expect(dial(open, keystore)).rejects.toThrow("not trusted");
     });
 
-    test.each(["employee.p12", "employee_aes.p12"])(
+    test.each(["employee.p12", "employee_aes.p12", "employee_ber.p12"])(
       "the chain of the PKCS12 key store %s is still sent, in its order",
       async (name) => {
         const identity = identityOf({ ...P12, "ssl.keystore.location": certificatePath(name) });
@@ -275,7 +275,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
     expect((await visit(port, shown("stranger"))).server).toBe("renewed");
   }, 30_000);
 
-  test.each(["trusted.p12", "trusted_rc2.p12", "trusted_3des.p12", "trusted.jks"])(
+  test.each(["trusted.p12", "trusted_rc2.p12", "trusted_3des.p12", "trusted_ber.p12", "trusted.jks"])(
     "Java's %s tells whose certificates are good",
     async (name) => {
       const store = { "ssl.truststore.location": certificatePath(name), "ssl.truststore.password": "secret" };

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
 import { FrameReceiver } from "../../../engine/io/reactor/frame_receiver.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
-import { seededRandom } from "../../../engine/cli/bench/statistics.ts";
+import { seededRandom } from "../../../engine/tools/bench/statistics.ts";
 import { loadNative } from "../../../native/native.ts";
 
 const LONG = 100_000;

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
-import { pemBlock } from "../../../engine/core/model/certificate.ts";
+import { pemBlock } from "../../../engine/io/pki/pem.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
 import type { Listener, Socket, TlsListening } from "../../../engine/io/net.ts";
 import { SystemNet } from "../../../engine/io/runtime/net_system.ts";
@@ -101,7 +101,7 @@ const REFUSED: Record<string, Recipe> = {
   ),
   ...issuedBy("r_expired", "r_rsa512", "r_nobc", "r_kuonly"),
 };
-/** The policy allows them, but Bun's library does not implement their keys: docs/security.md. */
+/** The policy allows them, but Bun's library does not implement their keys: docs/reference/tls.md. */
 const NEED_OPENSSL: Record<string, Recipe> = { rsapss: { key: "RSA-PSS:1024" }, ...issuedBy("i_pss") };
 const ALL: Record<string, Recipe> = { ...OTHERS, ...ADMITTED, ...REFUSED, ...NEED_OPENSSL, ...issuedBy("i_second") };
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { testBroker } from "../../../engine/embed/testing/index.ts";
 import type { TestBroker } from "../../../engine/embed/testing/index.ts";
-import { Rest, avroRecord } from "../../support/registry/rest.ts";
+import { Rest, avroRecord, byId } from "../../support/registry/rest.ts";
 
 let cluster: TestBroker;
 let nodes: Rest[];
@@ -26,10 +26,7 @@ describe("registration", () => {
     expect(ids.map((each) => new Set(each).size)).toEqual(names.map(() => 1));
     expect(new Set(ids.flat()).size).toBe(names.length);
     for (const node of nodes)
-      expect(await node.get(`/schemas/ids/${ids[7]![0]}`)).toEqual({
-        schemaType: "AVRO",
-        schema: avroRecord(names[7]!),
-      });
+      expect(await node.get(`/schemas/ids/${ids[7]![0]}`)).toEqual(byId(names[7]!, avroRecord(names[7]!)));
   });
 
   test("one schema has one id in all subjects, however it is spelled", async () => {

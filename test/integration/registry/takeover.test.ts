@@ -7,8 +7,9 @@ import { openLog, startBroker } from "../../../engine/embed/index.ts";
 import type { EmbeddedBroker } from "../../../engine/embed/index.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 import { until } from "../../support/programs/until.ts";
-import { Rest, avroRecord } from "../../support/registry/rest.ts";
+import { Rest, avroRecord, byId } from "../../support/registry/rest.ts";
 import { adminAt } from "../../support/testing/clients.ts";
+import { COLLAPSED, PROTOBUF, SPELLED_OUT, indexesOfDeposit } from "../../support/registry/nested_messages.ts";
 
 type Pair = readonly [key: string, value: string | null];
 
@@ -32,6 +33,8 @@ const stored = (subject: string, version: number, id: number, schema: string, mo
   keyOf(subject, version),
   JSON.stringify({ subject, version, id, schema, deleted: false, ...more }),
 ];
+
+const LEVEL: Pair = ['{"keytype":"CONFIG","subject":null,"magic":0}', '{"compatibilityLevel":"FULL"}'];
 
 async function append(records: readonly Pair[], policy = "compact"): Promise<void> {
   await using log = await openLog({ dir, topic: "_schemas", config: { "cleanup.policy": policy } });
@@ -58,7 +61,7 @@ test("a schema that another registry formatted is found, and gets no second vers
     ['{"keytype":"NOOP","magic":0}', null],
     stored("s", 1, 7, sorted),
     stored("gone", 1, 8, '"int"', { deleted: true }),
-    ['{"keytype":"CONFIG","subject":null,"magic":0}', '{"compatibilityLevel":"FULL"}'],
+    LEVEL,
   ]);
   await using broker = await start();
   const rest = new Rest(broker.registryUrl!);
@@ -67,7 +70,7 @@ test("a schema that another registry formatted is found, and gets no second vers
     schema: sorted,
   });
   expect(await rest.register("s", avroRecord("R", "a"))).toBe(7);
-  expect(await rest.get("/schemas/ids/8")).toEqual({ schemaType: "AVRO", schema: '"int"' });
+  expect(await rest.get("/schemas/ids/8")).toEqual(byId("gone", '"int"', true));
   expect([await rest.get("/subjects"), await rest.get("/config")]).toEqual([["s"], { compatibilityLevel: "FULL" }]);
   expect(warnings).toEqual([]);
 });
@@ -84,6 +87,41 @@ test("a stored schema with an invalid default stays usable, but no new one is ac
   expect(await printed(["consume", ...decoding, "--from-beginning", "--exit-at-end"])).toBe('{"a":1}\n');
   expect(await rest.register("s", avroRecord("R", "a"))).toBe(8);
   expect((await rest.call("POST", "/subjects/t/versions", { schema: withDefault("T") })).body.error_code).toBe(42201);
+});
+
+const TO_MISSING = { references: [{ name: "A", subject: "missing", version: 1 }] };
+const holderOf = (type: unknown) => JSON.stringify({ type: "record", name: "B", fields: [{ name: "a", type }] });
+
+test("a stored schema whose reference is missing is found by its text, but no new one is accepted", async () => {
+  await append([stored("s", 1, 7, holderOf("A"), TO_MISSING), LEVEL]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  const body = { schema: holderOf("A"), ...TO_MISSING };
+  expect(await rest.ok("POST", "/subjects/s", body)).toMatchObject({ id: 7 });
+  expect(await rest.register("s", body.schema, TO_MISSING)).toBe(7);
+  const refusal = { error_code: 42201, message: expect.stringContaining("register it first") };
+  expect((await rest.call("POST", "/subjects/new/versions", body)).body).toEqual(refusal);
+  await rest.ok("PUT", "/mode/new", { mode: "IMPORT" });
+  expect((await rest.call("POST", "/subjects/new/versions", { ...body, id: 9 })).body).toEqual(refusal);
+});
+
+test("once its missing reference is registered, a stored schema is found in other spellings", async () => {
+  await append([stored("s", 1, 7, holderOf("A"), TO_MISSING), LEVEL]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  const inlined = holderOf(JSON.parse(avroRecord("A")));
+  expect(await rest.code("POST", "/subjects/s", { schema: inlined })).toBe(40403);
+  await rest.register("missing", avroRecord("A"));
+  expect(await rest.register("s", inlined)).toBe(7);
+});
+
+test("once its missing reference is registered, an id with a collapsed map entry is listed as at risk", async () => {
+  await append([stored("s", 1, 7, COLLAPSED, { ...PROTOBUF, ...TO_MISSING }), LEVEL]);
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  expect(await rest.get("/message-indexes")).toEqual([]);
+  await rest.register("missing", 'syntax = "proto3"; message A {}', PROTOBUF);
+  expect(await rest.get("/message-indexes")).toEqual([7]);
 });
 
 test("clients of schemas that Karapace has reordered or spelled out keep their ids", async () => {
@@ -177,10 +215,16 @@ test("what cannot be honoured is reported, and its ids are not used", async () =
   ]);
   await using broker = await start();
   const rest = new Rest(broker.registryUrl!);
-  expect(await rest.get("/schemas/ids/1?subject=b")).toEqual({ schemaType: "AVRO", schema: '"long"' });
+  expect(await rest.get("/schemas/ids/1?subject=b")).toEqual(byId("b", '"long"'));
   expect(await rest.register("c", '"long"')).toBe(32); // 31 is reserved in place of 30
-  await until("the warnings", () => warnings.length === 4);
-  expect(warnings.map((text) => text.split(": ").at(-1))).toEqual(["3, 4", ".other", "compatibilityGroup", "1"]);
+  await until("the warnings", () => warnings.length === 5);
+  expect(warnings.map((text) => text.split(": ").at(-1))).toEqual([
+    "3, 4",
+    ".other",
+    "compatibilityGroup",
+    "1",
+    "schema.compatibility.level",
+  ]);
 });
 
 test("a topic with retention is not taken over until the operator has made it compacted", async () => {
@@ -218,7 +262,7 @@ test("what another registry wrote while the topic was released is read before th
   await append([stored("theirs", 1, 2, '"long"')]);
   await printed([...alter, "--add-config", "schema.registry.managed=true"]);
   expect(await rest.register("ours-again", '"float"')).toBe(3);
-  expect(await rest.get("/schemas/ids/2")).toEqual({ schemaType: "AVRO", schema: '"long"' });
+  expect(await rest.get("/schemas/ids/2")).toEqual(byId("theirs", '"long"'));
 });
 
 test("a restore warns that ids can be assigned again, but only if the backup has the registry's topic", async () => {
@@ -229,5 +273,56 @@ test("a restore warns that ids can be assigned again, but only if the backup has
   await (await startBroker({ dir: join(dir, "without"), port: 0 })).close();
   await (await startBroker({ dir: join(dir, "with"), port: 0, registryPort: 0 })).close();
   expect(await restored("without")).not.toContain("schema");
-  expect(await restored("with")).toContain("docs/registry.md#ids");
+  expect(await restored("with")).toContain("docs/operate/schema-registry.md#ids");
+});
+
+test("a map in another registry's text counts last, also after a restart", async () => {
+  await append([LEVEL, stored("s", 1, 1, COLLAPSED, PROTOBUF)]);
+  for (let round = 0; round < 2; round++) {
+    await using broker = await start();
+    const rest = new Rest(broker.registryUrl!);
+    expect(await indexesOfDeposit(rest, 1)).toEqual({ java: 0, descriptor: 0, consume: 0 });
+    expect([await rest.get("/message-indexes"), warnings]).toEqual([[], []]);
+  }
+});
+
+test("an id whose map entry was collapsed keeps its indexes, is reported, and its producers move on", async () => {
+  await using broker = await start();
+  const rest = new Rest(broker.registryUrl!);
+  const alter = ["configs", ...at(broker), "--alter", "--topic", "_schemas"];
+  await printed([...alter, "--delete-config", "schema.registry.managed"]);
+  await append([stored("s", 1, 1, COLLAPSED, PROTOBUF)]);
+  await printed([...alter, "--add-config", "schema.registry.managed=true"]);
+  expect(await indexesOfDeposit(rest, 1)).toEqual({ java: 0, descriptor: 1, consume: 1 });
+  await until("the warning", () => warnings.some((text) => text.endsWith("#ids-at-risk): 1")));
+  expect(await rest.ok("POST", "/subjects/s", { schema: SPELLED_OUT, ...PROTOBUF })).toMatchObject({ id: 1 });
+  expect([await rest.register("s", SPELLED_OUT, PROTOBUF), await rest.get("/message-indexes")]).toEqual([2, [1]]);
+  await rest.ok("PUT", "/message-indexes", { ids: [1], mapEntries: "last" });
+  expect(await indexesOfDeposit(rest, 1)).toEqual({ java: 0, descriptor: 0, consume: 0 });
+  expect([(await rest.get("/schemas/ids/1")).schema, await rest.get("/message-indexes")]).toEqual([COLLAPSED, []]);
+});
+
+test("check-schemas and the takeover report an unstored level and a schema that does not parse", async () => {
+  const broken = "message M { optional Missing a = 1; }";
+  await append([stored("s", 1, 7, broken, PROTOBUF)]);
+  {
+    await using broker = await startBroker({ dir, port: 0 });
+    const file = join(dir, "registry.properties");
+    await Bun.write(file, "kafkastore.topic=_schemas\nschema.compatibility.level=full\nschema.validate.fields=true\n");
+    const { code, out } = await millrace(["check-schemas", ...at(broker), "--registry-config", file, "--json"]);
+    expect([code, ...JSON.parse(out).findings.flatMap(({ items }: { items: unknown }) => items)]).toEqual([
+      1,
+      '{"compatibility":"FULL"}',
+      "schema.validate.fields",
+      expect.stringContaining("7 (the type Missing"),
+    ]);
+    rmSync(file);
+  }
+  await using broker = await start();
+  await until("the warnings", () => warnings.length === 2);
+  expect(warnings).toEqual([
+    expect.stringContaining("no global compatibility"),
+    expect.stringContaining("do not parse"),
+  ]);
+  expect(await new Rest(broker.registryUrl!).register("s", broken, PROTOBUF)).toBe(7);
 });

@@ -95,19 +95,21 @@ test("a batch with a known id does not overtake one whose id is being looked up"
   for (let at = 0; at < 10; at++) ids.push(await rest.register("ordered-value", avroRecord("O", `f${at}`)));
   const port = Number(cluster.brokers[cluster.leaderOf("ordered") - 1]!.split(":")[1]);
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
-  const send = (value: Uint8Array) => {
-    const topicData = [
-      { name: "ordered", partitionData: [{ index: 0, records: [makeBatch([{ key: null, value }])] }] },
-    ];
-    return client.call(
+  const send = async (value: Uint8Array) => {
+    // Retention would delete a batch with the default timestamp within a second.
+    const records = [makeBatch([{ key: null, value }], { nowMs: Date.now() })];
+    const topicData = [{ name: "ordered", partitionData: [{ index: 0, records }] }];
+    const { responses } = await client.call(
       { request: produceRequest, response: produceResponse },
       { acks: -1, timeoutMs: 60_000, topicData },
       12,
     );
+    return responses[0]!.partitionResponses[0]!;
   };
-  await send(withId(ids[0]!));
+  expect(await send(withId(ids[0]!))).toMatchObject({ errorCode: 0, errorMessage: null });
   const values = ids.flatMap((id, at) => [withId(id, at), withId(ids[0]!, at)]);
-  await Promise.all(values.map(send));
+  const results = await Promise.all(values.map(send));
+  expect(results.map(({ baseOffset }) => Number(baseOffset))).toEqual(values.map((_, at) => at + 1));
   client.close();
   const stored = await cluster.records("ordered", { encoding: "hex" });
   expect(stored.slice(1).map(({ value }) => value)).toEqual(values.map((value) => value.toString("hex")));
@@ -141,4 +143,16 @@ test("without a registry the setting is not ignored", async () => {
   await using broker = await testBroker({ topics: { t: { config: VALUES } } });
   await using own = await producerAt(broker.brokers, { retry: { retries: 0 } });
   expect(await outcomeOf("t", [{ value: withId(1) }], CompressionTypes.None, own)).toBe("INVALID_RECORD");
+});
+
+test("a GUID in a header is validated in place of the prefix", async () => {
+  const send = async (subject: string, schema: string) => {
+    const { guid } = await rest.ok("POST", `/subjects/${subject}/versions`, { schema });
+    const headers = { __value_schema_id: Buffer.from(`01${guid.replaceAll("-", "")}`, "hex") };
+    return outcomeOf("values", [{ value: "x", headers }]);
+  };
+  expect([await send("values-value", '"int"'), await send("other-value", '"long"')]).toEqual([
+    "accepted",
+    "INVALID_RECORD",
+  ]);
 });

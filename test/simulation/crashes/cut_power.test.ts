@@ -74,8 +74,7 @@ test.each([
       copyModel: ({ settled }) => ({ settled }),
       workload: (disk, model) =>
         story(disk, how, config, (step) => {
-          if (step === "filled")
-            model.settled = kept; // the recovery point says that it is on the device
+          if (step === "filled") model.settled = kept; // the recovery point says that it is on the device
           else if (flushMode === "commit") model.settled = histories[1]!;
         }),
       recover: (disk: Disk) => openDirectory({ disk }).log("t", 0, config),

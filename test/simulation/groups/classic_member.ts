@@ -9,7 +9,7 @@ import {
   consumerProtocolAssignment,
   consumerProtocolSubscription,
 } from "../../../engine/core/wire/records/consumer_protocol.ts";
-import { TOPIC } from "../actors.ts";
+import { TOPIC } from "../actors/actors.ts";
 import { REBALANCED } from "./coordinator_client.ts";
 import type { CoordinatorClient } from "./coordinator_client.ts";
 import { SESSION_MS } from "./member.ts";

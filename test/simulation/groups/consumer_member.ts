@@ -5,7 +5,7 @@ import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
 } from "../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
-import { TOPIC } from "../actors.ts";
+import { TOPIC } from "../actors/actors.ts";
 import { REBALANCED } from "./coordinator_client.ts";
 import type { CoordinatorClient } from "./coordinator_client.ts";
 import { SESSION_MS } from "./member.ts";

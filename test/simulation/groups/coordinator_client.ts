@@ -1,9 +1,9 @@
 /** Requests to one group's coordinator, retried across failovers. */
 import { ErrorCode, errorName } from "../../../engine/core/model/error_code.ts";
 import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/core/wire/api/09_offset_fetch.ts";
-import { COME_AGAIN, OFFSETS_BY_NAME, TOPIC } from "../actors.ts";
-import { NoResponse } from "../caller.ts";
-import type { Caller } from "../caller.ts";
+import { COME_AGAIN, OFFSETS_BY_NAME, TOPIC } from "../actors/actors.ts";
+import { NoResponse } from "../actors/caller.ts";
+import type { Caller } from "../actors/caller.ts";
 import { Violation } from "../history.ts";
 
 const OFFSET_FETCH = { request: offsetFetchRequest, response: offsetFetchResponse } as const;

@@ -1,6 +1,6 @@
 /** Drives the simulation's group and its invariants step by step, on a cluster without faults. */
-import { TOPIC } from "../actors.ts";
-import { Caller } from "../caller.ts";
+import { TOPIC } from "../actors/actors.ts";
+import { Caller } from "../actors/caller.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { History } from "../history.ts";
 import { GROUP_PROPERTIES } from "./member.ts";

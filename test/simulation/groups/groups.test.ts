@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { txnOffsetCommitRequest } from "../../../engine/core/wire/api/28_txn_offset_commit.ts";
 import { Chance } from "../../support/chance.ts";
-import { TOPIC } from "../actors.ts";
+import { TOPIC } from "../actors/actors.ts";
 import { API_KEY_AT } from "../faults.ts";
 import { GroupHarness } from "./group_harness.ts";
 

@@ -2,8 +2,8 @@
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/core/wire/api/08_offset_commit.ts";
 import { txnOffsetCommitRequest, txnOffsetCommitResponse } from "../../../engine/core/wire/api/28_txn_offset_commit.ts";
-import { OFFSETS_BY_NAME, Reader, TOPIC, TransactionalProducer } from "../actors.ts";
-import type { Identity } from "../actors.ts";
+import { OFFSETS_BY_NAME, Reader, TOPIC, TransactionalProducer } from "../actors/actors.ts";
+import type { Identity } from "../actors/actors.ts";
 import type { History } from "../history.ts";
 import { OLD_VERSIONS } from "../transaction_steps.ts";
 import { REBALANCED } from "./coordinator_client.ts";

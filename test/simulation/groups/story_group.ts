@@ -1,6 +1,6 @@
 /** A three-member group acts as one client of a simulation run. Its members stall, crash and leave during faults. */
 import type { Chance } from "../../support/chance.ts";
-import type { Caller } from "../caller.ts";
+import type { Caller } from "../actors/caller.ts";
 import type { History } from "../history.ts";
 import { ClassicMember } from "./classic_member.ts";
 import { ConsumerMember } from "./consumer_member.ts";

@@ -5,7 +5,7 @@
  *  KeepsBytes   a node that refuses to run still has every batch that it had
  *  Undoable     when the mistake is undone, all nodes serve everything that was acknowledged
  */
-import { validBatchesIn } from "../../../engine/cluster/raft/log_damage.ts";
+import { validBatchesIn } from "../../../engine/cluster/raft/log/log_damage.ts";
 import { Chance } from "../../support/chance.ts";
 import { Violation } from "../history.ts";
 import { World } from "../world.ts";

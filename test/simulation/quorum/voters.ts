@@ -1,5 +1,5 @@
 /** A quorum of voters on simulated machines, each with its own disk, address and log. */
-import type { MetadataLogSettings } from "../../../engine/cluster/raft/log_files.ts";
+import type { MetadataLogSettings } from "../../../engine/cluster/raft/log/log_files.ts";
 import type { Uuid } from "../../../engine/core/base/uuid.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";

@@ -17,13 +17,13 @@ import { REMOTE_METADATA_TOPIC } from "../../../engine/core/model/topic_name.ts"
 import { SimulatedBucket } from "../../support/simulated/objects_simulated.ts";
 import { Chance } from "../../support/chance.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
-import { configure, reassign } from "../admin.ts";
-import type { Caller } from "../caller.ts";
+import { configure, reassign } from "../actors/admin.ts";
+import type { Caller } from "../actors/caller.ts";
 import { Double } from "../doubles.ts";
 import { Violation } from "../history.ts";
-import { Housekeeper, TIERED_TOPIC } from "../housekeeper.ts";
-import type { HousekeeperOptions } from "../housekeeper.ts";
-import type { StoryClient } from "../more_clients.ts";
+import { Housekeeper, TIERED_TOPIC } from "../actors/housekeeper.ts";
+import type { HousekeeperOptions } from "../actors/housekeeper.ts";
+import type { StoryClient } from "../actors/more_clients.ts";
 import type { WholeCluster } from "../whole_cluster.ts";
 import type { WholeNode } from "../whole_node.ts";
 import { TIERING, isOfSegment } from "./settings.ts";

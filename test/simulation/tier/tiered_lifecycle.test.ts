@@ -3,9 +3,9 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { deleteRecordsRequest, deleteRecordsResponse } from "../../../engine/core/wire/api/21_delete_records.ts";
 import { TierHarness } from "./tier_harness.ts";
 import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
-import { StoreNotes } from "../../../engine/cluster/tier/store_notes.ts";
-import { recoveryRequest, storedTopics } from "../../../engine/cluster/tier/stored_topics.ts";
-import { DirectTransfers } from "../../../engine/cluster/tier/transfers.ts";
+import { StoreNotes } from "../../../engine/cluster/tier/ownership/store_notes.ts";
+import { recoveryRequest, storedTopics } from "../../../engine/cluster/tier/objects/stored_topics.ts";
+import { DirectTransfers } from "../../../engine/cluster/tier/transfer/transfers.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 
 function offloaded(seed: number, replicas = [1, 2], configs = {}, properties = {}): TierHarness {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { backupCommand } from "../../../engine/cli/backup/backup_command.ts";
 import { checkCommand } from "../../../engine/cli/data/check.ts";
-import { parseCommand } from "../../../engine/cli/shell/command.ts";
+import { parseCommand } from "../../../engine/tools/shell/command.ts";
 import { restoreCommand } from "../../../engine/cli/backup/restore_command.ts";
 import { configOf, systemMachine } from "../../../engine/embed/machine.ts";
 import type { ConfigValues } from "../../../engine/embed/options.ts";

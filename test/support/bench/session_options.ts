@@ -1,8 +1,8 @@
-import type { SessionOptions } from "../../../engine/cli/bench/bench_session.ts";
+import type { SessionOptions } from "../../../engine/tools/bench/bench_session.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";
 import { connectLoad } from "../../../engine/io/bun/load_socket.ts";
-import { SystemMachineWatch } from "../../../engine/cli/bench/machine_watch.ts";
+import { SystemMachineWatch } from "../../../engine/tools/bench/machine_watch.ts";
 import { SystemRandom } from "../../../engine/io/random.ts";
 import { crc32c } from "../../../native/crc32c.ts";
 

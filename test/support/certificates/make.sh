@@ -77,3 +77,11 @@ keytool -J-Dkeystore.pkcs12.certProtectionAlgorithm=PBEWithSHA1AndDESede "${lega
 rm -f server.jks
 keytool -importkeystore -srckeystore server.p12 -srcstorepass secret -srcalias 1 -destkeystore server.jks -deststoretype JKS \
   -deststorepass secret -destkeypass of-the-key 2> /dev/null
+
+# Bouncy Castle writes BER with indefinite lengths.
+mvn -q dependency:copy -Dartifact=org.bouncycastle:bcprov-jdk18on:1.78.1 -DoutputDirectory="$work"
+bouncy=(-providerpath "$work"/bcprov-*.jar -providerclass org.bouncycastle.jce.provider.BouncyCastleProvider)
+rm -f trusted_ber.p12 employee_ber.p12
+keytool "${legacy[@]}" "${bouncy[@]}" -providername BC -keystore trusted_ber.p12 2> /dev/null
+keytool -importkeystore "${bouncy[@]}" -srckeystore employee_aes.p12 -srcstorepass secret -destprovidername BC \
+  -destkeystore employee_ber.p12 -deststoretype PKCS12 -deststorepass secret 2> /dev/null

@@ -1,4 +1,4 @@
-import type { HostEnvironment } from "../../../engine/cli/serve/host_environment.ts";
+import type { HostEnvironment } from "../../../engine/tools/images/host_environment.ts";
 
 export const IN_IMAGE = { MILLRACE_DEFAULT_LOG_DIRS: "/var/lib/millrace" };
 

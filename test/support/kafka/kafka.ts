@@ -7,7 +7,7 @@ import {
 } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { KAFKA_VERSION, kafkaProperties } from "../../../engine/cli/bench/kafka_side.ts";
+import { KAFKA_VERSION, kafkaProperties } from "../../../engine/tools/bench/kafka_side.ts";
 import { JAVA, SHORT_LIVED } from "../programs/java.ts";
 import { startPeer } from "../programs/peer.ts";
 import { freePorts, hasProgram, mustFetch, mustRun, Program, type RunResult, run } from "../programs/process.ts";
@@ -20,7 +20,7 @@ const READY_TIMEOUT_MS = 300_000;
 const STOP_TIMEOUT_MS = 180_000;
 
 const TOOL_JAVA = ["-Xmx512M", ...SHORT_LIVED, "-Dmillrace.level=warn"];
-export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", ...SHORT_LIVED, "-Dmillrace.level=info"];
+export const BROKER_JAVA = ["-Xms512M", "-Xmx1G", "-Xmn64M", ...SHORT_LIVED, "-Dmillrace.level=info"];
 const LOG_SETTINGS = join(import.meta.dir, "log4j2.properties");
 const READY = /Kafka Server started/;
 /** Any other failure may be about a directory that Millrace wrote, and a second start could hide it. */

@@ -87,6 +87,8 @@ export class WholeNode {
   readonly dir: string;
   readonly config: string;
   wasKilled = false;
+  /** Additional environment variables for the next start. */
+  env: Properties = {};
   #program: Program | null = null;
 
   constructor(root: string, { controllerPort, id, port, role }: Place, shared: Properties) {
@@ -130,7 +132,9 @@ export class WholeNode {
 
   /** Resolves when the node reports that it is ready. */
   async start(flags: readonly string[] = []): Promise<void> {
-    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.config, ...flags]);
+    this.#program = Program.start([process.execPath, SERVER_ENTRY, "serve", "--config", this.config, ...flags], {
+      env: this.env,
+    });
     await this.#program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 

@@ -7,5 +7,11 @@
  */
 export const JAVA = ["java", "-XX:-UsePerfData", "-Xlog:disable", "-Xlog:all=warning:stderr"];
 
-/** Flags for a JVM that does not live long enough for the C2 compiler to pay off. */
-export const SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+/** Flags for a JVM that does not live long enough for the C2 compiler, or eager compilation, to pay off. */
+export const SHORT_LIVED = [
+  "-XX:+UseSerialGC",
+  "-XX:TieredStopAtLevel=1",
+  "-XX:Tier3InvocationThreshold=1500",
+  "-XX:Tier3MinInvocationThreshold=750",
+  "-XX:Tier3CompileThreshold=8000",
+];

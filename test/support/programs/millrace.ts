@@ -90,7 +90,7 @@ export function millrace(args: readonly string[], input?: string | Uint8Array): 
   return run([process.execPath, MAIN, ...args], input === undefined ? {} : { input });
 }
 
-/** What whoever goes on with Kafka does after a kill: docs/kafka.md says so. */
+/** What whoever goes on with Kafka does after a kill: docs/reference/kafka-compatibility.md says so. */
 export async function recover(dataDir: string): Promise<void> {
   const result = await millrace(["recover", dataDir]);
   if (result.code !== 0) throw new Error(`millrace recover ended with ${result.code}\n${result.stderr}`);

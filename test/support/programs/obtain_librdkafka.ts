@@ -33,9 +33,10 @@ export async function obtainLibrdkafka(say: (line: string) => void): Promise<str
     say("building librdkafka and its tests, once: about two minutes");
     const jobs = `-j${cpus().length}`;
     for (const command of [
-      ["./configure", "--disable-curl", "--disable-sasl"],
+      ["./configure", "--disable-curl", "--disable-sasl", "--disable-debug-symbols"],
       ["make", jobs, "libs"],
-      ["make", jobs, "-C", "tests", "build"],
+      // Optimizing the tests would take as long as building the library.
+      ["env", "CFLAGS=-O0", "CXXFLAGS=-O0", "make", jobs, "-C", "tests", "build"],
     ]) await mustRun(command, { cwd, timeoutMs: BUILD_TIMEOUT_MS });
   });
   return null;

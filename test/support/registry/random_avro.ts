@@ -2,14 +2,15 @@
 import { SeededRandom } from "../programs/seeded_random.ts";
 
 const PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"];
+/** Random data must be valid for these, which rules out a time of day and a low precision. */
 const LOGICAL = [
   { type: "int", logicalType: "date" },
-  { type: "int", logicalType: "time-millis" },
+  { type: "long", logicalType: "timestamp-millis" },
   { type: "long", logicalType: "timestamp-micros" },
   { type: "long", logicalType: "local-timestamp-nanos" },
-  { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 },
-  { type: "bytes", logicalType: "decimal", precision: 9, scale: 3 },
-  { type: "bytes", logicalType: "decimal", precision: 12, scale: 2 },
+  { type: "bytes", logicalType: "decimal", precision: 900, scale: 2 },
+  { type: "bytes", logicalType: "decimal", precision: 900, scale: 3 },
+  { type: "bytes", logicalType: "decimal", precision: 990, scale: 2 },
 ];
 const NAMESPACES = [undefined, undefined, undefined, "a", "a.b", ""];
 const ATTRIBUTES = [{}, {}, {}, { doc: 'é "q" \u001f\n' }, { z: [1.5, 1e21, 1e-7, { b: null }], a: true }];

@@ -62,3 +62,9 @@ export function avroRecord(name: string, ...fields: string[]): string {
     fields: fields.map((field) => ({ name: field, type: "int", default: 0 })),
   });
 }
+
+/** The response for the id of a subject's first Avro schema. */
+export function byId(subject: string, schema: string, deleted = false): object {
+  const guid = Bun.MD5.hash(schema, "hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  return { subject, version: 1, guid, schemaType: "AVRO", schema, deleted };
+}

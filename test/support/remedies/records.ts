@@ -1,8 +1,8 @@
 /** Produces and consumes with the commands' own code in this process, because a process for each costs more CPU. */
-import { consumeCommand } from "../../../engine/cli/admin/records/consume.ts";
-import { parseCommand } from "../../../engine/cli/shell/command.ts";
-import type { ParsedCommand } from "../../../engine/cli/shell/command.ts";
-import { existingTopic, withCluster } from "../../../engine/cli/shell/connection_flags.ts";
+import { consumeCommand } from "../../../engine/tools/admin/records/consume.ts";
+import { parseCommand } from "../../../engine/tools/shell/command.ts";
+import type { ParsedCommand } from "../../../engine/tools/shell/command.ts";
+import { existingTopic, withCluster } from "../../../engine/tools/shell/connection_flags.ts";
 import { Codec } from "../../../engine/core/model/compression.ts";
 import { SystemClock } from "../../../engine/io/clock.ts";
 import { NativeCodecs } from "../../../engine/io/codecs/compression.ts";

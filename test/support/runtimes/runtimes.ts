@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { devDependencies } from "../../../package.json";
+import { writeManifest } from "../programs/manifest.ts";
 import { mustFetch, mustRun } from "../programs/process.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
@@ -15,7 +16,7 @@ export interface Runtime {
   readonly command: readonly string[];
 }
 
-/** The permissions that docs/platforms.md requires. */
+/** The permissions that docs/reference/platforms.md requires. */
 export const DENO_PERMISSIONS = ["read", "write", "env", "sys", "ffi", "net"].map((name) => `--allow-${name}`);
 /** Deno would otherwise check for updates over the network. */
 export const RUNTIME_ENV = { DENO_NO_UPDATE_CHECK: "1", NO_COLOR: "1" };
@@ -47,9 +48,22 @@ export async function installRuntimes(): Promise<void> {
 /** Creates a project in `folder`, and installs `source` (an archive or a git URL), KafkaJS and the Node.js types. */
 export async function installProject(folder: string, source: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, "package.json"), '{ "private": true }');
+  writeManifest(folder);
   const packages = [source, `kafkajs@${devDependencies.kafkajs}`, "@types/node@24"];
   await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", ...packages], {
+    cwd: folder,
+    timeoutMs: NPM_MS_MAX,
+  });
+}
+
+/** Creates a project in `folder` with nothing but the library-only package of this checkout, aliased as `millrace`. */
+export async function installLibrary(folder: string): Promise<void> {
+  const { stdout } = await mustRun(["npm", "run", "--silent", "pack:lib", "--", folder], {
+    cwd: ROOT,
+    timeoutMs: NPM_MS_MAX,
+  });
+  writeManifest(folder);
+  await mustRun(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", `millrace@file:${stdout.trim()}`], {
     cwd: folder,
     timeoutMs: NPM_MS_MAX,
   });

@@ -22,6 +22,9 @@ import type {
   SimulatedNode,
 } from "./disk_simulated_tree.ts";
 import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
+import type { BatchOrigin, ScannedBatches } from "../../../engine/io/disk.ts";
+import { scans } from "../../../engine/io/scans.ts";
+import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 
 /**
  * SimulatedDisk: a disk in memory that remembers what was synced, for crash enumeration and faults.
@@ -74,6 +77,8 @@ export class SimulatedDisk implements Disk, SimulatedHost {
   lacksDescriptors: (() => boolean) | null = null;
   /** Resolves when an I/O thread makes a call that it is given now; null: at once. Absent: there are none. */
   whileWorking: ((kind: ThreadCall) => Promise<void> | null) | null = null;
+  /** With it, threads scan requests and frames of any size. */
+  whileScanning: (() => Promise<void> | null) | null = null;
   hasThreads = false;
   /** Syncs begun now wait for `releaseSyncs`. */
   holdSyncs = false;
@@ -232,8 +237,18 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     return (this.#sibling ??= new SimulatedDisk());
   }
 
-  scanBeside(): null {
-    return null;
+  scansBeside(): boolean {
+    return this.hasThreads && this.whileScanning !== null;
+  }
+
+  /** It scans when its wait is over, so it sees whatever became of the batches meanwhile. */
+  async scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
+    await this.whileScanning?.();
+    return batches.map((pieces) => {
+      const scan = new BatchScan();
+      const reason = scans().scanBatch(pieces, scan, origin === "produced" ? SCAN_PRODUCE : 0);
+      return { readInto: (out) => (Object.assign(out, scan), reason) };
+    });
   }
 
   stat(path: string): PathFacts | null {

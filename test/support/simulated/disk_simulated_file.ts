@@ -9,6 +9,8 @@ import type { DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
 import { TailedFile } from "../../../engine/io/file_tail.ts";
+import { finishPages } from "../../../native/page_work.ts";
+import { scans } from "../../../engine/io/scans.ts";
 
 export type ThreadCall = "write" | "name" | "size" | "stat";
 
@@ -116,7 +118,8 @@ export class SimulatedFile extends TailedFile implements DiskFile {
     if (code !== null) throw this.#disk.latch(new WriteFault(this.#path, code, count));
   }
 
-  async writeDurably({ pages, position, zeroBytes }: DirectWrite): Promise<void> {
+  async writeDurably({ pages, position, work, zeroBytes }: DirectWrite): Promise<void> {
+    if (work !== undefined) finishPages(pages, work, scans().crc32c);
     this.write([pages, new Uint8Array(zeroBytes)], position);
     await this.sync();
   }

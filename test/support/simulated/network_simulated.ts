@@ -6,6 +6,7 @@ import type { ListenOptions, Listener, Net, Socket, SocketHandler } from "../../
 import type { Random } from "../../../engine/io/random.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../../../engine/io/tcp_stream.ts";
 import type { SimulatedTime } from "./time_simulated.ts";
+import { Loans, ReceiveBuffer } from "./receive_buffers.ts";
 
 export interface NetworkSettings {
   /** The bounds of the one-way latency. */
@@ -79,6 +80,8 @@ export class SimulatedNetwork {
   delayOf: ((from: string, bytes: Uint8Array) => number) | null = null;
   /** If true, a client's data still arrives after the client has reset the connection, as through a proxy. */
   deliversAbandoned = false;
+  /** New connections reuse their receive buffers, as the reactor does. */
+  reusesBuffers = false;
   /** May modify a server's bytes just before the client receives them. */
   onAnswer: ((to: string, port: number, bytes: Uint8Array) => void) | null = null;
 
@@ -341,6 +344,15 @@ class Lane {
   }
 }
 
+function lendingTo(events: TcpEvents): TcpEvents {
+  const onData = (received: Uint8Array) => {
+    const buffer = new ReceiveBuffer(received);
+    events.onData(buffer.bytes);
+    buffer.unpin();
+  };
+  return { ...events, onData };
+}
+
 /** Both ends of a connection. */
 class Connection {
   readonly socket: SimulatedServerSocket;
@@ -365,7 +377,9 @@ class Connection {
       this.socket.hasRoom();
     });
     this.socket = new SimulatedServerSocket(this, this.#down, network.settings.capacityBytes, ends);
-    this.stream = new SimulatedStream(this, this.#up, events);
+    const { reusesBuffers } = network;
+    if (reusesBuffers) this.socket.loans = new Loans();
+    this.stream = new SimulatedStream(this, this.#up, reusesBuffers && events.borrows ? lendingTo(events) : events);
   }
 
   request(bytes: Uint8Array): void {
@@ -497,6 +511,7 @@ class SimulatedServerSocket implements Socket {
   readonly remoteAddress: string;
   readonly remotePort: number;
   handler: SocketHandler | null = null;
+  loans: Loans | null = null;
   readonly #connection: Connection;
   readonly #lane: Lane;
   readonly #capacityBytes: number;
@@ -535,7 +550,17 @@ class SimulatedServerSocket implements Socket {
     return this.write(bytes, 0, bytes.length);
   }
 
-  giveBack(): void {}
+  get isLending(): boolean {
+    return this.loans?.isLending === true;
+  }
+
+  giveBack(): void {
+    if (this.isOpen && this.isLending) this.loans!.giveBack(this.handler!.neededBytes!);
+  }
+
+  keepReceived(): void {
+    this.loans?.keep();
+  }
 
   pause(): void {
     this.#isPaused = true;
@@ -587,7 +612,8 @@ class SimulatedServerSocket implements Socket {
   #deliver(): void {
     while (this.isOpen && !this.#isPaused && this.#received.length > 0) {
       const item = this.#received.shift()!;
-      if (item instanceof Uint8Array) this.handler?.onData(item);
+      const loans = this.handler?.neededBytes === undefined ? null : this.loans;
+      if (item instanceof Uint8Array) this.handler?.onData(loans?.lend(item) ?? item);
       else this.#peerEnded();
     }
   }

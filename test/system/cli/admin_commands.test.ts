@@ -1,9 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parsePairs } from "../../../engine/cli/admin/configs/config_changes.ts";
-import { durationMs, timeOf } from "../../../engine/cli/admin/groups/group_reset.ts";
-import { tableText } from "../../../engine/cli/shell/table.ts";
+import { knownBrokerConfigs } from "../../../engine/core/config/broker_config_table.ts";
+import { parsePairs } from "../../../engine/tools/admin/configs/config_changes.ts";
+import { durationMs, timeOf } from "../../../engine/tools/admin/groups/group_reset.ts";
+import { tableText } from "../../../engine/tools/shell/table.ts";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 
 const world = cliWorld();
@@ -129,4 +130,11 @@ describe("words of time", () => {
 
 test("a table is as wide as its cells", () => {
   expect(tableText(["A", "BB"], [["long", "x"], ["s", ""]])).toBe("A    BB\nlong x\ns\n");
+});
+
+test("configs --describe --all lists the broker properties that only Millrace has", async () => {
+  const own = [...knownBrokerConfigs().values()].filter(({ documentation }) => /^Millrace only/.test(documentation));
+  const described = await printed(["configs", ...world.at, "--describe", "--all", "--broker", "1"]);
+  expect(own.length).toBeGreaterThan(10);
+  expect(own.map(({ name }) => name).filter((name) => !described.includes(` ${name}=`))).toEqual([]);
 });

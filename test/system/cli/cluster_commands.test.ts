@@ -2,8 +2,8 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { movesOf } from "../../../engine/cli/admin/replicas/reassign_execute.ts";
-import { throttledReplicas } from "../../../engine/cli/admin/replicas/replication_throttles.ts";
+import { movesOf } from "../../../engine/tools/admin/replicas/reassign_execute.ts";
+import { throttledReplicas } from "../../../engine/tools/admin/replicas/replication_throttles.ts";
 import { cliWorld, millrace, printed } from "../../support/cli/harness.ts";
 
 const world = cliWorld();

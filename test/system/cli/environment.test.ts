@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { environmentProperties } from "../../../engine/cli/serve/environment_properties.ts";
+import { environmentProperties } from "../../../engine/tools/images/environment_properties.ts";
 import { Program, freePort, hasProgram, run } from "../../support/programs/process.ts";
 import type { RunResult } from "../../support/programs/process.ts";
 import { MAIN, printed } from "../../support/cli/harness.ts";
@@ -220,7 +220,10 @@ test.skipIf(!hasProgram("systemd-analyze"))(
     const unit = join(root, "millrace.service");
     writeFileSync(
       unit,
-      readFileSync(join(ROOT, "docs/millrace.service"), "utf8").replace("/usr/local/bin/millrace", process.execPath),
+      readFileSync(join(ROOT, "deploy/systemd/millrace.service"), "utf8").replace(
+        "/usr/local/bin/millrace",
+        process.execPath,
+      ),
     );
     expect((await run(["systemd-analyze", "verify", unit])).stderr).not.toContain("millrace.service");
   },

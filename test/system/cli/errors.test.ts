@@ -4,6 +4,7 @@ import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startBroker } from "../../../engine/embed/index.ts";
 import { MAIN, cliWorld, millrace, printed } from "../../support/cli/harness.ts";
+import { VERSION_LINE } from "../../support/programs/version.ts";
 
 const COMMANDS = [
   "serve", "topics", "produce", "consume", "groups", "configs", "get-offsets", "delete-records", "transactions",
@@ -72,7 +73,7 @@ describe("help", () => {
   });
 
   test("stands beside the version", async () => {
-    expect(await printed(["--version"])).toMatch(/^millrace \d+\.\d+\.\d+\n$/);
+    expect(await printed(["--version"])).toBe(VERSION_LINE);
   });
 
   test("comes when no command was given, too", async () => {

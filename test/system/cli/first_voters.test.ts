@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { loadMetadata } from "../../../engine/cluster/metadata/log/metadata_reader.ts";
-import { fixedVoters, votersOf } from "../../../engine/cluster/raft/voter_set.ts";
+import { fixedVoters, votersOf } from "../../../engine/cluster/raft/voters/voter_set.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 
 const root = mkdtempSync(join(tmpdir(), "millrace-voters-"));

@@ -12,7 +12,7 @@ import { Program, freePorts, run } from "../../support/programs/process.ts";
 
 const TIMEOUT_MS = 120_000;
 
-/** Lines of Kafka's that docs/reference.md lists as left out. */
+/** Lines of Kafka's that docs/reference/commands.md lists as left out. */
 const LEFT_OUT = /^((Warning:|Option) --\S+ is deprecated|Bootstrap metadata: ).*\n/gm;
 
 let stage: Stage;

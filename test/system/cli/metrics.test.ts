@@ -63,6 +63,9 @@ test("records, offsets and lag are on the page", async () => {
     Number(lines.find((line) => line.startsWith(`${name}{topic="orders"} `))!.split(" ")[1]);
   expect(bytes("kafka_server_brokertopicmetrics_bytesin_total")).toBeGreaterThan(100);
   expect(bytes("kafka_server_brokertopicmetrics_bytesout_total")).toBeGreaterThan(60);
+  const seconds = (name: string) => Number(lines.find((line) => line.startsWith(`${name} `))!.split(" ")[1]);
+  expect(seconds("millrace_event_loop_cpu_seconds_total")).toBeGreaterThan(0);
+  expect(seconds("millrace_event_loop_cpu_seconds_total")).toBeLessThan(seconds("process_cpu_seconds_total"));
   // Each metric family is contiguous and declared once.
   const declared = lines.filter((line) => line.startsWith("# TYPE ")).map((line) => line.split(" ")[2]!);
   expect(new Set(declared).size).toBe(declared.length);

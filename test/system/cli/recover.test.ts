@@ -14,11 +14,14 @@ const SEGMENT = "00000000000000000000.log";
 const ORDERS = Array.from({ length: 20 }, (_, number) => `order ${number}.`);
 const DAMAGED = { code: "DAMAGED", message: expect.stringContaining("millrace recover --accept-loss") };
 
+/** An index this small rules out a commit by the journal. */
+const BY_COORDINATOR = { "segment.index.bytes": 4_096 };
+
 /** Each order is followed by its commit marker. */
-async function written(isClosed: boolean) {
+async function written(isClosed: boolean, config = {}) {
   const dir = mkdtempSync(join(root, "data-"));
   await using db = await openDatabase(dir);
-  const [orders, outbox] = [await db.topic("orders"), await db.topic("outbox")];
+  const [orders, outbox] = [await db.topic("orders"), await db.topic("outbox", { config })];
   for (const value of ORDERS)
     await db.atomic().append(orders, { key: value, value }).append(outbox, { value }).commit();
   await (await orders.position("reader")).save((await orders.get("order 3."))!);
@@ -42,8 +45,15 @@ async function use(dir: string) {
 
 const EXPECTED = [...ORDERS, "new"].map((value, number) => [2 * number, value]);
 
-test("one flipped bit after a crash costs one record, and only when the operator accepts that", async () => {
+test("one flipped bit after a crash costs nothing while the journal has the record", async () => {
   const dir = await written(false);
+  flip(join(dir, "orders-0", SEGMENT), "order 5.");
+  expect(await use(dir)).toEqual(EXPECTED);
+  await printed(["check", dir]);
+});
+
+test("one flipped bit after a crash costs one record, and only when the operator accepts that", async () => {
+  const dir = await written(false, BY_COORDINATOR);
   flip(join(dir, "orders-0", SEGMENT), "order 5.");
   await expect(use(dir)).rejects.toMatchObject(DAMAGED);
   await expect(openLog({ dir, topic: "orders", readOnly: true })).rejects.toMatchObject(DAMAGED);
@@ -69,7 +79,7 @@ test.each([
   ["__transaction_state", "corrupt", (path: string) => flip(path, "millrace-embedded")],
   ["__consumer_offsets", "corrupt", (path: string) => flip(path, "reader")],
 ])("%s is %s after a clean close", async (topic, _, spoil) => {
-  const dir = await written(true);
+  const dir = await written(true, BY_COORDINATOR);
   spoil(
     join(
       dir,

@@ -229,3 +229,9 @@ test("a copy to another registry finds each line's schema there, and never takes
     await printed(["produce", ...on(to), "--from-json", ...flags], lines);
   expect((await read(to)).match(/(?<="valueSchema":\{"id":)\d+/g)).toEqual(["2", "3", "2", "3"]);
 }, 300_000);
+
+test("blank lines are skipped, and count in line numbers", async () => {
+  await register(site.registry, "blank-value", '"int"');
+  expect((await millrace(writing("blank", "--json"), "\n1\r\n \r\n2\n\n")).out).toContain('"records":2');
+  expect((await millrace(writing("blank"), "1\n\n\ntrue\n")).error).toContain("line 4:");
+});

@@ -1,12 +1,13 @@
-/** Runs the drill of docs/backup.md. */
+/** Runs the drill of docs/operate/backup-and-restore.md. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { Program } from "../../support/programs/process.ts";
 import { PAGE_TIMEOUT_MS, WHY_NOT, makeClone, runPage } from "../../support/docs/pages.ts";
 
-if (WHY_NOT !== null) console.error(`skipped: the commands of docs/backup.md: ${WHY_NOT} on this machine`);
+if (WHY_NOT !== null)
+  console.error(`skipped: the commands of docs/operate/backup-and-restore.md: ${WHY_NOT} on this machine`);
 
-describe.skipIf(WHY_NOT !== null)("docs/backup.md", () => {
+describe.skipIf(WHY_NOT !== null)("docs/operate/backup-and-restore.md", () => {
   const folder = makeClone();
   afterAll(async () => {
     await Program.killAll();
@@ -16,7 +17,7 @@ describe.skipIf(WHY_NOT !== null)("docs/backup.md", () => {
   test(
     "backs up a running broker, and goes back to before a mistake",
     async () => {
-      const outputs = await runPage("docs/backup.md", folder);
+      const outputs = await runPage("docs/operate/backup-and-restore.md", folder);
       expect(outputs.get("npx millrace backup --verify backups")).toMatch(/^1 .* sound\n2 .* sound$/m);
       expect(outputs.get("npx millrace check --strict restored")).toEndWith("restored: no problems\n");
       expect(outputs.get("npx millrace consume --topic orders --from-beginning --exit-at-end")).toBe("paid\nshipped\n");

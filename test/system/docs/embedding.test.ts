@@ -6,12 +6,12 @@ import { run } from "../../support/programs/process.ts";
 import { PAGE_TIMEOUT_MS, blocksOf, makeClone, readPage } from "../../support/docs/pages.ts";
 
 const PAGES = {
-  "docs/embedding.md": [
+  "docs/develop/embedding.md": [
     { name: "append, get and read", said: /^paid\n0 placed\n1 paid\n$/ },
     { name: "a job queue", said: /^send invoice\nstop\n$/ },
     { name: "a broker beside", said: /^127\.0\.0\.1:\d+ serves jobs and orders\n$/ },
   ],
-  "docs/log.md": [
+  "docs/develop/low-level-log.md": [
     { name: "append and read", said: /^0 \d+ signed up\n1 \d+ one\n2 \d+ two\n3 \d+ null\n$/ },
     { name: "a reader that remembers its position", said: /^order-1 placed\norder-1 paid\n$/ },
   ],

@@ -1,4 +1,4 @@
-/** Runs the event-sourced service and the outbox of docs/embedding.md under kill -9. */
+/** Runs the event-sourced service and the outbox of docs/develop/embedding.md under kill -9. */
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ const folder = makeClone();
 const cwd = join(folder, "program");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-const [bank, outbox] = blocksOf(readPage("docs/embedding.md"), "js");
+const [bank, outbox] = blocksOf(readPage("docs/develop/embedding.md"), "js");
 writeFileSync(join(cwd, "bank.mjs"), bank!.text);
 writeFileSync(join(cwd, "outbox.mjs"), outbox!.text);
 

@@ -42,12 +42,16 @@ describe.skipIf(WHY_NOT !== null)("the README", () => {
     },
     PAGE_TIMEOUT_MS,
   );
+});
 
+describe.skipIf(WHY_NOT !== null)("the cluster guide", () => {
   test(
     "makes a cluster of three nodes in three lines",
     async () => {
       const folder = newClone();
-      const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("--join"))!.text;
+      const block = blocksOf(readPage("docs/operate/create-a-cluster.md"), "text").find(({ text }) =>
+        text.includes("--join"),
+      )!.text;
       const ports = new Map(["9092", "9192", "9292"].map((port) => [port, String(freePair())]));
       const lines = `npm start -- --port 9092${block.slice("npm start".length)}`.replaceAll(/\b9\d92\b/g, (port) =>
         ports.get(port)!,
@@ -75,7 +79,7 @@ describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
   const folder = newClone();
   let outputs: ReadonlyMap<string, string> = new Map();
   beforeAll(async () => {
-    outputs = await runPage("docs/tutorial.md", folder);
+    outputs = await runPage("docs/start/tutorial.md", folder);
   }, PAGE_TIMEOUT_MS);
 
   /** Returns the output of the block that ends with this line. */
@@ -93,7 +97,7 @@ describe.skipIf(WHY_NOT !== null)("the tutorial", () => {
     const count = readFileSync(join(folder, "files.txt")).filter((byte) => byte === 10).length;
     expect(count).toBeGreaterThan(100);
     expect(outputOf("wc -l < files.txt").trim()).toBe(String(count));
-    const codecs = readPage("docs/tutorial.md")
+    const codecs = readPage("docs/start/tutorial.md")
       .match(/^for codec in (.*); do$/m)![1]!
       .split(" ");
     expect(codecs).toHaveLength(5);

@@ -1,4 +1,4 @@
-/** Checks the links and file references in the docs, and that the published package includes the link targets. */
+/** Checks the links, file references and length of the docs, and that the package includes the link targets. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join, normalize, relative } from "node:path";
@@ -13,6 +13,8 @@ function filesUnder(folder: string): string[] {
 
 const PAGES = [
   "README.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
   "bench/README.md",
   "test/README.md",
   ...filesUnder("docs").filter((path) => path.endsWith(".md")),
@@ -53,14 +55,69 @@ function anchorsOf(page: string): string[] {
 
 const LINKS = PAGES.flatMap(linksOf);
 
+function isBroken({ target, anchor }: Link): boolean {
+  return !existsSync(join(ROOT, target)) || (anchor !== null && !anchorsOf(target).includes(anchor));
+}
+
+/** Returns the pages that a file's messages and comments name, as `PAGE#anchor` or `"Heading" in PAGE`. */
+function mentionsIn(file: string): Link[] {
+  const found = readPage(file).matchAll(/(?:"([\w ]+)\\?" in )?\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g);
+  return Array.from(found, ([, heading, target, anchor]) => ({
+    page: file,
+    target: target!,
+    anchor: anchor ?? heading?.toLowerCase().replaceAll(" ", "-") ?? null,
+  }));
+}
+
+/** Counts as `wc -w` does. */
+function wordCount(page: string): number {
+  return readPage(page).trim().split(/\s+/).length;
+}
+
+const TASKS = [
+  ["securing a cluster", "docs/operate/security.md", "securing-a-cluster"],
+  ["replacing a node", "docs/operate/change-nodes.md", "replace-a-node"],
+  ["restoring a backup", "docs/operate/backup-and-restore.md", "walkthrough"],
+  ["embedding a queue", "docs/develop/embedding.md", "a-job-queue"],
+  ["upgrading", "docs/operate/upgrade.md", "rolling-restarts-and-upgrades"],
+  ["creating a cluster", "docs/operate/create-a-cluster.md", "grow-from-one-node"],
+  ["migrating from Kafka", "docs/start/migrate-from-kafka.md", "replace-a-cluster-in-place"],
+  ["monitoring", "docs/operate/monitoring.md", "prometheus-and-grafana"],
+  ["installing on Kubernetes", "docs/operate/kubernetes.md", "install"],
+  ["testing an application", "docs/develop/testing.md", "test-your-applications"],
+] as const;
+
+describe("the manual", () => {
+  test.each(TASKS)("has %s within two links of the README", (_task, page, anchor) => {
+    const near = new Set(["README.md", ...linksOf("README.md").map(({ target }) => target)]);
+    expect(LINKS.filter((link) => near.has(link.page)).map(({ target }) => target)).toContain(page);
+    expect(anchorsOf(page)).toContain(anchor);
+  });
+
+  test("lists every page outside the internals in its index", () => {
+    const listed = new Set(linksOf("docs/README.md").map(({ target }) => target));
+    expect(PAGES.filter((page) => /^docs\/(?!internals\/|README)/.test(page) && !listed.has(page))).toEqual([]);
+  });
+
+  test("keeps to its word limits", () => {
+    const guides = PAGES.filter((page) => /^docs\/(?!reference\/|internals\/)/.test(page));
+    expect(wordCount("README.md")).toBeLessThanOrEqual(600);
+    expect(guides.filter((page) => wordCount(page) > 1500)).toEqual([]);
+    expect(["README.md", ...guides].reduce((sum, page) => sum + wordCount(page), 0)).toBeLessThanOrEqual(25_000);
+  });
+
+  test("has the pages and sections that messages and comments name", () => {
+    const files = [...["engine", "deploy", "native", "bench"].flatMap(filesUnder), "Dockerfile", "compose.yaml"];
+    const mentions = files.filter((file) => !file.includes("node_modules/")).flatMap(mentionsIn);
+    expect(mentions.length).toBeGreaterThan(20);
+    expect(mentions.filter(isBroken)).toEqual([]);
+  });
+});
+
 describe("the docs", () => {
   test("link to what is there", () => {
     expect(LINKS.length).toBeGreaterThan(50);
-    const broken = LINKS.filter(
-      ({ target, anchor }) =>
-        !existsSync(join(ROOT, target)) || (anchor !== null && !anchorsOf(target).includes(anchor)),
-    );
-    expect(broken).toEqual([]);
+    expect(LINKS.filter(isBroken)).toEqual([]);
   });
 
   test("can all be reached from the README", () => {

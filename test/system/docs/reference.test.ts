@@ -1,10 +1,10 @@
-/** Compares the tables of docs/reference.md with the code. */
+/** Compares the tables of docs/reference/configuration.md with the code. */
 import { describe, expect, test } from "bun:test";
 import { serveCommand } from "../../../engine/cli/serve/serve.ts";
 import { BROKER_CONFIGS } from "../../../engine/core/config/broker_config_table.ts";
 import { readPage } from "../../support/docs/pages.ts";
 
-const PAGE = readPage("docs/reference.md");
+const PAGE = readPage("docs/reference/configuration.md");
 
 /** Returns a section without its subsections, which have their own tables. */
 function section(title: string): string {
@@ -13,7 +13,7 @@ function section(title: string): string {
   return PAGE.slice(from + 1).split(/^##+ /m)[1]!;
 }
 
-describe("the tables of docs/reference.md", () => {
+describe("the tables of docs/reference/configuration.md", () => {
   test("name every flag of serve", () => {
     const flags = [...section("serve").matchAll(/^\| `--([\w-]+)/gm)].map((match) => match[1]!);
     expect(flags.sort()).toEqual(Object.keys(serveCommand.flags).sort());

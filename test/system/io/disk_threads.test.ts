@@ -7,7 +7,7 @@ import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { alignedBytes } from "../../../native/builtins.ts";
 import { loadNative } from "../../../native/native.ts";
-import { BatchScan } from "../../../native/scan.ts";
+import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 import { batchOf } from "../../support/broker/harness.ts";
 
 const random = (count: number) => crypto.getRandomValues(new Uint8Array(count));
@@ -111,16 +111,28 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
   });
 
   test.skipIf(!native.capabilities.threads).each([false, true])(
-    "checks a large batch; damaged: %p",
+    "checks the batches of a request in one job; damaged: %p",
     async (isDamaged) => {
       await disk.statSoon(dir);
       const batch = batchOf(Array.from({ length: 100 }, () => ({ value: random(1_000) })));
       if (isDamaged) batch[50_000]! ^= 1;
       const pieces = [batch.subarray(0, 70), batch.subarray(70)];
-      const scan = new BatchScan();
-      const reason = native.scanBatch(pieces, scan);
-      expect(reason === 0).toBe(!isDamaged);
-      expect(await disk.scanBeside(pieces, batch.length)).toEqual({ reason, scan });
+      const batches = [pieces, [], [batchOf([{ value: random(10) }])], [new Uint8Array(0), batch.subarray(0, 500)]];
+      for (const [origin, flags] of [
+        ["produced", SCAN_PRODUCE],
+        ["replicated", 0],
+      ] as const) {
+        const scanned = (await disk.scanBeside(batches, origin))!;
+        const resultsOf = (scanInto: (scan: BatchScan, at: number) => number) =>
+          batches.map((_, at) => {
+            const scan = new BatchScan();
+            const reason = scanInto(scan, at);
+            return { reason, scan: at === 0 || reason === 0 ? scan : null };
+          });
+        const expected = resultsOf((scan, at) => native.scanBatch(batches[at]!, scan, flags));
+        expect(expected.map(({ reason }) => reason === 0)).toEqual([!isDamaged, false, true, false]);
+        expect(resultsOf((scan, at) => scanned[at]!.readInto(scan))).toEqual(expected);
+      }
     },
   );
 });

@@ -13,9 +13,16 @@ extern int memfd_create(const char *, unsigned);
 extern int printf(const char *, ...);
 extern void abort(void);
 
-enum { THREADS = 4, JOBS = 5000, CLOSED_FD = 1 << 30, BAD_DESCRIPTOR = -9, TOO_SMALL = 2 };
+enum { THREADS = 4, JOBS = 5000, CLOSED_FD = 1 << 30, BAD_DESCRIPTOR = -9 };
 
 static u8 pages[THREADS][JOBS_A_THREAD][4096] __attribute__((aligned(4096)));
+/* What a scan and a sync have besides their page. Both read `sources`, and the sync copies it into the page. */
+static struct {
+  struct scan_row row;
+  union piece_slot piece;
+  double work[7];
+} tables[THREADS][JOBS_A_THREAD];
+static u8 sources[THREADS][JOBS_A_THREAD][1000];
 static struct io_thread *threads[THREADS];
 static u32 given[THREADS], collected[THREADS];
 
@@ -29,18 +36,25 @@ static void give(i32 number, i32 file) {
   u32 count = given[number]++;
   struct io_job *job = &threads[number]->jobs[count % JOBS_A_THREAD];
   u8 *page = pages[number][count % JOBS_A_THREAD];
-  page[100] = (u8)count; /* a race with the scan of the job before, unless that was collected */
+  u8 *source = sources[number][count % JOBS_A_THREAD];
+  __auto_type table = &tables[number][count % JOBS_A_THREAD];
+  double work[] = {8, 4096, 4, 1, (double)(i64)source, 1000, 100};
+  page[100] = source[10] = (u8)count; /* a race with the job before, unless that was collected */
+  for (i32 i = 0; i < 7; i++) table->work[i] = work[i];
+  table->row.piece_count = 1;
+  table->piece = (union piece_slot){{(double)(i64)source, 1000}};
   job->kind = count % 5 == 0 ? IO_TRUNCATE : count % 3;
   job->fd = count % 5 == 0 ? CLOSED_FD : file;
   job->length = 4096;
-  job->piece_count = 1;
-  job->pieces[0].given[0] = (double)(i64)page;
-  job->pieces[0].given[1] = 4096;
+  job->position = job->kind == IO_SCAN;
+  job->piece_count = job->kind == IO_SYNC ? 2 : 1;
+  job->pieces[0] = (union piece_slot){{job->kind == IO_SCAN ? (double)(i64)table : (double)(i64)page, 4096}};
+  job->pieces[1] = (union piece_slot){{(double)(i64)table->work, sizeof work}};
   mr_io_submit((double)(i64)threads[number], given[number]);
 }
 
 static double expected(u32 count) {
-  const double results[] = {[IO_WRITE] = 4096, [IO_SYNC] = 0, [IO_SCAN] = TOO_SMALL};
+  const double results[] = {[IO_WRITE] = 4096, [IO_SYNC] = 0, [IO_SCAN] = 0};
   return count % 5 == 0 ? BAD_DESCRIPTOR : results[count % 3];
 }
 
@@ -65,6 +79,9 @@ int main(void) {
     for (; collected[number] != done; collected[number]++, over++) {
       u32 count = collected[number];
       check(threads[number]->jobs[count % JOBS_A_THREAD].result == expected(count), "the result of another job");
+      u32 at = count % JOBS_A_THREAD, kind = threads[number]->jobs[at].kind;
+      if (kind == IO_SYNC) check(pages[number][at][110] == (u8)count, "no copy");
+      if (kind == IO_SCAN) check(tables[number][at].row.out[OUT_SIZE] == 1000, "no scan");
       if (given[number] < JOBS) give(number, file);
     }
   }

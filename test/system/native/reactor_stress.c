@@ -1,7 +1,7 @@
 /*
- * The reactor with this program in the place of JavaScript: sockets send each other a known stream, as bytes and
- * as file ranges, while their input and their jobs move between three threads and the loop. Half of them are
- * cancelled on the way. Prints "ok", or dies.
+ * The reactor with this program in the place of JavaScript: sockets send each other a known stream, as copied and
+ * pinned bytes and as file ranges, while their input and their jobs move between three threads and the loop.
+ * Half of them are cancelled on the way. Prints "ok", or dies.
  */
 #define _GNU_SOURCE
 #include "../../../native/shim.c"
@@ -46,7 +46,11 @@ static void send_more(struct pair *pair) {
   pair->job.first = (struct segment){length > 0 ? SEGMENT_BYTES : SEGMENT_END, length, 0};
   for (at = 0; at < length; at++) pair->job.bytes[16 + at] = stream[pair->given + at];
   end = 16 + ((length + 7) & ~7);
-  if (range > 0) *(struct segment *)(pair->job.bytes + end) = (struct segment){file, range, pair->given + length};
+  if (range > 0) {
+    struct segment in_file = {file, range, pair->given + length};
+    struct segment pinned = {SEGMENT_PINNED, range, (double)(i64)(stream + pair->given + length)};
+    *(struct segment *)(pair->job.bytes + end) = rand() % 2 ? in_file : pinned;
+  }
   pair->given += length > 0 ? length + range : 1;
   pair->is_running = 1;
   pair->is_watched = rand() % 2;

@@ -1,4 +1,4 @@
-/** `millrace cluster compare` on a real cluster, and the remedy that docs/cluster.md gives. */
+/** `millrace cluster compare` on a real cluster, and the remedy that docs/operate/repair-data.md gives. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
-/** Copies of a node that an operator starts beside the original. test/simulation/copies.test.ts has more kinds. */
+/** Copies of a node that an operator starts beside the original. test/simulation/nodes/copies.test.ts has more kinds. */
 import { expect, test } from "bun:test";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { command } from "../../support/backup/world.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, machines } from "../../support/node/machines.ts";
@@ -36,6 +36,29 @@ test(
     expect((await millrace([...advice!.split(" "), backups, inspected!.dir])).code).toBe(0);
     await inspected!.start();
     expect(await inspected!.says(ALL)).toBe("before\n");
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a second process leaves a running node's membership alone, and a voter without a controller port is silent",
+  async () => {
+    const [first, second, third] = [machine(), machine(), machine()];
+    await first.start();
+    for (const node of [second, third]) await node.start(...first.join);
+    await first.untilVoters(1, 2, 3);
+    const stored = () => readFileSync(`${third.dir}/cluster.properties`, "utf8");
+    const [before, brokerOnly] = [stored(), [...first.join, "--controller-port", "none"]];
+    for (const flags of [first.join, brokerOnly]) {
+      expect(await machine(third.dir).refusal(...flags)).toContain("is in use by another process");
+    }
+    expect(stored()).toBe(before);
+
+    await third.program!.stop();
+    await third.start(...brokerOnly);
+    expect(await first.until("cluster", /^3 .* in service +silent/m)).toContain("at risk: ");
+    await first.says("quorum remove-controller --controller-id 3");
+    await first.untilVoters(1, 2);
   },
   TIMEOUT_MS,
 );

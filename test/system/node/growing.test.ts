@@ -1,7 +1,7 @@
 /** A single node grows into a cluster, whose nodes are then replaced and removed. The tests must run in order. */
 import { expect, test } from "bun:test";
-import { existsSync, rmSync } from "node:fs";
-import { metaOf } from "../../../engine/cli/data/node_directory.ts";
+import { cpSync, existsSync, rmSync } from "node:fs";
+import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
 import { Writer } from "../../support/node/writer.ts";
@@ -22,7 +22,9 @@ test(
     expect(await b.refusal(...a.join, "--set", "process.roles=broker,controller")).toContain(
       "process.roles is set: leave out --join",
     );
-    expect(await b.refusal(...a.join, "--set", `log.dirs=${a.dir}`)).toContain("is of node 1, which runs");
+    expect(await b.refusal(...a.join, "--set", `log.dirs=${a.dir}`)).toContain("is in use by another process");
+    cpSync(`${a.dir}/meta.properties`, `${a.dir}-copy/meta.properties`);
+    expect(await b.refusal(...a.join, "--set", `log.dirs=${a.dir}-copy`)).toContain("is of node 1, which runs");
     expect(await b.refusal(...a.join, "--set", "node.id=1")).toContain("has a node 1 already");
     expect(await b.refusal(...a.join, "--replace", "1")).toContain("that node is in service");
     expect([b.dir, `${a.dir}/cluster.properties`].filter(existsSync)).toEqual([]);

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { RebalanceReport } from "../../../engine/cli/admin/replicas/rebalance_report.ts";
+import type { RebalanceReport } from "../../../engine/tools/admin/replicas/rebalance_report.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { batchOf } from "../../support/broker/harness.ts";

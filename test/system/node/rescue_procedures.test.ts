@@ -1,4 +1,4 @@
-/** Follows the rescue and "Wrong or damaged metadata" in docs/cluster.md, and the messages that lead there. */
+/** Follows the rescue and "Wrong or damaged metadata" in the manual, and the messages that lead there. */
 import { afterEach, expect, test } from "bun:test";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";

@@ -50,7 +50,7 @@ test("nodes find each other, and replicate", async () => {
     const plain = Client.connect({ host: "127.0.0.1", port, clientId: "test" });
     await expect(plain).rejects.toThrow("is closed");
     const stranger = readClientSecurity(
-      (name) => (({ ...properties, ...credentials("PLAIN", "eve", "x") }) as Record<string, string>)[name] ?? null,
+      (name) => ({ ...properties, ...credentials("PLAIN", "eve", "x") } as Record<string, string>)[name] ?? null,
     );
     const refused = Client.connect({ host: "127.0.0.1", port, clientId: "test", ...stranger });
     await expect(refused).rejects.toThrow("Invalid username or password");

@@ -1,7 +1,7 @@
 /** Tests combined broker and controller nodes with Kafka's dynamic quorum configuration, which lists no voters. */
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
-import { metaOf } from "../../../engine/cli/data/node_directory.ts";
+import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { formatProperties } from "../../../engine/core/config/properties.ts";
 import { isRefused } from "../../../engine/cluster/raft/peers.ts";

@@ -3,12 +3,11 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MODULES, commonJsPath, makeDeclarations } from "./declarations.ts";
+import { MODULES, makeDeclarations } from "./declarations.ts";
 
 test("the .d.ts files are what the sources declare: else run `bun test/system/packaging/declarations.ts`", () => {
   const declarations = makeDeclarations();
   expect(MODULES.map(({ path }) => readFileSync(path, "utf8"))).toEqual(declarations);
-  expect(MODULES.map(({ path }) => readFileSync(commonJsPath(path), "utf8"))).toEqual(declarations);
 });
 
 test("they need no other types than those of a browser", () => {
@@ -24,7 +23,10 @@ test("they need no other types than those of a browser", () => {
     "--types",
     "",
   ];
-  const ran = Bun.spawnSync([process.execPath, tsc, ...options, ...MODULES.map(({ path }) => path)], { cwd: tmpdir() });
+  const ran = Bun.spawnSync(
+    [process.execPath, tsc, ...options, ...MODULES.map(({ path }) => path.replace(/cts$/, "ts"))],
+    { cwd: tmpdir() },
+  );
   expect(ran.stdout.toString()).toBe("");
   expect(ran.exitCode).toBe(0);
 });

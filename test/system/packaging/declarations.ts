@@ -1,10 +1,10 @@
 /**
- * Writes engine/embed/millrace.d.ts: the types of `import "millrace"`, in one file that needs no source and
+ * Writes engine/embed/millrace.d.cts: the types of `import "millrace"`, in one file that needs no source and
  * none of our compiler options; the same for "millrace/testing". Run it after a change of the public API:
  *
  *   bun test/system/packaging/declarations.ts
  *
- *   engine/embed/index.ts -- tsc --> a .d.ts for each source -- what index.ts reaches --> millrace.d.ts
+ *   engine/embed/index.ts -- tsc --> a .d.ts for each source -- what index.ts reaches --> millrace.d.cts
  *
  * The file is kept in the repository, because no script runs when Bun installs the package from a git URL;
  * declarations.test.ts compares it with the sources.
@@ -17,11 +17,11 @@ const ROOT = join(import.meta.dir, "../../..");
 
 /** Each public module's import name, entry point and declaration file. */
 export const MODULES = [
-  { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.ts") },
+  { name: "millrace", entry: "engine/embed/index", path: join(ROOT, "engine/embed/millrace.d.cts") },
   {
     name: "millrace/testing",
     entry: "engine/embed/testing/index",
-    path: join(ROOT, "engine/embed/testing/testing.d.ts"),
+    path: join(ROOT, "engine/embed/testing/testing.d.cts"),
   },
 ];
 type Module = (typeof MODULES)[number];
@@ -155,14 +155,4 @@ function asOutput(path: string): string {
   return path.replace(/\.ts$/, ".d.ts");
 }
 
-/** With `module` node16, a CommonJS file cannot import the types of an ES module, so each file has a copy. */
-export function commonJsPath(path: string): string {
-  return path.replace(/\.d\.ts$/, ".d.cts");
-}
-
-if (import.meta.main) {
-  for (const [at, text] of makeDeclarations().entries()) {
-    const { path } = MODULES[at]!;
-    for (const each of [path, commonJsPath(path)]) writeFileSync(each, text);
-  }
-}
+if (import.meta.main) for (const [at, text] of makeDeclarations().entries()) writeFileSync(MODULES[at]!.path, text);

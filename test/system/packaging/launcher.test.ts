@@ -39,18 +39,18 @@ type Where = "linked" | "platform" | "other-libc" | "nowhere";
 function makeTree(where: Where, mainText = "console.log(JSON.stringify(process.argv.slice(2)));\n"): string {
   const root = mkdtempSync(join(tmpdir(), "millrace-launcher-"));
   trees.push(root);
-  for (const folder of ["engine/cli/package", "engine/cli/serve", "engine/cli/shell", "engine/cluster/tier", "engine/io/async", "native", "test/support", "bin", "node_modules/bun/bin"]) {
+  for (const folder of ["engine/packaging", "engine/cli/serve", "engine/tools/shell", "engine/cluster/tier/transfer", "engine/io/async", "native", "test/support", "bin", "node_modules/bun/bin"]) {
     mkdirSync(join(root, folder), { recursive: true });
   }
-  const sources = ["launcher.mjs", "package/bundle.ts", "package/later_part.ts", "package/transfer_entry.ts", "serve_main.ts"].map((name) => `engine/cli/${name}`);
+  const sources = ["cli/launcher.mjs", "packaging/bundle.ts", "packaging/later_part.ts", "packaging/transfer_entry.ts", "cli/serve_main.ts"].map((name) => `engine/${name}`);
   for (const name of [...sources, "engine/io/clock.ts", "engine/io/async/wait.ts", "test/run.ts", "test/support/no_cloud.ts", "bunfig.toml"]) {
     copyFileSync(join(ROOT, name), join(root, name));
   }
   writeJson(join(root, "package.json"), { version: "0.0.1", type: "module", dependencies: { bun: BUN_VERSION } });
   writeFileSync(join(root, "engine/cli/main.ts"), mainText);
-  writeFileSync(join(root, "engine/cluster/tier/transfer_main.ts"), "console.log('a thread');\n");
+  writeFileSync(join(root, "engine/cluster/tier/transfer/transfer_main.ts"), "console.log('a thread');\n");
   // `serve` does the same here, though the bundle has a part of its own for it.
-  writeFileSync(join(root, "engine/cli/shell/process.ts"), "export const runProcess = () => import('../main.ts');\n");
+  writeFileSync(join(root, "engine/tools/shell/process.ts"), "export const runProcess = () => import('../../cli/main.ts');\n");
   writeFileSync(join(root, "engine/cli/serve/serve.ts"), "export const serveCommand = { name: 'a broker' };\n");
   const optionalDependencies: Record<string, string> = {};
   if (where === "other-libc") {
@@ -359,7 +359,7 @@ describe("the bundled entry", () => {
   test("is the broker alone for serve, and hands any other command over", async () => {
     const root = makeTree("linked", "console.log('every command');\n");
     const runsServe = "export const runProcess = async (table) => console.log((await table.serve()).name);\n";
-    writeFileSync(join(root, "engine/cli/shell/process.ts"), runsServe);
+    writeFileSync(join(root, "engine/tools/shell/process.ts"), runsServe);
     expect((await launch(root, ["serve"], process.execPath)).stdout).toBe("a broker\n");
     const folder = join(root, "node_modules/.cache/millrace", bundles(root)[0]!);
     expect(readFileSync(join(folder, "serve.js"), "utf8")).not.toContain("every command");
@@ -369,7 +369,7 @@ describe("the bundled entry", () => {
   test("has what a broker requires later in a part of its own, and each source once", async () => {
     const root = makeTree("linked");
     const write = (name: string, text: string) => writeFileSync(join(root, "engine/cli", name), text);
-    write("shell/process.ts", "export const runProcess = async (table) => console.log((await table.serve()).name());\n");
+    write("../tools/shell/process.ts", "export const runProcess = async (table) => console.log((await table.serve()).name());\n");
     write("serve/thing.ts", "export class Thing {}\nexport const unused = 1;\n");
     write("serve/later.ts", `import { Thing } from "./thing.ts";
       export const nameOf = (thing) => thing instanceof Thing ? "one Thing" : "two of them";\n`);

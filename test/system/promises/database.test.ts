@@ -15,13 +15,16 @@ function indexFiles(dir: string): string[] {
 describe.each(RELEASES.slice(3))("a database of %s", (release) => {
   const golden = unpacked<DatabaseInventory>(release, "database");
 
-  test("has its records, keys and positions, and keeps its key indexes", async () => {
+  test("has its records, keys and positions, and replaces its key indexes with ordered ones", async () => {
     const saved = indexFiles(golden.dir);
     expect(saved).toHaveLength(4);
     await using database = await openDatabase(golden.dir);
     expect(await readDatabase(database)).toEqual(golden.found);
-    // A rebuilt index has another hash seed in its file name.
-    expect(indexFiles(golden.dir)).toEqual(saved);
+    await database.close();
+    const rebuilt = indexFiles(golden.dir);
+    expect([rebuilt.length, rebuilt.filter((path) => path.includes("keys-") && saved.includes(path))]).toEqual([4, []]);
+    await using again = await openDatabase(golden.dir);
+    expect([await readDatabase(again), indexFiles(golden.dir)]).toEqual([golden.found, rebuilt]);
   });
 
   test("accepts conditional and atomic writes", async () => {

@@ -1,4 +1,4 @@
-/** Three nodes of any release, started by the commands of the README: one plain, two with --join. */
+/** Three nodes of any release, started as in docs/operate/create-a-cluster.md: one plain, two with --join. */
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { millrace } from "../../support/cli/harness.ts";

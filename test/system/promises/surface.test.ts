@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseCommand } from "../../../engine/cli/shell/command.ts";
+import { parseCommand } from "../../../engine/tools/shell/command.ts";
 import type { Client } from "../../../engine/cluster/client/client.ts";
 import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { startTestBroker } from "../../support/broker/harness.ts";

@@ -6,7 +6,7 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Command } from "../../../engine/cli/shell/command.ts";
+import type { Command } from "../../../engine/tools/shell/command.ts";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { findApi } from "../../../engine/core/wire/apis.ts";
 import { ask } from "./asking.ts";
@@ -55,13 +55,13 @@ export const VERSIONS_REQUEST = { clientSoftwareName: "surface", clientSoftwareV
 const SAMPLES = ["1", "x", "", "localhost:1", "PLAINTEXT://127.0.0.1:9092", "/srv/log"];
 
 export async function commandsOf(root: string): Promise<Map<string, Command>> {
-  const folder = join(root, "engine/cli");
+  const folder = join(root, "engine");
   const found = new Map<string, Command>();
   for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((name) => /^[a-z_/]+\.ts$/.test(name))
+    .filter((name) => /^(cli|tools\/(admin|bench))\/[a-z_/]+\.ts$/.test(name))
     .sort()) {
     // Importing an entry point would run it.
-    if (/main\.ts$|^package\//.test(file)) continue;
+    if (/main\.ts$|^cli\/package\//.test(file)) continue;
     const parts = (await import(join(folder, file))) as Record<string, unknown>;
     for (const [name, part] of Object.entries(parts)) {
       if (!/^[a-z]\w*Command$/.test(name) || typeof part !== "object") continue;

@@ -1,6 +1,6 @@
 /** Keeps the lists of remedies complete and true. */
 import { expect, test } from "bun:test";
-import type { Command } from "../../../engine/cli/shell/command.ts";
+import type { Command } from "../../../engine/tools/shell/command.ts";
 import { readPage } from "../../support/docs/pages.ts";
 import { manual } from "../../support/remedies/advice.ts";
 import { MESSAGES, USAGE_ONLY } from "../../support/remedies/message_inventory.ts";
@@ -79,7 +79,7 @@ test("every flag that a message names is a flag of some command", () => {
   const known = new Set([...FOREIGN_FLAGS, ...commands.values().flatMap(({ flags }) => Object.keys(flags))]);
   const unknown = messages
     // Kafka's scripts and the benchmarks' programs have flags of their own.
-    .filter(({ file }) => !/^cli\/(kafka_scripts|bench|package)\//.test(file))
+    .filter(({ file }) => !/^(cli\/kafka_scripts|tools\/bench|packaging)\//.test(file))
     .flatMap(({ file, text }) =>
       Array.from(text.matchAll(/(?<=^|[ `(])--([a-z]+(?:-[a-z]+)*)(?![\w-]|\.\w)/g), ([, flag]) => ({
         file,

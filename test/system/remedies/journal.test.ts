@@ -25,7 +25,7 @@ function notInSegments(dir: string): string[] {
 
 test("the command that check and the manual name moves the journal's records into the segments", async () => {
   const dir = copy("for Kafka");
-  const command = commandIn(manual("operating.md", "Switching to Kafka after a crash"), "recover", {
+  const command = commandIn(manual("operate/single-node.md", "Switching to Kafka after a crash"), "recover", {
     DIR: quoted([dir]),
   });
   expect(command).toStartWith(commandIn(await succeeds(`millrace check ${quoted([dir])}`), "recover"));

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { metaOf } from "../../../engine/cli/data/node_directory.ts";
+import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { commandIn, flagsIn, quoted, succeeds } from "../../support/remedies/advice.ts";
 import { testUsuallyIf } from "../../support/remedies/long_form.ts";
 import type { OperatedNode } from "../../support/remedies/operated_node.ts";

@@ -1,6 +1,6 @@
 /** The advice of `millrace cluster`, `cluster remove` and `rebalance` about which nodes a cluster has. */
 import { expect, test } from "bun:test";
-import { metaOf } from "../../../engine/cli/data/node_directory.ts";
+import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { commandIn, flagsIn, match, quoted, succeeds } from "../../support/remedies/advice.ts";
 import { CLUSTERS, Site } from "../../support/remedies/site.ts";
 import type { Role } from "../../support/remedies/site.ts";

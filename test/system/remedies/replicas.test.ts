@@ -24,7 +24,7 @@ describe.each(CLUSTERS)("%s", (name, start) => {
   }
 
   onStatic("a replica in which only check finds corruption is rebuilt as the manual says", async () => {
-    const [node, steps] = [site.node(3), manual("recovery.md", "Rebuild a replica")];
+    const [node, steps] = [site.node(3), manual("operate/repair-data.md", "Rebuild a replica")];
     await site.create("orders", "3:2:1", 2);
     await node.stop();
     flipBit(node.pathOf("orders-0"), site.acknowledged.get("orders-0")![0]!);
@@ -112,7 +112,7 @@ describe.each(CLUSTERS)("%s", (name, start) => {
       rmSync(site.node(3).pathOf("empty-0"), { recursive: true });
       await site.node(3).start();
       await site.any.until("cluster", /no replica can lead/);
-      await site.any.succeeds(commandIn(manual("cluster.md", "Replace a node"), "elect-leaders"));
+      await site.any.succeeds(commandIn(manual("operate/change-nodes.md", "Replace a node"), "elect-leaders"));
       await expectEqualReplicas("empty");
     });
 
@@ -133,7 +133,9 @@ describe.each(CLUSTERS)("%s", (name, start) => {
       cutAt(site.node(3).pathOf("best-0"), site.acknowledged.get("best-0")![0]!);
       await site.node(3).start();
       await site.any.until("cluster", /no replica can lead/);
-      await site.any.succeeds(commandIn(manual("recovery.md", "Repair a replica"), "elect", { TOPIC: "best", N: "0" }));
+      await site.any.succeeds(
+        commandIn(manual("operate/repair-data.md", "Repair a replica"), "elect", { TOPIC: "best", N: "0" }),
+      );
       await expectEqualReplicas("best");
     });
 
@@ -142,7 +144,7 @@ describe.each(CLUSTERS)("%s", (name, start) => {
       site.giveUp("kept-0", last);
       cutAt(node.pathOf("kept-0"), last);
       const placeholders = { "TOPIC-N": "kept-0", "DIR...": quoted(node.dirs) };
-      const salvage = commandIn(manual("recovery.md", "Repair a replica"), "recover", placeholders);
+      const salvage = commandIn(manual("operate/repair-data.md", "Repair a replica"), "recover", placeholders);
       const unchanged = await fails(`millrace recover --accept-loss ${quoted(node.dirs)}`);
       expect(salvage).toContain(match(unchanged, /If none has them, add (.*)/));
       await succeeds(salvage);

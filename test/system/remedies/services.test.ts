@@ -39,7 +39,7 @@ test("the registry's topic is made compacted, released and deleted, and its old 
 
   await node.restart(...registry);
   await untilMatch(async () => (await fetch(`http://127.0.0.1:${port}/subjects`)).text(), /^\[\]$/);
-  const requests = match(manual("registry.md", "Ids"), /```text\n([^]*?)```/);
+  const requests = match(manual("operate/schema-registry.md", "Ids"), /```text\n([^]*?)```/);
   await succeeds(requests.replaceAll("localhost:8081", `--noproxy '*' 127.0.0.1:${port}`));
   expect(JSON.parse(await register(port, "second", "long"))).toMatchObject({ id: 100_001 });
 });

@@ -79,7 +79,7 @@ describe.each([1, 2])("a single node with %d data directories", (dirCount) => {
     site.giveUp("orders-1", value);
     await fails(`millrace check ${DIRS}`);
     const text = await succeeds(
-      commandIn(manual("recovery.md", "Repair a single copy"), "recover", { "DIR...": DIRS }),
+      commandIn(manual("operate/repair-data.md", "Repair a single copy"), "recover", { "DIR...": DIRS }),
     );
     rmSync(match(text, /the damaged files are in (.*)/), { recursive: true });
     await succeeds(`millrace check ${DIRS}`);
@@ -100,7 +100,7 @@ describe.each([1, 2])("a single node with %d data directories", (dirCount) => {
       expect(await node.refusal()).toContain(`restore ${METADATA} and meta.properties from a backup`);
       const restored = node.dirs.map((dir) => `${dir}-restored`);
       const placeholders = { BACKUPS: quoted([backups]), "NEW...": quoted(restored) };
-      await succeeds(commandIn(manual("operating.md", "A lost metadata log"), "restore", placeholders));
+      await succeeds(commandIn(manual("operate/disaster-recovery.md", "A lost metadata log"), "restore", placeholders));
       cpSync(join(restored[0]!, METADATA), metadata, { recursive: true });
       for (const dir of node.dirs) cpSync(join(`${dir}-restored`, "meta.properties"), join(dir, "meta.properties"));
       await node.start();
@@ -161,9 +161,9 @@ describe("a single node that loses one of two disks", () => {
   test("goes on with a new second disk, and without the topics of the old one", async () => {
     await using site = new Site(2);
     const printed = commandIn(await withoutDisk(site, 1), "format");
-    expect(commandIn(manual("operating.md", "Several disks"), "format", { "DIR...": quoted(site.node(1).dirs) })).toBe(
-      printed,
-    );
+    expect(
+      commandIn(manual("reference/disks.md", "Several disks"), "format", { "DIR...": quoted(site.node(1).dirs) }),
+    ).toBe(printed);
     await succeeds(printed);
     await site.node(1).start();
     await site.expectServed(["first-0"]);

@@ -60,7 +60,10 @@ test("a store that has moved is used as the manual says", async () => {
   rmSync(store, { recursive: true });
   const usual = node.usual;
   node.usual = usual.slice(0, -2);
-  await node.start(...flagsIn(manual("tiered.md", "Ownership"), /start them with the new `(.*?)`/), `${store}-old`);
+  await node.start(
+    ...flagsIn(manual("operate/tiered-storage.md", "Ownership"), /start them with the new `(.*?)`/),
+    `${store}-old`,
+  );
   await offload("orders");
   await site.expectServed();
   await node.stop();
@@ -98,7 +101,11 @@ test("records that were uploaded after a backup are recovered on an empty node, 
   await node.lose();
   await node.start();
   const placeholders = { "s3://my-bucket/cluster-1": quoted([store]) };
-  const command = commandIn(manual("tiered.md", "Recovery from the store"), "recover-topics", placeholders);
+  const command = commandIn(
+    manual("operate/tiered-storage.md", "Recovery from the store"),
+    "recover-topics",
+    placeholders,
+  );
   expect(command).toStartWith(commandIn(warning, "recover-topics", { URL: quoted([store]) }));
   await node.succeeds(command);
   await expectUploaded("orders", backedUp);

@@ -1,7 +1,7 @@
 /** Znodes in `millrace serve` while the cluster grows, loses disks and shrinks. The tests must run in order. */
 import { expect, test } from "bun:test";
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { metaOf } from "../../../engine/cli/data/node_directory.ts";
+import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, killAll, machines } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { machineConditions } from "../../../engine/cli/bench/machine_conditions.ts";
+import { machineConditions } from "../../../engine/tools/bench/machine_conditions.ts";
 
 const SYSTEM: Readonly<Record<string, string>> = {
   "/proc/cpuinfo":

@@ -7,6 +7,8 @@ import { JobResources, SendJob } from "../../../engine/io/reactor/send_job.ts";
 import { SlabPool } from "../../../engine/io/reactor/slabs.ts";
 import { loadNative } from "../../../native/native.ts";
 import { until } from "../../support/broker/harness.ts";
+import { Pins } from "../../../engine/io/pins.ts";
+import { ReceiveBuffer } from "../../support/simulated/receive_buffers.ts";
 
 const calls = loadNative().newReactorCalls();
 const withReactor = test.skipIf(calls === null);
@@ -91,4 +93,40 @@ test("a job borrows its files until it is cleared, and takes none beyond 4 MiB",
   expect(borrowed).toBe(2);
   job.clear();
   expect(borrowed).toBe(0);
+});
+
+withReactor("a pinned slab outlasts its loan, and is reused after the last pin", () => {
+  const pool = new SlabPool(calls!);
+  const inbox = new Inbox(pool);
+  const { got, slab } = receive(pool, inbox);
+  const holders = [new Pins(), new Pins()];
+  expect(holders.map((pins) => pins.add(got[0]!))).toEqual([true, true]);
+  inbox.giveBack(0);
+  holders[0]!.release();
+  expect(pool.take()).not.toBe(slab);
+  holders[1]!.release();
+  expect(pool.take()).toBe(slab);
+});
+
+test("a job pins long views of receive buffers until it is cleared, and copies the rest", () => {
+  const job = new SendJob(new JobResources(10));
+  const [long, short] = [new ReceiveBuffer(new Uint8Array(4096)), new ReceiveBuffer(new Uint8Array(4095))];
+  for (const bytes of [long.bytes, short.bytes, new Uint8Array(5000)]) job.addBytes(bytes, 0, bytes.length);
+  expect([long.pins, short.pins, job.uncopiedBytes, job.sendBytes]).toEqual([2, 1, 4096, 4096 + 4095 + 5000]);
+  job.clear();
+  expect(long.pins).toBe(1);
+});
+
+test("clients that do not read pin at most 32 MiB together", () => {
+  const resources = new JobResources(10);
+  const { bytes } = new ReceiveBuffer(new Uint8Array(1 << 20));
+  const send = () => {
+    const job = new SendJob(resources);
+    expect(job.addBytes(bytes, 0, 5000)).toBe(5000);
+    return job;
+  };
+  const jobs = Array.from({ length: 40 }, send);
+  expect(jobs.filter(({ uncopiedBytes }) => uncopiedBytes > 0).length).toBe(32);
+  jobs[0]!.clear();
+  expect(send().uncopiedBytes).toBe(5000);
 });

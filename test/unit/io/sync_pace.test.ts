@@ -29,6 +29,20 @@ test("only a program that awaits one small append after the other, on a fast dis
   expect(isInline({ bytes: MIB })).toBe(false);
 });
 
+test("a few outliers keep fsyncs on the event loop, but a slow disk or one stall moves them off", () => {
+  const places = (...durations: number[]) => {
+    const pace = new SyncPace(true);
+    let nowMs = 0;
+    return durations.map((tookMs) => {
+      const place = pace.begin(100, nowMs) ? "loop" : "thread";
+      pace.end(nowMs, (nowMs += tookMs));
+      return place;
+    });
+  };
+  expect(places(0.2, 2, 2, 2, 2, 2).join()).toBe("thread,loop,loop,loop,loop,thread");
+  expect(places(0.2, 6, 2, 0.2, 0.2).join()).toBe("thread,loop,thread,thread,loop");
+});
+
 test("small writebacks come one at a time with pauses, and large ones at once", () => {
   let nowMs = 0;
   const pace = new SyncPace(false, () => nowMs);

@@ -44,7 +44,11 @@ test.each<[string, () => unknown, string]>([
     () => selfComparison(chainOfDefinitions(2000, (next) => ({ items: next }))),
     "levels",
   ],
-  ["a comparison of wide unions", () => selfComparison({ oneOf: times(5000, (index) => ({ const: index })) }), "steps"],
+  [
+    "a comparison of wide unions without a discriminator",
+    () => selfComparison({ oneOf: times(5000, (index) => ({ maxLength: index })) }),
+    "steps",
+  ],
   ["a comparison of a cycle of $ref", () => selfComparison({ $ref: "#" }), "levels"],
 ])("%s exceeds a limit on schemas", (_, action, limit) => {
   expect(action).toThrow(SchemaError);

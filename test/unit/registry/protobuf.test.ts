@@ -60,7 +60,7 @@ describe("the text of a Protobuf schema", () => {
   test.each([
     ["message M {\n int32 a = 1 }", "line 2, column 14: expected ';', found '}'"],
     ["message M { Missing a = 1; }", "the type Missing of M.a is not defined"],
-    ['import "other.proto";', 'the import "other.proto" needs a reference'],
+    ['import "other.proto"; message M { Other a = 1; }', "add a reference"],
     ["message M { int32 a = 1; int32 b = 1; }", "the field number 1 twice"],
     ["message M { reserved 1; int32 a = 1; }", "reserved"],
     ["message M { required int32 a = 1; }", "cannot be required"],

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { encodeFrames, stampRaftBatch } from "../../../engine/cluster/raft/raft_batch.ts";
-import { batchesOfSource } from "../../../engine/cluster/raft/snapshot_file.ts";
+import { encodeFrames, stampRaftBatch } from "../../../engine/cluster/raft/log/raft_batch.ts";
+import { batchesOfSource } from "../../../engine/cluster/raft/snapshots/snapshot_file.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../engine/core/model/offsets.ts";
 import { scans } from "../../../engine/io/scans.ts";
 import { encodeEntry } from "../../../engine/zookeeper/quorum/entries.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../../storage/directory/meta_properties.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { scans } from "../../../io/scans.ts";
-import { snapshotFileName } from "../../raft/snapshot_file.ts";
+import { snapshotFileName } from "../../raft/snapshots/snapshot_file.ts";
 import { METADATA_VERSION_FEATURE } from "../image.ts";
 import { featureLevelRecord } from "../image_records.ts";
 import {
@@ -30,7 +30,7 @@ import {
   TRANSACTION_VERSION_FEATURE,
   TRANSACTION_VERSION_LATEST,
 } from "../record_versions.ts";
-import type { ControlRecord } from "../../raft/raft_batch.ts";
+import type { ControlRecord } from "../../raft/log/raft_batch.ts";
 import type { MetadataRecord } from "../records.ts";
 import { bootstrapRecords, encodeSnapshot } from "./snapshot.ts";
 

@@ -1,8 +1,8 @@
 /** Raft batches whose values are metadata records. */
 import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
-import { encodeFrames, readBatchesOf } from "../../raft/raft_batch.ts";
-import type { BatchRange, RaftBatch } from "../../raft/raft_batch.ts";
+import { encodeFrames, readBatchesOf } from "../../raft/log/raft_batch.ts";
+import type { BatchRange, RaftBatch } from "../../raft/log/raft_batch.ts";
 import { decodeMetadataRecord, encodeMetadataRecord } from "../records.ts";
 import type { MetadataRecord } from "../records.ts";
 

@@ -3,14 +3,14 @@ import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
 import { scans } from "../../../io/scans.ts";
-import { findSnapshot } from "../../raft/find_snapshot.ts";
-import type { SnapshotListing } from "../../raft/find_snapshot.ts";
+import { findSnapshot } from "../../raft/snapshots/find_snapshot.ts";
+import type { SnapshotListing } from "../../raft/snapshots/find_snapshot.ts";
 import type { MetadataImage } from "../image.ts";
 import { EMPTY_IMAGE } from "../image.ts";
 import { readRaftBatches } from "./metadata_batch.ts";
 import { MetadataReplay } from "./metadata_replay.ts";
-import type { ControlRecord } from "../../raft/raft_batch.ts";
-import { RaftBatchError } from "../../raft/raft_batch.ts";
+import type { ControlRecord } from "../../raft/log/raft_batch.ts";
+import { RaftBatchError } from "../../raft/log/raft_batch.ts";
 import { decodeSnapshot } from "./snapshot.ts";
 
 /** What a metadata log says, as it lies on the disk. */

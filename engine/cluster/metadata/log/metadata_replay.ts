@@ -3,8 +3,8 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import type { LogPosition } from "../../raft/position.ts";
 import type { MetadataImage } from "../image.ts";
 import { ImageDelta } from "../image_delta.ts";
-import type { ControlRecord, RaftBatch } from "../../raft/raft_batch.ts";
-import { isOfVoters } from "../../raft/raft_batch.ts";
+import type { ControlRecord, RaftBatch } from "../../raft/log/raft_batch.ts";
+import { isOfVoters } from "../../raft/log/raft_batch.ts";
 import type { MetadataRecord } from "../records.ts";
 import type { Snapshot } from "./snapshot.ts";
 

@@ -1,12 +1,12 @@
 import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
-import { readSnapshot, snapshotBatches } from "../../raft/snapshot_file.ts";
-import type { SnapshotHeader, SnapshotId, SnapshotSource } from "../../raft/snapshot_file.ts";
+import { readSnapshot, snapshotBatches } from "../../raft/snapshots/snapshot_file.ts";
+import type { SnapshotHeader, SnapshotId, SnapshotSource } from "../../raft/snapshots/snapshot_file.ts";
 import { ImageDelta } from "../image_delta.ts";
 import type { MetadataImage } from "../image.ts";
 import { EMPTY_IMAGE } from "../image.ts";
 import { imageRecords } from "../image_records.ts";
-import type { ControlRecord } from "../../raft/raft_batch.ts";
+import type { ControlRecord } from "../../raft/log/raft_batch.ts";
 import { readRaftBatches } from "./metadata_batch.ts";
 import type { MetadataRecord } from "../records.ts";
 import { encodeMetadataRecord } from "../records.ts";

@@ -2,7 +2,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { scans } from "../../../io/scans.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../../storage/segment/segment_names.ts";
-import { RaftBatchError } from "../../raft/raft_batch.ts";
+import { RaftBatchError } from "../../raft/log/raft_batch.ts";
 import { readRaftBatches } from "./metadata_batch.ts";
 
 /**

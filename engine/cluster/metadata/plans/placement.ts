@@ -8,6 +8,7 @@ import { ConfigResourceType } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
 import { ReplicaPlacer } from "./replica_placer.ts";
+import { hostOf } from "./failure_domains.ts";
 
 /** The log directory of a replica whose broker has several and has not chosen yet (KIP-858). */
 const UNASSIGNED_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
@@ -20,7 +21,8 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
 /** Where replicas of new partitions go when the request leaves that to us. */
 export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
   const brokers = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
-  return new ReplicaPlacer(brokers.map(({ fenced, id, rack }) => ({ id, rack, isFenced: fenced })), below);
+  const usable = brokers.map((each) => ({ id: each.id, rack: each.rack, host: hostOf(each), isFenced: each.fenced }));
+  return new ReplicaPlacer(usable, below);
 }
 
 /** One that has finished its stop is a last resort, as any fenced one: topics are made during restarts. */

@@ -1,11 +1,11 @@
 import { Refusal } from "./plan.ts";
 import type { Below } from "./plan.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
+import { failureDomainsOf } from "./failure_domains.ts";
+import type { LocatedBroker } from "./failure_domains.ts";
 
 /** A broker that may be given replicas. */
-export interface UsableBroker {
-  readonly id: number;
-  readonly rack: string | null;
+export interface UsableBroker extends LocatedBroker {
   readonly isFenced: boolean;
 }
 
@@ -61,8 +61,8 @@ export class ReplicaPlacer {
   #placed = 0;
 
   constructor(brokers: readonly UsableBroker[], below: Below) {
-    const byRack = new Map<string | null, UsableBroker[]>();
-    for (const broker of brokers) byRack.set(broker.rack, [...(byRack.get(broker.rack) ?? []), broker]);
+    const domains = failureDomainsOf(brokers);
+    const byRack = Map.groupBy(brokers, ({ id }) => domains.get(id) ?? null);
     const names = [...byRack.keys()].sort((one, other) => ((one ?? "") < (other ?? "") ? -1 : 1));
     this.#racks = names.map((name) => {
       const ids = (isFenced: boolean) =>

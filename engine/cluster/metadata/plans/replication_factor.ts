@@ -1,3 +1,6 @@
+import { failureDomainsOf } from "./failure_domains.ts";
+import type { LocatedBroker } from "./failure_domains.ts";
+
 /** A partition, with where its replicas are. */
 export interface PlacedPartition {
   readonly topic: string;
@@ -10,11 +13,11 @@ export interface PlacedPartition {
 export function planFactor(
   partitions: readonly PlacedPartition[],
   chosen: (partition: PlacedPartition) => boolean,
-  brokers: readonly { readonly id: number; readonly rack: string | null }[],
+  brokers: readonly LocatedBroker[],
   factor: number,
 ): Omit<PlacedPartition, "isr">[] {
   const load = new Map(brokers.map(({ id }) => [id, 0]));
-  const racks = new Map(brokers.map(({ id, rack }) => [id, rack ?? `broker ${id}`]));
+  const racks = new Map(Array.from(failureDomainsOf(brokers), ([id, domain]) => [id, domain ?? `broker ${id}`]));
   for (const id of partitions.flatMap(({ replicas }) => replicas)) load.set(id, (load.get(id) ?? 0) + 1);
   return partitions
     .filter((each) => chosen(each) && each.replicas.length !== factor)

@@ -3,16 +3,17 @@ import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
-import type { InputOf, ValueOf } from "../../../core/wire/schema.ts";
+import type { InputOf } from "../../../core/wire/schema.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
-import { REUSED_FRAME_BYTES_MIN } from "../../../io/tcp_stream.ts";
 import type { Client } from "../../client/client.ts";
-import { giveBackOnceWritten } from "../followed_partition.ts";
-import type { FollowedPartition, LeaderOffsets } from "../followed_partition.ts";
+import { onceWritten } from "../followed_partition.ts";
+import type { FollowedPartition } from "../followed_partition.ts";
 import type { Disk } from "../../../io/disk.ts";
+import type { StreamEntry, StreamFrame } from "../../../core/wire/stream_frame.ts";
+import { FrameQueue } from "./frame_queue.ts";
+import type { ArrivedFrame } from "./frame_queue.ts";
 
 type Request = InputOf<typeof replicaStreamRequest>;
-type Frame = ValueOf<typeof replicaStreamResponse>;
 
 export interface StreamOwner {
   /** The partition has appended this many bytes of one frame. The owner may take it out of the stream. */
@@ -41,6 +42,8 @@ interface Streamed {
   ackedLogStart: Offset;
   /** The last heartbeat found it waiting for the disk, and nothing has become durable since. */
   isSlow: boolean;
+  /** The next request has an ack for it. */
+  hasMoved: boolean;
 }
 
 const STREAM = { request: replicaStreamRequest, response: replicaStreamResponse };
@@ -64,7 +67,7 @@ export class FollowerStream {
   readonly #brokerEpoch: number;
   readonly #byHandle = new Map<number, Streamed>();
   readonly #byPartition = new Map<FollowedPartition, Streamed>();
-  readonly #moved = new Set<Streamed>();
+  #moved: Streamed[] = [];
   /** For each stalled disk, a partition that was waiting for it. */
   readonly #stalls = new Map<Disk, Streamed>();
   readonly #stopHeartbeats: Cancel;
@@ -80,11 +83,8 @@ export class FollowerStream {
     this.#client = client;
     this.#options = options;
     this.#brokerEpoch = options.brokerEpoch();
-    client.subscribe(replicaStreamResponse, VERSION, {
-      // Inside the client, a failed assertion of the log would pass for a lost connection.
-      onMessage: (frame) => queueMicrotask(() => this.#receive(frame)),
-      onEnd: (error) => this.#end(error),
-    });
+    const frames = new FrameQueue({ diskOf: (frame) => this.#diskOf(frame), take: (frame) => this.#receive(frame) });
+    client.subscribe({ onFrame: (frame) => frames.add(frame), onEnd: (error) => this.#end(error) });
     this.#stopHeartbeats = options.clock.every(HEARTBEAT_MS, () => this.#beat());
   }
 
@@ -100,6 +100,7 @@ export class FollowerStream {
       ackedOffset: offset,
       ackedLogStart: logStartOffset,
       isSlow: false,
+      hasMoved: false,
     };
     this.#byHandle.set(handle, streamed);
     this.#byPartition.set(partition, streamed);
@@ -122,7 +123,7 @@ export class FollowerStream {
     streamed.stopWatching();
     this.#byPartition.delete(partition);
     this.#byHandle.delete(streamed.handle); // R2
-    this.#moved.delete(streamed);
+    streamed.hasMoved = false;
     this.#detached.push(streamed.handle);
     this.#planFlush();
   }
@@ -147,43 +148,45 @@ export class FollowerStream {
     this.#options.handBack(partition);
   }
 
-  #receive({ detached, entries, wantsReceipt }: Frame): void {
+  #diskOf({ entries }: StreamFrame): Disk | undefined {
+    const entry = entries.find(({ handle }) => this.#byHandle.has(handle));
+    return entry && this.#byHandle.get(entry.handle)!.partition.disk;
+  }
+
+  #receive(arrived: ArrivedFrame): void {
+    const { frame, pins } = arrived;
     const takers: FollowedPartition[] = [];
-    let lastRecords: Uint8Array | null = null;
-    let bytes = 0;
-    if (wantsReceipt) {
+    if (frame.wantsReceipt) {
       this.#receipts++;
       this.#planFlush();
     }
-    for (const entry of entries) {
+    for (const entry of frame.entries) {
       const streamed = this.#byHandle.get(entry.handle);
-      const records = entry.records as Uint8Array | null;
       if (streamed === undefined) probe("frame arrives for a partition that has left the stream");
-      else this.#append(streamed, records, entry as unknown as LeaderOffsets);
-      if (streamed === undefined || records === null) continue;
-      takers.push(streamed.partition);
-      lastRecords = records;
-      bytes += records.length;
+      else this.#append(streamed, entry, arrived);
+      if (streamed !== undefined && entry.recordBytes > 0) takers.push(streamed.partition);
     }
-    if (bytes >= REUSED_FRAME_BYTES_MIN) giveBackOnceWritten(this.#client, lastRecords!, takers);
-    for (const handle of detached) {
+    if (pins !== null) onceWritten(takers, () => pins.release());
+    for (const handle of frame.detached) {
       const streamed = this.#byHandle.get(handle);
       if (streamed !== undefined) this.#handBack(streamed);
     }
   }
 
-  #append(streamed: Streamed, records: Uint8Array | null, leader: LeaderOffsets): void {
+  #append(streamed: Streamed, entry: StreamEntry, arrived: ArrivedFrame): void {
     const { partition } = streamed;
-    if (!isCurrent(streamed) || !tryTake(partition, records, leader)) return this.#handBack(streamed);
+    if (!isCurrent(streamed) || !tryTake(partition, entry, arrived)) return this.#handBack(streamed);
     streamed.endOffset = partition.logEndOffset;
-    if (records !== null) this.#options.took(partition, records.length);
+    if (entry.recordBytes > 0) this.#options.took(partition, entry.recordBytes);
   }
 
   #progressed(streamed: Streamed): void {
-    const { ackedLogStart, ackedOffset, partition } = streamed;
+    const { ackedLogStart, ackedOffset, hasMoved, partition } = streamed;
+    if (hasMoved) return;
     const isSame = partition.durableOffset === ackedOffset && partition.logStartOffset === ackedLogStart;
     if (isSame && partition.isFollowing(partition.leaderEpoch)) return;
-    this.#moved.add(streamed);
+    streamed.hasMoved = true;
+    this.#moved.push(streamed);
     this.#planFlush();
   }
 
@@ -211,6 +214,8 @@ export class FollowerStream {
   #takeRequest(isHeartbeat: boolean): Request {
     const acks: Request["acks"][number][] = [];
     for (const streamed of this.#moved) {
+      if (!streamed.hasMoved) continue;
+      streamed.hasMoved = false;
       if (isCurrent(streamed)) acks.push(this.#acknowledge(streamed));
       else this.#handBack(streamed);
     }
@@ -226,7 +231,7 @@ export class FollowerStream {
       acks,
       detached: this.#detached,
     };
-    this.#moved.clear();
+    this.#moved = [];
     this.#receipts = 0;
     this.#attached = [];
     this.#detached = [];
@@ -272,9 +277,9 @@ export class FollowerStream {
   }
 }
 
-function tryTake(partition: FollowedPartition, records: Uint8Array | null, leader: LeaderOffsets): boolean {
+function tryTake(partition: FollowedPartition, entry: StreamEntry, { frame, scanned }: ArrivedFrame): boolean {
   try {
-    return partition.takeStreamed(records, leader);
+    return partition.takeStreamed(entry, frame.batches, scanned ?? null);
   } catch (error) {
     if (error instanceof KafkaError || error instanceof DiskFault) return false;
     throw error;

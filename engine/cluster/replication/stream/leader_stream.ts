@@ -21,7 +21,7 @@ export interface PlannedFrame {
 export interface LeaderStreamOptions {
   readonly clock: Clock;
   readonly findPartition: (topicId: Uuid, index: number) => Partition | undefined;
-  /** A new high watermark or log start offset waits for a frame with records for up to twice this time. */
+  /** A new high watermark or log start offset waits this long for records of its partition, and as long for a frame. */
   readonly offsetsDelayMs: number;
   /** Asks for one call of `takeFrames`, as soon as the connection can send. */
   readonly onReady: () => void;
@@ -61,12 +61,12 @@ export class LeaderStream implements FeedOwner {
   readonly #transit: TransitWindow;
   readonly #feeds = new Map<number, PartitionFeed>();
   readonly #byPartition = new Map<Partition, PartitionFeed>();
-  readonly #changed = new Set<PartitionFeed>();
+  /** Feeds for the next frame, and those with new offsets alone. Their flags tell whether they are still due. */
+  #changed: PartitionFeed[] = [];
+  #delayed: PartitionFeed[] = [];
   readonly #backlog = new Set<PartitionFeed>();
   #detached: number[] = [];
   #isReady = false;
-  /** Since the last delay ended. */
-  #hasSent = false;
   #cancelDelay: Cancel | null = null;
 
   constructor(first: StreamRequest, options: LeaderStreamOptions) {
@@ -96,11 +96,14 @@ export class LeaderStream implements FeedOwner {
   }
 
   moved(feed: PartitionFeed): void {
-    const isUrgent = !feed.isValid || (feed.hasRecords && !this.#backlog.has(feed));
-    if (!isUrgent && !feed.hasNewOffsets) return;
-    this.#changed.add(feed);
-    if (isUrgent) this.#ready();
-    else this.#cancelDelay ??= this.#options.clock.after(this.#options.offsetsDelayMs, this.#delayEnded);
+    if ((feed.hasRecords && !this.#backlog.has(feed)) || !feed.isValid) {
+      this.#change(feed);
+      this.#ready();
+    } else if (!feed.isDelayed && feed.hasNewOffsets) {
+      feed.isDelayed = true;
+      this.#delayed.push(feed);
+      this.#cancelDelay ??= this.#options.clock.after(this.#options.offsetsDelayMs, this.#delayEnded);
+    }
   }
 
   /** The caller must send them all, in order. */
@@ -113,8 +116,7 @@ export class LeaderStream implements FeedOwner {
     }
     if (this.#maySendBulk) frames.push({ wantsReceipt: true, entries: this.#takeBulk(), detached: [] });
     this.#isReady = false;
-    this.#hasSent = true;
-    if (this.#changed.size > 0 || this.#detached.length > 0 || this.#maySendBulk) this.#ready();
+    if (this.#changed.length > 0 || this.#detached.length > 0 || this.#maySendBulk) this.#ready();
     return frames;
   }
 
@@ -127,15 +129,23 @@ export class LeaderStream implements FeedOwner {
     return this.#backlog.size > 0 && this.#bulk.freeBytes > 0 && this.#transit.isOpen;
   }
 
+  #change(feed: PartitionFeed): void {
+    if (!feed.isChanged) this.#changed.push(feed);
+    feed.isChanged = true;
+  }
+
+  /** A busy partition's next records have carried its offsets by now, which spares both nodes an entry. */
   readonly #delayEnded = (): void => {
     const { clock, offsetsDelayMs } = this.#options;
-    const hasSent = this.#hasSent;
+    const isOverdue = this.#changed.length > 0;
+    for (const feed of this.#delayed) {
+      feed.isDelayed = false;
+      if (feed.isOpen && feed.hasNewOffsets) this.#change(feed);
+    }
+    this.#delayed = [];
     this.#cancelDelay = null;
-    this.#hasSent = false;
-    if (this.#changed.size === 0) return;
-    // While frames are flowing, the next one will carry the offsets.
-    if (hasSent) this.#cancelDelay = clock.after(offsetsDelayMs, this.#delayEnded);
-    else this.#ready();
+    if (isOverdue) this.#ready();
+    else if (this.#changed.length > 0) this.#cancelDelay = clock.after(offsetsDelayMs, this.#delayEnded);
   };
 
   #ready(): void {
@@ -147,9 +157,11 @@ export class LeaderStream implements FeedOwner {
   #takeLight(): FrameEntry[] {
     const entries: FrameEntry[] = [];
     let bytes = 0;
-    for (const feed of this.#changed) {
-      if (bytes >= FRAME_BYTES) break;
-      this.#changed.delete(feed);
+    let taken = 0;
+    while (taken < this.#changed.length && bytes < FRAME_BYTES) {
+      const feed = this.#changed[taken++]!;
+      feed.isChanged = false;
+      if (!feed.isOpen) continue;
       if (!feed.isValid) {
         this.#detach(feed.handle);
         continue;
@@ -165,6 +177,7 @@ export class LeaderStream implements FeedOwner {
       }
       if (feed.hasRecords) this.#backlog.add(feed);
     }
+    this.#changed = this.#changed.slice(taken);
     return entries;
   }
 
@@ -215,9 +228,13 @@ export class LeaderStream implements FeedOwner {
     if (feed === undefined) return;
     this.#feeds.delete(handle);
     this.#byPartition.delete(feed.partition);
-    this.#changed.delete(feed);
     this.#backlog.delete(feed);
     feed.close();
+    // Closed feeds leave the lists when a frame is sent, which a follower that reads nothing prevents (S3).
+    if (this.#changed.length + this.#delayed.length > 2 * (2 * this.#feeds.size + 1)) {
+      this.#changed = this.#changed.filter(({ isOpen }) => isOpen);
+      this.#delayed = this.#delayed.filter(({ isOpen }) => isOpen);
+    }
   }
 }
 

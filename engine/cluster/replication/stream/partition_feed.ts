@@ -30,6 +30,9 @@ export interface FeedOwner {
 export class PartitionFeed implements FetchSource, PartitionWaiter {
   readonly handle: number;
   readonly partition: Partition;
+  /** For the owner, whose lists these save a lookup in. */
+  isChanged = false;
+  isDelayed = false;
   readonly #owner: FeedOwner;
   /** A new epoch or a replaced log brings a new one. */
   readonly #leadership: Leadership;
@@ -50,8 +53,12 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
     this.#stopWatching = partition.wait(this);
   }
 
+  get isOpen(): boolean {
+    return this.#stopWatching !== null;
+  }
+
   get askedAtMs(): MonotonicMs {
-    return this.#stopWatching === null ? (-Infinity as MonotonicMs) : this.#owner.heardAtMs;
+    return this.isOpen ? this.#owner.heardAtMs : (-Infinity as MonotonicMs);
   }
 
   /** Also false once a fetch has reported the follower's offset: the follower may have abandoned this connection. */

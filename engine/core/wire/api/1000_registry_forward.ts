@@ -3,7 +3,7 @@
  *
  * Version 0, flexible.
  */
-import { bytes, int16, message, string } from "../schema.ts";
+import { bytes, int16, int64, message, string } from "../schema.ts";
 
 export const registryForwardRequest = message({
   name: "RegistryForwardRequest",
@@ -20,6 +20,8 @@ export const registryForwardRequest = message({
     /** As `User:name`. Empty if the broker asks on its own behalf. */
     principal: string(),
     clientHost: string(),
+    /** If set, the broker responds from its replica, even if it does not lead. */
+    seenOffset: int64({ default: -1, tag: 0 }),
   }),
 });
 
@@ -29,5 +31,11 @@ export const registryForwardResponse = message({
   type: "response",
   versions: "0",
   flexible: "0+",
-  fields: () => ({ errorCode: int16(), errorMessage: string(), status: int16(), body: bytes() }),
+  fields: () => ({
+    errorCode: int16(),
+    errorMessage: string(),
+    status: int16(),
+    body: bytes(),
+    highWatermark: int64({ default: -1, tag: 0 }),
+  }),
 });

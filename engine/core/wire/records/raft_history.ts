@@ -1,4 +1,4 @@
-/** Millrace's own messages about the history of a Raft log. See cluster/raft/history.ts. */
+/** Millrace's own messages about the history of a Raft log. See cluster/raft/history/history.ts. */
 import { array, bool, int32, int64, message, string, struct, uint16, uint32, uuid } from "../schema.ts";
 
 const span = {
@@ -25,7 +25,7 @@ export const raftHistoryMessage = message({
   fields: () => history,
 });
 
-/** The value of the tagged field `holder` in a Fetch response. See cluster/raft/holder_check.ts. */
+/** The value of the tagged field `holder` in a Fetch response. See cluster/raft/history/holder_check.ts. */
 export const raftHolderMessage = message({
   name: "RaftHolder",
   type: "data",

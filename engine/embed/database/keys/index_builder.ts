@@ -1,49 +1,49 @@
-import { DiskFault } from "../../../core/model/errors.ts";
 import { crcOf, lastOffsetOf } from "../../../core/model/record_batch.ts";
 import { ignore } from "../../../io/async/wait.ts";
-import type { Partition } from "../../../storage/partition/partition.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { Machine } from "../../machine.ts";
-import { emptyState, loadCheckpoint, removeIndexFiles, saveCheckpoint } from "./index_files.ts";
-import type { IndexState } from "./index_state.ts";
+import type { SourcePartition } from "../source_partition.ts";
+import type { Checkpoint, IndexFiles } from "./index_files.ts";
+import { IndexState } from "./index_state.ts";
 
-/** A checkpoint is due when indexing the unsaved records again would cost about as much as writing it. */
-const UNSAVED_RECORDS_MIN = 100_000;
-const UNSAVED_BYTES_PER_RECORD = 512;
-/** At a close, a smaller backlog is already worth a checkpoint. */
-const CLOSING_SHARE = 0.02;
-/** A rebuild forgets deleted keys. It is due when the log has lost half of what was indexed, and at least this. */
-const DELETED_BYTES_MIN = 1 << 20;
+const NO_CHECKPOINT: Checkpoint = { runs: [], lastBatch: null };
+/** Merges and the program get a turn after each read. */
+const READ_BYTES = 256 << 10;
 
 /**
- * Keeps an IndexState level with the committed records of a partition: loads or builds it, follows the log, writes
- * checkpoints, and replaces it when it is outdated.
+ * Keeps an IndexState level with the committed records of a partition: loads or builds it, follows the log, and
+ * replaces it when it is outdated.
  *
  * Invariants:
- *  B1  a state has every committed record of the log below its end offset, and no other record
+ *  B1  a state has every committed record of the log below its end offset, and no record that was never committed
  *  B2  one task at a time adds to a state
- *  B3  no file is touched once the partition is gone, because its name may be another topic's
  */
 export class IndexBuilder {
-  /** Null until the first `catchUp`. */
-  state: IndexState | null = null;
-  readonly #partition: Partition;
+  readonly #partition: SourcePartition;
   readonly #reader: LogReader;
   readonly #machine: Machine;
+  readonly #files: IndexFiles;
+  #state: IndexState | null = null;
   /** Whether the state could have missed a tombstone that compaction has since removed. */
   #hasBeenCurrent = false;
-  #isStateInvalid = false;
   #catchingUp: Promise<void> | null = null;
   #rebuilding: Promise<void> | null = null;
   #rebuilt: IndexState | null = null;
   #hasRebuildFailed = false;
-  #saving: Promise<void> = Promise.resolve();
+  #discarding: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(partition: Partition, reader: LogReader, machine: Machine) {
+  constructor(partition: SourcePartition, reader: LogReader, machine: Machine, files: IndexFiles) {
     this.#partition = partition;
     this.#reader = reader;
     this.#machine = machine;
+    this.#files = files;
+  }
+
+  /** Null if there is none to use until the next `catchUp`. Another process's log can end earlier than it did. */
+  get state(): IndexState | null {
+    const state = this.#state;
+    return state === null || state.runs.isCorrupt || state.endOffset > this.#partition.log.logEndOffset ? null : state;
   }
 
   /** Indexes at least up to where the last stable offset was when the running pass began. */
@@ -51,57 +51,44 @@ export class IndexBuilder {
     return (this.#catchingUp ??= this.#pass().finally(() => (this.#catchingUp = null)));
   }
 
-  /** The next `catchUp` starts from an empty state. */
-  invalidate(): void {
-    this.#isStateInvalid = true;
-  }
-
-  /** Builds a new state in the background, while the current one serves lookups. */
-  rebuildSoon(): void {
-    if (this.#rebuilt !== null || this.#hasRebuildFailed || this.#isClosed) return;
-    this.#rebuilding ??= this.#rebuild().finally(() => (this.#rebuilding = null));
+  /** Builds a new state while the current one serves lookups. Never rejects. */
+  async rebuild(): Promise<void> {
+    if (this.#hasRebuildFailed || this.#isClosed) return;
+    await (this.#rebuilding ??= this.#rebuild().finally(() => (this.#rebuilding = null)));
   }
 
   /** The owner has closed the reader, which ends the running passes. */
   async close(keepsFiles: boolean): Promise<void> {
     this.#isClosed = true;
     await Promise.all([this.#catchingUp?.catch(ignore), this.#rebuilding]);
-    const { state } = this;
-    if (keepsFiles && state !== null && !this.#isStateInvalid) this.#saveIfDue(state, CLOSING_SHARE);
-    await this.#saving;
-    for (const each of [state, this.#rebuilt]) each?.history.file.close();
-    if (keepsFiles && state === null) return;
-    this.#tryFiles(() => removeIndexFiles(this.#partition.log, keepsFiles ? state : null));
+    await this.#discarding;
+    if (keepsFiles && this.#files.isWritable) this.state?.flushAtClose();
+    await this.#state?.runs.close();
   }
 
   async #pass(): Promise<void> {
-    if (this.state === null) await this.#load();
     if (this.#rebuilt !== null) this.#replace(this.#rebuilt, true);
-    if (this.#isStateInvalid) this.#replace(this.#empty(), false);
-    while (!(await this.#feed(this.state!, this.#hasBeenCurrent))) this.#replace(this.#empty(), false);
+    if (this.#state === null) await this.#load();
+    if (this.state === null) this.#replace(this.#stateOf(NO_CHECKPOINT), false);
+    while (!(await this.#feed(this.#state!, this.#hasBeenCurrent))) this.#replace(this.#stateOf(NO_CHECKPOINT), false);
     this.#hasBeenCurrent = true;
-    const state = this.state!;
-    const { log } = this.#partition;
-    this.#saveIfDue(state, 1);
-    // A tiered log's size does not count its remote segments.
-    const hasShrunk = state.progress.logBytes > 2 * log.sizeBytes + DELETED_BYTES_MIN;
-    if (hasShrunk && !log.config.remoteStorageEnable) this.rebuildSoon();
+    if (this.#state!.runs.forgottenBelow < this.#partition.log.logStartOffset) this.#state!.runs.maintain();
   }
 
   async #load(): Promise<void> {
-    const { log } = this.#partition;
-    let loaded = await loadCheckpoint(log);
-    if (loaded !== null && !(await this.#matchesLog(loaded))) {
-      loaded.history.file.close();
-      loaded = null;
+    const loaded = await this.#files.load();
+    if (loaded === null) return;
+    try {
+      if (!(await this.#matchesLog(loaded))) return;
+      this.#state = this.#stateOf(loaded);
+      this.#hasBeenCurrent = this.#state.runs.isSaved = true;
+    } finally {
+      if (this.#state === null) for (const { store } of loaded.runs) this.#files.release(store);
     }
-    this.#tryFiles(() => removeIndexFiles(log, loaded));
-    this.#hasBeenCurrent = loaded !== null;
-    this.state = loaded ?? this.#empty();
   }
 
   /** The log may have been truncated, restored or replaced since the checkpoint. */
-  async #matchesLog({ progress: { lastBatch } }: IndexState): Promise<boolean> {
+  async #matchesLog({ lastBatch }: Checkpoint): Promise<boolean> {
     const { lastStableOffset, log } = this.#partition;
     if (lastBatch === null || lastBatch.lastOffset < log.logStartOffset) return false;
     if (lastBatch.lastOffset >= lastStableOffset) return false;
@@ -115,10 +102,12 @@ export class IndexBuilder {
   async #feed(state: IndexState, rejectsGaps: boolean): Promise<boolean> {
     const { lastStableOffset, log } = this.#partition;
     const from = Math.max(state.endOffset, log.logStartOffset);
+    state.skipTo(from);
     if (from < lastStableOffset) {
-      for await (const run of this.#reader.runs({ from, isolation: "committed", onOutOfRange: "earliest" })) {
-        if (this.#partition.isGone) return true; // B3
+      const options = { from, maxBytes: READ_BYTES, isolation: "committed", onOutOfRange: "earliest" } as const;
+      for await (const run of this.#reader.runs(options)) {
         if (rejectsGaps && state.hasGapIn(run, log.logStartOffset)) return false;
+        state.skipTo(log.logStartOffset);
         state.add(run, this.#machine.codecs);
       }
       if (rejectsGaps && Math.max(state.endOffset, log.logStartOffset) < lastStableOffset) return false;
@@ -128,61 +117,32 @@ export class IndexBuilder {
   }
 
   async #rebuild(): Promise<void> {
-    const state = this.#empty();
+    const state = this.#stateOf(NO_CHECKPOINT);
     try {
       await this.#feed(state, false);
-      this.#rebuilt = state;
-      // The next lookup reports an error of this pass.
-      if (!this.#isClosed) this.catchUp().catch(ignore);
     } catch (error) {
       this.#discard(state);
       this.#hasRebuildFailed = true;
-      if (this.#isClosed || this.#partition.isGone) return;
-      this.#warn("a key index could not be rebuilt", error as Error);
+      if (!this.#isClosed) this.#files.warn("a key index could not be rebuilt", error as Error);
+      return;
     }
+    // The next lookup reports an error of this pass.
+    for (this.#rebuilt = state; this.#rebuilt !== null;) await this.catchUp().catch(ignore);
   }
 
   #replace(state: IndexState, hasBeenCurrent: boolean): void {
-    const before = this.state!;
     if (state === this.#rebuilt) this.#rebuilt = null;
-    [this.state, this.#hasBeenCurrent, this.#isStateInvalid] = [state, hasBeenCurrent, false];
-    this.#saving = this.#saving.then(() => this.#discard(before));
+    if (this.#state !== null) this.#discard(this.#state);
+    [this.#state, this.#hasBeenCurrent, state.runs.isSaved] = [state, hasBeenCurrent, true];
+    state.runs.save();
   }
 
-  #discard({ history: { file } }: IndexState): void {
-    file.close();
-    this.#tryFiles(() => this.#partition.log.disk.remove(file.path));
+  #discard({ runs }: IndexState): void {
+    runs.isSaved = false;
+    this.#discarding = Promise.all([this.#discarding, runs.close()]).then(() => this.#state?.runs.save());
   }
 
-  #saveIfDue(state: IndexState, share: number): void {
-    const { table, unsaved } = state;
-    const records = share * Math.max(UNSAVED_RECORDS_MIN, table.count);
-    if (unsaved.records < records && unsaved.bytes < records * UNSAVED_BYTES_PER_RECORD) return;
-    unsaved.records = unsaved.bytes = 0;
-    const { log } = this.#partition;
-    const isWanted = () => !this.#partition.isGone && this.state === state;
-    this.#saving = this.#saving
-      .then(() => (isWanted() && !state.isInsideBatch ? saveCheckpoint(log, state, isWanted) : undefined))
-      .catch((error: unknown) => {
-        if (!(error instanceof DiskFault)) throw error;
-        if (isWanted()) this.#warn("a key index could not be saved: the next start takes longer", error);
-      });
-  }
-
-  #empty(): IndexState {
-    return emptyState(this.#partition.log, this.#machine.random);
-  }
-
-  #tryFiles(action: () => unknown): void {
-    try {
-      if (!this.#partition.isGone) action(); // B3
-    } catch (error) {
-      if (!(error instanceof DiskFault)) throw error;
-      this.#warn("an unused key index file could not be removed", error);
-    }
-  }
-
-  #warn(message: string, { message: reason }: Error): void {
-    this.#machine.logger.warn(message, { topic: this.#partition.topic, partition: this.#partition.index, reason });
+  #stateOf(checkpoint: Checkpoint): IndexState {
+    return new IndexState({ partition: this.#partition, files: this.#files, clock: this.#machine.clock }, checkpoint);
   }
 }

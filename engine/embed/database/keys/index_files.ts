@@ -1,121 +1,182 @@
 /**
  * The files of a key index, in its partition's directory. Apache Kafka ignores them, and they can be deleted while
- * the database is closed.
+ * the database is closed. An index of another format is rebuilt.
  *
- *   millrace.keys        the checkpoint: CRC-32C of the rest | header length | JSON header | entries | keys | slots
- *   millrace.keys-SEED   the history file of the build with that hash seed
+ *   millrace.keys      the manifest: CRC-32C of the rest | JSON
+ *   millrace.keys-ID   a run
  */
-import { readInt32, readUint32, writeInt32 } from "../../../core/base/int64.ts";
+import { readUint32, writeInt32 } from "../../../core/base/int64.ts";
+import { DiskFault } from "../../../core/model/errors.ts";
 import type { DiskFile } from "../../../io/disk.ts";
-import type { Random } from "../../../io/random.ts";
 import { scans } from "../../../io/scans.ts";
-import type { Log } from "../../../storage/log/log.ts";
-import { HISTORY_ENTRY_BYTES, HistoryFile } from "./history_file.ts";
-import { IndexState } from "./index_state.ts";
-import type { IndexProgress } from "./index_state.ts";
-import { newHashSeed } from "./key_hash.ts";
-import type { HashSeed } from "./key_hash.ts";
-import { ENTRY_BYTES, KeyTable, SLOT_BYTES } from "./key_table.ts";
+import { DIRECTORY_SETTINGS_DEFAULTS } from "../../../storage/directory/directory_upkeep.ts";
 import { KEY_INDEX_FILE } from "../../../storage/log/directory_names.ts";
+import type { Machine } from "../../machine.ts";
+import type { SourcePartition } from "../source_partition.ts";
+import { QuickReads } from "./quick_reads.ts";
+import { Run } from "./runs/run.ts";
+import type { RunSummary } from "./runs/run.ts";
+import { CorruptIndex, FileStore, MemoryStore } from "./runs/run_store.ts";
+import type { RunStore } from "./runs/run_store.ts";
 
-const FORMAT = 1;
-const PREFIX_BYTES = 8;
-const HEADER_BYTES_MAX = 1_024;
+const FORMAT = 2;
+const CRC_BYTES = 4;
+/** In format 1 this file holds the whole index. */
+const MANIFEST_BYTES_MAX = 1 << 20;
 
-type IndexedLog = Pick<Log, "dir" | "disk" | "topicId">;
+/** Identifies the last indexed batch, so that a checkpoint is used only with the log that it was made from. */
+export interface BatchMark {
+  readonly lastOffset: number;
+  readonly crc: number;
+}
 
-interface Header extends IndexProgress {
+export interface Checkpoint {
+  readonly runs: readonly Run[];
+  readonly lastBatch: BatchMark | null;
+}
+
+interface Manifest {
   readonly format: number;
   readonly topicId: string;
-  readonly seed: HashSeed;
-  readonly keyCount: number;
-  readonly keyBytes: number;
-  readonly slotCount: number;
-  readonly historyCount: number;
+  readonly lastBatch: BatchMark | null;
+  readonly runs: readonly { readonly name: string; readonly summary: RunSummary }[];
 }
 
-export function emptyState(log: IndexedLog, random: Random): IndexState {
-  const seed = newHashSeed(random);
-  return new IndexState(new KeyTable(seed), new HistoryFile(log.disk.file(historyPath(log, seed)), seed, 0));
-}
+/** Changes no file once the partition is gone, because its directory may then be another topic's. */
+export class IndexFiles {
+  readonly reads: QuickReads;
+  readonly #partition: SourcePartition;
+  readonly #machine: Machine;
+  readonly #isOwner: boolean;
+  readonly #manifestPath: string;
+  /** The runs that are in use or being written. */
+  readonly #open = new Set<DiskFile>();
+  /** The paths of the stored checkpoint. */
+  #saved: readonly string[] = [];
+  #wanted: Checkpoint | null = null;
+  #saving: Promise<void> | null = null;
 
-/** Resolves to null if the checkpoint is missing, corrupt, or of another topic or format. */
-export async function loadCheckpoint(log: IndexedLog): Promise<IndexState | null> {
-  const path = `${log.dir}/${KEY_INDEX_FILE}`;
-  const size = log.disk.fileSize(path);
-  if (size < PREFIX_BYTES) return null;
-  const file = log.disk.file(path);
-  try {
-    if (!file.isResident(0, size)) await file.warm(0, size);
-    return readCheckpoint(log, file, size);
-  } finally {
-    file.close();
+  constructor(partition: SourcePartition, machine: Machine, isOwner: boolean) {
+    this.reads = new QuickReads(partition.log.disk, machine.clock);
+    this.#partition = partition;
+    this.#machine = machine;
+    this.#isOwner = isOwner;
+    this.#manifestPath = `${partition.log.dir}/${KEY_INDEX_FILE}`;
+  }
+
+  get isWritable(): boolean {
+    return this.#isOwner && !this.#partition.isGone && this.#partition.log.disk.fault === null;
+  }
+
+  /** Whether a merge of this size leaves the disk enough room to accept records. Throws DiskFault. */
+  hasRoomFor(bytes: number): boolean {
+    const { dir, disk } = this.#partition.log;
+    return disk.freeBytes(dir) > bytes + DIRECTORY_SETTINGS_DEFAULTS.freeBytesFloor;
+  }
+
+  newStore(): RunStore {
+    return this.isWritable ? this.#storeOf(`${KEY_INDEX_FILE}-${this.#machine.random.uuid()}`) : new MemoryStore();
+  }
+
+  /** The file is removed after the next save that does not need it. */
+  release({ file }: RunStore): void {
+    if (file !== null && this.#open.delete(file)) file.close();
+  }
+
+  /** Null if the checkpoint is missing, corrupt, or of another topic or format. */
+  async load(): Promise<Checkpoint | null> {
+    const manifest = this.#readManifest();
+    if (manifest === null) return null;
+    const stores = manifest.runs.map(({ name }) => this.#storeOf(name));
+    try {
+      const runs = await Array.fromAsync(manifest.runs, async ({ summary }, at) => {
+        const [{ file }, { position }] = [stores[at]!, summary.fences];
+        if (!file.isResident(position, summary.sizeBytes - position))
+          await file.warm(position, summary.sizeBytes - position);
+        return this.reads.blocking(() => new Run(stores[at]!, summary));
+      });
+      this.#saved = [this.#manifestPath, ...stores.map(({ file }) => file.path)];
+      return { runs, lastBatch: manifest.lastBatch };
+    } catch (error) {
+      for (const store of stores) this.release(store);
+      if (error instanceof CorruptIndex || error instanceof DiskFault) return null;
+      throw error;
+    }
+  }
+
+  /** Saves in the background, and then removes the files that nothing needs. Only the newest checkpoint counts. */
+  save(checkpoint: Checkpoint): void {
+    if (!this.isWritable) return;
+    this.#wanted = checkpoint;
+    this.#saving ??= this.#saveWanted();
+  }
+
+  async idle(): Promise<void> {
+    await this.#saving;
+  }
+
+  warn(message: string, { message: reason }: Error): void {
+    const { index: partition, isGone, topic } = this.#partition;
+    if (!isGone) this.#machine.logger.warn(message, { topic, partition, reason });
+  }
+
+  async #saveWanted(): Promise<void> {
+    for (let wanted = this.#wanted; wanted !== null; wanted = this.#wanted) {
+      this.#wanted = null;
+      for (const step of [() => this.#writeManifest(wanted), () => this.#removeUnused()]) {
+        await step().catch((error: unknown) => {
+          if (!(error instanceof DiskFault)) throw error;
+          if (this.#wanted === null) this.warn("a key index could not be saved: the next start takes longer", error);
+        });
+      }
+    }
+    this.#saving = null;
+  }
+
+  async #writeManifest({ lastBatch, runs }: Checkpoint): Promise<void> {
+    const { log, topicId } = this.#partition;
+    const files = runs.flatMap(({ store }) => store.file ?? []);
+    if (runs.length === 0) this.#saved = [];
+    if (runs.length === 0 || files.length < runs.length) return;
+    await Promise.all(files.filter(({ path }) => !this.#saved.includes(path)).map((file) => file.sync()));
+    const named = runs.map(({ summary }, at) => ({ name: files[at]!.path.slice(log.dir.length + 1), summary }));
+    const manifest: Manifest = { format: FORMAT, topicId, lastBatch, runs: named };
+    const bytes = Buffer.concat([new Uint8Array(CRC_BYTES), Buffer.from(JSON.stringify(manifest))]);
+    writeInt32(bytes, 0, scans().crc32c(bytes, CRC_BYTES, bytes.length) | 0);
+    if (this.isWritable) await log.disk.replaceFileLater(this.#manifestPath, bytes);
+    this.#saved = [this.#manifestPath, ...files.map(({ path }) => path)];
+  }
+
+  async #removeUnused(): Promise<void> {
+    const kept = new Set([...this.#saved, ...Array.from(this.#open, ({ path }) => path)]);
+    for (const path of indexPaths(this.#partition)) {
+      if (this.isWritable && !kept.has(path)) await this.#partition.log.disk.removeLater(path);
+    }
+  }
+
+  #readManifest(): Manifest | null {
+    const { log, topicId } = this.#partition;
+    const bytes =
+      log.disk.fileSize(this.#manifestPath) > MANIFEST_BYTES_MAX ? null : log.disk.readAll(this.#manifestPath);
+    if (bytes === null || bytes.length <= CRC_BYTES) return null;
+    if (scans().crc32c(bytes, CRC_BYTES, bytes.length) !== readUint32(bytes, 0)) return null;
+    try {
+      const manifest = JSON.parse(Buffer.from(bytes.subarray(CRC_BYTES)).toString()) as Manifest;
+      return manifest.format === FORMAT && manifest.topicId === topicId ? manifest : null;
+    } catch {
+      return null;
+    }
+  }
+
+  #storeOf(name: string): FileStore {
+    const { dir, disk } = this.#partition.log;
+    const file = disk.file(`${dir}/${name}`);
+    this.#open.add(file);
+    return new FileStore(file, this.reads);
   }
 }
 
-function readCheckpoint(log: IndexedLog, file: DiskFile, size: number): IndexState | null {
-  const start = new Uint8Array(PREFIX_BYTES + HEADER_BYTES_MAX);
-  file.read(start, 0, start.length, 0);
-  const headerEnd = PREFIX_BYTES + readInt32(start, 4);
-  const header = parseHeader(start.subarray(PREFIX_BYTES, headerEnd));
-  if (header?.format !== FORMAT || header.topicId !== log.topicId) return null;
-  const { historyCount, keyBytes, keyCount, lastBatch, logBytes, seed, slotCount } = header;
-  if (![keyCount, keyBytes, slotCount].every((count) => Number.isSafeInteger(count) && count >= 0)) return null;
-  if (headerEnd + keyCount * ENTRY_BYTES + keyBytes + slotCount * SLOT_BYTES !== size) return null;
-  const table = new KeyTable(seed, keyCount, keyBytes, slotCount);
-  const { contents } = table;
-  let position = headerEnd;
-  for (const part of contents) {
-    file.read(part, 0, part.length, position);
-    position += part.length;
-  }
-  if (scans().crc32cPieces([start.subarray(4, headerEnd), ...contents]) !== readUint32(start, 0)) return null;
-  const path = historyPath(log, seed);
-  if (historyCount > 0 && log.disk.fileSize(path) < historyCount * HISTORY_ENTRY_BYTES) return null;
-  return new IndexState(table, new HistoryFile(log.disk.file(path), seed, historyCount), { lastBatch, logBytes });
-}
-
-function parseHeader(bytes: Uint8Array): Header | null {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString()) as Header | null;
-  } catch {
-    return null;
-  }
-}
-
-/** The state may change meanwhile. `isWanted` is false once the directory may belong to another topic. */
-export async function saveCheckpoint(log: IndexedLog, state: IndexState, isWanted: () => boolean): Promise<void> {
-  const { history, progress, table } = state;
-  const [entries, keys, slots] = table.contents;
-  history.writeBuffered();
-  const header: Header = {
-    format: FORMAT,
-    topicId: log.topicId,
-    seed: table.seed,
-    keyCount: table.count,
-    keyBytes: keys.length,
-    slotCount: slots.length / SLOT_BYTES,
-    historyCount: history.count,
-    ...progress,
-  };
-  const text = Buffer.from(JSON.stringify(header));
-  const bytes = Buffer.concat([new Uint8Array(PREFIX_BYTES), text, entries, keys, slots]);
-  writeInt32(bytes, 4, text.length);
-  writeInt32(bytes, 0, scans().crc32c(bytes, 4, bytes.length) | 0);
-  if (history.count > 0) await history.file.sync();
-  if (isWanted()) await log.disk.replaceFileLater(`${log.dir}/${KEY_INDEX_FILE}`, bytes);
-}
-
-/** Removes all files of the index except those of `kept`. */
-export function removeIndexFiles({ dir, disk }: IndexedLog, kept: IndexState | null): void {
-  if (!disk.isDirectory(dir)) return;
-  const keptPaths = kept === null ? [] : [`${dir}/${KEY_INDEX_FILE}`, kept.history.file.path];
-  for (const name of disk.list(dir)) {
-    const path = `${dir}/${name}`;
-    if (name.startsWith(KEY_INDEX_FILE) && !keptPaths.includes(path)) disk.remove(path);
-  }
-}
-
-function historyPath({ dir }: IndexedLog, seed: HashSeed): string {
-  return `${dir}/${KEY_INDEX_FILE}-${seed.map((word) => word.toString(16).padStart(8, "0")).join("")}`;
+export function indexPaths({ isGone, log: { dir, disk } }: SourcePartition): string[] {
+  if (isGone || !disk.isDirectory(dir)) return [];
+  return disk.list(dir).flatMap((name) => (name.startsWith(KEY_INDEX_FILE) ? `${dir}/${name}` : []));
 }

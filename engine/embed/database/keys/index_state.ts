@@ -5,39 +5,74 @@ import * as batch from "../../../core/model/record_batch.ts";
 import { scans } from "../../../io/scans.ts";
 import type { FileRange } from "../../../storage/segment/read_plan.ts";
 import type { PlacedRun } from "../../log_reader.ts";
-import type { HistoryFile } from "./history_file.ts";
+import type { BatchMark, Checkpoint } from "./index_files.ts";
+import type { HistoryQuery, IndexPart, KeyRange, SearchKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
-import type { KeyTable } from "./key_table.ts";
+import { keyPage } from "./key_pages.ts";
+import type { KeyPage } from "./key_pages.ts";
+import { Memtable } from "./memtable.ts";
+import type { RecordLocation } from "./record_location.ts";
+import { RunList } from "./run_list.ts";
+import type { IndexParts } from "./run_list.ts";
 
-/** Identifies the last indexed batch, so that a checkpoint is used only with the log that it was made from. */
-export interface BatchMark {
-  readonly lastOffset: number;
-  readonly crc: number;
+/** These bound the memory of a partition, the pause of a flush, and what a restart has to index again. */
+const MEMTABLE_RECORDS = 16_384;
+const MEMTABLE_KEY_BYTES = 1 << 20;
+const UNSAVED_LOG_BYTES = 16 << 20;
+/** At a close, a smaller backlog is already worth a run. */
+const CLOSING_SHARE = 0.05;
+
+export interface HistoryPage {
+  readonly locations: readonly RecordLocation[];
+  /** See RunList. */
+  readonly forgottenBelow: number;
 }
 
-export interface IndexProgress {
-  /** Null until a batch has been indexed. */
-  lastBatch: BatchMark | null;
-  /** The size of all batches that were read, including those that the log has since deleted. */
-  logBytes: number;
-}
-
-/** One build of a key index: all committed records of a partition below `endOffset`. */
+/** One build of a key index, as an LSM tree: all committed records of a partition below `endOffset`. */
 export class IndexState {
-  readonly table: KeyTable;
-  readonly history: HistoryFile;
-  readonly progress: IndexProgress;
+  readonly runs: RunList;
   endOffset: number;
-  /** An error has interrupted a batch, so `progress` does not describe the table. */
-  isInsideBatch = false;
-  /** What a restart would have to index again. */
-  readonly unsaved = { records: 0, bytes: 0 };
+  #memtable = new Memtable();
+  #lastBatch: BatchMark | null;
+  #unsavedBytes = 0;
+  /** An error has interrupted a batch, so `#lastBatch` does not describe the memtable. */
+  #isInsideBatch = false;
 
-  constructor(table: KeyTable, history: HistoryFile, progress: IndexProgress = { lastBatch: null, logBytes: 0 }) {
-    this.table = table;
-    this.history = history;
-    this.progress = progress;
-    this.endOffset = (progress.lastBatch?.lastOffset ?? -1) + 1;
+  constructor(parts: IndexParts, checkpoint: Checkpoint) {
+    this.runs = new RunList(parts, checkpoint);
+    this.#lastBatch = checkpoint.lastBatch;
+    this.endOffset = (checkpoint.lastBatch?.lastOffset ?? -1) + 1;
+  }
+
+  latest(key: SearchKey): RecordLocation | null {
+    const { runs } = this.runs;
+    let found = this.#memtable.latest(key);
+    for (let at = runs.length - 1; found === null && at >= 0; at--) found = runs[at]!.latest(key);
+    return found;
+  }
+
+  history(query: HistoryQuery): HistoryPage {
+    const locations: RecordLocation[] = [];
+    for (const part of query.isReverse ? this.#parts.reverse() : this.#parts) {
+      if (locations.length < query.count) part.history(query, locations);
+    }
+    return { locations, forgottenBelow: this.runs.forgottenBelow };
+  }
+
+  keys(range: KeyRange, count: number, logStartOffset: number): KeyPage {
+    return keyPage(this.#parts, range, count, logStartOffset);
+  }
+
+  flushAtClose(): void {
+    if (!this.#isInsideBatch) this.#flushFrom(CLOSING_SHARE);
+  }
+
+  /** The log has deleted the records before `offset`, perhaps before they were indexed. */
+  skipTo(offset: number): void {
+    if (offset <= this.endOffset) return;
+    this.endOffset = offset;
+    this.runs.forgottenBelow = Math.max(this.runs.forgottenBelow, offset);
+    this.runs.maintain();
   }
 
   /** Whether compaction has removed records of this run, which may have been tombstones that the index needs. */
@@ -60,37 +95,48 @@ export class IndexState {
 
   /** `position` is where the batch lies in its segment, or -1. */
   #addBatch(bytes: Uint8Array, span: BatchSpan, position: number, codecs: Codecs): void {
-    const { history, table } = this;
     const { crc32c } = scans();
     const cursor = new KeyCursor(bytes, span, codecs);
     const { region } = cursor;
     const hasHint = position >= 0 && !cursor.isCompressed;
-    this.isInsideBatch = true;
+    const text = Buffer.from(region.buffer, region.byteOffset, region.length);
+    this.#isInsideBatch = true;
     for (let record = cursor.next(); record !== null; record = cursor.next()) {
       const { offset, timestamp } = record;
       if (offset < this.endOffset) continue;
       const { recordEnd, recordStart } = cursor;
-      const knownCount = table.count;
-      const entry = table.findOrAdd(region, cursor.keyStart, cursor.keyEnd);
-      const location = {
+      this.#memtable.add(text.toString("latin1", cursor.keyStart, cursor.keyEnd), {
         offset,
         timestamp,
         position: hasHint ? position + batch.RECORDS_AT + recordStart : 0,
         length: hasHint ? recordEnd - recordStart : 0,
         checksum: hasHint ? crc32c(region, recordStart, recordEnd) : 0,
-        previous: entry < knownCount ? history.add(table.locationOf(entry)) : 0,
-      };
-      table.set(entry, location, record.value === null);
+        isTombstone: record.value === null,
+      });
       this.endOffset = offset + 1;
     }
-    this.isInsideBatch = false;
-    this.progress.lastBatch = {
-      lastOffset: batch.lastOffsetOf(bytes, span.start),
-      crc: batch.crcOf(bytes, span.start),
-    };
-    this.progress.logBytes += span.end - span.start;
-    this.unsaved.records += batch.recordsCountOf(bytes, span.start);
-    this.unsaved.bytes += span.end - span.start;
+    this.#isInsideBatch = false;
+    this.#lastBatch = { lastOffset: batch.lastOffsetOf(bytes, span.start), crc: batch.crcOf(bytes, span.start) };
+    this.#unsavedBytes += span.end - span.start;
+    this.#flushFrom(1);
+  }
+
+  #flushFrom(share: number): void {
+    const { count, keyBytes } = this.#memtable;
+    const fill = Math.max(
+      count / MEMTABLE_RECORDS,
+      keyBytes / MEMTABLE_KEY_BYTES,
+      this.#unsavedBytes / UNSAVED_LOG_BYTES,
+    );
+    if (fill < share) return;
+    this.runs.flush(this.#memtable, this.#lastBatch);
+    this.#memtable = new Memtable();
+    this.#unsavedBytes = 0;
+  }
+
+  /** Oldest first. */
+  get #parts(): IndexPart[] {
+    return [...this.runs.runs, this.#memtable];
   }
 }
 

@@ -1,15 +1,10 @@
-import type { Random } from "../../../io/random.ts";
+/** Bloom filters are stored, so their hash never changes. A collision costs one read. */
+const [SEED_LOW, SEED_HIGH] = [0x6d69_6c6c, 0x7261_6365];
 
-export type HashSeed = readonly [number, number];
-
-export function newHashSeed(random: Random): HashSeed {
-  return [random.below(2 ** 32), random.below(2 ** 32)];
-}
-
-/** HalfSipHash-1-3. Keys often come from an application's users, who must not be able to choose colliding ones. */
-export function hashKey(bytes: Uint8Array, start: number, end: number, seed: HashSeed): number {
-  let v0 = seed[0] | 0;
-  let v1 = seed[1] | 0;
+/** HalfSipHash-1-3. */
+export function hashKey(bytes: Uint8Array, start: number, end: number): number {
+  let v0 = SEED_LOW;
+  let v1 = SEED_HIGH;
   let v2 = 0x6c79_6765 ^ v0;
   let v3 = 0x7465_6462 ^ v1;
   const wordCount = ((end - start) >>> 2) + 1;

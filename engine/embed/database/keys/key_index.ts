@@ -1,20 +1,30 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { DiskFault, KafkaError } from "../../../core/model/errors.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
-import { Turn } from "../../../io/async/turn.ts";
+import { Lifetime } from "../../../io/async/lifetime.ts";
+import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
-import type { Partition } from "../../../storage/partition/partition.ts";
+import type { Soon } from "../../../io/disk.ts";
+import { andThen } from "../../../io/file_steps.ts";
+import { COLD_LOOKS_MAX, PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { Machine } from "../../machine.ts";
+import type { SourcePartition } from "../source_partition.ts";
 import { IndexBuilder } from "./index_builder.ts";
-import type { IndexState } from "./index_state.ts";
-import { newHashSeed } from "./key_hash.ts";
+import { IndexFiles } from "./index_files.ts";
+import type { HistoryQuery, KeyRange, SearchKey } from "./index_part.ts";
+import type { HistoryPage, IndexState } from "./index_state.ts";
+import type { KeyPage } from "./key_pages.ts";
 import { PendingKeys } from "./pending_keys.ts";
+import type { Watcher } from "./pending_keys.ts";
+import type { QuickReads } from "./quick_reads.ts";
 import { RecordFetcher } from "./record_fetcher.ts";
 import type { RecordLocation } from "./record_location.ts";
+import { CorruptIndex } from "./runs/run_store.ts";
 
 export interface IndexedPartition {
-  readonly partition: Partition;
+  readonly name: string;
+  readonly partition: SourcePartition;
   readonly machine: Machine;
   /** A read must see the records below it, because they may have been acknowledged to this program. */
   readonly acknowledgedEnd: number;
@@ -30,200 +40,183 @@ export interface KeyStatus {
   readonly exists: boolean;
 }
 
-/** A stale hint costs about as much as indexing this many records. */
-const RECORDS_PER_STALE_HINT = 50;
-const STALE_HINTS_MIN = 1_000;
+/** New records are indexed together after this time, unless a lookup needs them sooner. */
+const FOLLOW_DELAY_MS = 20;
 
 /** Finds the records of a key in one partition. It sees every writer in this process, including Kafka clients. */
 export class KeyIndex {
   readonly #host: IndexedPartition;
-  readonly #partition: Partition;
-  readonly #closed = new AbortController();
+  readonly #partition: SourcePartition;
+  readonly #lifetime: Lifetime;
+  readonly #reads: QuickReads;
   readonly #builder: IndexBuilder;
   readonly #fetcher: RecordFetcher;
   readonly #pending: PendingKeys;
-  readonly #cancels: readonly Cancel[];
-  #isFollowing = false;
-  #isClosed = false;
+  #isFollowPlanned = false;
 
   constructor(host: IndexedPartition) {
     const { machine, partition } = host;
-    const reader = host.newReader(this.#closed.signal);
+    const isOwner = partition.onAppend !== undefined;
+    const closed = new AbortController();
+    const [reader, files] = [host.newReader(closed.signal), new IndexFiles(partition, machine, isOwner)];
     this.#host = host;
     this.#partition = partition;
-    this.#builder = new IndexBuilder(partition, reader, machine);
-    this.#fetcher = new RecordFetcher(partition, reader, machine.codecs);
-    this.#pending = new PendingKeys(machine.codecs, newHashSeed(machine.random), partition.log.logEndOffset);
-    this.#cancels = [
-      partition.onAppend((records) => this.#pending.add(records)),
-      partition.wait({ onProgress: () => void this.#follow() }),
-    ];
+    this.#reads = files.reads;
+    this.#builder = new IndexBuilder(partition, reader, machine, files);
+    this.#fetcher = new RecordFetcher(partition, reader, machine.codecs, files.reads);
+    this.#pending = new PendingKeys(machine.codecs, isOwner ? partition.log.logEndOffset : Infinity);
+    this.#lifetime = new Lifetime(machine.clock);
+    this.#lifetime.onStop(() => closed.abort());
+    if (!isOwner) return;
+    this.#lifetime.onStop(partition.onAppend!((records) => this.#pending.add(records)));
+    this.#lifetime.onStop(partition.wait({ onProgress: () => this.#followLater() }));
   }
 
-  /** Whether the outcome of every append of this key is known, so that `statusOf` is exact. */
-  isSettled(key: Uint8Array): boolean {
-    return !this.#isClosed && this.#reaches(this.#pending.endOf(key));
+  /** Null while the outcome of an append of this key is unknown, or the index must be read or built first. */
+  statusOf(key: SearchKey, mayBlock: boolean): KeyStatus | null {
+    if (!this.#reaches(this.#pending.endOf(key))) return null;
+    const location = this.#attempt((state) => state.latest(key), mayBlock);
+    if (location instanceof Error) return null;
+    if (location === null || location.offset < this.#partition.log.logStartOffset)
+      return { lastOffset: null, exists: false };
+    return { lastOffset: location.offset, exists: !location.isTombstone };
   }
 
-  untilSettled(key: Uint8Array): Promise<void> {
-    return this.#reach(this.#pending.endOf(key));
+  async untilSettled(key: SearchKey): Promise<void> {
+    await this.#query(this.#pending.endOf(key), (state) => state.latest(key));
   }
 
-  statusOf(key: Uint8Array): KeyStatus {
-    const { table } = this.#builder.state!;
-    const entry = table.find(key);
-    const offset = entry < 0 ? -1 : table.locationOf(entry).offset;
-    if (offset < this.#partition.log.logStartOffset) return { lastOffset: null, exists: false };
-    return { lastOffset: offset, exists: !table.isTombstone(entry) };
+  /** Null if the key does not exist. */
+  latest(key: SearchKey): Soon<StoredRecord | null> {
+    // An open transaction can hold back the last stable offset, but a program must still see its own writes.
+    const visibleEnd = Math.max(this.#partition.lastStableOffset, this.#host.acknowledgedEnd);
+    return this.#latest(key, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
   }
 
-  /** Null if the key does not exist. It returns without a promise if the record is in the page cache. */
-  latest(key: Uint8Array): StoredRecord | null | Promise<StoredRecord | null> {
-    const end = this.#visibleEnd(key);
-    if (this.#isClosed || !this.#reaches(end)) return this.#reach(end).then(() => this.#fetchLatest(key));
-    return this.#fetchLatest(key);
+  history(query: HistoryQuery): Soon<HistoryPage> {
+    return this.#query(Math.min(query.to, this.#pending.endOf(query.key)), (state) => state.history(query));
   }
 
-  /** The records of a key in [from, to). */
-  async *records(key: Uint8Array, from: number, to: number, isReverse: boolean): AsyncGenerator<StoredRecord> {
-    const turn = new Turn(this.#host.machine.clock);
-    const newestFirst = this.#locations(key, from, to, turn);
-    for await (const location of isReverse ? newestFirst : (await Array.fromAsync(newestFirst)).reverse()) {
-      this.#requireOpen();
-      if (location.offset < this.#partition.log.logStartOffset) {
-        if (isReverse) return;
-        const text = `offset ${location.offset} of ${this.#name} was deleted during the read`;
-        throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text);
-      }
-      const record = await this.#fetch(location);
-      if (record !== null) yield record;
-      if (turn.isOver) await turn.next();
+  /** Includes at least the records below `endOffset`. */
+  keys(range: KeyRange, count: number, endOffset: number): Soon<KeyPage> {
+    return this.#query(endOffset, (state) => state.keys(range, count, this.#partition.log.logStartOffset));
+  }
+
+  /** Null if the record has been deleted. */
+  fetch(location: RecordLocation): Soon<StoredRecord | null> {
+    this.#requireOpen();
+    const { state } = this.#builder;
+    return this.#fetcher.fetch(location, () => state === this.#builder.state && void this.#builder.rebuild());
+  }
+
+  /**
+   * Calls `wake` at the next append of the key, or earlier. Returns null instead if the log may already have a record
+   * of it at or after `offset`.
+   */
+  watch(key: SearchKey, offset: number, wake: Watcher): Cancel | null {
+    return this.#pending.endOf(key) > offset ? null : this.#pending.watch(key, wake);
+  }
+
+  /** Errors are left to the next lookup, which repeats the pass. */
+  follow(): Promise<void> {
+    return this.#catchUp().catch(ignore);
+  }
+
+  /** The share of its bytes in files that the owner has deleted. */
+  async deletedShare(): Promise<number> {
+    let [deleted, total] = [0, 0];
+    for (const { store, summary } of this.#builder.state?.runs.runs ?? []) {
+      const isDeleted = store.file !== null && (await this.#partition.log.disk.identityLater(store.file.path)) === null;
+      if (isDeleted) deleted += summary.sizeBytes;
+      total += summary.sizeBytes;
     }
+    return total === 0 ? 0 : deleted / total;
+  }
+
+  /** For a log whose records have moved. */
+  rebuild(): Promise<void> {
+    return this.#builder.rebuild();
   }
 
   close(keepsFiles: boolean): Promise<void> {
-    this.#isClosed = true;
-    for (const cancel of this.#cancels) cancel();
-    this.#closed.abort();
+    this.#lifetime.stop();
+    this.#pending.wakeAll();
     return this.#builder.close(keepsFiles);
   }
 
-  #fetchLatest(key: Uint8Array): StoredRecord | null | Promise<StoredRecord | null> {
-    const { table } = this.#builder.state!;
-    const entry = table.find(key);
-    if (entry < 0 || table.isTombstone(entry)) return null;
-    const location = table.locationOf(entry);
-    if (location.offset < this.#partition.log.logStartOffset) return null;
-    const fetched = this.#fetch(location);
-    if (!(fetched instanceof Promise)) return fetched;
-    return fetched.then(async (record) => {
-      if (record !== null) return record;
-      // Compaction removes a record only for a newer one, which may have arrived during the read.
-      await this.#reach(this.#partition.lastStableOffset);
-      return this.statusOf(key).lastOffset === location.offset ? null : this.#fetchLatest(key);
-    });
+  #latest(key: SearchKey, endOffset: number, missingOffset: number): Soon<StoredRecord | null> {
+    return andThen(
+      this.#query(endOffset, (state) => state.latest(key)),
+      (location) => {
+        if (location === null || location.isTombstone || location.offset === missingOffset) return null;
+        const fetched = this.fetch(location);
+        if (!(fetched instanceof Promise)) return fetched;
+        // Compaction removes a record only for a newer one, which may have arrived during the read.
+        return fetched.then((record) => record ?? this.#latest(key, this.#partition.lastStableOffset, location.offset));
+      },
+    );
   }
 
-  #fetch(location: RecordLocation): StoredRecord | Promise<StoredRecord | null> {
-    const { history, table } = this.#builder.state!;
-    const fetcher = this.#fetcher;
-    if (fetcher.staleHints > STALE_HINTS_MIN + (table.count + history.count) / RECORDS_PER_STALE_HINT) {
-      fetcher.staleHints = 0;
-      this.#builder.rebuildSoon();
-    }
-    return fetcher.fetch(location);
+  /** Asks a state that has the records below `endOffset`. It needs no promise if that state can answer at once. */
+  #query<Result>(endOffset: number, ask: (state: IndexState) => Result): Soon<Result> {
+    if (!this.#reaches(endOffset)) return this.#queryLater(endOffset, ask);
+    const result = this.#attempt(ask, false);
+    return result instanceof Error ? this.#queryLater(endOffset, ask) : result;
   }
 
-  /** Newest first. If the state is replaced meanwhile, the walk resumes in the new one. */
-  async *#locations(key: Uint8Array, from: number, to: number, turn: Turn): AsyncGenerator<RecordLocation> {
-    let below = to;
-    for (let corruptions = 0; ;) {
-      await this.#reach(Math.min(to, this.#partition.lastStableOffset));
-      const state = this.#builder.state!;
-      const entry = state.table.find(key);
-      let next: Previous = entry < 0 ? null : state.table.locationOf(entry);
-      while (typeof next !== "string") {
-        if (next === null || next.offset < from) return;
-        if (next.offset < below) yield next;
-        below = Math.min(below, next.offset);
-        if (turn.isOver) await turn.next();
-        next = await this.#previous(state, next);
+  async #queryLater<Result>(endOffset: number, ask: (state: IndexState) => Result): Promise<Result> {
+    for (let [looks, corruptions] = [0, 0]; ; looks++) {
+      while (!this.#reaches(endOffset)) {
+        this.#requireOpen();
+        await this.#host.untilStable(endOffset);
+        await this.#catchUp();
       }
-      if (next === "replaced") continue;
-      if (++corruptions > 1)
-        throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the key index of ${this.#name} is corrupt`);
-      this.#builder.invalidate();
-      while (this.#builder.state === state) await this.#builder.catchUp();
+      const result = this.#attempt(ask, looks >= COLD_LOOKS_MAX);
+      if (!(result instanceof Error)) return result;
+      if (result instanceof PendingRead) await result.load();
+      else if (++corruptions > 1) throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, result.message);
     }
   }
 
-  async #previous(state: IndexState, { previous }: RecordLocation): Promise<Previous> {
-    if (previous === 0) return null;
-    for (let isWarm = false; ; isWarm = true) {
-      this.#requireOpen();
-      if (this.#builder.state !== state) return "replaced";
-      try {
-        const location = state.history.read(previous, isWarm);
-        if (location !== "cold") return location;
-        await state.history.warm(previous);
-      } catch (error) {
-        if (!(error instanceof DiskFault)) throw error;
-        if (this.#builder.state === state) return "corrupt";
-      }
+  #attempt<Result>(ask: (state: IndexState) => Result, mayBlock: boolean): Result | PendingRead | CorruptIndex {
+    const state = this.#builder.state!;
+    try {
+      return mayBlock ? this.#reads.blocking(() => ask(state)) : ask(state);
+    } catch (error) {
+      if (error instanceof CorruptIndex) state.runs.isCorrupt = true;
+      else if (!(error instanceof PendingRead)) throw error;
+      return error;
     }
-  }
-
-  /** An open transaction can hold back the last stable offset, but a program must still see its own writes. */
-  #visibleEnd(key: Uint8Array): number {
-    const { lastStableOffset } = this.#partition;
-    const { acknowledgedEnd } = this.#host;
-    if (acknowledgedEnd <= lastStableOffset) return lastStableOffset;
-    return Math.max(lastStableOffset, Math.min(acknowledgedEnd, this.#pending.endOf(key)));
   }
 
   /** A failed write moves the log's end back. */
   #reaches(offset: number): boolean {
-    return (this.#builder.state?.endOffset ?? -1) >= Math.min(offset, this.#partition.log.logEndOffset);
-  }
-
-  async #reach(offset: number): Promise<void> {
-    for (this.#requireOpen(); !this.#reaches(offset); this.#requireOpen()) {
-      await this.#host.untilStable(offset);
-      this.#requireOpen();
-      await this.#catchUp();
-    }
+    const reached = this.#isOpen ? (this.#builder.state?.endOffset ?? -1) : -1;
+    return reached >= Math.min(offset, this.#partition.log.logEndOffset);
   }
 
   async #catchUp(): Promise<void> {
+    this.#requireOpen();
     await this.#builder.catchUp();
-    this.#pending.forgetBelow(this.#builder.state!.endOffset);
+    this.#pending.forgetBelow(this.#builder.state?.endOffset ?? 0);
   }
 
-  async #follow(): Promise<void> {
-    if (this.#isFollowing) return;
-    this.#isFollowing = true;
-    try {
-      // The log calls its listeners in the middle of a commit.
-      await Promise.resolve();
-      while (!this.#isClosed && !this.#partition.isGone) {
-        await this.#catchUp();
-        if (this.#reaches(this.#partition.lastStableOffset)) break;
-      }
-    } catch {
-      // The next lookup repeats the pass, and reports the error.
-    }
-    this.#isFollowing = false;
+  #followLater(): void {
+    if (this.#isFollowPlanned) return;
+    this.#isFollowPlanned = true;
+    this.#lifetime.after(FOLLOW_DELAY_MS, () => {
+      this.#isFollowPlanned = false;
+      void this.follow();
+    });
+  }
+
+  get #isOpen(): boolean {
+    return !this.#lifetime.isStopped && !this.#partition.isGone;
   }
 
   #requireOpen(): void {
-    if (!this.#isClosed && !this.#partition.isGone) return;
-    const text = `the key index of ${this.#name} was closed or dropped, or its topic deleted`;
+    if (this.#isOpen) return;
+    const text = `the key index of ${this.#host.name} was closed or dropped, or its topic deleted`;
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);
   }
-
-  get #name(): string {
-    return `${this.#partition.topic}-${this.#partition.index}`;
-  }
 }
-
-type Previous = RecordLocation | null | "corrupt" | "replaced";

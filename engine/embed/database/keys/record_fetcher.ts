@@ -1,5 +1,5 @@
 import { writeInt32 } from "../../../core/base/int64.ts";
-import { recordsOfBatch } from "../../../core/model/batch_run.ts";
+import { partitionPoint } from "../../../core/base/partition_point.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { DiskFault } from "../../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
@@ -8,9 +8,13 @@ import { RecordCursor } from "../../../core/model/records.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { scans } from "../../../io/scans.ts";
 import { newBytes } from "../../../io/small_arrays.ts";
-import type { Partition } from "../../../storage/partition/partition.ts";
+import type { Soon } from "../../../io/disk.ts";
+import { PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { ReadableSegment } from "../../../storage/segment/segment.ts";
 import type { LogReader } from "../../log_reader.ts";
+import type { SourcePartition } from "../source_partition.ts";
+import { KeyCursor } from "./key_cursor.ts";
+import type { QuickReads } from "./quick_reads.ts";
 import type { RecordLocation } from "./record_location.ts";
 
 /** Lets a RecordCursor decode a single record, whose offset and timestamp come from its location. */
@@ -20,76 +24,81 @@ writeInt32(ONE_RECORD, RECORDS_COUNT_AT, 1);
 interface DecodedBatch {
   /** The log's segments when the batch was read. */
   readonly segments: readonly ReadableSegment[];
-  readonly byOffset: ReadonlyMap<number, StoredRecord>;
+  /** Its records, decompressed. */
+  readonly region: Uint8Array;
+  /** Of each keyed record: its offset, and its start and end in `region`. */
+  readonly places: readonly number[];
 }
 
 /** Reads the record at a location: alone if the location's hint holds, and otherwise with its whole batch. */
 export class RecordFetcher {
-  /** How often compaction had moved a record away from its hint. */
-  staleHints = 0;
-  readonly #partition: Partition;
+  readonly #partition: SourcePartition;
   readonly #reader: LogReader;
   readonly #codecs: Codecs;
+  readonly #reads: QuickReads;
   /** Consecutive records of a key are often in the same compressed batch. */
   #lastBatch: DecodedBatch | null = null;
 
-  constructor(partition: Partition, reader: LogReader, codecs: Codecs) {
+  constructor(partition: SourcePartition, reader: LogReader, codecs: Codecs, reads: QuickReads) {
     this.#partition = partition;
     this.#reader = reader;
     this.#codecs = codecs;
+    this.#reads = reads;
   }
 
-  /** Null if the record has been deleted. */
-  fetch(location: RecordLocation): StoredRecord | Promise<StoredRecord | null> {
-    return this.#fetchByHint(location) ?? this.#fetchByOffset(location.offset);
-  }
-
-  #fetchByHint({ checksum, length, offset, position, timestamp }: RecordLocation): StoredRecord | null {
-    if (length === 0) return null;
-    const segment = segmentOf(this.#partition.log.readableSegments, offset);
-    if (segment === undefined) return null;
+  /** Null if the record has been deleted. `onStale` is called if compaction has moved or removed it. */
+  fetch(location: RecordLocation, onStale: () => void): Soon<StoredRecord | null> {
+    const { checksum, length, offset, position } = location;
+    const { logStartOffset, readableSegments: segments } = this.#partition.log;
+    if (offset < logStartOffset) return null;
+    const segment = segments[partitionPoint(segments.length, (at) => segments[at]!.baseOffset <= offset) - 1];
+    if (length === 0 || segment === undefined) return this.#fetchByOffset(location, false, onStale);
     const bytes = newBytes(length);
     try {
       const isInside = position + length <= segment.readableBytes;
-      // The reader waits for a cold page off the event loop.
-      if (isInside && segment.file.readCached(bytes, 0, length, position) < length) return null;
-      if (!isInside || scans().crc32c(bytes, 0, length) !== checksum) return (this.staleHints++, null);
+      const isRead = isInside && this.#reads.read(segment.file, bytes, length, position) === length;
+      if (isRead && scans().crc32c(bytes, 0, length) === checksum) return recordOf(bytes, location);
+      return this.#fetchByOffset(location, true, onStale);
     } catch (error) {
-      if (error instanceof DiskFault) return null; // the reader reports it, unless the segment was merely replaced
-      throw error;
+      // The reader reports a fault, unless the segment was merely replaced.
+      if (error instanceof DiskFault) return this.#fetchByOffset(location, false, onStale);
+      if (!(error instanceof PendingRead)) throw error;
+      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, onStale)));
     }
-    const { headers, key, value } = new RecordCursor(ONE_RECORD, 0, bytes).next()!;
-    return { offset: offset as Offset, timestamp: timestamp as TimestampMs, key, value, headers };
   }
 
-  async #fetchByOffset(offset: number): Promise<StoredRecord | null> {
+  async #fetchByOffset(location: RecordLocation, hasMoved: boolean, onStale: () => void): Promise<StoredRecord | null> {
     const { log } = this.#partition;
-    const segments = log.readableSegments;
-    if (offset < log.logStartOffset) return null;
-    let batch = this.#lastBatch;
-    if (batch?.segments !== segments || !batch.byOffset.has(offset)) {
-      const byOffset = new Map<number, StoredRecord>();
-      for await (const { bytes, spans } of this.#reader.runs({ from: offset, maxBytes: 1, onOutOfRange: "earliest" })) {
-        for (const span of spans) {
-          for (const record of recordsOfBatch(bytes, span, 0 as Offset, this.#codecs))
-            byOffset.set(record.offset, record);
-        }
-        break;
+    const cached = this.#lastBatch?.segments === log.readableSegments ? recordIn(this.#lastBatch, location) : null;
+    const record = cached ?? recordIn((this.#lastBatch = await this.#readBatch(location.offset)), location);
+    if ((hasMoved || record === null) && location.offset >= log.logStartOffset) onStale();
+    return record;
+  }
+
+  async #readBatch(from: number): Promise<DecodedBatch | null> {
+    const segments = this.#partition.log.readableSegments;
+    for await (const { bytes } of this.#reader.batches({ from, maxBytes: 1, onOutOfRange: "earliest" }, false)) {
+      const cursor = new KeyCursor(bytes, { start: 0, end: bytes.length }, this.#codecs);
+      const places: number[] = [];
+      for (let record = cursor.next(); record !== null; record = cursor.next()) {
+        places.push(record.offset, cursor.recordStart, cursor.recordEnd);
       }
-      batch = this.#lastBatch = { segments, byOffset };
+      return { segments, region: cursor.region, places };
     }
-    const record = batch.byOffset.get(offset);
-    // The caller may keep or modify the value.
-    return record === undefined ? null : { ...record, value: record.value && new Uint8Array(record.value) };
+    return null;
   }
 }
 
-function segmentOf(segments: readonly ReadableSegment[], offset: number): ReadableSegment | undefined {
-  let [low, high] = [0, segments.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (segments[middle]!.baseOffset <= offset) low = middle + 1;
-    else high = middle;
-  }
-  return segments[low - 1];
+function recordIn(batch: DecodedBatch | null, location: RecordLocation): StoredRecord | null {
+  if (batch === null) return null;
+  const { places, region } = batch;
+  const at = 3 * partitionPoint(places.length / 3, (record) => places[3 * record]! < location.offset);
+  if (places[at] !== location.offset) return null;
+  // The caller may keep or modify the value, so it gets a copy.
+  return recordOf(new Uint8Array(region.subarray(places[at + 1], places[at + 2])), location);
+}
+
+function recordOf(bytes: Uint8Array, { offset, timestamp }: RecordLocation): StoredRecord {
+  const { headers, key, value } = new RecordCursor(ONE_RECORD, 0, bytes).next()!;
+  return { offset: offset as Offset, timestamp: timestamp as TimestampMs, key, value, headers };
 }

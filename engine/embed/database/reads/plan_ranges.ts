@@ -5,7 +5,9 @@ import type { TimestampMs } from "../../../core/model/offsets.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
 import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
-import { millisecondsOf, requireAtMostOne, requireCount } from "../arguments.ts";
+import { millisecondsOf, requireAtMostOne, requireCount, requireFlag } from "../arguments.ts";
+import { SearchKey } from "../keys/index_part.ts";
+import type { OpenPartition } from "../open_partition.ts";
 import { StoredPosition } from "../position.ts";
 import { encodeText } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
@@ -26,19 +28,32 @@ export function requireReadOptions(options: AnyReadOptions, isFollowing: boolean
   requireCount("batchSize", options.batchSize, 1);
   requireOneOf("onOutOfRange", options.onOutOfRange ?? "error", ["error", "earliest"]);
   requireSignal(options.signal);
-  if (![undefined, true, false].includes(options.reverse)) throw new UsageError("reverse: give true or false");
+  requireFlag("reverse", options.reverse);
 }
 
-export async function planRanges(topic: TopicPartitions, options: AnyReadOptions): Promise<Range[]> {
+/** The last stable offsets at one moment, which include all acknowledged writes. `signal` ends the wait for those. */
+export async function stableEnds(
+  topic: TopicPartitions,
+  targets: readonly OpenPartition[],
+  signal?: Pick<AbortSignal, "aborted">,
+): Promise<number[]> {
+  const { engine } = topic.session;
+  for (const target of targets) target.refresh();
+  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, signal)));
+  while (targets.length > 1 && engine.committing !== null) await engine.committing;
+  return targets.map((target) => target.partition.lastStableOffset);
+}
+
+export async function planRanges(
+  topic: TopicPartitions,
+  options: AnyReadOptions,
+  signal: Pick<AbortSignal, "aborted">,
+): Promise<Range[]> {
   const { from, last, partition, to } = options;
-  const key = options.key === undefined ? null : encodeText("key", options.key);
+  const key = options.key === undefined ? null : new SearchKey(encodeText("key", options.key), options.key);
   const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
-  const targets = key !== null ? [topic.ofKey(key, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
-  await Promise.all(targets.map((target) => target.untilStable(target.acknowledgedEnd, options.signal)));
-  const { writer } = topic.session.engine;
-  while (targets.length > 1 && writer.committing !== null) await writer.committing;
-  // All ends are taken in one step, before any lookup by time.
-  const ends = targets.map((target) => target.partition.lastStableOffset);
+  const targets = key !== null ? [topic.ofKey(key.bytes, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
+  const ends = await stableEnds(topic, targets, signal);
   const ranges = await Array.fromAsync(targets, async (target, at): Promise<Range> => {
     const end = ends[at]!;
     const reader = topic.session.readerOf(target);
@@ -65,7 +80,7 @@ async function startOf(
   if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
     throw new UsageError(`from: give an offset, "end", or a position of topic ${topic.name}`);
   }
-  const offset = isPosition ? from.savedOffset(target.partition.index) : (from as number | undefined);
+  const offset = isPosition ? from.state.savedOffset(target.partition.index) : (from as number | undefined);
   const { highWatermark, log } = target.partition;
   if (offset === undefined || (offset >= log.logStartOffset && offset <= highWatermark)) return offset;
   if (onOutOfRange === "earliest") return undefined;

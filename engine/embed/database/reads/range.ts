@@ -1,5 +1,6 @@
 import type { StoredRecord } from "../../../core/model/records.ts";
 import type { LogReader } from "../../log_reader.ts";
+import type { SearchKey } from "../keys/index_part.ts";
 import type { OpenPartition } from "../open_partition.ts";
 
 /** The committed records of one partition in [from, to). */
@@ -7,7 +8,7 @@ export interface Range {
   readonly target: OpenPartition;
   readonly reader: LogReader;
   /** Only the records of this key. */
-  readonly key: Uint8Array | null;
+  readonly key: SearchKey | null;
   readonly from: number;
   readonly to: number;
   /** The partition's last stable offset when the read started. */

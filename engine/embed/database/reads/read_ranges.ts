@@ -1,6 +1,7 @@
 /** Reads ranges forwards or backwards. */
 import type { StoredRecord } from "../../../core/model/records.ts";
 import type { Chunk, Chunks, Range } from "./range.ts";
+import { readKey } from "./read_key.ts";
 
 /** The read buffers of all partitions of one read. */
 const BUFFER_BYTES = 1 << 20;
@@ -16,13 +17,6 @@ export function readRanges(ranges: readonly Range[], isReverse: boolean): Chunks
     return isReverse ? readBackwards(range, bufferBytes) : readForwards(range, bufferBytes);
   });
   return sources.length === 1 ? sources[0]! : mergeByTimestamp(sources, isReverse);
-}
-
-async function* readKey({ from, target, to }: Range, key: Uint8Array, isReverse: boolean): Chunks {
-  const index = await target.whenIndex();
-  for await (const record of index.records(key, from, to, isReverse)) {
-    yield { partition: target.partition.index, records: [record] };
-  }
 }
 
 async function* readForwards({ from, reader, skipsDeleted, target, to }: Range, bufferBytes: number): Chunks {

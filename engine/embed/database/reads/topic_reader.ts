@@ -1,8 +1,10 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
+import { FollowStop } from "../../follow_stop.ts";
 import { RecordIterator } from "../../record_iterator.ts";
 import type { RecordSource } from "../../record_iterator.ts";
 import type { TopicRecord } from "../api.ts";
+import { StoredPosition } from "../position.ts";
 import { decodeRecord } from "../record_format.ts";
 import type { AnyCodec } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
@@ -29,6 +31,7 @@ export class TopicReader {
   readonly #options: AnyReadOptions;
   readonly #isFollowing: boolean;
   readonly #wasOpen: boolean;
+  readonly #stop = new FollowStop();
   #left = Infinity;
 
   constructor(topic: TopicPartitions, codec: AnyCodec, options: AnyReadOptions, isFollowing: boolean) {
@@ -40,10 +43,23 @@ export class TopicReader {
   }
 
   records(): AsyncGenerator<AnyRecord, void, undefined> {
-    return new RecordIterator(this.#sources(false));
+    return this.#stoppable(new RecordIterator(this.#sources(false)));
   }
 
-  async *arrays(): AsyncGenerator<AnyRecord[], void, undefined> {
+  arrays(): AsyncGenerator<AnyRecord[], void, undefined> {
+    return this.#stoppable(this.#arrays());
+  }
+
+  /** Ends the wait for an open transaction at the start. */
+  get aborted(): boolean {
+    return this.#stop.isRequested || this.#options.signal?.aborted === true;
+  }
+
+  #stoppable<Item>(iterator: AsyncGenerator<Item, void, undefined>): AsyncGenerator<Item, void, undefined> {
+    return this.#isFollowing ? this.#stop.attach(iterator) : iterator;
+  }
+
+  async *#arrays(): AsyncGenerator<AnyRecord[], void, undefined> {
     const records: AnyRecord[] = [];
     try {
       for await (const source of this.#sources(true)) {
@@ -78,23 +94,30 @@ export class TopicReader {
     requireReadOptions(options, this.#isFollowing, isMany);
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
     if (this.#mustEnd()) return;
-    const ranges = await planRanges(topic, options).catch((error: unknown) => {
+    const ranges = await planRanges(topic, options, this).catch((error: unknown) => {
       if (this.#mustEnd()) return [];
       throw error;
     });
     this.#left = limit;
     if (this.#mustEnd() || limit === 0) return;
     const isOfAll = key === undefined && partition === undefined && typeof from !== "number";
-    const chunks = this.#isFollowing ? followRanges(topic, ranges, isOfAll, signal) : readRanges(ranges, reverse);
-    for await (const { partition: index, records } of chunks) {
-      let at = 0;
-      const next = (): AnyRecord | null => {
-        if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
-        this.#left--;
-        return decodeRecord(topic.name, index, records[at++]!, this.#codec, key);
-      };
-      yield { next, isCaughtUp: records.length === 0 };
-      if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
+    const chunks = this.#isFollowing
+      ? followRanges(topic, ranges, isOfAll, signal, this.#stop)
+      : readRanges(ranges, reverse);
+    const removeReader = from instanceof StoredPosition ? from.state.addReader() : null;
+    try {
+      for await (const { partition: index, records } of chunks) {
+        let at = 0;
+        const next = (): AnyRecord | null => {
+          if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
+          this.#left--;
+          return decodeRecord(topic.name, index, records[at++]!, this.#codec, key);
+        };
+        yield { next, isCaughtUp: records.length === 0 };
+        if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
+      }
+    } finally {
+      removeReader?.();
     }
     if (!this.#isFollowing) ranges.forEach(requireNotOvertaken);
   }
@@ -102,7 +125,7 @@ export class TopicReader {
 
 /** Otherwise a key could be missing from the read although it existed all the time. */
 function requireNotOvertaken({ end, from, target, to }: Range): void {
-  if (from >= to || target.partition.log.compaction.reachedOffset <= end) return;
+  if (from >= to || !target.partition.log.isCompactedBeyond(end)) return;
   const text = `compaction of ${target.name} may have replaced records of this read with newer ones`;
   throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, `${text}: read again, or use follow`);
 }

@@ -12,7 +12,8 @@ import { newBytes } from "../../../io/small_arrays.ts";
 import { refusalOfBatch } from "../../../storage/log/batch_preparation.ts";
 import { joined, totalBytes } from "../../../storage/segment/pieces.ts";
 import { requireReadable } from "../../readable_size.ts";
-import type { OpenPartition } from "../open_partition.ts";
+import type { RecordAddress } from "../api.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
 import type { PlacedInput, PlannedBatch, Producer } from "./write.ts";
 
 /** `sizeOfRecord` counts one byte for the timestamp delta, and the record's length may grow with it. */
@@ -49,7 +50,7 @@ function recordBytesMax({ compressionType, maxMessageBytes, segmentBytes }: LogC
 }
 
 function encodeBatch(
-  target: OpenPartition,
+  target: OwnedPartition,
   inputs: readonly RecordInput[],
   resultIndexes: readonly number[],
   nowMs: TimestampMs,
@@ -86,7 +87,19 @@ export function makeTransactional(bytes: Uint8Array, producer: Producer, sequenc
   writeInt32(bytes, batch.CRC_AT, scans().crc32c(bytes, batch.ATTRIBUTES_AT, bytes.length));
 }
 
-export function refusedBatch(
+/** Fills in the batch's addresses. The result resolves when the batch is durable. */
+export function appendBatch(planned: PlannedBatch, addresses: RecordAddress[]): Promise<void> {
+  const { partition } = planned.target;
+  const result = partition.append([planned.bytes], "client");
+  if (!result.ok) throw refusedBatch(planned, result);
+  let offset: number = result.baseOffset;
+  for (const index of planned.resultIndexes) {
+    addresses[index] = { topic: partition.topic, partition: partition.index, offset: offset++ };
+  }
+  return result.settled;
+}
+
+function refusedBatch(
   { target }: PlannedBatch,
   { errorCode, message }: { readonly errorCode: ErrorCode; readonly message: string },
 ): KafkaError {

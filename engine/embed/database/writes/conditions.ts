@@ -1,10 +1,12 @@
 import { ConflictError } from "../conflict_error.ts";
+import type { SearchKey } from "../keys/index_part.ts";
+import type { KeyStatus } from "../keys/key_index.ts";
 import type { OpenPartition } from "../open_partition.ts";
 
-/** A writer calls `verify` and appends in the same synchronous step, so that nothing can come between them. */
+/** A writer calls `isDecidable` and `verify`, and appends, in one synchronous step. */
 export interface Condition {
   /** False while the answer depends on appends whose outcome is unknown. */
-  readonly isDecidable: boolean;
+  isDecidable(): boolean;
   /** Waits for those appends. Later ones can make the condition undecidable again. */
   prepare(): Promise<void>;
   /** Throws ConflictError. */
@@ -13,28 +15,32 @@ export interface Condition {
 
 export class LastOffsetCondition implements Condition {
   readonly #target: OpenPartition;
-  readonly #key: Uint8Array;
+  readonly #key: SearchKey;
   readonly #expected: number | null;
+  #status: KeyStatus | null = null;
+  #isPrepared = false;
 
-  constructor(target: OpenPartition, key: Uint8Array, expected: number | null) {
+  constructor(target: OpenPartition, key: SearchKey, expected: number | null) {
     this.#target = target;
     this.#key = key;
     this.#expected = expected;
   }
 
-  get isDecidable(): boolean {
-    return this.#target.index?.isSettled(this.#key) === true;
+  isDecidable(): boolean {
+    this.#status = this.#target.index?.statusOf(this.#key, this.#isPrepared) ?? null;
+    return this.#status !== null;
   }
 
   async prepare(): Promise<void> {
     await this.#target.withIndex((index) => index.untilSettled(this.#key));
+    this.#isPrepared = true;
   }
 
   verify(): void {
-    const { exists, lastOffset } = this.#target.index!.statusOf(this.#key);
+    const { exists, lastOffset } = this.#status!;
     if (this.#expected === lastOffset || (this.#expected === null && !exists)) return;
     const actual = exists ? lastOffset : null;
-    const key = `key ${JSON.stringify(Buffer.from(this.#key).toString())} of ${this.#target.name}`;
+    const key = `key ${JSON.stringify(Buffer.from(this.#key.bytes).toString())} of ${this.#target.name}`;
     throw new ConflictError(`the last offset of ${key} is ${actual}, not ${this.#expected}`, actual);
   }
 }
@@ -52,7 +58,7 @@ export class EndOffsetCondition implements Condition {
     this.#emptyUpTo = this.#expected = expected;
   }
 
-  get isDecidable(): boolean {
+  isDecidable(): boolean {
     return this.#hasFailed || this.#target.partition.log.logEndOffset <= this.#emptyUpTo;
   }
 

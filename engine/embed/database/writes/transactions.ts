@@ -1,7 +1,8 @@
 import type { Store } from "../../../cluster/store/store.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import { ignore, sleep } from "../../../io/async/wait.ts";
+import { AwakeTime } from "../../../io/async/awake_time.ts";
+import { ignore, sleep, within } from "../../../io/async/wait.ts";
 import type { TransactionCoordinator } from "../../../server/coordinators/transaction/transaction_coordinator.ts";
 import type { TopicPartition } from "../../../server/coordinators/transaction/transaction.ts";
 import type { Coordinators } from "../../../server/kafka/coordinators.ts";
@@ -12,8 +13,10 @@ import { TRANSACTION_STATE_TOPIC } from "../../../server/coordinators/runtime/in
 
 /** One process owns a data directory, so one id is enough, and the next owner fences this one's open transaction. */
 const TRANSACTIONAL_ID = "millrace-embedded";
+/** A broker that opens the directory after a crash aborts the transaction after this time. */
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 5;
+const POLL_MS = 500;
 /** The protocol without an epoch bump per transaction works with every `transaction.version`. */
 const CLIENT_VERSION = 0;
 const SEQUENCE_MODULUS = 2 ** 31;
@@ -23,14 +26,14 @@ const RETRIABLE: readonly ErrorCode[] = [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 const REPLACED: readonly ErrorCode[] = [ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.PRODUCER_FENCED];
 
 /** Repeats a request while the coordinator is loading or completing a transaction, unless its disk has failed. */
-export async function untilDecided<Result>(
-  { clock, disk }: Store,
+async function untilDecided<Result>(
+  store: Store,
   request: () => Promise<Result>,
   codeOf: (result: Result) => ErrorCode,
 ): Promise<Result> {
-  for (const endMs = clock.monotonicMs() + TIMEOUT_MS; ; await sleep(clock, RETRY_MS)) {
+  for (const waited = new AwakeTime(store.clock); ; await sleep(store.clock, RETRY_MS)) {
     const result = await request();
-    if (!RETRIABLE.includes(codeOf(result)) || disk.fault !== null || clock.monotonicMs() >= endMs) return result;
+    if (!RETRIABLE.includes(codeOf(result)) || store.disk.fault !== null || waited.hasPassed(TIMEOUT_MS)) return result;
   }
 }
 
@@ -54,19 +57,26 @@ export class TransactionalProducer {
   /** Also aborts the transaction that a crash has left open, or completes it if it was committed. */
   async initialize(): Promise<void> {
     if (this.#current !== null) return;
-    await this.#coordinator.ensureTopic();
+    await this.#coordinator.ensureTopic().catch((error: Error) => {
+      throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `no transaction could be started: ${error.message}`, error);
+    });
+    this.#coordinator.attendedIds.add(TRANSACTIONAL_ID);
     const timeoutMs = Math.min(TIMEOUT_MS, this.#store.config.number("transaction.max.timeout.ms"));
     const request = { transactionalId: TRANSACTIONAL_ID, timeoutMs, expected: null };
     const init = () => this.#coordinator.initProducerId(request);
     const { errorCode, ...producer } = await untilDecided(this.#store, init, (result) => result.errorCode);
-    if (errorCode !== ErrorCode.NONE) throw this.#failure(errorCode, "no transaction could be started");
-    this.#current = { transactionalId: TRANSACTIONAL_ID, ...producer };
+    if (errorCode !== ErrorCode.NONE) {
+      this.#coordinator.attendedIds.delete(TRANSACTIONAL_ID);
+      throw this.#failure(errorCode, "no transaction could be started");
+    }
+    this.#current = producer;
     this.#sequences = new WeakMap();
   }
 
   async add(partitions: readonly TopicPartition[], isFirst: boolean): Promise<void> {
     await this.initialize();
-    const add = () => this.#coordinator.addPartitions({ ...this.current, partitions, clientVersion: CLIENT_VERSION });
+    const request = { transactionalId: TRANSACTIONAL_ID, partitions, clientVersion: CLIENT_VERSION };
+    const add = () => this.#coordinator.addPartitions({ ...this.current, ...request });
     let errorCode = await untilDecided(this.#store, add, (code) => code);
     if (isFirst && REPLACED.includes(errorCode)) {
       await this.reset();
@@ -90,13 +100,22 @@ export class TransactionalProducer {
     const { errorCode } = await this.#coordinator.endTransaction(TRANSACTIONAL_ID, request);
     if (errorCode !== ErrorCode.NONE) {
       const outcome = REPLACED.includes(errorCode)
-        ? "timed out, and nothing was written"
+        ? "was aborted by an administrator, and nothing was written"
         : "may or may not be committed";
       throw this.#failure(errorCode, `the transaction ${outcome}`);
     }
-    const failed = Promise.withResolvers<unknown>();
-    const completed = this.#coordinator.waitForCompletion(TRANSACTIONAL_ID, TIMEOUT_MS);
-    await Promise.race([completed, failed.promise]).finally(this.#store.disk.onFault(failed.resolve));
+    const { clock, disk } = this.#store;
+    for (const waited = new AwakeTime(clock); disk.fault === null && !waited.hasPassed(TIMEOUT_MS);) {
+      const completed = this.#coordinator.waitForCompletion(TRANSACTIONAL_ID, TIMEOUT_MS);
+      if ((await within(clock, POLL_MS, completed)) !== undefined) return;
+    }
+    // Whoever needs this transaction's end next starts a new epoch, and so hears of the failure.
+    this.#current = null;
+  }
+
+  /** Leaves the id to the coordinator's timeouts. */
+  close(): void {
+    if (this.#current !== null) this.#coordinator.attendedIds.delete(TRANSACTIONAL_ID);
   }
 
   /** A new epoch aborts whatever is open, and restarts the sequence numbers. */
@@ -112,7 +131,13 @@ export class TransactionalProducer {
   #failure(errorCode: ErrorCode, text: string): Error {
     const damage = damageBehind(errorCode, this.#store, TRANSACTION_STATE_TOPIC.name);
     if (damage !== null) return damage;
-    return new KafkaError(errorCode, `${text}: ${this.#store.disk.fault?.message ?? errorName(errorCode)}`);
+    const { disk, environment } = this.#store;
+    const reason = disk.fault?.message ?? environment.gate.reason ?? "its state could not be written";
+    return new KafkaError(
+      ErrorCode.KAFKA_STORAGE_ERROR,
+      `${text}: ${reason}`,
+      new KafkaError(errorCode, errorName(errorCode)),
+    );
   }
 }
 

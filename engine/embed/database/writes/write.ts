@@ -1,5 +1,8 @@
+import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { RecordInput } from "../../../core/model/records.ts";
-import type { OpenPartition } from "../open_partition.ts";
+import type { StateRecord } from "../../../server/coordinators/runtime/state_machine.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
 import type { Condition } from "./conditions.ts";
 
 /** Something whose writes take effect in call order. */
@@ -9,7 +12,7 @@ export interface Ordered {
 }
 
 export interface PlacedInput {
-  readonly target: OpenPartition;
+  readonly target: OwnedPartition;
   readonly input: RecordInput;
 }
 
@@ -20,24 +23,25 @@ export interface AppendPlan {
 }
 
 export interface PlannedBatch {
-  readonly target: OpenPartition;
+  readonly target: OwnedPartition;
   bytes: Uint8Array;
   /** For each record of the batch, its place in the result of the write. */
   readonly resultIndexes: readonly number[];
 }
 
 export interface Producer {
-  readonly transactionalId: string;
   readonly producerId: number;
   readonly producerEpoch: number;
 }
 
-export interface PositionSave {
+/** It is also a condition: the group's state must be loaded, and must accept the offsets. */
+export interface PositionSave extends Condition {
   readonly position: Ordered;
-  readonly groupId: string;
-  /** Resolves when the offsets are durable. With a producer, they are part of its transaction. */
-  store(producer: Producer | null): Promise<void>;
-  committed(): void;
+  /** Valid after `verify`. */
+  planned(): { readonly partition: Partition; readonly records: readonly StateRecord[] };
+  /** With a producer, the offsets are part of its transaction. The result resolves when they are durable. */
+  append(producer: Producer | null, nowMs: TimestampMs): Promise<void>;
+  ended(isCommitted: boolean): void;
 }
 
 /** All or nothing of it is written. */

@@ -1,11 +1,11 @@
 import type { Store } from "../../../cluster/store/store.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { keepProcessAlive } from "../../../io/keep_alive.ts";
-import { OFFSETS_TOPIC } from "../../../server/coordinators/runtime/internal_topic.ts";
 import type { Coordinators } from "../../../server/kafka/coordinators.ts";
 import type { RecordAddress } from "../api.ts";
-import { compress, makeTransactional, needsCompression, refusedBatch, validate } from "./batches.ts";
+import { appendBatch, compress, makeTransactional, needsCompression, validate } from "./batches.ts";
 import type { Condition } from "./conditions.ts";
+import { JournalCommits } from "./journal_commits.ts";
 import { SharedTransaction, TransactionalProducer } from "./transactions.ts";
 import type { Ordered, PlannedBatch, Write } from "./write.ts";
 
@@ -16,19 +16,19 @@ interface Appended {
 
 /**
  * Executes the writes of a data directory. A single batch or a single position is atomic by itself, and anything
- * more is a transaction.
+ * more is a transaction. The journal commits those that it can, and the transaction coordinator the others.
  *
  * Invariants:
  *  W1  writes that share a partition or a position are appended in call order
  *  W2  a write's conditions are verified and all its batches appended in one synchronous step
  *  W3  a write never waits for a condition while it is a member of a transaction, which the condition may depend on
- *  W4  once a transaction starts to commit, new reads wait for its markers, which reach the partitions one by one
+ *  W4  once the coordinator starts to commit, new reads wait for its markers, which reach the partitions one by one
  */
 export class Writer {
   /** Resolves when the transaction that is committing has ended. Null if there is none. */
   committing: Promise<void> | null = null;
   readonly #store: Store;
-  readonly #coordinators: Coordinators;
+  readonly #journal: JournalCommits;
   readonly #producer: TransactionalProducer;
   #transaction: SharedTransaction | null = null;
   /** Resolves when the producer is free. */
@@ -36,22 +36,20 @@ export class Writer {
 
   constructor(store: Store, coordinators: Coordinators) {
     this.#store = store;
-    this.#coordinators = coordinators;
+    this.#journal = new JournalCommits(store);
     this.#producer = new TransactionalProducer(store, coordinators);
   }
 
   /** May also throw synchronously. */
   write(write: Write): Promise<RecordAddress[]> {
-    const { batches, conditions, saves } = write;
+    const { batches, saves } = write;
     if (batches.length + saves.length === 0) return Promise.resolve([]);
-    const [first] = batches;
     const isReady =
-      batches.length === 1 &&
-      saves.length === 0 &&
-      first!.target.lastWrite === null &&
-      !needsCompression(first!) &&
-      areDecidable(conditions);
-    return isReady ? this.#appendAlone(write).done : this.#writeInOrder(write);
+      batches.every((batch) => batch.target.lastWrite === null && !needsCompression(batch)) &&
+      saves.every(({ position }) => position.lastWrite === null) &&
+      firstUndecidable(write) === undefined;
+    const appended = isReady ? this.#appendNow(write) : null;
+    return appended === null || typeof appended === "string" ? this.#writeInOrder(write) : appended.done;
   }
 
   /** Ends the transaction that a crash has left open, which would hold readers back until it times out. */
@@ -61,9 +59,10 @@ export class Writer {
     return recovered;
   }
 
-  /** Includes a transaction whose members have all failed their conditions. */
-  idle(): Promise<void> {
-    return this.#producerFree;
+  /** Also waits for a transaction whose members have all failed their conditions. */
+  async close(): Promise<void> {
+    await this.#producerFree;
+    this.#producer.close();
   }
 
   async #writeInOrder(write: Write): Promise<RecordAddress[]> {
@@ -92,30 +91,39 @@ export class Writer {
   }
 
   async #append(write: Write): Promise<Appended> {
-    const { batches, conditions, saves } = write;
-    if (batches.length === 0 && saves.length === 1) {
-      await saves[0]!.store(null);
-      saves[0]!.committed();
-      return { done: Promise.resolve([]) };
-    }
     for (;;) {
-      while (!areDecidable(conditions)) await conditions.find(({ isDecidable }) => !isDecidable)!.prepare(); // W3
-      if (batches.length === 1 && saves.length === 0) return this.#appendAlone(write);
-      this.#check(write);
+      for (let next = firstUndecidable(write); next !== undefined; next = firstUndecidable(write)) {
+        await next.prepare(); // W3
+      }
+      const appended = this.#appendNow(write);
+      if (typeof appended !== "string") return appended;
+      if (appended === "needs a producer id") {
+        await this.#journal.initialize();
+        continue;
+      }
       const transaction = this.#joinTransaction();
       try {
         await transaction.add([
-          ...batches.map(({ target }) => target.partition),
-          ...saves.map(({ groupId }) => ({
-            topic: OFFSETS_TOPIC.name,
-            index: this.#coordinators.groups.partitionOf(groupId),
-          })),
+          ...write.batches.map(({ target }) => target.partition),
+          ...write.saves.map((save) => save.planned().partition),
         ]);
-        if (areDecidable(conditions)) return this.#appendTogether(write, transaction);
+        if (firstUndecidable(write) === undefined) return this.#appendTogether(write, transaction);
       } finally {
         transaction.leave();
       }
     }
+  }
+
+  /** W2 */
+  #appendNow(write: Write): Appended | "needs a producer id" | "needs the coordinator" {
+    const { batches, saves } = write;
+    const addresses: RecordAddress[] = [];
+    if (batches.length + saves.length === 1) return ending(write, addresses, this.#appendAlone(write, addresses));
+    this.#check(write);
+    const plan = this.#journal.plan(write);
+    if (plan === null) return "needs the coordinator";
+    if (!this.#journal.isInitialized) return "needs a producer id";
+    return ending(write, addresses, this.#journal.commit(write, plan, addresses));
   }
 
   #joinTransaction(): SharedTransaction {
@@ -127,22 +135,17 @@ export class Writer {
     return this.#transaction;
   }
 
-  #check({ batches, conditions }: Write): void {
-    for (const batch of batches) validate(batch, this.#store.clock.wallMs());
-    for (const condition of conditions) condition.verify();
+  #check(write: Write): void {
+    for (const batch of write.batches) validate(batch, this.#store.clock.wallMs());
+    verify(write);
   }
 
-  /** W2 */
-  #appendAlone({ batches, conditions }: Write): Appended {
-    const batch = batches[0]!;
-    batch.target.requireServed();
-    for (const condition of conditions) condition.verify();
-    const addresses: RecordAddress[] = [];
-    const done = appendBatch(batch, addresses).then(() => {
-      acknowledge(batch, addresses);
-      return addresses;
-    });
-    return { done };
+  #appendAlone(write: Write, addresses: RecordAddress[]): Promise<void> {
+    const [batch] = write.batches;
+    batch?.target.requireServed();
+    verify(write);
+    if (batch === undefined) return write.saves[0]!.append(null, this.#store.clock.wallMs());
+    return batch.target.earlyWriter.appended(appendBatch(batch, addresses));
   }
 
   /** W2 */
@@ -150,16 +153,14 @@ export class Writer {
     const { batches, saves } = write;
     const { producer } = transaction;
     this.#check(write);
-    const addresses = new Array<RecordAddress>(
-      batches.reduce((sum, { resultIndexes }) => sum + resultIndexes.length, 0),
-    );
+    const addresses: RecordAddress[] = [];
     try {
       for (const batch of batches) {
         const sequence = producer.nextSequence(batch.target.partition, batch.resultIndexes.length);
         makeTransactional(batch.bytes, producer.current, sequence);
-        transaction.include(appendBatch(batch, addresses));
+        transaction.include(batch.target.earlyWriter.appended(appendBatch(batch, addresses)));
       }
-      for (const save of saves) transaction.include(save.store(producer.current));
+      for (const save of saves) transaction.include(save.append(producer.current, this.#store.clock.wallMs()));
     } catch (error) {
       transaction.include(Promise.reject(error));
     }
@@ -168,28 +169,32 @@ export class Writer {
       for (const batch of batches) acknowledge(batch, addresses);
       this.committing ??= transaction.done.catch(ignore).then(() => void (this.committing = null));
     });
-    const done = transaction.done.then(() => {
-      for (const save of saves) save.committed();
+    return ending(write, addresses, transaction.done);
+  }
+}
+
+function firstUndecidable({ conditions, saves }: Write): Condition | undefined {
+  return conditions.find((each) => !each.isDecidable()) ?? saves.find((each) => !each.isDecidable());
+}
+
+function verify({ conditions, saves }: Write): void {
+  for (const condition of conditions) condition.verify();
+  for (const save of saves) save.verify();
+}
+
+function ending({ batches, saves }: Write, addresses: RecordAddress[], committed: Promise<void>): Appended {
+  const done = committed.then(
+    () => {
+      for (const batch of batches) acknowledge(batch, addresses);
+      for (const save of saves) save.ended(true);
       return addresses;
-    });
-    return { done };
-  }
-}
-
-function areDecidable(conditions: readonly Condition[]): boolean {
-  return conditions.every(({ isDecidable }) => isDecidable);
-}
-
-/** Fills in the batch's addresses. The result resolves when the batch is durable. */
-function appendBatch(batch: PlannedBatch, addresses: RecordAddress[]): Promise<void> {
-  const { earlyWriter, partition } = batch.target;
-  const result = partition.append([batch.bytes], "client");
-  if (!result.ok) throw refusedBatch(batch, result);
-  let offset: number = result.baseOffset;
-  for (const index of batch.resultIndexes) {
-    addresses[index] = { topic: partition.topic, partition: partition.index, offset: offset++ };
-  }
-  return earlyWriter.appended(result.settled);
+    },
+    (error: unknown) => {
+      for (const save of saves) save.ended(false);
+      throw error;
+    },
+  );
+  return { done };
 }
 
 function acknowledge({ resultIndexes, target }: PlannedBatch, addresses: readonly RecordAddress[]): void {

@@ -10,6 +10,7 @@ import { NON_FINITE } from "./defaults.ts";
 import { bytesFormOf, timeFormOf } from "./logical_types.ts";
 import { type AvroType, fitsInteger, type RecordType, typeName, type UnionType } from "./types.ts";
 import { plainBranches, wrappedBranch } from "./unions.ts";
+import { UUID_TEXT } from "../text_forms.ts";
 
 /** A mismatch is returned instead of thrown, and explained only on demand, because unions try several branches. */
 interface Mismatch {
@@ -57,7 +58,10 @@ class AvroEncoder {
       case "double":
         return this.#floating(type.kind, value);
       case "string":
-        return typeof value === "string" ? this.#string(value) : expected("a string", value);
+        if (typeof value !== "string") return expected("a string", value);
+        if (!isDefault && type.attributes.get("logicalType") === "uuid" && !UUID_TEXT.test(value))
+          return expected("a UUID", value);
+        return this.#string(value);
       case "bytes":
       case "fixed":
         return this.#binary(type, value, isDefault, depth === 0);
@@ -88,8 +92,8 @@ class AvroEncoder {
   ): Mismatch | null {
     if (count > 0) this.#count(count);
     for (const [key, item] of entries) {
-      if (typeof key === "string") this.#string(key);
-      const mismatch = this.write(element, item, isDefault, depth);
+      const mismatch =
+        (typeof key === "string" ? this.#string(key) : null) ?? this.write(element, item, isDefault, depth);
       if (mismatch !== null) return inside(String(key), mismatch);
     }
     return this.#count(0);
@@ -138,7 +142,8 @@ class AvroEncoder {
     const form = timeFormOf(type);
     let integer: bigint | null = null;
     if (value instanceof JsonNumber) {
-      if (value.text.length < 9 && value.isIntegerLiteral) return this.#count(value.value);
+      if (form?.allows === undefined && value.text.length < 9 && value.isIntegerLiteral)
+        return this.#count(value.value);
       const decimal = parseDecimal(value.text);
       this.#budget.spend(value.text.length + Math.abs(decimal?.scale ?? 0) / 8);
       integer = decimal === null ? null : rescale(decimal, 0);
@@ -146,7 +151,7 @@ class AvroEncoder {
       this.#budget.spend(2 * CONVERSION_STEPS);
       integer = form.parse(value);
     }
-    if (integer === null || !fitsInteger(kind, integer)) {
+    if (integer === null || !fitsInteger(kind, integer) || form?.allows?.(integer) === false) {
       return expected(form?.expected ?? (kind === "int" ? "an int" : "a long"), value);
     }
     let zigzag = (integer << 1n) ^ (integer >> 63n);
@@ -185,7 +190,8 @@ class AvroEncoder {
     return null;
   }
 
-  #string(text: string): null {
+  #string(text: string): Mismatch | null {
+    if (!text.isWellFormed()) return expected("a string without lone surrogates", text);
     const length = Buffer.byteLength(text);
     this.#budget.spend(1);
     this.#budget.spendOnText(length / 4);

@@ -3,6 +3,7 @@ import { parseDecimal, printDecimal, rescale } from "../decimal.ts";
 import { JsonNumber } from "../json_text.ts";
 import { DIGITS_MAX } from "../limits.ts";
 import type { AvroType } from "./types.ts";
+import { UUID_TEXT, utcMs, uuidText } from "../text_forms.ts";
 
 /** Both directions return null for a value that has no counterpart. */
 export interface TextForm<Value> {
@@ -10,6 +11,8 @@ export interface TextForm<Value> {
   readonly expected: string;
   print(value: Value): string | null;
   parse(text: string): Value | null;
+  /** Absent: every value of the underlying type is valid. */
+  allows?(value: Value): boolean;
 }
 
 const DAY_MS = 86_400_000;
@@ -50,9 +53,11 @@ function timestamp(digits: number, zone: "Z" | ""): TextForm<bigint> {
 function timeOfDay(digits: number): TextForm<bigint> {
   const sinceEpoch = timestamp(digits, "");
   const day = 86_400n * 10n ** BigInt(digits);
+  const allows = (value: bigint): boolean => value >= 0n && value < day;
   return {
+    allows,
     expected: "a time such as 12:00:00",
-    print: (value) => (value >= 0n && value < day ? sinceEpoch.print(value)!.slice(11) : null),
+    print: (value) => (allows(value) ? sinceEpoch.print(value)!.slice(11) : null),
     parse: (text) => sinceEpoch.parse(`1970-01-01T${text}`),
   };
 }
@@ -60,12 +65,6 @@ function timeOfDay(digits: number): TextForm<bigint> {
 function isoSeconds(seconds: bigint): string | null {
   if (seconds < FIRST_SECOND || seconds > LAST_SECOND) return null;
   return new Date(Number(seconds) * 1000).toISOString().slice(0, 19);
-}
-
-/** `Date.parse` alone accepts February 30. */
-function utcMs(text: string): number | null {
-  const ms = text.length === 19 ? Date.parse(`${text}Z`) : NaN;
-  return Number.isNaN(ms) || new Date(ms).toISOString() !== `${text}.000Z` ? null : ms;
 }
 
 const TIME_FORMS = new Map<string, TextForm<bigint>>([
@@ -87,17 +86,16 @@ export function timeFormOf(type: AvroType): TextForm<bigint> | undefined {
 
 const UUID: TextForm<Uint8Array> = {
   expected: "a UUID",
-  print: (bytes) => hexOf(bytes).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
-  parse: (text) =>
-    /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text) ? Buffer.from(text.replaceAll("-", ""), "hex") : null,
+  print: uuidText,
+  parse: (text) => (UUID_TEXT.test(text) ? Buffer.from(text.replaceAll("-", ""), "hex") : null),
 };
 
 /** A byte holds 2.41 decimal digits. */
 const DECIMAL_BYTES_MAX = Math.floor(DIGITS_MAX / 2.5);
 
-function decimal(scale: number, size: number | undefined): TextForm<Uint8Array> {
+function decimal(precision: number, scale: number, size: number | undefined): TextForm<Uint8Array> {
   return {
-    expected: `a decimal that fits its type, with at most ${scale} digits after the point`,
+    expected: `a decimal of precision ${precision} that fits its type, with at most ${scale} digits after the point`,
     print(bytes) {
       if (bytes.length > DECIMAL_BYTES_MAX) return null;
       return printDecimal({ unscaled: BigInt.asIntN(bytes.length * 8, BigInt(`0x0${hexOf(bytes)}`)), scale });
@@ -105,7 +103,7 @@ function decimal(scale: number, size: number | undefined): TextForm<Uint8Array> 
     parse(text) {
       const parsed = parseDecimal(text);
       const unscaled = parsed === null ? null : rescale(parsed, scale);
-      if (unscaled === null) return null;
+      if (unscaled === null || String(unscaled).replace("-", "").length > precision) return null;
       const needed = ((unscaled < 0n ? ~unscaled : unscaled).toString(2).length >> 3) + 1;
       if (needed > (size ?? DECIMAL_BYTES_MAX)) return null;
       const length = size ?? needed;
@@ -129,7 +127,9 @@ export function bytesFormOf(type: AvroType): TextForm<Uint8Array> | undefined {
     const value = type.attributes.get(key);
     return value instanceof JsonNumber && value.isIntegerLiteral ? value.value : 0;
   }) as [number, number];
-  return precision > 0 && scale >= 0 && scale <= Math.min(precision, DIGITS_MAX / 2) ? decimal(scale, size) : undefined;
+  return precision > 0 && scale >= 0 && scale <= Math.min(precision, DIGITS_MAX / 2)
+    ? decimal(precision, scale, size)
+    : undefined;
 }
 
 function hexOf(bytes: Uint8Array): string {

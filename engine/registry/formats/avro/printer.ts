@@ -1,28 +1,26 @@
 /** Prints a schema as Java's `Schema.toString` does, with referenced types left as names. */
-import { JACKSON_STYLE } from "../jackson_style.ts";
 import { type Json, type JsonObject, type JsonStyle, printJson } from "../json_text.ts";
 import { Budget, withinTextLimit } from "../limits.ts";
 import type { ParsedAvro } from "./parser.ts";
 import { type AvroType, type Field, isNamed, type Name, type NamedType, PRIMITIVES } from "./types.ts";
 
 const KEYWORDS = new Set<string>([...PRIMITIVES, "record", "enum", "array", "map", "union", "fixed"]);
-const SORTED: JsonStyle = { ...JACKSON_STYLE, sortsKeys: true };
 
-/** Normalizing also sorts attributes, aliases and the keys of defaults. */
-export function printAvro({ root, referenced }: ParsedAvro, normalizes: boolean): string {
-  return withinTextLimit(new AvroPrinter(referenced, normalizes).type(root, "", 0));
+/** A style that sorts keys also sorts aliases. */
+export function printAvro({ root, referenced }: ParsedAvro, style: JsonStyle): string {
+  return withinTextLimit(new AvroPrinter(referenced, style).type(root, "", 0));
 }
 
 /** `depth` counts the enclosing JSON objects and arrays, so that the parser accepts whatever is printed. */
 class AvroPrinter {
   readonly #referenced: ParsedAvro["referenced"];
-  readonly #normalizes: boolean;
+  readonly #style: JsonStyle;
   readonly #printed = new Set<string>();
   readonly #budget = Budget.forSchema();
 
-  constructor(referenced: ParsedAvro["referenced"], normalizes: boolean) {
+  constructor(referenced: ParsedAvro["referenced"], style: JsonStyle) {
     this.#referenced = referenced;
-    this.#normalizes = normalizes;
+    this.#style = style;
   }
 
   type(type: AvroType, namespace: string, depth: number): string {
@@ -72,7 +70,7 @@ class AvroPrinter {
 
   #aliases(aliases: readonly string[], depth: number): string {
     if (aliases.length === 0) return "";
-    return this.#member("aliases", this.#normalizes ? [...aliases].sort() : [...aliases], depth);
+    return this.#member("aliases", this.#style.sortsKeys ? [...aliases].sort() : [...aliases], depth);
   }
 
   #attributes(attributes: JsonObject, depth: number): string {
@@ -84,7 +82,7 @@ class AvroPrinter {
   }
 
   #json(value: Json, depth: number): string {
-    return printJson(value, this.#budget, this.#normalizes ? SORTED : JACKSON_STYLE, depth);
+    return printJson(value, this.#budget, this.#style, depth);
   }
 }
 

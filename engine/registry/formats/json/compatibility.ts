@@ -5,6 +5,8 @@ import { tightenedBounds } from "./bound_changes.ts";
 import type { JsonType, Node } from "./node.ts";
 import { PatternMatcher } from "./patterns.ts";
 import { type Shape, shapeOf, type Term } from "./shapes.ts";
+import type { Policy } from "../schema.ts";
+import { areDisjoint, BranchIndex } from "./branches.ts";
 
 interface Finding {
   readonly type: string;
@@ -16,10 +18,15 @@ interface Finding {
 type Findings = readonly Finding[];
 
 const NONE: Findings = [];
+const OVERLAP = found("COMBINED_TYPE_CHANGED", "the reader's oneOf refuses a value that matches two alternatives");
 const ANYTHING: Node = {};
+/** Smaller unions are cheaper to search than to index. */
+const INDEXED_BRANCHES_MIN = 8;
 
-export function jsonSchemaProblems(reader: Node, writer: Node): string[] {
-  return new Comparison().compare(reader, writer).map((each) => problem(each.type, `#${each.path}`, each.explanation));
+export function jsonSchemaProblems(reader: Node, writer: Node, policy: Policy): string[] {
+  return new Comparison(policy)
+    .compare(reader, writer)
+    .map((each) => problem(each.type, `#${each.path}`, each.explanation));
 }
 
 class Comparison {
@@ -30,7 +37,15 @@ class Comparison {
   /** The pairs that count as compatible, in order. They are judged again if a pair that they may rely on fails. */
   readonly #accepted: [results: Map<Shape, Findings>, writer: Shape][] = [];
   readonly #reliedOn = new Set<Findings>();
+  readonly #indexes = new Map<readonly Term[], BranchIndex>();
+  readonly #isLenient: boolean;
+  /** The reader that is being compared with the branches of a writer's `oneOf`, which was exclusive already. */
+  #againstOneOf: Shape | null = null;
   #depth = 0;
+
+  constructor(policy: Policy) {
+    this.#isLenient = policy === "LENIENT";
+  }
 
   compare(readerTerm: Term, writerTerm: Term): Findings {
     this.#budget.spend(4, this.#depth);
@@ -60,8 +75,13 @@ class Comparison {
 
   #compareShapes(reader: Shape, writer: Shape): Findings {
     if (writer.kind === "union") {
-      const inner = writer.terms.flatMap((term) => this.#at("", this.compare(reader, term)));
-      if (inner.length === 0) return NONE;
+      // Each lost alternative costs a search of the reader's, so only the first is reported.
+      let inner = NONE;
+      const outer = this.#againstOneOf;
+      if (writer.isOneOf) this.#againstOneOf = reader;
+      for (const term of writer.terms) if (inner.length === 0) inner = this.compare(reader, term);
+      this.#againstOneOf = outer;
+      if (inner.length === 0) return writer.isOneOf || outer === reader ? NONE : this.#overlapIn(reader);
       const isNarrowed = reader.kind !== "union" || reader.terms.length < writer.terms.length;
       const summary = found("SUM_TYPE_NARROWED", "the reader lacks one of the writer's alternatives");
       return isNarrowed ? [...summary, ...inner] : inner;
@@ -90,17 +110,35 @@ class Comparison {
     return found("TYPE_CHANGED", `the reader expects ${labelOf(reader)}, but the writer allows ${labelOf(writer)}`);
   }
 
+  #overlapIn(reader: Shape): Findings {
+    const parts = reader.kind === "intersection" ? reader.terms.map((term) => shapeOf(term, this.#budget)) : [reader];
+    if (parts.every((part) => part.kind !== "union" || !part.isOneOf || areDisjoint(part.terms, this.#budget)))
+      return NONE;
+    return OVERLAP;
+  }
+
+  *#candidatePairs(reader: Shape, writer: Shape): Generator<readonly [Term, Term], void, undefined> {
+    const conditions = writer.kind === "intersection" ? writer.terms : [];
+    if (reader.kind === "union") {
+      const unions = conditions.map((term) => shapeOf(term, this.#budget)).filter(({ kind }) => kind === "union");
+      const exclusive = unions.filter((shape) => shape.kind === "union" && shape.isOneOf);
+      for (const union of [...exclusive, ...unions]) yield [reader, union];
+      const { terms } = reader;
+      if (terms.length >= INDEXED_BRANCHES_MIN && !this.#indexes.has(terms)) {
+        this.#indexes.set(terms, new BranchIndex(terms, this.#budget));
+      }
+      for (const term of this.#indexes.get(terms)?.candidatesFor(writer) ?? terms) yield [term, writer];
+    }
+    for (const term of conditions) yield [reader, term];
+  }
+
   /** One alternative of the reader must accept the writer, or the reader must accept one of its conditions. */
   #compareCandidates(reader: Shape, writer: Shape): Findings {
-    const pairs = [
-      ...(reader.kind === "union" ? reader.terms.map((term) => [term, writer] as const) : []),
-      ...(writer.kind === "intersection" ? writer.terms.map((term) => [reader, term] as const) : []),
-    ];
-    this.#budget.spend(pairs.length / 2);
     let closest = NONE;
-    for (const [read, written] of pairs) {
+    for (const [read, written] of this.#candidatePairs(reader, writer)) {
       const findings = this.compare(read, written);
       if (findings.length === 0) return NONE;
+      if (read === reader && findings[0] === OVERLAP[0]) return findings;
       const isOtherType = findings.some(({ type, path }) => type === "TYPE_CHANGED" && path === "");
       if (closest === NONE && !isOtherType) closest = findings;
     }
@@ -129,10 +167,7 @@ class Comparison {
   }
 
   #compareItems(reader: Node, writer: Node): Findings {
-    const [readRest, writtenRest] = [reader, writer].map((node) => node.items ?? node.additionalItems ?? ANYTHING) as [
-      Node,
-      Node,
-    ];
+    const [readRest, writtenRest] = [otherItems(reader), otherItems(writer)];
     const [read, written] = [reader.prefixItems ?? [], writer.prefixItems ?? []];
     const findings = Array.from({ length: Math.max(read.length, written.length) }, (_, index) =>
       this.#at(`/items/${index}`, this.#compareMember("ITEM", read[index], written[index], readRest, writtenRest)),
@@ -149,10 +184,10 @@ class Comparison {
     const findings: Finding[] = [];
     for (const name of new Set([...(writer.properties?.keys() ?? []), ...(reader.properties?.keys() ?? [])])) {
       const [read, written] = [reader.properties?.get(name), writer.properties?.get(name)];
-      const readRest = read ?? this.#undeclared(reader, name);
-      let inner = this.#compareMember("PROPERTY", read, written, readRest, written ?? this.#undeclared(writer, name));
+      const rests = read && written ? [ANYTHING] : this.#undeclared(read ? writer : reader, name);
+      let inner = rests.flatMap((rest) => this.#compareMember("PROPERTY", read, written, rest, rest));
       if (read !== undefined && reader.required?.has(name) && !writer.required?.has(name) && !hasDefault(read)) {
-        const isUnopen = written === undefined && !this.#reads(this.#undeclared(writer, name), ANYTHING);
+        const isUnopen = written === undefined && !this.#reads(rests[0]!, ANYTHING);
         const type = isUnopen ? "REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL" : "REQUIRED_ATTRIBUTE_ADDED";
         inner = [...inner, ...found(type, "only the reader requires this property, and it has no default")];
       }
@@ -164,18 +199,19 @@ class Comparison {
       if (written.has(source))
         findings.push(...this.#at(`/patternProperties/${source}`, this.compare(node, written.get(source)!)));
     }
-    const rest = this.#compareRest(
-      "PROPERTIES",
-      reader.additionalProperties ?? ANYTHING,
-      writer.additionalProperties ?? ANYTHING,
-    );
+    const rest = this.#compareRest("PROPERTIES", otherProperties(reader), otherProperties(writer));
     return findings.concat(this.#at("/additionalProperties", rest));
   }
 
-  /** The schema for a property that `properties` does not list. */
-  #undeclared(node: Node, name: string): Node {
-    const match = node.patternProperties?.find(([pattern]) => this.#patterns.matches(pattern, name));
-    return match?.[1] ?? node.additionalProperties ?? ANYTHING;
+  /** The schema for a property that `properties` does not list, and those of patterns that may match it too. */
+  #undeclared(node: Node, name: string): Node[] {
+    const possible: Node[] = [];
+    for (const [pattern, schema] of node.patternProperties ?? []) {
+      const result = this.#patterns.tryMatch(pattern, name);
+      if (result === true) return [...possible, schema];
+      if (result !== false) possible.push(schema);
+    }
+    return [...possible, otherProperties(node)];
   }
 
   /** A side that does not declare the property or item treats it by its content model, which is its `rest`. */
@@ -189,6 +225,7 @@ class Comparison {
     const findings = this.compare(read ?? readRest, written ?? writtenRest);
     if (findings.length === 0 || (read !== undefined && written !== undefined)) return findings;
     const { kind } = shapeOf(read === undefined ? readRest : writtenRest, this.#budget);
+    if (this.#isLenient && member === "PROPERTY" && (kind === "anything" || kind === "nothing")) return NONE;
     const noun = member.toLowerCase();
     if (kind === "anything") {
       const explanation = `the writer may have put any value into this ${noun}, which only the reader declares`;
@@ -206,6 +243,8 @@ class Comparison {
   #compareRest(members: "PROPERTIES" | "ITEMS", reader: Node, writer: Node): Findings {
     const findings = this.compare(reader, writer);
     if (findings.length === 0) return NONE;
+    const isRestriction = reader.rejectsAll === true || shapeOf(writer, this.#budget).kind === "anything";
+    if (this.#isLenient && members === "PROPERTIES" && isRestriction) return NONE;
     const noun = `additional ${members.toLowerCase()}`;
     if (reader.rejectsAll) return found(`ADDITIONAL_${members}_REMOVED`, `only the writer allows ${noun}`);
     return [
@@ -241,6 +280,14 @@ class Comparison {
 
 function found(type: string, explanation: string, path = ""): Findings {
   return [{ type, path, explanation }];
+}
+
+function otherProperties(node: Node): Node {
+  return node.additionalProperties ?? (node.evaluatesAlone ? node.unevaluatedProperties : undefined) ?? ANYTHING;
+}
+
+function otherItems(node: Node): Node {
+  return node.items ?? node.additionalItems ?? (node.evaluatesAlone ? node.unevaluatedItems : undefined) ?? ANYTHING;
 }
 
 function hasDefault(node: Node): boolean {

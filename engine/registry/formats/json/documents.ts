@@ -9,6 +9,8 @@ export interface Context {
   /** Before draft 2019-09, `$ref` hides the keywords beside it. */
   readonly refHidesSiblings: boolean;
   readonly idKeyword: "id" | "$id";
+  /** The document is a reference, and so already stored. */
+  readonly isReferenced: boolean;
 }
 
 export interface Located {
@@ -45,7 +47,10 @@ export class Documents {
     const uses = (pattern: RegExp): boolean => typeof draft === "string" && pattern.test(draft);
     const base = this.#absolute(name.split("#")[0]!, DEFAULT_BASE);
     const idKeyword = uses(/draft-0[34]/) ? "id" : "$id";
-    const located: Located = { json, context: { base, idKeyword, refHidesSiblings: !uses(/draft\/20\d\d-/) } };
+    const located: Located = {
+      json,
+      context: { base, idKeyword, isReferenced: name !== "", refHidesSiblings: !uses(/draft\/20\d\d-/) },
+    };
     this.#byUri.set(base, located);
     this.#byName.set(name, located);
     this.#index(json, located.context);

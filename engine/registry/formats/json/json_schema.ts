@@ -1,11 +1,12 @@
 import { JACKSON_STYLE } from "../jackson_style.ts";
 import { type Json, type JsonStyle, parseJson, printJson } from "../json_text.ts";
 import { Budget, withinTextLimit } from "../limits.ts";
-import { DataError, type Schema, SchemaError, type SchemaSource } from "../schema.ts";
+import { DataError, type Policy, type Schema, SchemaError, type SchemaSource } from "../schema.ts";
 import { jsonSchemaProblems } from "./compatibility.ts";
 import type { Node } from "./node.ts";
 import { parseJsonSchema } from "./parser.ts";
 import { validateJson } from "./validator.ts";
+import { canonicalText } from "./values.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 /** Numbers stay as written, because a bound may have more digits than a double. */
@@ -28,7 +29,7 @@ export class JsonSchema implements Schema {
   }
 
   comparableText(): string {
-    return this.normalizedText();
+    return canonicalText(this.#json, Budget.forSchema());
   }
 
   serializedText(): string {
@@ -40,9 +41,9 @@ export class JsonSchema implements Schema {
     return typeof title === "string" ? [title] : [];
   }
 
-  problemsReading(writer: Schema): readonly string[] {
+  problemsReading(writer: Schema, policy: Policy = "STRICT"): readonly string[] {
     if (!(writer instanceof JsonSchema)) throw new SchemaError(`cannot compare JSON with ${writer.type}`);
-    return jsonSchemaProblems(this.#root, writer.#root);
+    return jsonSchemaProblems(this.#root, writer.#root, policy);
   }
 
   /** Does not validate: serializers need not either, and people must be able to read such a message. */

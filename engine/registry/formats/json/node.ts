@@ -43,6 +43,11 @@ export interface Node
   /** The schema `false`. */
   rejectsAll?: boolean;
   ref?: Node;
+  /** A `$ref` of a stored schema that has no target here. Confluent's registry fetches URLs. */
+  missingRef?: string;
+  /** Its draft has `unevaluatedProperties` and `unevaluatedItems`, and no subschema evaluates the same value. */
+  evaluatesAlone?: boolean;
+  format?: string;
   types?: readonly JsonType[];
   /** The types whose keywords the schema uses. */
   impliedTypes?: readonly JsonType[];

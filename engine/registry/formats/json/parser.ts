@@ -9,6 +9,7 @@ import { canonicalText } from "./values.ts";
 
 const TRUE: Node = {};
 const FALSE: Node = { rejectsAll: true };
+const APPLICATORS = ["$ref", "$dynamicRef", "$recursiveRef", "allOf", "anyOf", "oneOf", "if", "dependentSchemas"];
 const KEYWORDS_BY_TYPE: readonly (readonly [JsonType, string])[] = [
   ["string", "minLength maxLength pattern"],
   ["number", NUMBER_KEYWORDS.join(" ")],
@@ -27,7 +28,7 @@ export function parseJsonSchema(source: SchemaSource): { json: Json; root: Node 
     inReference(name, () => documents.add(name, parseJson(each.text, budget)));
   }
   const located = documents.add("", parseJson(source.text, budget));
-  return { json: located.json, root: new NodeBuilder(documents, budget).build(located) };
+  return { json: located.json, root: new NodeBuilder(documents, budget, source.isStored === true).build(located) };
 }
 
 interface Task {
@@ -42,8 +43,10 @@ class NodeBuilder {
   readonly #budget: Budget;
   /** Grows while it is iterated, so chains and cycles of `$ref` need no recursion. */
   readonly #tasks = new Map<JsonObject, Task>();
+  readonly #isStored: boolean;
 
-  constructor(documents: Documents, budget: Budget) {
+  constructor(documents: Documents, budget: Budget, isStored: boolean) {
+    this.#isStored = isStored;
     this.#documents = documents;
     this.#budget = budget;
   }
@@ -54,7 +57,8 @@ class NodeBuilder {
       const { json, node, context } = task;
       if (json.has("default")) node.hasDefault = true;
       const isReference = json.has("$ref") && context.refHidesSiblings;
-      for (const [key, value] of json) if (!isReference || key === "$ref") this.#keyword(task, key, value);
+      for (const [key, value] of json) if (!isReference || key === "$ref") this.#tryKeyword(task, key, value);
+      if (!context.refHidesSiblings && !APPLICATORS.some((key) => json.has(key))) node.evaluatesAlone = true;
     }
     return root;
   }
@@ -67,6 +71,17 @@ class NodeBuilder {
       this.#tasks.set(json, { json, context: this.#documents.contextOf(json, context), node: {}, path });
     }
     return this.#tasks.get(json)!.node;
+  }
+
+  /** A stored schema keeps working without its invalid keywords. */
+  #tryKeyword(task: Task, key: string, value: Json): void {
+    try {
+      this.#keyword(task, key, value);
+    } catch (error) {
+      if (!(error instanceof SchemaError) || !(this.#isStored || task.context.isReferenced)) throw error;
+      this.#budget.spend(100); // throws again if the budget was the cause
+      if (key === "$ref" && typeof value === "string") task.node.missingRef = value;
+    }
   }
 
   #keyword({ json, context, node, path: parent }: Task, key: string, value: Json): void {
@@ -95,6 +110,9 @@ class NodeBuilder {
         node.values = new Set(texts.filter((text) => node.values?.has(text) ?? true));
         return;
       }
+      case "format":
+        if (typeof value === "string") node.format = value;
+        return;
       case "pattern":
         node.pattern = { source: textAt(path, value) };
         return;

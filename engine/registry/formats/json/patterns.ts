@@ -4,7 +4,15 @@ import { writtenOutLength } from "../../../core/base/regex_length.ts";
 import { type Budget, excerpt, REGEX_LENGTH_MAX } from "../limits.ts";
 import type { Pattern } from "./node.ts";
 
-const compiled = new WeakMap<Pattern, Re2js.RE2JS>();
+/** A text matches a pattern if each of its conditions gives the expected result. */
+interface Condition {
+  readonly regex: Re2js.RE2JS;
+  readonly expected: boolean;
+}
+
+/** A string says why RE2 cannot run the pattern. */
+const compiled = new WeakMap<Pattern, readonly Condition[] | string>();
+const TOKENS = /\\.|\[(?:\\.|[^\]\\])*\]?|./gs;
 
 /** Serves one operation. It charges for compiling even if that was done before, so that verdicts are repeatable. */
 export class PatternMatcher {
@@ -16,12 +24,24 @@ export class PatternMatcher {
   }
 
   matches(pattern: Pattern, text: string): boolean {
-    const regex = this.#compile(pattern);
-    this.#budget.spend(8 + (regex.programSize() * text.length) / 3);
-    return regex.matcher(text).find();
+    const result = this.tryMatch(pattern, text);
+    if (typeof result === "boolean") return result;
+    const reason = `${excerpt(result)}; backreferences are not supported, nor lookaround except after a leading ^`;
+    return this.#budget.fail(`the pattern ${excerpt(pattern.source)} cannot be checked: ${reason}`);
   }
 
-  #compile(pattern: Pattern): Re2js.RE2JS {
+  /** Returns the reason if the pattern cannot be checked. */
+  tryMatch(pattern: Pattern, text: string): boolean | string {
+    const conditions = this.#compile(pattern);
+    this.#budget.spend(1);
+    if (typeof conditions === "string") return conditions;
+    return conditions.every(({ expected, regex }) => {
+      this.#budget.spend(7 + (regex.programSize() * text.length) / 3);
+      return regex.matcher(text).find() === expected;
+    });
+  }
+
+  #compile(pattern: Pattern): readonly Condition[] | string {
     const { source } = pattern;
     if (!this.#charged.has(pattern)) {
       const length = source.length > REGEX_LENGTH_MAX ? Infinity : writtenOutLength(source);
@@ -39,12 +59,32 @@ export class PatternMatcher {
     if (compiled.has(pattern)) return compiled.get(pattern)!;
     const { RE2JS, RE2JSException } = require("re2js") as typeof Re2js;
     try {
-      compiled.set(pattern, RE2JS.compile(RE2JS.translateRegExp(source)));
-      return compiled.get(pattern)!;
+      const conditions = splitLookaheads(source).map(([part, expected]) => ({
+        regex: RE2JS.compile(RE2JS.translateRegExp(part)),
+        expected,
+      }));
+      compiled.set(pattern, conditions);
     } catch (error) {
       if (!(error instanceof RE2JSException)) throw error;
-      const reason = `${excerpt(error.message)}; lookaround and backreferences are not supported`;
-      return this.#budget.fail(`the pattern ${excerpt(source)} cannot be checked: ${reason}`);
+      compiled.set(pattern, error.message);
     }
+    return compiled.get(pattern)!;
   }
+}
+
+/** RE2 has no lookahead, but one at the start of the text is equivalent to a separate anchored match. */
+function splitLookaheads(source: string): [source: string, expected: boolean][] {
+  if (!source.startsWith("^(?")) return [[source, true]];
+  const parts: [string, boolean][] = [];
+  let [start, depth] = [1, 0];
+  for (const { 0: token, index } of source.matchAll(TOKENS)) {
+    if (token === "|" && depth === 0) return [[source, true]];
+    if (token === "(") depth++;
+    if (token !== ")" || --depth > 0) continue;
+    const opening = source.slice(start, start + 3);
+    if ((opening !== "(?=" && opening !== "(?!") || /[*+?{]/.test(source[index + 1] ?? "")) continue;
+    parts.push([`^(?:${source.slice(start + 3, index)})`, opening === "(?="]);
+    start = index + 1;
+  }
+  return [...parts, [`^${source.slice(start)}`, true]];
 }

@@ -8,7 +8,7 @@ export type Shape =
   | { readonly kind: "enum"; readonly values: ReadonlySet<string> }
   | { readonly kind: "not"; readonly negated: Node }
   | { readonly kind: "conditional"; readonly node: Node }
-  | { readonly kind: "intersection" | "union"; readonly terms: readonly Term[] };
+  | { readonly kind: "intersection" | "union"; readonly terms: readonly Term[]; readonly isOneOf: boolean };
 
 /** A subschema is split only when the check reaches it, because schemas can be recursive. */
 export type Term = Shape | Node;
@@ -33,11 +33,11 @@ function split(node: Node): Term {
   if (node.not) terms.push({ kind: "not", negated: node.not });
   if (node.if) terms.push({ kind: "conditional", node });
   if (node.anyOf) terms.push(combined("union", node.anyOf));
-  if (node.oneOf) terms.push(combined("union", node.oneOf));
+  if (node.oneOf) terms.push(combined("union", node.oneOf, true));
   return combined("intersection", terms.concat(node.allOf ?? []));
 }
 
-function combined(kind: "intersection" | "union", terms: readonly Term[]): Term {
+function combined(kind: "intersection" | "union", terms: readonly Term[], isOneOf = false): Term {
   if (terms.length === 0) return { kind: kind === "union" ? "nothing" : "anything" };
-  return terms.length === 1 ? terms[0]! : { kind, terms };
+  return terms.length === 1 ? terms[0]! : { kind, terms, isOneOf };
 }

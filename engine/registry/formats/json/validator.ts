@@ -5,6 +5,7 @@ import { DataError } from "../schema.ts";
 import type { BoundKeyword, Node } from "./node.ts";
 import { PatternMatcher } from "./patterns.ts";
 import { canonicalText, compareNumbers, isMultiple } from "./values.ts";
+import { STRING_FORMATS } from "./string_formats.ts";
 
 interface Violation {
   /** Innermost first. */
@@ -57,7 +58,8 @@ class Validator {
     return null;
   }
 
-  #anyType({ rejectsAll, types, values }: Node, value: Json): Violation | null {
+  #anyType({ missingRef, rejectsAll, types, values }: Node, value: Json): Violation | null {
+    if (missingRef !== undefined) this.#budget.fail(`the schema has no reference for ${excerpt(missingRef)}`);
     if (rejectsAll) return violated(() => "the schema allows no value here");
     if (types !== undefined && !types.includes(kindOf(value))) {
       const isInteger = value instanceof JsonNumber && (value.isIntegerLiteral || isMultiple(value, ONE, this.#budget));
@@ -91,7 +93,12 @@ class Validator {
   }
 
   #string(node: Node, value: string): Violation | null {
-    const { pattern } = node;
+    const { format = "", pattern } = node;
+    const hasFormat = STRING_FORMATS.get(format);
+    if (hasFormat !== undefined) {
+      this.#budget.spend(10 + value.length / 4);
+      if (!hasFormat(value)) return expected(() => `the format ${format}`, value);
+    }
     if (pattern && !this.#patterns.matches(pattern, value))
       return expected(() => `a match of ${excerpt(pattern.source)}`, value);
     if (node.minLength === undefined && node.maxLength === undefined) return null;

@@ -61,8 +61,12 @@ export class ProtobufCodec {
     let messages = this.#root.messageType;
     for (const index of count === 0 ? [0] : Array.from({ length: count }, () => reader.sint32())) {
       const message = messages[index];
-      if (message === undefined || message.options?.mapEntry)
-        throw new DataError(`the schema has no message with index ${index}`);
+      if (message === undefined) throw new DataError(`the schema has no message with index ${index}`);
+      if (message.options?.mapEntry) {
+        throw new DataError(
+          `message index ${index} is a map entry: see docs/reference/schema-formats.md#message-indexes`,
+        );
+      }
       name = qualified(name, message.name);
       messages = message.nestedType;
     }

@@ -76,11 +76,11 @@ class Comparison {
       }
     }
     for (const field of reader.fields) {
-      if (field.label !== "required" || written.has(field.number)) continue;
+      if (field.label !== "required" || written.get(field.number)?.label === "required") continue;
       this.#report(
         "REQUIRED_FIELD_ADDED",
         `${path}.${field.name}`,
-        `the writer lacks the required field ${field.number}`,
+        `the writer may omit the required field ${field.number}`,
       );
     }
     this.#compareOneofs(reader, writer, written, path);

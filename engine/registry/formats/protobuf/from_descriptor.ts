@@ -98,6 +98,7 @@ class Converter {
       reservedRanges: proto.reservedRange.map(range),
       reservedNames: this.#reservedNames(proto.reservedName),
       isMapEntry: proto.options?.mapEntry ?? false,
+      isImplied: false,
     };
   }
 

@@ -107,7 +107,7 @@ class ProtoParser {
         const oneof: Element = { name: tokens.identifier(), options: [] };
         message.oneofs.push(oneof);
         this.#block(() => this.#optionStatement(oneof) || message.fields.push(this.#field(message, oneof)));
-        if (message.fields.at(-1)?.oneof !== oneof) tokens.fail(`the oneof ${oneof.name} has no fields`);
+        if (message.fields.at(-1)?.oneof !== oneof) message.oneofs.pop(); // Confluent's registry stores empty ones
       } else if (tokens.take("extensions")) {
         this.#ranges(message.extensionRanges, FIELD_NUMBER_MAX);
         this.#bracketedOptions();
@@ -159,7 +159,7 @@ class ProtoParser {
     const rest = this.#nameAndNumber();
     tokens.expect(";");
     const entry = emptyMessage(mapEntryName(rest.name));
-    entry.isMapEntry = true;
+    entry.isMapEntry = entry.isImplied = true;
     entry.fields.push({ ...PLAIN_FIELD, name: "key", number: 1, type: key, options: [] });
     entry.fields.push({ ...PLAIN_FIELD, name: "value", number: 2, type: value, options: [] });
     parent.messages.push(entry);
@@ -294,7 +294,7 @@ class ProtoParser {
   #entry(depth: number): Entry {
     const tokens = this.#tokens;
     const isExtension = tokens.take("[");
-    let name = isExtension ? tokens.dottedName() : tokens.identifier();
+    let name = tokens.dottedName(); // Confluent's normalization drops the brackets of extensions
     if (isExtension) {
       name = `[${name}${tokens.take("/") ? `/${tokens.dottedName()}` : ""}]`;
       tokens.expect("]");

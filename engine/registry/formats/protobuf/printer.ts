@@ -7,10 +7,25 @@ import type { Symbols } from "./symbols.ts";
 import { defaultJsonName, ENUM_NUMBER_MAX, FIELD_NUMBER_MAX, qualified } from "./syntax_tree.ts";
 import type { Constant, Element, Enum, Field, Message, Method, Option, ProtoFile } from "./syntax_tree.ts";
 import type { Range, Reserving, Scope, Service } from "./syntax_tree.ts";
+import { flattenedOption } from "./unknown_options.ts";
 
-/** With a codec, it normalizes: names are absolute, and everything is sorted whose order means nothing. */
-export function printProto(file: ProtoFile, symbols: Symbols, budget: Budget, normalizer?: OptionCodec): string {
-  return withinTextLimit(`${new ProtoPrinter(file, symbols, budget, normalizer).file().join("\n")}\n`);
+export interface ProtoStyle {
+  /** With a codec, the text is normalized: names are absolute, and everything is sorted whose order means nothing. */
+  readonly normalizer?: OptionCodec | undefined;
+  /** "collapsed" prints a spelled-out entry message as `map<>`. "unplaced" is only for comparisons. */
+  readonly maps: "as written" | "collapsed" | "unplaced";
+  readonly dropsCustomOptions?: boolean;
+  /** Also moves an enum's first value, which is its default. */
+  readonly sortsEnums?: boolean;
+}
+
+export function printProto(
+  file: ProtoFile,
+  symbols: Symbols,
+  budget: Budget,
+  style: ProtoStyle = { maps: "as written" },
+): string {
+  return withinTextLimit(`${new ProtoPrinter(file, symbols, budget, style).file().join("\n")}\n`);
 }
 
 type Lines = readonly string[];
@@ -20,12 +35,14 @@ class ProtoPrinter {
   readonly #symbols: Symbols;
   readonly #budget: Budget;
   readonly #normalizer: OptionCodec | undefined;
+  readonly #style: ProtoStyle;
 
-  constructor(file: ProtoFile, symbols: Symbols, budget: Budget, normalizer: OptionCodec | undefined) {
+  constructor(file: ProtoFile, symbols: Symbols, budget: Budget, style: ProtoStyle) {
+    this.#style = style;
     this.#file = file;
     this.#symbols = symbols;
     this.#budget = budget;
-    this.#normalizer = normalizer;
+    this.#normalizer = style.normalizer;
   }
 
   file(): Lines {
@@ -61,8 +78,13 @@ class ProtoPrinter {
     let printed = 0;
     // A map or a group takes a position among the nested messages, so those before it must be printed before it.
     const messagesBefore = (fields: readonly Field[]): Lines => {
+      if (this.#style.maps === "unplaced") return [];
       const before: Message[] = [];
-      for (let count = fields.filter((field) => this.#impliedMessage(field)).length; count > 0; printed++) {
+      for (
+        let count = fields.filter((field) => this.#impliedMessage(field)).length;
+        count > 0 && printed < message.messages.length;
+        printed++
+      ) {
         if (implied.has(message.messages[printed])) count--;
         else before.push(message.messages[printed]!);
       }
@@ -95,14 +117,20 @@ class ProtoPrinter {
       oneofs,
       this.#ranges("extensions", message.extensionRanges, FIELD_NUMBER_MAX),
       this.#extensions(message, scope),
-      this.#types(message.messages.slice(printed), message.enums, scope),
+      this.#types(
+        message.messages.slice(printed).filter((each) => !implied.has(each)),
+        message.enums,
+        scope,
+      ),
     );
   }
 
   /** The nested message that a map or a group declares. */
   #impliedMessage(field: Field): Message | undefined {
     const type = this.#symbols.typeOf(field);
-    return type?.kind === "message" && (field.isGroup || type.message.isMapEntry) ? type.message : undefined;
+    if (type?.kind !== "message") return undefined;
+    const isMap = this.#style.maps === "as written" ? type.message.isImplied : type.message.isMapEntry;
+    return field.isGroup || isMap ? type.message : undefined;
   }
 
   #field(field: Field, scope: string): Lines {
@@ -150,7 +178,10 @@ class ProtoPrinter {
 
   /** The first value stays first, because it is the default. */
   #enum(type: Enum, scope: string): Lines {
-    const values = [...type.values.slice(0, 1), ...this.#sorted(type.values.slice(1), byNumber)].map(
+    const ordered = this.#style.sortsEnums
+      ? this.#sorted(this.#sorted(type.values, byName), byNumber)
+      : [...type.values.slice(0, 1), ...this.#sorted(type.values.slice(1), byNumber)];
+    const values = ordered.map(
       ({ name, number, options }) => `${name} = ${number}${bracketed(this.#options("EnumValue", options, scope))};`,
     );
     const options = this.#optionStatements("Enum", type, scope);
@@ -194,8 +225,11 @@ class ProtoPrinter {
     let shown = options;
     if (this.#normalizer !== undefined && options.length > 0) {
       const { bytes, unknown } = this.#normalizer.encode(kind, options, scope);
-      shown = this.#sorted([...this.#normalizer.decode(kind, bytes), ...unknown], ({ path }) => path.join("."));
+      const others =
+        this.#style.maps === "unplaced" ? unknown.flatMap((option) => flattenedOption(option, this.#budget)) : unknown;
+      shown = this.#sorted([...this.#normalizer.decode(kind, bytes), ...others], ({ path }) => path.join("."));
     }
+    if (this.#style.dropsCustomOptions) shown = shown.filter(({ path }) => !/^\((?!confluent\.)/.test(path[0]!));
     return shown.map(({ path, value }) => `${path.join(".")} = ${printConstant(value)}`);
   }
 

@@ -2,19 +2,19 @@ import { toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { toBase64 } from "../base64.ts";
 import { Budget } from "../limits.ts";
-import { type Schema, SchemaError, type SchemaSource } from "../schema.ts";
+import { type IndexLayout, type Schema, SchemaError, type SchemaSource } from "../schema.ts";
 import { ProtobufCodec } from "./codec.ts";
 import { protobufProblems } from "./compatibility.ts";
 import { translatingErrors } from "./library_errors.ts";
-import { type LinkedProto, linkProto, optionCodec } from "./linker.ts";
-import { printProto } from "./printer.ts";
+import { FILE_NAME, type LinkedProto, linkProto, optionCodec } from "./linker.ts";
+import { layoutOf } from "./message_indexes.ts";
+import { printProto, type ProtoStyle } from "./printer.ts";
 import { symbolsOf } from "./symbols.ts";
 import { DescriptorBuilder } from "./to_descriptor.ts";
 import { unmarkedMapEntries } from "./unmarked_maps.ts";
 import { GOOGLE_FILES } from "./well_known.ts";
+import type { ProtoFile } from "./syntax_tree.ts";
 
-/** The text does not say what its file is called. Confluent's registry uses this name. */
-const FILE_NAME = "default";
 const INVALID = "invalid Protobuf schema";
 
 export class ProtobufSchema implements Schema {
@@ -34,15 +34,24 @@ export class ProtobufSchema implements Schema {
   }
 
   normalizedText(): string {
-    const { root, symbols } = this.#linked;
-    const budget = Budget.forSchema();
-    return (this.#normalized ??= translatingErrors(SchemaError, INVALID, () =>
-      printProto(root, symbols, budget, optionCodec(symbols, budget)),
-    ));
+    return (this.#normalized ??= this.#print(true, { maps: "collapsed" }));
   }
 
   comparableText(): string {
-    return this.#withMaps().normalizedText();
+    return this.#withMaps().#print(true, { maps: "unplaced" });
+  }
+
+  lossyText(isNormalized: boolean): string {
+    const dropsCustomOptions = this.#linked.form !== "text";
+    return this.#withMaps().#print(true, { maps: "unplaced", dropsCustomOptions, sortsEnums: isNormalized });
+  }
+
+  textWith({ isNormalized, keepsEntries }: { readonly isNormalized: boolean; readonly keepsEntries: boolean }): string {
+    return this.#print(isNormalized, { maps: keepsEntries ? "as written" : "collapsed" });
+  }
+
+  indexLayout(): IndexLayout {
+    return { ...layoutOf(this.#withMaps().#linked.root, this.#source.mapEntries ?? "last"), form: this.#linked.form };
   }
 
   serializedText(): string {
@@ -52,7 +61,7 @@ export class ProtobufSchema implements Schema {
   }
 
   recordNames(): readonly string[] {
-    return symbolsOf(this.#linked.root).flatMap((symbol) =>
+    return symbolsOf(this.#indexedFile()).flatMap((symbol) =>
       symbol.kind === "message" && !symbol.message.isMapEntry ? [symbol.fullName] : [],
     );
   }
@@ -70,6 +79,21 @@ export class ProtobufSchema implements Schema {
     return this.#getCodec().encode(json, recordName);
   }
 
+  #print(isNormalized: boolean, style: ProtoStyle): string {
+    const { root, symbols } = this.#linked;
+    const budget = Budget.forSchema();
+    const normalizer = isNormalized ? optionCodec(symbols, budget) : undefined;
+    return translatingErrors(SchemaError, INVALID, () => printProto(root, symbols, budget, { ...style, normalizer }));
+  }
+
+  /** For Java's serializer, a file with nothing but one public import stands for the imported file. */
+  #indexedFile(): ProtoFile {
+    const { imported, root } = this.#linked;
+    const [first, second] = root.imports;
+    const isWrapper = root.messages.length === 0 && first?.modifier === "public" && second === undefined;
+    return (isWrapper ? imported.get(first.path) : undefined) ?? root;
+  }
+
   /** A copy is marked, because clients that read the schema from the registry must get it as it was stored. */
   #withMaps(): ProtobufSchema {
     if (this.#comparable === undefined) {
@@ -82,14 +106,20 @@ export class ProtobufSchema implements Schema {
   #getCodec(): ProtobufCodec {
     return (this.#codec ??= translatingErrors(SchemaError, INVALID, () => {
       const builder = this.#builder();
-      const { root, imported } = this.#linked;
-      const files = [...imported].map(([path, file]) => GOOGLE_FILES.get(path)?.proto ?? builder.file(path, file));
-      return new ProtobufCodec([...files, builder.file(FILE_NAME, root)]);
+      const files = [...this.#linked.imported].map(
+        ([path, file]) => GOOGLE_FILES.get(path)?.proto ?? builder.file(path, file),
+      );
+      return new ProtobufCodec([...files, builder.file(FILE_NAME, this.#indexedFile())]);
     }));
   }
 
   #builder(): DescriptorBuilder {
     const budget = Budget.forSchema();
-    return new DescriptorBuilder(this.#linked.symbols, optionCodec(this.#linked.symbols, budget), budget);
+    return new DescriptorBuilder(
+      this.#linked,
+      this.#source.mapEntries ?? "last",
+      optionCodec(this.#linked.symbols, budget),
+      budget,
+    );
   }
 }

@@ -60,6 +60,8 @@ export interface Message extends Element, Scope, Reserving {
   readonly oneofs: Element[];
   readonly extensionRanges: Range[];
   isMapEntry: boolean;
+  /** A map entry that the text declares only through `map<>`. */
+  isImplied: boolean;
 }
 
 export interface Enum extends Element, Reserving {
@@ -97,6 +99,7 @@ export function emptyMessage(name: string): Message {
     reservedRanges: [],
     reservedNames: [],
     isMapEntry: false,
+    isImplied: false,
   };
 }
 

@@ -1,4 +1,4 @@
-/** Converts a syntax tree to the `FileDescriptorProto` that `protoc` would produce. */
+/** Converts a syntax tree to the `FileDescriptorProto`. */
 import { create, fromBinary, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 import * as wkt from "@bufbuild/protobuf/wkt";
 import type { Budget } from "../limits.ts";
@@ -9,6 +9,9 @@ import type { OptionCodec, OptionsKind } from "./options.ts";
 import type { Symbols } from "./symbols.ts";
 import { defaultJsonName, optionNamed, qualified, TYPE_NAMES, word } from "./syntax_tree.ts";
 import type { Element, Enum, Field, Message, Option, ProtoFile } from "./syntax_tree.ts";
+import type { MapEntries } from "../schema.ts";
+import type { LinkedProto } from "./linker.ts";
+import { indexedMessages } from "./message_indexes.ts";
 
 type FieldInit = MessageInitShape<typeof wkt.FieldDescriptorProtoSchema>;
 
@@ -23,8 +26,12 @@ export class DescriptorBuilder {
   readonly #symbols: Symbols;
   readonly #codec: OptionCodec;
   readonly #budget: Budget;
+  readonly #imported: LinkedProto["imported"];
+  readonly #mapEntries: MapEntries;
 
-  constructor(symbols: Symbols, codec: OptionCodec, budget: Budget) {
+  constructor({ imported, symbols }: LinkedProto, mapEntries: MapEntries, codec: OptionCodec, budget: Budget) {
+    this.#imported = imported;
+    this.#mapEntries = mapEntries;
     this.#symbols = symbols;
     this.#codec = codec;
     this.#budget = budget;
@@ -32,8 +39,10 @@ export class DescriptorBuilder {
 
   file(name: string, file: ProtoFile): wkt.FileDescriptorProto {
     const scope = file.package;
+    // A client could not load a descriptor with an import that has no reference.
+    const imports = file.imports.filter(({ path }) => this.#imported.has(path));
     const importsThatAre = (wanted: string): number[] =>
-      file.imports.flatMap(({ modifier }, index) => (modifier === wanted ? [index] : []));
+      imports.flatMap(({ modifier }, index) => (modifier === wanted ? [index] : []));
     const messageName = (type: string): string => `.${this.#symbols.message(type, scope, this.#budget).fullName}`;
     return create(wkt.FileDescriptorProtoSchema, {
       name,
@@ -41,7 +50,7 @@ export class DescriptorBuilder {
       ...(file.syntax === "proto3" && { syntax: "proto3" }),
       ...(file.syntax === "2023" && { syntax: "editions", edition: wkt.Edition.EDITION_2023 }),
       ...this.#options("File", file.options, scope),
-      dependency: file.imports.map(({ path }) => path),
+      dependency: imports.map(({ path }) => path),
       publicDependency: importsThatAre("public"),
       weakDependency: importsThatAre("weak"),
       messageType: file.messages.map((message) => this.#message(message, scope, file)),
@@ -81,7 +90,7 @@ export class DescriptorBuilder {
       ...this.#options("Message", message.isMapEntry ? [MAP_ENTRY] : message.options, scope),
       field,
       oneofDecl,
-      nestedType: message.messages.map((each) => this.#message(each, scope, file)),
+      nestedType: indexedMessages(message, this.#mapEntries).map((each) => this.#message(each, scope, file)),
       enumType: message.enums.map((each) => this.#enum(each, scope)),
       extension: message.extensions.map((each) => this.#field(each, scope, file)),
       extensionRange: message.extensionRanges.map(([start, last]) => ({ start, end: last + 1 })),

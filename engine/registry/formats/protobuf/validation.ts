@@ -6,7 +6,17 @@ import { type EnumSymbol, type MessageSymbol, type Symbols, symbolsOf } from "./
 import { type Field, FIELD_NUMBER_MAX, isTrue, mapEntryName, optionNamed, SCALARS } from "./syntax_tree.ts";
 import type { ProtoFile, Reserving } from "./syntax_tree.ts";
 
+/** The descriptor library searches the oneofs for each field, and every proto3 `optional` adds one. */
+export function chargeForOneofs(file: ProtoFile, budget: Budget): void {
+  for (const symbol of symbolsOf(file)) {
+    if (symbol.kind !== "message") continue;
+    const { fields, oneofs } = symbol.message;
+    budget.spend((fields.length * (oneofs.length + fields.filter(({ label }) => label === "optional").length)) / 64);
+  }
+}
+
 export function validateFile(file: ProtoFile, symbols: Symbols, budget: Budget): void {
+  chargeForOneofs(file, budget);
   for (const symbol of symbolsOf(file)) {
     if (symbol.kind === "message") validateMessage(symbol, symbols, budget);
     else if (symbol.kind === "enum") validateEnum(symbol, budget);
@@ -19,10 +29,6 @@ export function validateFile(file: ProtoFile, symbols: Symbols, budget: Budget):
 
 function validateMessage({ message, fullName, file }: MessageSymbol, symbols: Symbols, budget: Budget): void {
   const { fields } = message;
-  // The descriptor library searches the oneofs for each field, and every proto3 `optional` adds one.
-  budget.spend(
-    (fields.length * (message.oneofs.length + fields.filter(({ label }) => label === "optional").length)) / 64,
-  );
   checkUnique(
     fullName,
     "name",

@@ -89,12 +89,17 @@ export const WELL_KNOWN_TEXTS: ReadonlyMap<string, string> = new Map([
   [
     "confluent/meta.proto",
     `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
-    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+    ${message("Rule", "string name, string doc, string expr, string sql")}
     extend google.protobuf.FileOptions { Meta file_meta = 1088; }
     extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
     extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
     extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
     extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+  ],
+  [
+    "confluent/type/variant.proto",
+    `syntax = "proto3"; package confluent.type; ${message("Variant", "bytes metadata, bytes value")}`,
   ],
   // Confluent's Java library uses the first path, and its other clients the second.
   ...["confluent/type/decimal.proto", "confluent/types/decimal.proto"].map(

@@ -51,6 +51,7 @@ import { planOffsetCommit } from "./offset_commit.ts";
 import type { OffsetCommit } from "./offset_commit.ts";
 import { fetchOffsets } from "./offset_fetch.ts";
 import type { FetchedTopic, OffsetFetch } from "./offset_fetch.ts";
+import type { PartitionShard } from "../runtime/partition_shard.ts";
 
 export interface GroupCoordinatorOptions {
   readonly store: Store;
@@ -143,6 +144,11 @@ export class GroupCoordinator {
 
   partitionOf(groupId: string): number {
     return this.#coordinator.partitionOf(groupId);
+  }
+
+  /** For the positions of an embedding program. Rejects as Coordinator.shardFor does. */
+  shardFor(groupId: string): Promise<PartitionShard<GroupShard>> {
+    return this.#coordinator.shardFor(groupId);
   }
 
   // Members of the classic protocol

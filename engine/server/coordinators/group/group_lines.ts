@@ -15,12 +15,12 @@ export function replayForLine(
   const groupId = "group" in record.key ? record.key.group : record.key.groupId;
   const before = groups.get(groupId)?.memberCount;
   replay();
-  const text = textOf(record, before, groups.get(groupId)?.memberCount);
+  const text = changeText(record, before, groups.get(groupId)?.memberCount);
   return text && `group ${groupId}: ${text}`;
 }
 
 /** `before` and `now` are member counts, or undefined if the group does not exist. */
-function textOf({ key, kind, value }: GroupRecord, before?: number, now?: number): string | null {
+function changeText({ key, kind, value }: GroupRecord, before?: number, now?: number): string | null {
   if (now === undefined) return before === undefined ? null : "deleted, expired, or changes its protocol";
   if (kind === "consumerMember" || kind === "shareMember" || kind === "streamsMember") {
     if (now === before) return null;

@@ -1,7 +1,7 @@
 import { assert } from "../../../core/base/assert.ts";
-import { readInt16, writeInt16 } from "../../../core/base/int64.ts";
+import { readInt16 } from "../../../core/base/int64.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
-import { decode, encode } from "../../../core/wire/codec.ts";
+import { decode, encodePrefixed } from "../../../core/wire/codec.ts";
 import * as declared from "../../../core/wire/records/group_records.ts";
 import * as shares from "../../../core/wire/records/share_group_records.ts";
 import * as streams from "../../../core/wire/records/streams_group_records.ts";
@@ -146,8 +146,8 @@ export function groupRecord<K extends Fields, V extends Fields>(
 ): StateRecord {
   assert(keyMessage.apiKey === valueMessage.apiKey, "key and value of two kinds", keyMessage.name);
   return {
-    key: prefixed(keyMessage.apiKey, encode(keyMessage, KEY_VERSION, key)),
-    value: value === null ? null : prefixed(valueVersion, encode(valueMessage, valueVersion, value)),
+    key: encodePrefixed(keyMessage.apiKey, keyMessage, KEY_VERSION, key),
+    value: value === null ? null : encodePrefixed(valueVersion, valueMessage, valueVersion, value),
   };
 }
 
@@ -170,11 +170,4 @@ export function parseGroupRecord(record: StateRecord): GroupRecord | null {
   if (!includesVersion(messages.value.versions, version)) return null;
   const value = decode(messages.value, version, record.value, VERSION_BYTES);
   return { kind, key, value } as GroupRecord;
-}
-
-function prefixed(number: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(KIND_BYTES + body.length);
-  writeInt16(bytes, 0, number);
-  bytes.set(body, KIND_BYTES);
-  return bytes;
 }

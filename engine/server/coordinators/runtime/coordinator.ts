@@ -175,7 +175,7 @@ export class Coordinator<S extends StateMachine> {
   }
 
   /** Waits while it loads, but not long: see the codes above. */
-  shardFor(key: string): Promise<Shard<S>> {
+  shardFor(key: string): Promise<PartitionShard<S>> {
     const { store, topic } = this.#options;
     if (store.image.topic(topic.name) === undefined) {
       const error = new KafkaError(ErrorCode.NOT_COORDINATOR, `${topic.name} does not exist yet`);
@@ -213,7 +213,7 @@ export class Coordinator<S extends StateMachine> {
     this.#unloadAll("the broker stops");
   }
 
-  #shardAt(index: number): Promise<Shard<S>> {
+  #shardAt(index: number): Promise<PartitionShard<S>> {
     let slot: Slot<S>;
     try {
       slot = this.#slots.get(index) ?? this.#open(index);
@@ -224,7 +224,7 @@ export class Coordinator<S extends StateMachine> {
     return this.#whenLoaded(slot, index);
   }
 
-  async #whenLoaded(slot: Slot<S>, index: number): Promise<Shard<S>> {
+  async #whenLoaded(slot: Slot<S>, index: number): Promise<PartitionShard<S>> {
     const { clock } = this.#options;
     await within(clock, LOAD_WAIT_MS_MAX, slot.settled);
     if (slot.shard.isLoaded) return slot.shard;

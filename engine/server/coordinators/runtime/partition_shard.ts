@@ -12,6 +12,7 @@ import type { BatchTools } from "./state_batch.ts";
 import type { LoadReport } from "./shard_load.ts";
 import { loadState } from "./shard_load.ts";
 import type { StateMachine, StateRecord } from "./state_machine.ts";
+import type { TimestampMs } from "../../../core/model/offsets.ts";
 
 export interface PartitionShardParts<S extends StateMachine> extends BatchTools {
   readonly partition: Partition;
@@ -91,27 +92,37 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
     if (this.#phase !== "loaded") return Promise.reject(this.#notHere());
     if (records.length === 0) return this.#lastSettled;
     if (this.partition.lacksReplicas) return Promise.reject(this.#tooFew());
-    const { clock, codec } = this.#parts;
-    const nowMs = clock.wallMs();
-    const bytes = stateBatch(records, nowMs, producer, codec(), this.#parts);
+    const committed = this.append(records, producer, this.#parts.clock.wallMs());
+    return committed instanceof KafkaError ? Promise.reject(committed) : this.#lastSettled;
+  }
+
+  /** Like `write` to a loaded shard, for a caller in this process: it returns a refusal at once, and has no timeout. */
+  append(
+    records: readonly StateRecord[],
+    producer: TransactionalProducer | null,
+    nowMs: TimestampMs,
+  ): Promise<void> | KafkaError {
+    const bytes = stateBatch(records, nowMs, producer, this.#parts.codec(), this.#parts);
     const guard = producer?.isVerified === true ? WHATEVER_IS_HELD : null;
     const result = this.partition.append([bytes], "coordinator", guard);
     if (!result.ok) {
       const refused = refusedWrite(result.errorCode, result.message);
       if (refused.errorCode === ErrorCode.NOT_COORDINATOR) this.unload(refused);
-      return Promise.reject(refused);
+      return refused;
     }
     const { producerId, producerEpoch } = producer ?? { producerId: -1, producerEpoch: -1 };
     records.forEach((record, index) => {
       const offset = result.baseOffset + index;
       this.state.replay(record, { offset, timestampMs: nowMs, producerId, producerEpoch });
     });
-    return this.#follow(this.partition.committed(result));
+    const committed = this.partition.committed(result);
+    this.#follow(committed);
+    return committed;
   }
 
   /** What whoever waits is given: one promise for all appends of one write. */
-  #follow(settled: Promise<void>): Promise<void> {
-    if (settled === this.#followed) return this.#lastSettled;
+  #follow(settled: Promise<void>): void {
+    if (settled === this.#followed) return;
     this.#followed = settled;
     const { promise, reject, resolve } = Promise.withResolvers<void>();
     const cancel = this.#limit(reject);
@@ -129,7 +140,6 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
     // Whoever asked hears of it; if nobody waits, the unloading has told.
     promise.catch(ignore);
     this.#lastSettled = promise;
-    return promise;
   }
 
   /** The write stays on its way: it may become durable all the same. */

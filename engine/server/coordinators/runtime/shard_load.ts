@@ -13,7 +13,7 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { RecordsError, readRecords } from "../../../core/model/records.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
-import type { Partition } from "../../../storage/partition/partition.ts";
+import type { FetchPlan, Partition } from "../../../storage/partition/partition.ts";
 import type { StateMachine } from "./state_machine.ts";
 
 export interface LoadParts {
@@ -53,15 +53,27 @@ export function loadState(
   return new StateLoad(parts, state).run(finish);
 }
 
+export type ReplayTarget = Pick<StateMachine, "replay" | "endTransaction">;
+
+/** Replays what a leader or follower can read now, and resolves to the next offset. Rejects as `loadState` does. */
+export function replayReplica(
+  parts: LoadParts,
+  target: ReplayTarget,
+  from: Offset,
+  isolation: "uncommitted" | "written",
+): Promise<Offset> {
+  return new StateLoad(parts, target).replayFrom(from, isolation);
+}
+
 class StateLoad {
   readonly #parts: LoadParts;
-  readonly #state: StateMachine;
+  readonly #state: ReplayTarget;
   #next: Offset;
   readonly #turn: Turn;
   #recordCount = 0;
   #byteCount = 0;
 
-  constructor(parts: LoadParts, state: StateMachine) {
+  constructor(parts: LoadParts, state: ReplayTarget) {
     this.#parts = parts;
     this.#state = state;
     this.#next = parts.partition.log.logStartOffset;
@@ -75,15 +87,24 @@ class StateLoad {
       if (this.#next >= partition.log.logEndOffset) break;
       const { highWatermark } = partition;
       if (this.#next >= highWatermark) await this.#progress();
-      else await this.#replayRun(highWatermark);
+      else await this.#replayRun(partition.planRead(this.#next, READ_BYTES, "uncommitted", true), highWatermark);
     }
     finish({ recordCount: this.#recordCount, byteCount: this.#byteCount });
   }
 
+  async replayFrom(from: Offset, isolation: "uncommitted" | "written"): Promise<Offset> {
+    const { partition } = this.#parts;
+    const upTo = isolation === "written" ? partition.log.writtenOffset : partition.highWatermark;
+    for (this.#next = from; this.#next < upTo;) {
+      this.#checkWanted();
+      await this.#replayRun(partition.planReplicaRead(this.#next, READ_BYTES, isolation, true), upTo);
+    }
+    return this.#next;
+  }
+
   /** One read from disk. `upTo` is where the log was readable to. */
-  async #replayRun(upTo: Offset): Promise<void> {
+  async #replayRun(plan: FetchPlan, upTo: Offset): Promise<void> {
     const { crc32c, partition } = this.#parts;
-    const plan = partition.planRead(this.#next, READ_BYTES, "uncommitted", true);
     if (plan.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE && partition.log.logStartOffset > this.#next) {
       this.#next = partition.log.logStartOffset; // deleted meanwhile
       return;

@@ -1,7 +1,7 @@
-import { readInt16, writeInt16 } from "../../../core/base/int64.ts";
+import { readInt16 } from "../../../core/base/int64.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
-import { decode, encode } from "../../../core/wire/codec.ts";
+import { decode, encodePrefixed } from "../../../core/wire/codec.ts";
 import * as declared from "../../../core/wire/records/share_group_records.ts";
 import { WireError } from "../../../core/wire/wire_error.ts";
 import type { RecordState, StoredSpan } from "./in_flight.ts";
@@ -32,7 +32,7 @@ export type ShareRecord =
   | { readonly kind: "update"; readonly key: ShareKey; readonly update: ShareUpdate };
 
 export function snapshotRecord(key: ShareKey, state: ShareState): StateRecord {
-  const value = encode(declared.shareSnapshotValue, VERSION, {
+  const value = encodePrefixed(VERSION, declared.shareSnapshotValue, VERSION, {
     snapshotEpoch: state.snapshotEpoch,
     stateEpoch: state.stateEpoch,
     leaderEpoch: state.leaderEpoch,
@@ -42,18 +42,18 @@ export function snapshotRecord(key: ShareKey, state: ShareState): StateRecord {
     writeTimestamp: state.writtenMs,
     stateBatches: state.spans.map(batchOf),
   });
-  return { key: keyBytes(SNAPSHOT, key), value: prefixed(VERSION, value) };
+  return { key: keyBytes(SNAPSHOT, key), value };
 }
 
 export function updateRecord(key: ShareKey, update: ShareUpdate): StateRecord {
-  const value = encode(declared.shareUpdateValue, VERSION, {
+  const value = encodePrefixed(VERSION, declared.shareUpdateValue, VERSION, {
     snapshotEpoch: update.snapshotEpoch,
     leaderEpoch: update.leaderEpoch,
     startOffset: update.startOffset,
     deliveryCompleteCount: update.deliveryCompleteCount,
     stateBatches: update.spans.map(batchOf),
   });
-  return { key: keyBytes(UPDATE, key), value: prefixed(VERSION, value) };
+  return { key: keyBytes(UPDATE, key), value };
 }
 
 export function stateTombstone(key: ShareKey): StateRecord {
@@ -110,12 +110,5 @@ export function spansOf({ stateBatches }: { readonly stateBatches: readonly Stat
 }
 
 function keyBytes(type: number, { groupId, partition, topicId }: ShareKey): Uint8Array {
-  return prefixed(type, encode(declared.shareSnapshotKey, VERSION, { groupId, topicId, partition }));
-}
-
-function prefixed(number: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(TYPE_BYTES + body.length);
-  writeInt16(bytes, 0, number);
-  bytes.set(body, TYPE_BYTES);
-  return bytes;
+  return encodePrefixed(type, declared.shareSnapshotKey, VERSION, { groupId, topicId, partition });
 }

@@ -92,6 +92,8 @@ const LISTED_PER_LOOK = 256;
 export class TransactionCoordinator {
   readonly lateRequests = new LateRequests();
   readonly #options: TransactionCoordinatorOptions;
+  /** Their producers run in this process, so a timeout would only mean that the process was paused. */
+  readonly attendedIds = new Set<string>();
   readonly #coordinator: Coordinator<TransactionShard>;
   readonly #cancels: Cancel[] = [];
   readonly #aborting = new Set<TransactionShard>();
@@ -116,7 +118,11 @@ export class TransactionCoordinator {
       clock,
       codecs,
       logger,
-      topic: TRANSACTION_STATE_TOPIC,
+      topic: {
+        ...TRANSACTION_STATE_TOPIC,
+        writeTimeoutMs: (config) =>
+          this.attendedIds.size > 0 ? Infinity : TRANSACTION_STATE_TOPIC.writeTimeoutMs(config),
+      },
       makeState: (shard) => new TransactionShard(shard, tools),
     });
   }
@@ -384,7 +390,7 @@ export class TransactionCoordinator {
     const { transactionalId, startedMs, producerId } = timedOut;
     const { errorCode } = await this.#carryOut(transactionalId, (known, _, situation) => {
       const isStill = known?.producerId === producerId && isTimedOut(known, situation.nowMs);
-      if (isStill) return planFence(known, situation);
+      if (isStill && !this.attendedIds.has(transactionalId)) return planFence(known, situation);
       return { kind: "answer", errorCode: ErrorCode.INVALID_TXN_STATE };
     });
     if (errorCode !== ErrorCode.NONE) return; // the next look finds it, if it is still open

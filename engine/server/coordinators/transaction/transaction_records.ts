@@ -1,7 +1,7 @@
-import { readInt16, writeInt16 } from "../../../core/base/int64.ts";
+import { readInt16 } from "../../../core/base/int64.ts";
 import type { StateRecord } from "../runtime/state_machine.ts";
 import type { TimestampMs } from "../../../core/model/offsets.ts";
-import { decodeExactly, encode } from "../../../core/wire/codec.ts";
+import { decodeExactly, encodePrefixed } from "../../../core/wire/codec.ts";
 import { transactionLogKey, transactionLogValue } from "../../../core/wire/records/transaction_records.ts";
 import { NO_PARTITIONS, withPartitions } from "./transaction.ts";
 import type { PartitionSet, Transaction } from "./transaction.ts";
@@ -47,7 +47,7 @@ export function transactionRecord(transaction: Transaction, valueVersion: number
   const fields = valueVersion >= 1 ? { ...value, ...tagged } : value;
   return {
     key: keyBytes(transaction.transactionalId),
-    value: prefixed(valueVersion, encode(transactionLogValue, valueVersion, fields)),
+    value: encodePrefixed(valueVersion, transactionLogValue, valueVersion, fields),
   };
 }
 
@@ -103,12 +103,5 @@ function partitionsOf(
 }
 
 function keyBytes(transactionalId: string): Uint8Array {
-  return prefixed(KEY_TYPE, encode(transactionLogKey, 0, { transactionalId }));
-}
-
-function prefixed(prefix: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(PREFIX_BYTES + body.length);
-  writeInt16(bytes, 0, prefix);
-  bytes.set(body, PREFIX_BYTES);
-  return bytes;
+  return encodePrefixed(KEY_TYPE, transactionLogKey, 0, { transactionalId });
 }

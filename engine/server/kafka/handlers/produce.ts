@@ -13,6 +13,7 @@
  * - Requests are pipelined: offsets are decided in the order of arrival, before anything is awaited;
  *   answers leave in the same order. A batch that has to be unpacked first (another compression.type)
  *   holds up later ones to its partition, nothing else.
+ * - While the node has spare cores, a thread validates all batches of a large request before any is appended.
  * - The first batch of a transaction in a partition is appended only after the coordinator was asked
  *   (KIP-890): from version 12 on it adds the partition to the transaction, before that the producer must
  *   have done so (unless transaction.partition.verification.enable is off). Meanwhile what the
@@ -58,12 +59,15 @@ import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
 import { leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
 import type { SettlementWaiter } from "../settlements.ts";
-import { mapInTurns } from "../turns.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
 import type { WriteQueue } from "../write_queues.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { ignore } from "../../../io/async/wait.ts";
+import { Turn } from "../../../io/async/turn.ts";
+import type { ScannedBatches } from "../../../io/disk.ts";
+import { probe } from "../../../core/base/probes.ts";
+import { TURN_MS_MAX } from "../../net/broker_limits.ts";
 
 /** acks=all: every replica that is in sync has to have it. */
 const ALL = -1;
@@ -73,12 +77,14 @@ const LEADER_HINT_SINCE = 10;
 /** Time is looked at in steps of this order: a shorter timeout would be a coin toss. */
 const TIMEOUT_MS_MIN = 1000;
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
+const NO_RECORDS: readonly Uint8Array[] = [];
 const NO_QUEUES: readonly WriteQueue[] = [];
 /**
  * The first append to a partition makes its directory and takes 0.2 ms; 5,000 of them in one request kept
  * everybody else waiting for a second.
  */
 const PARTITIONS_AT_ONCE = 32;
+const PARTITIONS_PER_CLOCK_CHECK = 8;
 /** Only Kafka's own tools may write to internal topics, under this client id. */
 const ADMIN_CLIENT_ID = "__admin_client";
 const NO_REGISTRY = {
@@ -133,6 +139,9 @@ class ProduceCall implements Reply, SettlementWaiter {
   /** The leader's own writes. Null: memory is not short, or the response does not wait for followers. */
   readonly #writes: Promise<void>[] | null;
   #earlyVerdicts: Promise<Verdicts> | null = null;
+  /** Of the request's batches in their order, and how many of those were appended or refused. */
+  #scanned: ScannedBatches = null;
+  #batchesTaken = 0;
   #isDone = false;
 
   constructor(call: Call, request: PiecedProduceRequest) {
@@ -151,14 +160,31 @@ class ProduceCall implements Reply, SettlementWaiter {
       const verdicts = verifyTransaction(this.#call, request, this.#deadline);
       if (verdicts instanceof Promise) (this.#earlyVerdicts = verdicts).catch(ignore);
     }
-    const appended = caller.produceHold === null
+    const ready = this.#scan(request, caller.produceHold) ?? caller.produceHold;
+    const appended = ready === null
       ? this.#queueAndAppend(request, NO_QUEUES)
-      : caller.produceHold.then(() => this.#queueAndAppend(request, NO_QUEUES));
+      : ready.then(() => this.#queueAndAppend(request, NO_QUEUES));
     if (appended === null) return;
     const hold = appended.catch((error: unknown) => failCall(this.#call, error)).then(() => {
       if (caller.produceHold === hold) caller.produceHold = null;
     });
     caller.produceHold = hold;
+  }
+
+  /** Resolves after the scan and after `earlier`. Null: the appends scan. */
+  #scan({ topicData }: PiecedProduceRequest, earlier: Promise<void> | null): Promise<void> | null {
+    const { header, services: { store } } = this.#call;
+    const { disk } = store.directories[0]!;
+    if (!disk.scansBeside(header.frameBytes)) return null;
+    const batches: (readonly Uint8Array[])[] = [];
+    for (const { partitionData } of topicData) {
+      for (const { records } of partitionData) batches.push(records ?? NO_RECORDS);
+    }
+    probe("produce request is verified on a thread");
+    return disk.scanBeside(batches, "produced").then((scanned) => {
+      this.#scanned = scanned;
+      return earlier ?? undefined;
+    });
   }
 
   /** Answers the topics to which the client may not write, before anybody asks whether they exist. */
@@ -255,14 +281,14 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   async #appendInTurns(request: PiecedProduceRequest, verdicts: Verdicts | null): Promise<void> {
-    const { clock } = this.#call.services;
-    const places = request.topicData.flatMap((topic) => {
+    const turn = new Turn(this.#call.services.clock, TURN_MS_MAX);
+    for (const topic of request.topicData) {
       const answers = this.#answersOf(topic);
-      return topic.partitionData.map((data) => ({ topic, data, answers }));
-    });
-    await mapInTurns(clock, places, ({ topic, data, answers }) => {
-      answers.push(this.#append(request, topic, data, verdicts));
-    });
+      for (const data of topic.partitionData) {
+        answers.push(this.#append(request, topic, data, verdicts));
+        if (this.#batchesTaken % PARTITIONS_PER_CLOCK_CHECK === 0 && turn.isOver) await turn.next();
+      }
+    }
     this.#waitForPreparation();
   }
 
@@ -279,6 +305,8 @@ class ProduceCall implements Reply, SettlementWaiter {
     verdicts: Verdicts | null,
   ): PartitionAnswer {
     const answer = emptyAnswer(data.index);
+    const scanned = this.#scanned?.[this.#batchesTaken];
+    this.#batchesTaken++;
     const partition = this.#check(request, topic, data, answer);
     if (partition === null) return answer;
     const verdict = verdicts === null ? UNVERIFIED : verdicts.of(partition);
@@ -297,7 +325,7 @@ class ProduceCall implements Reply, SettlementWaiter {
     }
     const bytes = totalBytes(data.records!);
     const appended = partition.log.config.schemaValidation === null
-      ? partition.appendInOrder(data.records!, verdict.guard)
+      ? partition.appendInOrder(data.records!, verdict.guard, false, scanned)
       : this.#appendValidated(partition, data.records!, verdict);
     if (appended instanceof Promise) {
       (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, bytes));

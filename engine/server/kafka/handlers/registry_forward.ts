@@ -11,7 +11,7 @@ export const registryForward = servedApi(
   findApi(registryForwardRequest.apiKey),
   registryForwardRequest,
   registryForwardResponse,
-  async ({ body, clientHost: host, method, path, principal, query }, call) => {
+  async ({ body, clientHost: host, method, path, principal, query, seenOffset }, call) => {
     const { access, registry } = call.services;
     const failed = (errorCode: ErrorCode, errorMessage: string) => ({
       errorCode,
@@ -26,8 +26,10 @@ export const registryForward = servedApi(
     try {
       const request = { method, path, query, body: new TextDecoder().decode(body) };
       const caller = principal === "" ? null : { principal: parsePrincipal(principal), host };
-      const response = await registry.respondAsLeader(request, caller);
-      return { errorCode: ErrorCode.NONE, errorMessage: "", status: response.status, body: Buffer.from(response.body) };
+      const response = await (seenOffset < 0
+        ? registry.respondAsLeader(request, caller)
+        : registry.respondAsReplica(request, caller, seenOffset));
+      return { errorCode: ErrorCode.NONE, errorMessage: "", ...response, body: Buffer.from(response.body) };
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       return failed(error.errorCode, error.message);

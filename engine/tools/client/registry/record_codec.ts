@@ -1,8 +1,18 @@
 /** Converts the keys and values of records between their wire format and JSON. */
 import { UsageError } from "../../../core/model/errors.ts";
-import type { RecordHeader, RecordInput } from "../../../core/model/records.ts";
+import type { RecordInput } from "../../../core/model/records.ts";
 import { sha256 } from "../../../io/crypto/sha256.ts";
-import { FRAME_BYTES, framed, schemaIdOf } from "../../../registry/formats/framing.ts";
+import {
+  FRAME_BYTES,
+  GUID_FRAME_BYTES,
+  GUID_MAGIC,
+  type Part,
+  framed,
+  headerName,
+  nameInHeader,
+  schemaHeaderOf,
+  schemaIdOf,
+} from "../../../registry/formats/framing.ts";
 import { DataError, SchemaError } from "../../../registry/formats/schema.ts";
 import type { Schema, SchemaType } from "../../../registry/formats/schema.ts";
 import { jsonOnOneLine } from "../json_members.ts";
@@ -10,8 +20,8 @@ import { messageIndexes, messageNameOf } from "./protobuf_indexes.ts";
 import type { RegisteredSchema, SchemaId } from "./registry_client.ts";
 import { RegistryClientError } from "./transport.ts";
 
-export const PARTS = ["key", "value"] as const;
-export type Part = (typeof PARTS)[number];
+export { PARTS } from "../../../registry/formats/framing.ts";
+export type { Part };
 
 /** What it takes to encode the JSON again. */
 export type SchemaUsed = SchemaId & {
@@ -31,8 +41,6 @@ export interface Writer extends RegisteredSchema {
   readonly message: string | undefined;
 }
 
-const GUID_MAGIC = 1;
-const GUID_HEADER_BYTES = 17;
 const UNKNOWN_FIELDS_NAMED = 10;
 
 const hashes = new WeakMap<Schema, string>();
@@ -53,21 +61,9 @@ function orderFreeText(schema: Schema): string {
   }
 }
 
-function headerName(part: Part): string {
-  return `__${part}_schema_id`;
-}
-
-function schemaHeaderOf({ headers }: RecordInput, part: Part): RecordHeader | undefined {
-  return headers?.findLast(({ key }) => key === headerName(part));
-}
-
 function idInHeader(header: Uint8Array): SchemaId | null {
-  if (header[0] === GUID_MAGIC && header.length >= GUID_HEADER_BYTES) {
-    const hex = Buffer.from(header.subarray(1, GUID_HEADER_BYTES)).toString("hex");
-    return { guid: hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-") };
-  }
-  const id = schemaIdOf(header);
-  return id === null ? null : { id };
+  const name = nameInHeader(header);
+  return name === null ? null : typeof name === "number" ? { id: name } : { guid: name };
 }
 
 /** A header takes precedence over the prefix, as in Confluent's deserializers. */
@@ -82,7 +78,7 @@ export function framingOf(record: RecordInput, part: Part): { schemaId: SchemaId
   const schemaId = idInHeader(header);
   if (schemaId === null) return null;
   // In a header, the id is followed by Protobuf's message indexes.
-  const indexes = header.subarray("id" in schemaId ? FRAME_BYTES : GUID_HEADER_BYTES);
+  const indexes = header.subarray("id" in schemaId ? FRAME_BYTES : GUID_FRAME_BYTES);
   return { schemaId, payload: Buffer.concat([indexes, bytes]) };
 }
 

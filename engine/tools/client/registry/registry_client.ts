@@ -128,7 +128,7 @@ export class RegistryClient {
 
   async schemaOfSubject(subject: string, version: number | null): Promise<RegisteredSchema> {
     const stored = await this.version(subject, version);
-    return { schemaId: { id: stored.id }, schema: (await this.#parse(stored)).schema };
+    return { schemaId: { id: stored.id }, schema: (await this.#load(stored, `/schemas/ids/${stored.id}`)).schema };
   }
 
   /** Concurrent calls share one request. An expired schema stays in use while the registry is unavailable. */
@@ -140,8 +140,9 @@ export class RegistryClient {
       const lookup = { result, found, expiresAt: this.#clock.monotonicMs() + forMs };
       this.#lookups.set(name, lookup, (found?.textLength ?? 0) + ENTRY_LENGTH);
     };
-    const result: Promise<RegisteredSchema> = this.#get(`/schemas/${kind}/${segment(name)}`, `schema ${name}`)
-      .then((json) => this.#parse(storedSchemaOf(json)))
+    const path = `/schemas/${kind}/${segment(name)}`;
+    const result: Promise<RegisteredSchema> = this.#get(path, `schema ${name}`)
+      .then((json) => this.#load(storedSchemaOf(json), path))
       .catch((error: unknown) => {
         const expired = known?.found ?? null;
         if (expired !== null && error instanceof RegistryClientError && error.fault === "unavailable") return expired;
@@ -154,6 +155,15 @@ export class RegistryClient {
     keep(Infinity);
     result.catch(() => keep(FAILED_MS));
     return result;
+  }
+
+  /** If a Protobuf text leaves its message indexes open, the registry's descriptor decides. */
+  async #load(stored: StoredSchema, path: string): Promise<Found> {
+    const found = await this.#parse(stored);
+    const layout = found.schema.indexLayout?.();
+    if (layout?.isAmbiguous !== true) return found;
+    const described = await this.#parse(storedSchemaOf(await this.#get(path, "descriptor", "format=serialized")));
+    return described.schema.indexLayout?.().shifts === layout.shifts ? found : described;
   }
 
   async #parse(stored: StoredSchema): Promise<Found> {

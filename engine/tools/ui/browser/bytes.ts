@@ -10,7 +10,7 @@ export function base64Of(text: string): string {
 }
 
 /** Returns null for binary data. */
-export function textOf(bytes: Uint8Array): string | null {
+export function printableText(bytes: Uint8Array): string | null {
   const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
   return /[\0-\x08\x0e-\x1a\ufffd]/.test(text) ? null : text;
 }

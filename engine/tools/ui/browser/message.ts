@@ -1,5 +1,5 @@
 import type { Decoding, WholeMessage } from "./api.ts";
-import { bytesOf, download, textOf } from "./bytes.ts";
+import { bytesOf, download, printableText } from "./bytes.ts";
 import { openDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
@@ -37,7 +37,7 @@ export function openMessage(topic: string, partition: number, offset: number, pr
 function partsOf(message: WholeMessage, name: string, again: () => void): Child {
   const { headerCount, headers, key, keyDecoding, time, value, valueDecoding } = message;
   const headerText = (coded: string | null) =>
-    coded === null ? "null" : (textOf(bytesOf(coded)) ?? hexDump(bytesOf(coded)));
+    coded === null ? "null" : (printableText(bytesOf(coded)) ?? hexDump(bytesOf(coded)));
   return [
     h("div.row.apart", {}, h("p.faint", {}, `${moment(time)} · timestamp ${time}`), button("Produce again", again)),
     payload("Key", key, keyDecoding, `${name}.key`),
@@ -99,7 +99,7 @@ function payload(title: string, coded: string | null, decoding: Decoding | undef
       ),
     );
   };
-  draw(json !== null ? "JSON" : textOf(bytes) === null ? "Hex" : "Text", FIRST_LENGTH);
+  draw(json !== null ? "JSON" : printableText(bytes) === null ? "Hex" : "Text", FIRST_LENGTH);
   return section;
 }
 

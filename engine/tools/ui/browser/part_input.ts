@@ -1,5 +1,5 @@
 import type { Decoded, Decoding, Encoding, SubjectCheck } from "./api.ts";
-import { base64Of, bytesOf, textOf } from "./bytes.ts";
+import { base64Of, bytesOf, printableText } from "./bytes.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
 import { indentedJson } from "./format.ts";
@@ -194,7 +194,7 @@ function lineBreakOf(text: string): string | null {
 /** Returns null unless a text field can give the same bytes back. */
 function editableTextOf(base64: string): string | null {
   try {
-    const text = textOf(bytesOf(base64));
+    const text = printableText(bytesOf(base64));
     return text === null || lineBreakOf(text) === null ? null : text;
   } catch {
     return null; // not base64

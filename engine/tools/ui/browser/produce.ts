@@ -1,5 +1,5 @@
 import type { NewMessage, Original, WholeMessage } from "./api.ts";
-import { bytesOf, textOf } from "./bytes.ts";
+import { bytesOf, printableText } from "./bytes.ts";
 import { changeDialog } from "./dialogs.ts";
 import { h, show } from "./dom.ts";
 import type { Child } from "./dom.ts";
@@ -77,7 +77,7 @@ export function produceDialog(topic: string, done: () => void, source: Source | 
 
 function headersText(headers: WholeMessage["headers"]): string {
   const pairs = headers.map(({ key, value }) =>
-    JSON.stringify([key, value === null ? null : (textOf(bytesOf(value)) ?? { base64: value })]),
+    JSON.stringify([key, value === null ? null : (printableText(bytesOf(value)) ?? { base64: value })]),
   );
   return pairs.length === 0 ? "" : `[${pairs.join(",\n")}]`;
 }

@@ -8,7 +8,7 @@ import { mustRun, run } from "../../../support/programs/process.ts";
 import type { RunResult } from "../../../support/programs/process.ts";
 
 const ROOT = join(import.meta.dir, "../../../..");
-const CHART = join(ROOT, "docs/helm");
+const CHART = join(ROOT, "deploy/helm");
 const WHY_NOT = whyNoHelm();
 if (WHY_NOT !== null) console.error(`skipped: the Helm chart: ${WHY_NOT}`);
 

@@ -14,7 +14,7 @@ import { until } from "../../../support/programs/until.ts";
 
 setDefaultTimeout(900_000);
 
-const CHART = join(import.meta.dir, "../../../../docs/helm");
+const CHART = join(import.meta.dir, "../../../../deploy/helm");
 const WHY_NOT = whyNoImage() ?? whyNoKubernetes() ?? whyNoKafka();
 if (WHY_NOT !== null) console.error(`skipped: Kubernetes: ${WHY_NOT}`);
 
@@ -57,7 +57,7 @@ async function replicasByNode(): Promise<Record<number, number>> {
 
 /** Returns the lines of the manual's code block that has this text. */
 function commandsWith(text: string): string[] {
-  const blocks = blocksOf(readPage("docs/kubernetes.md"), "text").filter((block) => block.text.includes(text));
+  const blocks = blocksOf(readPage("docs/operate/kubernetes.md"), "text").filter((block) => block.text.includes(text));
   expect(blocks).toHaveLength(1);
   return blocks[0]!.text.trim().split("\n");
 }
@@ -96,7 +96,7 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await cluster.start([await imageArchive()]);
     await cluster.kubectl("label", "node/node", "topology.kubernetes.io/zone=zone-a");
     await issueCertificates(1);
-    symlinkSync(join(CHART, ".."), join(cluster.dir, "docs"));
+    symlinkSync(join(CHART, ".."), join(cluster.dir, "deploy"));
     await applySecret("users", { admin: 'a "quoted" \\ $(password)\n', "app.1": "made-up" });
   }, 1_800_000);
   afterAll(async () => {

@@ -307,6 +307,10 @@ function OWN_BROKER_CONFIGS(): string[] {
   return [
     "compressed.batch.check", "flush.mode", "broker.id", "listeners", "advertised.listeners", "controller.quorum.voters", "log.dir", "log.dirs",
     "controller.listener.names", "node.id", "process.roles", "listener.security.protocol.map",
+    "auto.replica.rebalance.delay.ms", "auto.replica.rebalance.enable", "auto.replica.rebalance.throttle",
+    "controller.listener.enable", "controller.quorum.auto.grow.enable", "fast.failover.enable",
+    "log.flush.stall.timeout.ms", "log.scrub.interval.ms", "log.scrub.max.bytes.per.second",
+    "memory.budget.bytes", "replica.stream.enable",
     // Ours have room for a large answer, and for large requests.
     "socket.send.buffer.bytes", "socket.receive.buffer.bytes", "socket.listen.backlog.size",
   ];

@@ -10,7 +10,7 @@ import { afterAll, afterEach, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { metaOf } from "../../../../engine/cli/data/node_directory.ts";
+import { metaOf } from "../../../../engine/tools/shell/node_directory.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { formatProperties } from "../../../../engine/core/config/properties.ts";
 import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/api/03_metadata.ts";

@@ -156,8 +156,8 @@ describe.skipIf(WHY_NOT !== null)("one directory, two brokers", () => {
     }, TIMEOUT_MS);
   }
 
-  test("the server.properties of docs/kafka.md opens a directory that Millrace wrote", async () => {
-    const docs = readFileSync(join(import.meta.dir, "../../../../docs/kafka.md"), "utf8");
+  test("the server.properties of docs/reference/kafka-compatibility.md opens a directory that Millrace wrote", async () => {
+    const docs = readFileSync(join(import.meta.dir, "../../../../docs/reference/kafka-compatibility.md"), "utf8");
     const page = /^```properties\n([^]*?)^```$/m.exec(docs)![1]!;
     const dataDir = newDir();
     const written = await withMillrace(dataDir, "stop", async (broker) => {

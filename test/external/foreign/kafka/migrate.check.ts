@@ -1,5 +1,5 @@
 /**
- * Runs the commands of docs/migrate.md under load from Kafka's clients. Millrace replaces three Apache Kafka 4.3.1
+ * Runs the commands of docs/start/migrate-from-kafka.md under load from Kafka's clients. Millrace replaces three Apache Kafka 4.3.1
  * brokers, reusing each one's directory and properties file, and is then rolled back.
  */
 import { afterAll, describe, expect, test } from "bun:test";
@@ -18,7 +18,7 @@ const TIMEOUT_MS = 900_000;
 const READY_MS_MAX = 300_000;
 const LOOK_MS = 200;
 const WHY_NOT = whyNoKafka();
-if (WHY_NOT !== null) console.error(`skipped: the commands of docs/migrate.md: ${WHY_NOT}`);
+if (WHY_NOT !== null) console.error(`skipped: the commands of docs/start/migrate-from-kafka.md: ${WHY_NOT}`);
 
 const root = mkdtempSync(join(tmpdir(), "millrace-migrate-"));
 afterAll(async () => {
@@ -27,7 +27,7 @@ afterAll(async () => {
 });
 
 /** The arguments of each command, without the program name. */
-const COMMANDS = blocksOf(readPage("docs/migrate.md"), "sh").map(({ text }) =>
+const COMMANDS = blocksOf(readPage("docs/start/migrate-from-kafka.md"), "sh").map(({ text }) =>
   text
     .trim()
     .replace(/^npx millrace /, "")
@@ -86,7 +86,7 @@ class Place {
   }
 }
 
-describe.skipIf(WHY_NOT !== null)("docs/migrate.md", () => {
+describe.skipIf(WHY_NOT !== null)("docs/start/migrate-from-kafka.md", () => {
   test("has three commands, which are run here", () => {
     expect(COMMANDS.map(([command]) => command)).toEqual(["topics", "serve", "elect-leaders"]);
   });

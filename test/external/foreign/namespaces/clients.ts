@@ -1,11 +1,11 @@
 /** Runs the simulation's clients against real nodes and records their results in one history. */
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
-import { Committer, IdempotentProducer, Reader, TransactionalProducer } from "../../../simulation/actors.ts";
-import { Caller } from "../../../simulation/caller.ts";
-import { HastyProducer } from "../../../simulation/hasty_producer.ts";
+import { Committer, IdempotentProducer, Reader, TransactionalProducer } from "../../../simulation/actors/actors.ts";
+import { Caller } from "../../../simulation/actors/caller.ts";
+import { HastyProducer } from "../../../simulation/actors/hasty_producer.ts";
 import { History } from "../../../simulation/history.ts";
-import { ShareReader } from "../../../simulation/share_reader.ts";
+import { ShareReader } from "../../../simulation/actors/share_reader.ts";
 import type { Chance } from "../../../support/chance.ts";
 import { PORT } from "./machine.ts";
 

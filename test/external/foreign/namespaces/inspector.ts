@@ -7,8 +7,8 @@ import { metadataRequest, metadataResponse } from "../../../../engine/core/wire/
 import { createTopicsRequest, createTopicsResponse } from "../../../../engine/core/wire/api/19_create_topics.ts";
 import { describeQuorumRequest, describeQuorumResponse } from "../../../../engine/core/wire/api/55_describe_quorum.ts";
 import { eventually } from "../../../support/node/nodes.ts";
-import { COME_AGAIN, TOPIC, readCommitted } from "../../../simulation/actors.ts";
-import type { Caller } from "../../../simulation/caller.ts";
+import { COME_AGAIN, TOPIC, readCommitted } from "../../../simulation/actors/actors.ts";
+import type { Caller } from "../../../simulation/actors/caller.ts";
 import { type Seen, Violation } from "../../../simulation/history.ts";
 import { problemsIn } from "../../../support/programs/millrace.ts";
 import { PARTITIONS, callerOf } from "./clients.ts";

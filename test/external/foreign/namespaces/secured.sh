@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The commands of README.md and docs/security.md on one machine, and clients on another. Runs in network, mount and
+# The commands of README.md and docs/operate/security.md on one machine, and clients on another. Runs in network, mount and
 # process namespaces of its own:  secured.sh WORK STORY MILLRACE...
 set -eu -o pipefail
 cd "$1"

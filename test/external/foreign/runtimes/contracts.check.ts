@@ -16,7 +16,9 @@ const FILES = [
     (name) => `integration/embed/${name}`,
   ),
   "integration/embed/silent_loss",
-  ...["key_index", "mistakes", "reads", "topics", "writes"].map((name) => `integration/embed/database/${name}`),
+  ...["key_index", "mistakes", "positions", "read_only", "reads", "topics", "writes"].map(
+    (name) => `integration/embed/database/${name}`,
+  ),
 ].map((name) => `${name}.test.ts`);
 
 /** These tests spawn Bun or use its internals. installed.check.ts covers processes of each runtime. */

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
-import { bundleForNodejs } from "../../../../engine/cli/package/nodejs_bundle.ts";
+import { bundleForNodejs } from "../../../../engine/packaging/nodejs_bundle.ts";
 import { run } from "../../../support/programs/process.ts";
 import { DENO, PACKAGES, ROOT, RUNTIME_ENV } from "../../../support/runtimes/runtimes.ts";
 import type { Runtime } from "../../../support/runtimes/runtimes.ts";

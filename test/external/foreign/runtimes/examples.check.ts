@@ -1,21 +1,47 @@
-/** Runs the programs of the README and of docs/embedding.md on the oldest Node.js that they name. */
-import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+/** Runs the programs of the README and of docs/develop/embedding.md with the library-only package, and in a clone. */
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { blocksOf, readPage } from "../../../support/docs/pages.ts";
+import { NO_CLOUD } from "../../../support/no_cloud.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
-import { mustRun } from "../../../support/programs/process.ts";
-import { NODE_22, RUNTIME_ENV, installProject, installRuntimes, pack } from "../../../support/runtimes/runtimes.ts";
+import { mustRun, run } from "../../../support/programs/process.ts";
+import {
+  BUN,
+  DENO,
+  NODE_22,
+  PACKAGES,
+  ROOT,
+  RUNTIME_ENV,
+  installLibrary,
+  installRuntimes,
+} from "../../../support/runtimes/runtimes.ts";
 
 setDefaultTimeout(900_000);
 
+const INSTALL_MIB_MAX = 25;
+const RUNTIMES = [NODE_22, DENO, BUN];
+const EXAMPLE = blocksOf(readPage("README.md"), "ts")[0]!.text;
+const EXAMPLE_OUTPUT = /^0 \{\s+type: ["']signed up["'],?\s\}\n$/;
+
 const base = mkdtempSync(join(tmpdir(), "millrace-examples-"));
 const cwd = join(base, "project");
+const newDir = (): string => mkdtempSync(join(base, "dir-"));
 
 beforeAll(async () => {
   await installRuntimes();
-  await installProject(cwd, await pack(base));
+  await installLibrary(cwd);
+  cpSync(join(import.meta.dir, "programs"), cwd, { recursive: true });
 });
 afterAll(() => rmSync(base, { recursive: true, force: true }));
 
@@ -25,14 +51,69 @@ async function outputOf(file: string, text: string): Promise<string> {
   return (await mustRun([...NODE_22.command, ...flags, file], { cwd, env: RUNTIME_ENV })).stdout;
 }
 
-test("the README's example runs as plain JavaScript", async () => {
-  const [example] = blocksOf(readPage("README.md"), "ts");
-  expect(await outputOf("app.mjs", example!.text)).toBe("0 { type: 'signed up' }\n");
+test(`the install takes at most ${INSTALL_MIB_MAX} MiB`, async () => {
+  const { stdout } = await mustRun(["du", "-sm", "node_modules"], { cwd });
+  expect(parseInt(stdout, 10)).toBeLessThanOrEqual(INSTALL_MIB_MAX);
 });
 
-test("the examples of docs/embedding.md run in order", async () => {
+test("the manifest names exactly the packages that the bundle loads", async () => {
+  const home = join(cwd, "node_modules/millrace");
+  const manifest = (await Bun.file(join(home, "package.json")).json()) as Record<string, object>;
+  const bundle = await Bun.file(join(home, "prebuilt/engine.cjs")).text();
+  const loaded = Array.from(bundle.matchAll(/(?<![.#\w])require\("((?:@[\w-]+\/)?[\w-]+)["/]/g), ([, name]) => name);
+  expect(new Set(loaded)).toEqual(new Set(Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies })));
+});
+
+describe.each(RUNTIMES)("$name", ({ command }) => {
+  test("runs the README's example as plain JavaScript", async () => {
+    writeFileSync(join(cwd, "app.mjs"), EXAMPLE);
+    const { stdout, stderr } = await mustRun([...command, "app.mjs"], { cwd, env: RUNTIME_ENV });
+    rmSync(join(cwd, "app-data"), { recursive: true });
+    expect(stdout + stderr).toMatch(EXAMPLE_OUTPUT);
+  });
+
+  test("has every codec, through require", async () => {
+    const { stdout } = await mustRun([...command, "codecs.cjs", newDir(), "a"], { cwd, env: RUNTIME_ENV });
+    expect(stdout).toMatch(/^(a \w+ true\n){5}$/);
+  });
+});
+
+// Each waits for the retries of its request.
+test.concurrent.each(RUNTIMES)("$name says which AWS package to install", async ({ command }) => {
+  await using s3 = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status: 403 }) });
+  const env = { ...RUNTIME_ENV, ...NO_CLOUD, AWS_PROFILE: "test", AWS_ENDPOINT_URL: s3.url.origin };
+  const { stdout, stderr } = await run([...command, "s3_warning.mjs", newDir()], { cwd, env });
+  expect(stdout + stderr).toContain("run `npm install @aws-sdk/credential-provider-ini`");
+});
+
+test("Bun bundles the sources without the optional packages", async () => {
+  await mustRun([BUN.binary, "build", "--target=bun", `--outdir=${newDir()}`, "test_kit.mjs"], { cwd });
+});
+
+test("import and require have types", async () => {
+  const text = `import { openDatabase } from "millrace"; import { testBroker } from "millrace/testing";
+    // @ts-expect-error
+    openDatabase(testBroker);`;
+  const files = ["typed.mts", "typed.cts"];
+  for (const file of files) writeFileSync(join(cwd, file), text);
+  const flags = [
+    "--strict",
+    "--noEmit",
+    "--target",
+    "es2022",
+    "--module",
+    "node16",
+    "--lib",
+    "es2022",
+    "--skipLibCheck",
+  ];
+  await mustRun([NODE_22.binary, join(PACKAGES, "typescript/bin/tsc"), ...flags, ...files], { cwd });
+});
+
+test("the examples of docs/develop/embedding.md run in order", async () => {
   const outputs: string[] = [];
-  for (const { text } of blocksOf(readPage("docs/embedding.md"), "ts")) outputs.push(await outputOf("app.mts", text));
+  for (const { text } of blocksOf(readPage("docs/develop/embedding.md"), "ts"))
+    outputs.push(await outputOf("app.mts", text));
   expect(outputs.join("")).toMatch(/^paid\n0 placed\n1 paid\nsend invoice\nstop\n\S+ serves jobs and orders\n$/);
 });
 
@@ -46,4 +127,36 @@ test("a backup written by Node.js restores", async () => {
   expect(restore.code, restore.stderr).toBe(0);
   const read = `console.log((await notes.get("k")).value); await db.close();`;
   expect(await outputOf("read.mjs", opening("./restored") + read)).toBe("kept\n");
+});
+
+test("a clone without a C compiler runs the README's example as printed, and refuses a stale build", async () => {
+  const [clone, bin] = [newDir(), newDir()];
+  // A copy has the uncommitted changes too.
+  for (const name of ["engine", "native", "package.json", "package-lock.json", "bunfig.toml", "tsconfig.json"]) {
+    cpSync(join(ROOT, name), join(clone, name), { recursive: true });
+  }
+  mkdirSync(join(clone, ".git"));
+  // Links save an installation. The cache may hold a compiled native library.
+  mkdirSync(join(clone, "node_modules"));
+  for (const name of readdirSync(join(ROOT, "node_modules")).filter((each) => each !== ".cache")) {
+    symlinkSync(join(ROOT, "node_modules", name), join(clone, "node_modules", name));
+  }
+  symlinkSync(NODE_22.binary, join(bin, "node"));
+  symlinkSync(DENO.binary, join(bin, "deno"));
+  for (const name of ["npm", "npx", "sh"]) symlinkSync(Bun.which(name)!, join(bin, name));
+  const env = { ...RUNTIME_ENV, PATH: bin, XDG_CACHE_HOME: base, TMPDIR: base };
+  const shell = async (line: string): Promise<string> => {
+    rmSync(join(clone, "app-data"), { recursive: true, force: true });
+    return (await mustRun(["/bin/sh", "-c", line], { cwd: clone, env, timeoutMs: 600_000 })).stdout;
+  };
+
+  writeFileSync(join(clone, "app.mjs"), EXAMPLE);
+  const block = blocksOf(readPage("README.md"), "text").find(({ text }) => text.includes("app.mjs"))!;
+  const [build, node, bun, deno] = block.text.trim().split("\n");
+  await shell(build!);
+  for (const line of [node, bun, deno]) expect(await shell(line!), line).toMatch(EXAMPLE_OUTPUT);
+
+  appendFileSync(join(clone, "engine/embed/index.ts"), "\n");
+  for (const line of [node, deno])
+    await expect(shell(line!)).rejects.toThrow("since it was built: run `npm run build`");
 });

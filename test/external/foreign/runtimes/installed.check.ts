@@ -238,8 +238,10 @@ describe("Deno", () => {
   });
 });
 
-describe("the examples of docs/testing.md", () => {
-  const [vitest, jest, nodeTest, denoTest] = blocksOf(readPage("docs/testing.md"), "js").map(({ text }) => text);
+describe("the examples of docs/develop/testing.md", () => {
+  const [vitest, jest, nodeTest, denoTest] = blocksOf(readPage("docs/develop/testing.md"), "js").map(
+    ({ text }) => text,
+  );
   const example = async (text: string, file: string, command: readonly string[]): Promise<string> => {
     writeFileSync(join(cwd, file), text);
     const { stderr, stdout } = await mustRun([...command, file], { cwd, env: RUNTIME_ENV, timeoutMs: WAIT_MS_MAX });
@@ -275,7 +277,7 @@ describe("the examples of docs/testing.md", () => {
   });
 });
 
-describe("the toolchains of docs/toolchains.md", () => {
+describe("the toolchains of docs/reference/toolchains.md", () => {
   const jest = [
     "node_modules/jest/bin/jest.js",
     "--runInBand",

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, setDefaultTimeout } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { bundleForNodejs } from "../../../../engine/cli/package/nodejs_bundle.ts";
+import { bundleForNodejs } from "../../../../engine/packaging/nodejs_bundle.ts";
 import { S3_CLIENT, s3ClientContract } from "../../../support/objects/s3_client_contract.ts";
 import { OTHER_RUNTIMES, ROOT, installRuntimes } from "../../../support/runtimes/runtimes.ts";
 

@@ -1,6 +1,7 @@
 /** The broker writes just after the backup's point in time, so only some of the copied logs have the change. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, readdirSync, rmSync } from "node:fs";
+import { openDatabase } from "../../../../engine/embed/index.ts";
 import { LiveNode } from "../../../../engine/tools/backup/live_node.ts";
 import { takeBackup } from "../../../../engine/tools/backup/take_backup.ts";
 import { withBackups } from "../../../../engine/cli/backup/backup_tools.ts";
@@ -52,4 +53,26 @@ test.each([
   );
   await using copy = await restored(backups, path());
   expect(copy.values("t")).toEqual([value, value]);
+});
+
+test("an atomic write whose fsync spans the backup's time is restored whole", async () => {
+  const [dir, later, backups] = [path(), path(), path()];
+  const write = async (target: string, value: string) => {
+    await using db = await openDatabase(target);
+    const topic = await db.topic("t", { partitions: 2, values: "text" });
+    await db.atomic().append(topic, { value }, { partition: 0 }).append(topic, { value }, { partition: 1 }).commit();
+  };
+  await write(dir, "early");
+  cpSync(dir, later, { recursive: true });
+  await write(later, "late");
+  const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
+  // Each pass reads the checkpoints at its start and at its end.
+  const [checkpoints, arrivals] = [source.checkpoints.bind(source), [[], [], ["t-1"], ["t-0"]]];
+  source.checkpoints = () => {
+    for (const name of arrivals.shift() ?? []) cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
+    return checkpoints();
+  };
+  await withBackups(backups, "write", SILENT, (tools) => takeBackup(tools, source, { isFull: false, keep: 1 }));
+  await using copy = await restored(backups, path());
+  expect(copy.values("t")).toEqual(["early", "late", "early", "late"]);
 });

@@ -9,7 +9,7 @@ import { readRaftBatches } from "../../../../engine/cluster/metadata/log/metadat
 import { planStart } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
 import { encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { bootstrapRecords, decodeSnapshot } from "../../../../engine/cluster/metadata/log/snapshot.ts";
-import { parseSnapshotName } from "../../../../engine/cluster/raft/snapshot_file.ts";
+import { parseSnapshotName } from "../../../../engine/cluster/raft/snapshots/snapshot_file.ts";
 import type { Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import type { Golden, GoldenName } from "../../../support/golden.ts";
 import { unpackGolden } from "../../../support/golden.ts";

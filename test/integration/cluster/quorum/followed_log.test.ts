@@ -4,12 +4,12 @@ import { encodeRaftBatch } from "../../../../engine/cluster/metadata/log/metadat
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { featureLevelRecord } from "../../../../engine/cluster/metadata/image_records.ts";
-import { stampRaftBatch } from "../../../../engine/cluster/raft/raft_batch.ts";
+import { stampRaftBatch } from "../../../../engine/cluster/raft/log/raft_batch.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
-import { EMPTY_HISTORY } from "../../../../engine/cluster/raft/history.ts";
+import { EMPTY_HISTORY } from "../../../../engine/cluster/raft/history/history.ts";
 import { FollowedLog } from "../../../../engine/cluster/quorum/followed_log.ts";
 import { contentOf, imageSnapshot } from "../../../support/images.ts";
 import { DATA_DIR, NOW, codecs, crc32c, simulatedDisk } from "../../../support/log_harness.ts";

@@ -25,11 +25,10 @@ async function indexed(base = 0, dir = newFolder(), config = {}): Promise<string
   return dir;
 }
 
-test("every byte of a key and the seed affect its hash", () => {
+test("every byte of a key affects its hash", () => {
   const hashes = range(0, 9).flatMap((length) =>
-    range(0, length).map((at) => hashKey(new Uint8Array(length).fill(1, at, at + 1), 0, length, [1, 2])),
+    range(0, length).map((at) => hashKey(new Uint8Array(length).fill(1, at, at + 1), 0, length)),
   );
-  hashes.push(hashKey(Uint8Array.of(1), 0, 1, [1, 3]), hashKey(Uint8Array.of(1), 0, 1, [3, 2]));
   expect(new Set(hashes).size).toBe(hashes.length);
 });
 
@@ -51,12 +50,14 @@ const flip = (path: string, at: number) => {
   writeFileSync(path, bytes);
 };
 
-test.each<[string, (checkpoint: string, history: string) => void]>([
-  ["a bit of the table flips", (checkpoint) => flip(checkpoint, 400)],
-  ["the header is corrupt", (checkpoint) => flip(checkpoint, 5)],
-  ["the checkpoint is truncated", (checkpoint) => truncateSync(checkpoint, 300)],
-  ["a link of the history flips", (_, history) => flip(history, 40 * 2_000 + 28)],
-  ["the history is missing", (_, history) => rmSync(history)],
+test.each<[string, (manifest: string, run: string) => void]>([
+  ["a bit of the manifest flips", (manifest) => flip(manifest, 100)],
+  ["the manifest is truncated", (manifest) => truncateSync(manifest, 100)],
+  ["a bit of a block flips", (_, run) => flip(run, 80_000)],
+  ["a bit of the fences flips", (_, run) => flip(run, readFileSync(run).length - 1_000)],
+  ["a bit of the filter flips", (_, run) => flip(run, readFileSync(run).length - 1)],
+  ["a run is truncated", (_, run) => truncateSync(run, 80_000)],
+  ["a run is missing", (_, run) => rmSync(run)],
 ])("the index is rebuilt when %s", async (_, damage) => {
   const dir = await indexed();
   damage(...(indexFiles(dir).map((name) => join(dir, "t-0", name)) as [string, string]));
@@ -110,9 +111,9 @@ test("the index forgets the keys that retention has deleted", async () => {
   const topic = await db.topic("t", { config: { "segment.bytes": 1 << 20, "retention.bytes": 1 << 20 } });
   await topic.append(range(0, 60_000).map((n) => ({ key: `k${n >> 1}`, value: "x".repeat(100) })));
   await topic.get("k0");
-  const [before] = indexFiles(dir);
+  const before = indexFiles(dir).filter((name) => name.startsWith("millrace.keys-"));
   await topic.cleanUp();
-  await until("the first build is replaced", () => !indexFiles(dir).includes(before!));
+  await until("the first run is gone", () => before.some((name) => !indexFiles(dir).includes(name)));
   expect([await topic.get("k0"), (await topic.get("k29999"))?.offset]).toEqual([null, 59_999]);
 });
 

@@ -132,6 +132,7 @@ test("whenever a transaction is interrupted, the next open has all of it or noth
     if (!copies.has(key)) copies.set(key, copyOf(dir));
   }
   await committed;
+  copies.set("acknowledged", copyOf(dir));
   const outcomes = new Set<string>();
   for (const copy of copies.values()) {
     await using again = await open(copy);
@@ -191,4 +192,21 @@ test("a Kafka client's transaction counts only once it commits", async () => {
     await producer.disconnect();
   }
   expect(await valuesOf(topic.read({ key: "a" }))).toEqual([0, "ours", "theirs"]);
+});
+
+test("a record that could not be read back is refused", async () => {
+  await using db = await open();
+  const topic = await db.topic("t");
+  const coded = await db.topic<unknown>("t", {
+    values: { encode: (value) => Buffer.from(String(value)), decode: String },
+  });
+  const promise = Promise.resolve(1);
+  for (const value of [promise, { user: promise }, [new Map([[1, 2]])], new ArrayBuffer(1), new Error("lost")]) {
+    expect(await codeOf(topic.append({ value }))).toBe("USAGE");
+  }
+  for (const headers of [{ "\ud800": "" }, promise as never])
+    expect(await codeOf(topic.append({ value: 1, headers }))).toBe("USAGE");
+  expect(await codeOf(coded.append({ value: promise }))).toBe("USAGE");
+  await topic.append({ value: { then: "{}", empty: {} } });
+  expect(await valuesOf(topic.read())).toEqual([{ then: "{}", empty: {} }]);
 });

@@ -100,11 +100,13 @@ class Reader {
     this.#isSlow = isSlow;
   }
 
-  async connect(port: number): Promise<this> {
+  async connect(port: number, isPaused = false): Promise<this> {
     this.socket = await Bun.connect({
       hostname: "127.0.0.1",
       port,
       socket: {
+        // Deno may deliver the whole response before the caller's `await` continues.
+        open: (socket) => void (isPaused && socket.pause()),
         data: (socket, bytes) => {
           this.#pieces.push(bytes);
           this.received += bytes.length;
@@ -174,11 +176,7 @@ describe.each(REACTOR_NETS)("%s", (netName, net) => {
   test("readers that vanish, or are closed, in the middle leave the others alone", async () => {
     const { listener, served } = serve(net, () => file);
     const stuck: Reader[] = [];
-    for (let index = 0; index < 8; index++) {
-      const reader = await new Reader(false).connect(listener.port);
-      reader.socket!.pause();
-      stuck.push(reader);
-    }
+    for (let index = 0; index < 8; index++) stuck.push(await new Reader(false).connect(listener.port, true));
     await until(() => served.length === 8 && served.slice(1).every(({ socket }) => socket.pendingBytes! > 0), "all are full");
     for (let index = 0; index < 4; index++) stuck[index]!.socket!.terminate();
     for (const { socket } of served.slice(4)) socket.close();
@@ -202,11 +200,7 @@ describe.each(REACTOR_NETS)("%s", (netName, net) => {
     const files = [file, removed, cut]; // the first one stays as it is
     const { listener, served } = serve(net, () => files[served.length]!);
     const readers: Reader[] = [];
-    for (const _ of files) {
-      const reader = await new Reader(false).connect(listener.port);
-      reader.socket!.pause();
-      readers.push(reader);
-    }
+    for (const _ of files) readers.push(await new Reader(false).connect(listener.port, true));
     await until(() => served.length === 3 && served.slice(1).every(({ socket }) => socket.pendingBytes! > 0), "all are full");
     removed.remove();
     truncateSync(cut.path, 1000);

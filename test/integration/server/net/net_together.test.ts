@@ -46,7 +46,8 @@ class Answering implements SocketHandler {
     this.#isBlocked = false;
     if (this.#sent === TOTAL_BYTES) return this.#last(this.#socket);
     const length = Math.min(1 + ((this.#sent * 13) % 17_000), TOTAL_BYTES - this.#sent);
-    const bytes = Uint8Array.from({ length }, (_, index) => byteAt(this.#reader, this.#sent + index));
+    const bytes = new Uint8Array(length);
+    for (let at = 0; at < length; at++) bytes[at] = byteAt(this.#reader, this.#sent + at);
     const taken = this.#socket.write(bytes, 0, length);
     if (taken === SOCKET_CLOSED) return;
     this.#sent += taken;
@@ -68,8 +69,8 @@ async function read(port: number, reader: number): Promise<{ have: number; wrong
     socket: {
       open: (socket) => void socket.write(Uint8Array.of(reader)),
       data(socket, bytes) {
-        for (const byte of bytes) {
-          if (byte !== byteAt(reader, have) && wrong < 0) wrong = have;
+        for (let at = 0; at < bytes.length; at++) {
+          if (bytes[at] !== byteAt(reader, have) && wrong < 0) wrong = have;
           have++;
         }
         if (reader % 2 === 1 || ++chunks % 4 > 0) return;

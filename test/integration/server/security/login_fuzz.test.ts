@@ -10,7 +10,7 @@ import { OauthExchange } from "../../../../engine/server/security/oauth_exchange
 import { PlainUsers, ScramExchange } from "../../../../engine/server/security/sasl_exchange.ts";
 import { SystemClock } from "../../../../engine/io/clock.ts";
 import { clientKeyOf, keptKeysOf, maskedKey } from "../../../../engine/io/crypto/scram_keys.ts";
-import { trustedOf } from "../../../../engine/io/crypto/trust_store.ts";
+import { trustedOf } from "../../../../engine/io/pki/trust_store.ts";
 import { parseJaas } from "../../../../engine/core/config/jaas.ts";
 import { validateClaims } from "../../../../engine/core/model/jwt.ts";
 import { parsePrincipalRules } from "../../../../engine/core/config/principal_rules.ts";
@@ -186,4 +186,11 @@ fuzz("a damaged trust store of Java is read or refused", (chance) => {
   } catch (error) {
     expect(error).toBeInstanceOf(RangeError);
   }
+});
+
+const BER = readFileSync(join(import.meta.dir, "../../../support/certificates/trusted_ber.p12"));
+
+test("a truncated PKCS12 store is refused", () => {
+  for (let end = 0; end < BER.length; end++)
+    expect(() => trustedOf(BER.subarray(0, end), "secret")).toThrow(RangeError);
 });

@@ -252,3 +252,15 @@ test("unsigned tokens are taken where their handler is named", async () => {
   expect(await logIn(rsa(body), "", open)).toMatchObject({ code: 58 });
   await open.stop();
 });
+
+test("an empty expected issuer is unset, as in Kafka", async () => {
+  const broker = await startSecured({
+    "listener.name.login.sasl.enabled.mechanisms": "OAUTHBEARER",
+    "listener.name.login.oauthbearer.sasl.server.callback.handler.class":
+      "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "sasl.oauthbearer.jwks.endpoint.url": `http://127.0.0.1:${provider.port}/keys`,
+    "sasl.oauthbearer.expected.issuer": "",
+    "sasl.oauthbearer.expected.audience": "kafka",
+  });
+  expect((await logIn(rsa(claims()), "", broker).finally(() => broker.stop())).code).toBe(0);
+});

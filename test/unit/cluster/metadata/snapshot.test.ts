@@ -1,14 +1,14 @@
 /** Records, batches and snapshots: what is written reads back, and what is damaged or newer is told. */
 import { describe, expect, test } from "bun:test";
 import { encodeRaftBatch, readRaftBatches } from "../../../../engine/cluster/metadata/log/metadata_batch.ts";
-import { parseSnapshotName, snapshotFileName } from "../../../../engine/cluster/raft/snapshot_file.ts";
+import { parseSnapshotName, snapshotFileName } from "../../../../engine/cluster/raft/snapshots/snapshot_file.ts";
 import { DataDirectoryError } from "../../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import { decodeSnapshot } from "../../../../engine/cluster/metadata/log/snapshot.ts";
-import { stampRaftBatch } from "../../../../engine/cluster/raft/raft_batch.ts";
+import { stampRaftBatch } from "../../../../engine/cluster/raft/log/raft_batch.ts";
 import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
-import { formatQuorumState, parseQuorumState } from "../../../../engine/cluster/raft/quorum_state.ts";
+import { formatQuorumState, parseQuorumState } from "../../../../engine/cluster/raft/election/quorum_state.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 import { bootstrapped, contentOf, imageSnapshot, numberedId } from "../../../support/images.ts";
 

@@ -10,9 +10,9 @@ import {
   isSameReplica,
   restored,
   step,
-} from "../../../../engine/cluster/raft/election.ts";
-import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/raft/election.ts";
-import { commitPoint } from "../../../../engine/cluster/raft/log_agreement.ts";
+} from "../../../../engine/cluster/raft/election/election.ts";
+import type { Election, ElectionEvent, Role } from "../../../../engine/cluster/raft/election/election.ts";
+import { commitPoint } from "../../../../engine/cluster/raft/log/log_agreement.ts";
 import { numberedId } from "../../../support/images.ts";
 import { RULES, search } from "./search.ts";
 

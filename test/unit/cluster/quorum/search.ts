@@ -8,14 +8,14 @@ import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { EpochHistory } from "../../../../engine/storage/log/epoch_history.ts";
 import type { EpochEntry } from "../../../../engine/storage/log/epoch_history.ts";
 import type { LeaderEpoch, Offset } from "../../../../engine/core/model/offsets.ts";
-import { decideVote, restored, step } from "../../../../engine/cluster/raft/election.ts";
-import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/raft/election.ts";
+import { decideVote, restored, step } from "../../../../engine/cluster/raft/election/election.ts";
+import type { Ballot, Election, ElectionEvent } from "../../../../engine/cluster/raft/election/election.ts";
 import {
   commitPoint,
   truncationOffset,
   isUpToDate,
   placeOfFollower,
-} from "../../../../engine/cluster/raft/log_agreement.ts";
+} from "../../../../engine/cluster/raft/log/log_agreement.ts";
 
 export interface Limits {
   readonly epochs: number;

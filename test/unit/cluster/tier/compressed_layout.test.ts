@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { zstdCompressSync } from "node:zlib";
-import { decompress, framesFor, parseFrameTable } from "../../../../engine/cluster/tier/compressed_layout.ts";
-import { FrameReader } from "../../../../engine/cluster/tier/frame_reader.ts";
+import { decompress, framesFor, parseFrameTable } from "../../../../engine/cluster/tier/objects/compressed_layout.ts";
+import { FrameReader } from "../../../../engine/cluster/tier/reads/frame_reader.ts";
 import { rangesOf } from "../../../../engine/io/object_store.ts";
 import type { ByteRange, ObjectStore } from "../../../../engine/io/object_store.ts";
 

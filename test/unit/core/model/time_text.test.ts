@@ -72,6 +72,20 @@ describe("a date and time", () => {
   test("an abbreviation of several zones is known only in one of them", () => {
     expect([480, -360, 0].map((local) => parseZone("CST", local))).toEqual([480, -360, null]);
   });
+
+  test.each([
+    ["Asia/Manila", "PST", 480, 480],
+    ["Asia/Singapore", "PST", 480, -480],
+    ["America/Havana", "CDT", -240, -240],
+    ["America/Havana", "CST", -300, -300],
+    ["America/New_York", "CDT", -240, -300],
+    ["Europe/Dublin", "IST", 60, 60],
+    ["Europe/Berlin", "IST", 60, null],
+  ])("a machine in %s reads %s by its zone, not by its offset", (TZ, name, localMinutes, minutes) => {
+    const source = JSON.stringify(require.resolve("../../../../engine/core/model/time_zone_text.ts"));
+    const script = `String(require(${source}).parseZone("${name}", ${localMinutes}))`;
+    expect(Bun.spawnSync([process.execPath, "-p", script], { env: { TZ } }).stdout.toString()).toBe(`${minutes}\n`);
+  });
 });
 
 describe("a duration", () => {

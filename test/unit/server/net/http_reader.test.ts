@@ -18,7 +18,7 @@ function read(text: string, size: () => number = () => text.length): string[] {
     for (let step = reader.next(); step.kind !== "incomplete"; step = reader.next()) {
       if (step.kind === "refused") return [...found, step.status];
       if (step.kind === "headTooLarge") return [...found, step.kind];
-      if (step.kind === "continue") found.push(step.kind);
+      if (step.kind !== "request") found.push(step.kind);
       else found.push([step.head.path, step.head.query, step.head.isPersistent, Buffer.from(step.body)].join(" "));
     }
     expect(reader.heldBytes).toBeLessThanOrEqual(LIMITS.headBytesMax + LIMITS.bodyBytesMax);

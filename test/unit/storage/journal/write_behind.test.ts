@@ -18,6 +18,7 @@ import {
   readValues,
 } from "../../../support/log_harness.ts";
 import { ReceiptWriter, readReceipts } from "../../../../engine/storage/journal/receipts.ts";
+import { ReceiveBuffer } from "../../../support/simulated/receive_buffers.ts";
 
 const COMMIT = { flushMode: "commit" } as const;
 const SEGMENT = `${DATA}/t-0/00000000000000000000.log`;
@@ -39,6 +40,17 @@ async function world(settings: Partial<JournalSettings> = {}, topic = "t") {
     await settled;
     sent.push(value);
   };
+  /** The socket's loan ends with the acknowledgement. */
+  const receive = async (bytes: number) => {
+    const value = `${sent.length}`.padEnd(bytes, ".");
+    const buffer = new ReceiveBuffer(makeBatch([value]));
+    const { settled } = appended(log, buffer.bytes);
+    opened.clock.endTick();
+    await settled;
+    buffer.unpin();
+    sent.push(value);
+    return buffer;
+  };
   await send();
   await send();
   const writes = { count: 0, areRefused: false };
@@ -53,7 +65,7 @@ async function world(settings: Partial<JournalSettings> = {}, topic = "t") {
       await microtasks();
     }
   };
-  return { ...opened, disk, log, pass, send, sent, writes };
+  return { ...opened, disk, log, pass, receive, send, sent, writes };
 }
 
 const valuesOn = (disk: SimulatedDisk) => readValues(openDirectory({ disk }).log("t", 0, COMMIT));
@@ -246,4 +258,34 @@ test("a read-only log refuses a segment that a power cut has left shorter than t
   const disk = before.crash({});
   const place = { disk, codecs, dir: DATA, topic: "t", partition: 0, topicId: topicIdOf("t") };
   expect(() => new ReadOnlyLog({ ...place, journaled: journaledRuns(disk, DATA) })).toThrow("millrace recover");
+});
+
+test("a large batch stays in its receive buffer until the segment has it, and a small one is copied", async () => {
+  const { disk, log, pass, receive, sent } = await world();
+  const buffers = [await receive(10_000), await receive(100), await receive(50_000)];
+  expect(buffers.map(({ pins }) => pins)).toEqual([1, 0, 1]);
+  expect(readValues(log)).toEqual(sent);
+  expect(valuesOn(disk.crash({}))).toEqual(sent);
+  await pass(200);
+  expect(buffers.map(({ pins }) => pins)).toEqual([0, 0, 0]);
+  expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
+});
+
+test("while the segment refuses writes, pins stay within their budget and later batches are copied", async () => {
+  const { disk, log, pass, receive, sent, writes } = await world({ pinnedBytesMax: 35_000 });
+  writes.areRefused = true;
+  const buffers = [];
+  for (let count = 0; count < 8; count++) buffers.push(await receive(10_000).catch(() => null));
+  expect(buffers.filter((buffer) => buffer?.pins === 1).length).toBeWithin(1, 4);
+  expect(readValues(log)).toEqual(sent);
+  writes.areRefused = false;
+  await pass(400);
+  expect(buffers.filter((buffer) => buffer?.pins === 1)).toEqual([]);
+  expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
+});
+
+test("pins are released early, before they use up their budget", async () => {
+  const { log, receive, sent } = await world({ pinnedBytesMax: 100_000 });
+  for (let count = 0; count < 30; count++) expect((await receive(10_000)).pins).toBe(1);
+  expect(readValues(log)).toEqual(sent);
 });

@@ -1,7 +1,0 @@
-apiVersion: v2
-name: millrace
-description: A Kafka-compatible broker, as a StatefulSet of one or more nodes
-type: application
-version: 0.1.0
-appVersion: 0.1.0
-kubeVersion: ">=1.27.0-0"

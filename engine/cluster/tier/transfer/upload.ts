@@ -1,0 +1,151 @@
+/** Copying one sealed segment. Promises reject with KafkaError. */
+import { readInt32, writeInt32 } from "../../../core/base/int64.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import type { DiskFile } from "../../../io/disk.ts";
+import { scans } from "../../../io/scans.ts";
+import { formatEpochCheckpoint } from "../../../storage/log/epoch_checkpoint.ts";
+import type { Log } from "../../../storage/log/log.ts";
+import { replayProducers } from "../../../storage/producers/producer_replay.ts";
+import { encodeProducerSnapshot, parseProducerSnapshot } from "../../../storage/producers/producer_snapshot.ts";
+import { ProducerState } from "../../../storage/producers/producer_state.ts";
+import { OFFSET_ENTRY_BYTES } from "../../../storage/segment/offset_index.ts";
+import type { SealedSegment } from "../../../storage/segment/sealed_segment.ts";
+import { SNAPSHOT_SUFFIX, segmentPath } from "../../../storage/segment/segment_names.ts";
+import { TIME_ENTRY_BYTES } from "../../../storage/segment/time_index.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import { fileSource } from "./file_source.ts";
+import { newestMsOf } from "../local_segments.ts";
+import { formatManifest, joinIndexes, keysOf } from "../objects/object_layout.ts";
+import type { Indexes } from "../objects/object_layout.ts";
+import { SegmentState, epochsWithin } from "../catalog/remote_segment.ts";
+import type { PartitionId, RemoteSegment } from "../catalog/remote_segment.ts";
+import type { TierContext } from "../tier_context.ts";
+import type { SegmentFile } from "./transfers.ts";
+
+export interface Upload {
+  readonly partition: PartitionId;
+  readonly log: Log;
+  readonly local: SealedSegment;
+  /** Below that of `local` when the copy also stands for empty segments before it. */
+  readonly baseOffset: Offset;
+  readonly nextOffset: Offset;
+  /** Throws KafkaError once this node must abort the upload. */
+  requireLeading(): void;
+  /** Rejects unless the objects have gone to this cluster's store. */
+  confirmStore(): Promise<void>;
+  /** Called for a copy that will never be finished. */
+  abandon(segment: RemoteSegment): void;
+}
+
+/** verify -> COPY_STARTED -> three objects -> COPY_FINISHED. So the catalog knows of every object. */
+export async function uploadSegment(context: TierContext, catalog: Catalog, upload: Upload): Promise<RemoteSegment> {
+  const { counts, settings, transfers } = context;
+  const { log, partition, requireLeading } = upload;
+  const [file, indexes] = [await verifiedFile(context, upload), await indexesOf(context, upload)];
+  const segment = describe(context, upload, indexes);
+  const keys = keysOf(settings.keyPrefix, partition, segment);
+  const manifest = formatManifest({ ...settings, partition, segment, indexes, nowMs: segment.copiedAtMs });
+  try {
+    await catalog.publish(partition, [{ kind: "added", segment }]);
+    const permit = (bytes: number): Promise<void> => context.pace("upload", bytes).then(requireLeading);
+    await transfers.putSegment(keys.log, file, { disk: log.disk, permit });
+    await transfers.put(keys.indexes, joinIndexes(indexes));
+    // Verify again: the upload reread the file, and a rebuilt catalog trusts every copy with a manifest.
+    await verifiedFile(context, upload);
+    requireLeading();
+    await transfers.put(keys.manifest, manifest);
+    await upload.confirmStore();
+    requireLeading();
+  } catch (error) {
+    upload.abandon(segment);
+    throw error;
+  }
+  const list = await catalog.publish(partition, [
+    { kind: "updated", id: segment.id, state: SegmentState.COPY_FINISHED },
+  ]);
+  const listed = list.covering(segment.baseOffset).find(({ id }) => id === segment.id);
+  if (listed !== undefined) {
+    counts.copiedBytes += segment.sizeBytes;
+    return listed;
+  }
+  upload.abandon(segment);
+  throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "another leader has deleted the copy meanwhile");
+}
+
+/** A damaged segment is not copied: its other replicas can still repair it. */
+async function verifiedFile({ transfers }: TierContext, upload: Upload): Promise<SegmentFile> {
+  const { local, log, nextOffset: upTo, requireLeading } = upload;
+  const epochs = epochsWithin(log.epochs.entries, local.baseOffset, upTo);
+  const file = { epochs, path: local.file.path, sizeBytes: local.readableBytes, from: local.baseOffset, upTo };
+  try {
+    await transfers.verifySegment(file, { disk: log.disk });
+  } catch (error) {
+    requireLeading(); // else the path may have named another file
+    if (error instanceof KafkaError && error.errorCode === ErrorCode.CORRUPT_MESSAGE)
+      log.damage.suspect(local.baseOffset);
+    throw error;
+  }
+  return file;
+}
+
+async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<Uint8Array>> {
+  const { local, log, nextOffset, requireLeading } = upload;
+  const whole = (file: DiskFile, length: number): Promise<Uint8Array> =>
+    fileSource(file, length, context.clock).read({ position: 0, length });
+  requireLeading();
+  const offset = await whole(local.files.offsetIndex, local.offsetIndexBytes);
+  requireLeading();
+  const timestamp = await whole(local.files.timeIndex, local.timeIndexBytes);
+  requireLeading();
+  const shift = local.baseOffset - upload.baseOffset;
+  return {
+    offset: shifted(offset, OFFSET_ENTRY_BYTES, 0, shift),
+    timestamp: shifted(timestamp, TIME_ENTRY_BYTES, BigInt64Array.BYTES_PER_ELEMENT, shift),
+    producerSnapshot: producersAt(context, log, nextOffset),
+    leaderEpoch: formatEpochCheckpoint(log.epochs.entries.filter(({ startOffset }) => startOffset < nextOffset)),
+    transaction: local.abortedTransactions(),
+  };
+}
+
+/** A roll leaves a snapshot. One that is lost is replayed from an earlier one. */
+function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Array {
+  const { clock, producerExpirationMs, scanner } = host.environment;
+  const producers = new ProducerState(producerExpirationMs);
+  producers.load([], log.logStartOffset, clock.wallMs());
+  for (const at of log.snapshotOffsets.filter((each) => each <= offset).reverse()) {
+    const bytes = log.disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
+    const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
+    if (!snapshot.ok) continue;
+    if (at === offset) return bytes;
+    producers.load(snapshot.value, at, clock.wallMs());
+    break;
+  }
+  replayProducers(producers, log.readableSegments, scanner, offset);
+  producers.settle();
+  return encodeProducerSnapshot(producers.snapshot(), scans().crc32c);
+}
+
+function describe({ host }: TierContext, upload: Upload, indexes: Indexes<Uint8Array>): RemoteSegment {
+  const { baseOffset, local, log, nextOffset } = upload;
+  return {
+    id: host.environment.random.uuid(),
+    baseOffset,
+    nextOffset,
+    maxTimestamp: newestMsOf(log, local),
+    sizeBytes: local.readableBytes,
+    brokerId: host.nodeId,
+    copiedAtMs: host.environment.clock.wallMs(),
+    hasAborted: indexes.transaction.length > 0,
+    epochs: epochsWithin(log.epochs.entries, baseOffset, nextOffset),
+  };
+}
+
+/** Index entries count from the segment's base offset, which is `shift` lower in the copy. */
+function shifted(index: Uint8Array, entryBytes: number, offsetAt: number, shift: number): Uint8Array {
+  if (shift === 0) return index;
+  const copy = new Uint8Array(index);
+  for (let at = offsetAt; at < copy.length; at += entryBytes) writeInt32(copy, at, readInt32(copy, at) + shift);
+  return copy;
+}

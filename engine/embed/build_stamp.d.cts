@@ -1,0 +1,2 @@
+export function stampBuild(build: () => Promise<void>): Promise<void>;
+export function isStaleClone(): boolean;

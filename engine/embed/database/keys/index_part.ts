@@ -1,0 +1,54 @@
+import { hashKey } from "./key_hash.ts";
+import type { RecordLocation } from "./record_location.ts";
+
+/** The bytes of a key as Latin-1 characters. Such strings sort like the bytes, and can be the keys of a Map. */
+export type BinaryKey = string;
+
+export function binaryOf(bytes: Uint8Array): BinaryKey {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+export function bytesOf(key: BinaryKey): Uint8Array {
+  return Buffer.from(key, "latin1");
+}
+
+/** A key in the forms that a lookup needs. */
+export class SearchKey {
+  readonly bytes: Uint8Array;
+  readonly binary: BinaryKey;
+  readonly hash: number;
+
+  /** `text`, of which `bytes` is the UTF-8, saves a conversion if it is ASCII. */
+  constructor(bytes: Uint8Array, text?: string) {
+    this.bytes = bytes;
+    this.binary = text?.length === bytes.length ? text : binaryOf(bytes);
+    this.hash = hashKey(bytes, 0, bytes.length);
+  }
+}
+
+/** At most `count` records of a key in [from, to). */
+export interface HistoryQuery {
+  readonly key: SearchKey;
+  readonly from: number;
+  readonly to: number;
+  readonly isReverse: boolean;
+  readonly count: number;
+}
+
+/** The keys in [from, to). */
+export interface KeyRange {
+  readonly from: BinaryKey;
+  readonly to: BinaryKey | null;
+  readonly isReverse: boolean;
+}
+
+export type LatestOfKey = readonly [key: BinaryKey, location: RecordLocation];
+
+/** Indexes one range of offsets. A run's methods throw PendingRead and CorruptIndex. */
+export interface IndexPart {
+  latest(key: SearchKey): RecordLocation | null;
+  /** Adds to `found` until that has `query.count` locations. */
+  history(query: HistoryQuery, found: RecordLocation[]): void;
+  /** Begins at the near end of the range, and ignores the other. It is valid until the part's next use. */
+  keys(range: KeyRange): Iterator<LatestOfKey, void>;
+}

@@ -1,0 +1,46 @@
+import type { Clock } from "../../../io/clock.ts";
+import type { Disk, DiskFile } from "../../../io/disk.ts";
+import { PendingRead } from "../../../storage/segment/pending_read.ts";
+
+const QUICK_MS_MAX = 5;
+/** A slow read sends the next ones off the loop for this many times its duration. */
+const PENALTY = 20;
+
+/**
+ * Small random reads. A thread costs several times the CPU of the read itself, so the event loop reads from a fast disk
+ * as SQLite does. After a slow read, and while a broker serves the directory, it reads only from the page cache.
+ */
+export class QuickReads {
+  readonly #disk: Disk;
+  readonly #clock: Clock;
+  #slowUntilMs = -Infinity;
+  #mustBlock = false;
+
+  constructor(disk: Disk, clock: Clock) {
+    this.#disk = disk;
+    this.#clock = clock;
+  }
+
+  /** Returns the number of bytes read. Throws PendingRead and DiskFault. */
+  read(file: DiskFile, target: Uint8Array, length: number, position: number): number {
+    const startMs = this.#clock.monotonicMs();
+    if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.#disk.hasThreads)) {
+      if (file.readCached(target, 0, length, position) === length) return length;
+      throw PendingRead.onDisk(() => file.warm(position, length));
+    }
+    const count = file.read(target, 0, length, position);
+    const tookMs = this.#clock.monotonicMs() - startMs;
+    if (tookMs > QUICK_MS_MAX) this.#slowUntilMs = startMs + PENALTY * tookMs;
+    return count;
+  }
+
+  /** For work that has had its pages read in, and must make progress even if they were evicted again. */
+  blocking<Result>(work: () => Result): Result {
+    this.#mustBlock = true;
+    try {
+      return work();
+    } finally {
+      this.#mustBlock = false;
+    }
+  }
+}

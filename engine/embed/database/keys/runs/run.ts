@@ -1,0 +1,111 @@
+/**
+ * An immutable, sorted index of the records in one range of offsets.
+ *
+ *   block ... | fences | Bloom filter
+ *
+ * Only the fences and the filter stay in memory.
+ */
+import { bytesOf } from "../index_part.ts";
+import type { HistoryQuery, IndexPart, KeyRange, LatestOfKey, SearchKey } from "../index_part.ts";
+import type { RecordLocation } from "../record_location.ts";
+import type { Block } from "./block.ts";
+import { BloomFilter } from "./bloom_filter.ts";
+import { RunCursor } from "./run_cursor.ts";
+import type { Extent, RunStore } from "./run_store.ts";
+import { BlockCache } from "./block_cache.ts";
+import { Fences } from "./fences.ts";
+
+export interface RunSummary {
+  readonly firstOffset: number;
+  readonly lastOffset: number;
+  /** It may be too high. */
+  readonly keyCount: number;
+  readonly sizeBytes: number;
+  readonly fences: Extent;
+  readonly filter: Extent;
+}
+
+export class Run implements IndexPart {
+  readonly store: RunStore;
+  readonly summary: RunSummary;
+  readonly #fences: Fences;
+  readonly #filter: BloomFilter;
+  /** By block. */
+  readonly #cacheAddresses: Float64Array;
+  /** Lookups are synchronous, so they can share it. */
+  readonly #cursor: RunCursor;
+
+  /** Throws as RunStore.read. */
+  constructor(store: RunStore, summary: RunSummary) {
+    const { fences, filter } = summary;
+    this.store = store;
+    this.summary = summary;
+    this.#fences = new Fences(store, fences);
+    this.#filter = new BloomFilter(filter.length);
+    store.read(filter, this.#filter.bytes);
+    this.#cacheAddresses = new Float64Array(this.#fences.count);
+    this.#cursor = this.newCursor();
+  }
+
+  newCursor(): RunCursor {
+    return new RunCursor(this.store, this.#fences);
+  }
+
+  latest({ bytes, hash }: SearchKey): RecordLocation | null {
+    const index = this.#filter.mayHave(hash) ? this.#fences.blockBefore(bytes, Infinity) : -1;
+    return index < 0 ? null : this.#cachedBlock(index).latest(bytes);
+  }
+
+  history({ count, from, isReverse, key, to }: HistoryQuery, found: RecordLocation[]): void {
+    if (from > this.summary.lastOffset || to <= this.summary.firstOffset || !this.#filter.mayHave(key.hash)) return;
+    const cursor = this.#cursor;
+    let isValid = isReverse ? cursor.seekBefore(key.bytes, to) : cursor.seek(key.bytes, from);
+    for (; isValid && cursor.isOn(key.bytes); isValid = isReverse ? cursor.previous() : cursor.next()) {
+      const { location } = cursor;
+      if (location.offset < from || location.offset >= to || found.push(location) === count) return;
+    }
+  }
+
+  keys({ from, isReverse, to }: KeyRange): Iterator<LatestOfKey, void> {
+    return isReverse ? this.#keysBefore(to) : this.#keysFrom(from);
+  }
+
+  /** Valid until the next lookup in any run. Scans bypass the cache, so that they do not flush it. */
+  #cachedBlock(index: number): Block {
+    const cache = BlockCache.shared;
+    const { length } = this.#fences.locationOf(index);
+    const start = cache.startOf(this.#cacheAddresses[index]!);
+    if (start >= 0) {
+      cache.block.open(length, start);
+      return cache.block;
+    }
+    const { block } = this.#cursor;
+    this.#cursor.seekEndOf(index);
+    this.#cacheAddresses[index] = cache.add(block.bytes.subarray(0, length));
+    return block;
+  }
+
+  *#keysFrom(from: KeyRange["from"]): Generator<LatestOfKey, void> {
+    const cursor = this.#cursor;
+    for (let key = this.#keyIf(cursor.seek(bytesOf(from), 0)); key !== null;) {
+      const { location } = cursor;
+      const next = this.#keyIf(cursor.next());
+      if (next === key) cursor.seekBefore(bytesOf(key), Infinity);
+      else yield [key, location];
+      key = next;
+    }
+  }
+
+  *#keysBefore(to: KeyRange["to"]): Generator<LatestOfKey, void> {
+    const cursor = this.#cursor;
+    for (let key = this.#keyIf(to === null ? cursor.seekLast() : cursor.seekBefore(bytesOf(to), 0)); key !== null;) {
+      yield [key, cursor.location];
+      const previous = this.#keyIf(cursor.previous());
+      key = previous === key ? this.#keyIf(cursor.seekBefore(bytesOf(key), 0)) : previous;
+    }
+  }
+
+  #keyIf(isValid: boolean): string | null {
+    return isValid ? this.#cursor.block.keyOf(this.#cursor.entry) : null;
+  }
+}

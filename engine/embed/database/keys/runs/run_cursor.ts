@@ -1,0 +1,73 @@
+import type { RecordLocation } from "../record_location.ts";
+import { Block } from "./block.ts";
+import type { RunStore } from "./run_store.ts";
+import type { Fences } from "./fences.ts";
+
+/** A place among the entries of a run. Each move returns whether it is on an entry, and throws as RunStore.read. */
+export class RunCursor {
+  readonly block = new Block();
+  entry = -1;
+  readonly #store: RunStore;
+  readonly #fences: Fences;
+  #blockIndex = -1;
+  #bufferedIndex = -1;
+
+  constructor(store: RunStore, fences: Fences) {
+    this.#store = store;
+    this.#fences = fences;
+  }
+
+  get location(): RecordLocation {
+    return this.block.locationOf(this.entry);
+  }
+
+  isOn(key: Uint8Array): boolean {
+    return this.block.compareKey(this.entry, key) === 0;
+  }
+
+  /** Moves to the last entry before this key and offset, with one read at most. */
+  seekBefore(key: Uint8Array, offset: number): boolean {
+    if (!this.#enter(this.#fences.blockBefore(key, offset))) return false;
+    this.entry = this.block.countBefore(key, offset) - 1;
+    return true;
+  }
+
+  /** Moves to the first entry at or after this key and offset. */
+  seek(key: Uint8Array, offset: number): boolean {
+    this.seekBefore(key, offset);
+    return this.next();
+  }
+
+  seekLast(): boolean {
+    return this.seekEndOf(this.#fences.count - 1);
+  }
+
+  next(): boolean {
+    if (this.#blockIndex >= 0 && ++this.entry < this.block.count) return true;
+    this.entry = 0;
+    return this.#enter(this.#blockIndex + 1);
+  }
+
+  previous(): boolean {
+    return --this.entry >= 0 || this.seekEndOf(this.#blockIndex - 1);
+  }
+
+  seekEndOf(index: number): boolean {
+    if (!this.#enter(index)) return false;
+    this.entry = this.block.count - 1;
+    return true;
+  }
+
+  #enter(index: number): boolean {
+    this.#blockIndex = index;
+    if (index < 0 || index >= this.#fences.count) return false;
+    if (index === this.#bufferedIndex) return true;
+    const extent = this.#fences.locationOf(index);
+    this.#bufferedIndex = -1;
+    this.block.reserve(extent.length);
+    this.#store.read(extent, this.block.bytes);
+    this.block.open(extent.length);
+    this.#bufferedIndex = index;
+    return true;
+  }
+}

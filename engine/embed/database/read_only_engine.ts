@@ -1,0 +1,121 @@
+import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
+import { ReadOnlyPartition, readImage } from "../../cluster/store/read_only_partition.ts";
+import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
+import { Lifetime } from "../../io/async/lifetime.ts";
+import { ignore } from "../../io/async/wait.ts";
+import type { Cancel } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { Machine } from "../machine.ts";
+import { lossOf } from "../read_only_loss.ts";
+import type { Engine } from "./engine.ts";
+import { OpenPartition } from "./open_partition.ts";
+
+const SWEEP_MS = 1_000;
+/** Loading a large index again after each of the owner's small merges would cost more than their space is worth. */
+const DELETED_SHARE_MAX = 0.1;
+/** Large metadata is read again less often, so that it takes about this share of the time. */
+const METADATA_TIME_SHARE = 0.01;
+/** A pause of the process during one reading must not put off the next for long. */
+const METADATA_MS_MAX = 10_000;
+
+/** Reads the committed records of a data directory without its lock, and changes nothing in it. */
+export class ReadOnlyEngine implements Engine {
+  readonly machine: Machine;
+  readonly committing = null;
+  image: MetadataImage;
+  readonly #disk: Disk;
+  readonly #dir: string;
+  readonly #lifetime: Lifetime;
+  readonly #partitions = new Map<string, OpenPartition<ReadOnlyPartition>>();
+  #nextMetadataMs = 0;
+
+  constructor(disk: Disk, dir: string, machine: Machine) {
+    if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
+    this.machine = machine;
+    this.#disk = disk;
+    this.#dir = disk.realPath(dir);
+    this.#lifetime = new Lifetime(machine.clock);
+    this.image = this.currentImage();
+    this.#sweepLater();
+  }
+
+  currentImage(): MetadataImage {
+    return (this.image = readImage(this.#disk, this.#dir));
+  }
+
+  onImage(): Cancel {
+    return ignore;
+  }
+
+  async openTopic(topic: TopicImage): Promise<OpenPartition[]> {
+    return topic.partitions.map((_, index) => this.openPartition(topic, index));
+  }
+
+  openPartition({ id, name }: TopicImage, index: number): OpenPartition {
+    const opened = this.#partitions.get(`${id} ${index}`) ?? this.#open(name, index);
+    this.#partitions.set(`${id} ${index}`, opened);
+    return opened;
+  }
+
+  async release(pending: Promise<void>): Promise<void> {
+    this.#lifetime.stop();
+    await pending;
+    for (const opened of this.#partitions.values()) {
+      await opened.close();
+      opened.partition.close();
+    }
+  }
+
+  #sweepLater(): void {
+    this.#lifetime.after(SWEEP_MS, () => void this.#sweep());
+  }
+
+  /** An idle reader must not keep the owner from freeing a full disk. */
+  async #sweep(): Promise<void> {
+    for (const opened of this.#partitions.values()) {
+      try {
+        await opened.partition.log.closeDeletedFiles();
+        const deletedShare = (await opened.indexInUse?.deletedShare()) ?? 0;
+        if (this.#lifetime.isStopped) return;
+        if (deletedShare > DELETED_SHARE_MAX) await opened.dropIndex(false);
+      } catch (error) {
+        // The next read reports it.
+        if (!(error instanceof KafkaError)) throw error;
+      }
+    }
+    await this.#closeDeletedEmptyLogs();
+    this.#sweepLater();
+  }
+
+  /** A partition has no directory before its first record, so only the metadata shows that it was deleted. */
+  async #closeDeletedEmptyLogs(): Promise<void> {
+    const { clock } = this.machine;
+    const empty = Array.from(this.#partitions.values(), ({ partition }) => partition).filter(
+      ({ log }) => !log.isGone && log.readableSegments.length === 0,
+    );
+    if (empty.length === 0 || clock.monotonicMs() < this.#nextMetadataMs) return;
+    try {
+      const exists = (await this.#disk.identityLater(this.#dir)) !== null;
+      if (this.#lifetime.isStopped) return;
+      const startMs = clock.monotonicMs();
+      const image = exists ? readImage(this.#disk, this.#dir) : null;
+      this.#nextMetadataMs = startMs + Math.min((clock.monotonicMs() - startMs) / METADATA_TIME_SHARE, METADATA_MS_MAX);
+      // Its followers find a closed log gone at their next poll.
+      for (const { log, topicId } of empty) if (image?.topicById(topicId) === undefined) log.close();
+    } catch (error) {
+      // The owner or a restore may be replacing the files, so the next sweep tries again.
+      if (!(error instanceof KafkaError || error instanceof DataDirectoryError)) throw error;
+    }
+  }
+
+  #open(topic: string, index: number): OpenPartition<ReadOnlyPartition> {
+    const [disk, dir, { machine }] = [this.#disk, this.#dir, this];
+    const partition = ReadOnlyPartition.open(
+      { ...machine, disk, dir, topic, index, isRefreshManual: true },
+      this.image,
+    );
+    const loss = lossOf(disk, dir, partition);
+    if (loss !== null) throw new DataDirectoryError("DAMAGED", loss);
+    return new OpenPartition(partition, { machine, lifetime: this.#lifetime, transactionMsMax: 0 });
+  }
+}

@@ -1,0 +1,108 @@
+import type { Store } from "../../../cluster/store/store.ts";
+import { isCompacted } from "../../../core/config/log_config.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import { isInternalTopic } from "../../../core/model/topic_name.ts";
+import type { Lifetime } from "../../../io/async/lifetime.ts";
+import { ignore } from "../../../io/async/wait.ts";
+import type { Logger } from "../../../io/logger.ts";
+import { deletedBytesOf } from "../../../storage/cleaner/trim_front.ts";
+import type { Log } from "../../../storage/log/log.ts";
+import { enforceAndTell } from "../../../storage/log/logged_retention.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import { keepReserve } from "./reserve.ts";
+
+/** A database's default for log.segment.delete.delay.ms. Kafka's minute is meant for slow consumers. */
+export const DELETE_DELAY_MS = 1_000;
+
+const CHECK_MS = 1_000;
+/** The background leaves this much per partition, because a roll takes several fsyncs. */
+const SLACK_BYTES = 8 << 20;
+const ACTIVE_SHARE_MAX = 1 / 8;
+
+/**
+ * Keeps a database's disk use in proportion to its live records. Retention and compaction work on sealed segments, and
+ * Kafka seals one only at 1 GiB, so this rolls earlier. It also rewrites a segment that is mostly deleted.
+ */
+export class Reclaimer {
+  readonly #store: Store;
+  readonly #logger: Logger;
+  readonly #lifetime: Lifetime;
+  readonly #isInDatabase: (partition: Partition) => boolean;
+  /** The log start offset at the last complete pass. */
+  readonly #reclaimedTo = new WeakMap<Log, number>();
+  #queue: Promise<void> = Promise.resolve();
+  #lastWarning = "";
+
+  constructor(store: Store, logger: Logger, lifetime: Lifetime, isInDatabase: (partition: Partition) => boolean) {
+    this.#store = store;
+    this.#logger = logger;
+    this.#lifetime = lifetime;
+    this.#isInDatabase = isInDatabase;
+    lifetime.track(this.#run());
+  }
+
+  /** Rejects with KafkaError. */
+  reclaimNow(partition: Partition, slackBytes = 0): Promise<void> {
+    const done = this.#queue.then(() => this.#reclaim(partition, slackBytes));
+    this.#queue = done.catch(ignore);
+    return done;
+  }
+
+  async #run(): Promise<void> {
+    for (; !this.#lifetime.isStopped; await this.#lifetime.sleep(CHECK_MS)) {
+      if (this.#store.disk.fault !== null) return;
+      await keepReserve(this.#store).catch(this.#warn);
+      for (const partition of [...this.#store.partitions.opened()].filter((each) => this.#isDue(each))) {
+        if (!this.#lifetime.isStopped) await this.reclaimNow(partition, SLACK_BYTES).catch(this.#warn);
+      }
+    }
+  }
+
+  #isDue(partition: Partition): boolean {
+    const { log, topic } = partition;
+    if (!this.#isInDatabase(partition) && !isInternalTopic(topic)) return false;
+    return isRollDue(log) || log.logStartOffset > (this.#reclaimedTo.get(log) ?? 0);
+  }
+
+  async #reclaim(partition: Partition, slackBytes: number): Promise<void> {
+    const { log } = partition;
+    const { logStartOffset } = log;
+    if (log.isOpen && isRollDue(log)) await log.roll();
+    await this.#enforceRetention(partition);
+    if (this.#isMostlyDeleted(log, slackBytes) && log.sealedSegments.length === 0) {
+      await log.roll();
+      await this.#enforceRetention(partition);
+    }
+    if (this.#isMostlyDeleted(log, slackBytes) && !(await this.#store.trimFront(log))) return;
+    this.#reclaimedTo.set(log, logStartOffset);
+  }
+
+  /** Copying the rest and rebuilding the key index then costs less than writing the deleted records did. */
+  #isMostlyDeleted(log: Log, slackBytes: number): boolean {
+    if (!log.isOpen || log.config.remoteStorageEnable) return false;
+    return deletedBytesOf(log, this.#store.environment.scanner) > Math.max(slackBytes, log.sizeBytes / 2);
+  }
+
+  async #enforceRetention(partition: Partition): Promise<void> {
+    const { log } = partition;
+    // A pass that is already running may have started before records expired.
+    while (log.retention.running !== null) await log.retention.running;
+    await enforceAndTell(log, this.#logger, this.#store.clock.wallMs(), partition.highWatermark);
+    await log.retention.deletionSync;
+  }
+
+  readonly #warn = (error: unknown): void => {
+    if (!(error instanceof KafkaError)) throw error;
+    if (error.message !== this.#lastWarning)
+      this.#logger.warn("disk space could not be reclaimed", { reason: error.message });
+    this.#lastWarning = error.message;
+  };
+}
+
+function isRollDue(log: Log): boolean {
+  const { activeBytes, config, logStartOffset } = log;
+  if (activeBytes <= SLACK_BYTES || config.remoteStorageEnable) return false;
+  const losesRecords =
+    isCompacted(config) || config.retentionMs >= 0 || config.retentionBytes >= 0 || logStartOffset > 0;
+  return losesRecords && activeBytes > log.sizeBytes * ACTIVE_SHARE_MAX;
+}

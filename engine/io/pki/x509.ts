@@ -1,0 +1,54 @@
+/** The fields of an X.509 certificate (RFC 5280) that the certificate policy needs. */
+import { derOf, timeOf } from "./pem.ts";
+import { contentOf, elementAt, identifierOf, partsOf } from "../../core/model/der.ts";
+import type { Element } from "../../core/model/der.ts";
+
+export interface Certificate {
+  readonly der: Buffer;
+  readonly isVersion1: boolean;
+  /** The encoded names, one character for each byte. */
+  readonly subject: string;
+  readonly issuer: string;
+  readonly expiresAtMs: number;
+  /** An object identifier, like the keys of `extensions`. */
+  readonly signatureAlgorithm: string;
+  readonly publicKey: Element | undefined;
+  readonly extensions: ReadonlyMap<string, Uint8Array>;
+}
+
+const TAG_VERSION = 0xa0;
+const TAG_EXTENSIONS = 0xa3;
+
+/** Throws RangeError for anything but DER. */
+export function readCertificate(bytes: Uint8Array): Certificate {
+  const whole = elementAt(bytes, 0);
+  const fields = partsOf(partsOf(whole)[0]);
+  const isVersion1 = fields[0]?.tag !== TAG_VERSION;
+  const [, algorithm, issuer, validity, subject, publicKey, ...rest] = fields.slice(isVersion1 ? 0 : 1);
+  // An indefinite length reads as an empty element, and its end as an element with tag 0.
+  if (fields.some(({ tag }) => tag === 0)) throw new RangeError("an element of indefinite length");
+  const wrapped = rest.find(({ tag }) => tag === TAG_EXTENSIONS);
+  const extensions = wrapped === undefined ? [] : partsOf(partsOf(wrapped)[0]).map(partsOf);
+  return {
+    der: Buffer.from(bytes.buffer, bytes.byteOffset, whole.end),
+    isVersion1,
+    subject: Buffer.from(contentOf(subject)).toString("latin1"),
+    issuer: Buffer.from(contentOf(issuer)).toString("latin1"),
+    expiresAtMs: timeOf(partsOf(validity)[1]),
+    signatureAlgorithm: identifierOf(partsOf(algorithm)[0]),
+    publicKey,
+    extensions: new Map(extensions.map((parts) => [identifierOf(parts[0]), contentOf(parts.at(-1))])),
+  };
+}
+
+/** Parses PEM or DER. Unreadable certificates are skipped, and so are never trusted. */
+export function readCertificates(all: readonly (string | Uint8Array)[]): Certificate[] {
+  return all.flatMap((one) => {
+    try {
+      return [readCertificate(typeof one === "string" ? derOf(one) : one)];
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      return [];
+    }
+  });
+}

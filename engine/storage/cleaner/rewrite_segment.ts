@@ -1,0 +1,58 @@
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Log } from "../log/log.ts";
+import { segmentSettings } from "../log/log_segments.ts";
+import type { LogEnvironment } from "../segment/log_environment.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
+import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../segment/txn_index.ts";
+import { CleanedOutput } from "./clean_output.ts";
+import { CleaningAborted } from "./clean_pace.ts";
+import type { CleaningPace } from "./clean_pace.ts";
+
+export const REWRITE_BUFFER_BYTES = 512 << 10;
+
+interface RewriteTask {
+  readonly log: Log;
+  readonly environment: LogEnvironment;
+  readonly pace: CleaningPace;
+  beforeSwap(): Promise<unknown>;
+}
+
+/** Replaces one sealed segment with the batches that `fill` adds. Rejects with CleaningAborted or KafkaError. */
+export async function rewriteSegment(
+  task: RewriteTask,
+  old: SealedSegment,
+  neededBytes: number,
+  fill: (output: CleanedOutput) => Promise<void>,
+): Promise<void> {
+  const { environment, log, pace } = task;
+  if ((await environment.disk.freeBytesSoon(log.dir)) < neededBytes)
+    throw new DiskFault("rewrite", old.file.path, "ENOSPC");
+  const output = new CleanedOutput({
+    environment,
+    dir: log.dir,
+    baseOffset: old.baseOffset,
+    settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
+    bufferBytes: REWRITE_BUFFER_BYTES,
+  });
+  let sealed: SealedSegment | null = null;
+  try {
+    await output.begin();
+    await fill(output);
+    sealed = await output.seal(old.nextOffset, old.file);
+    for (const file of output.writtenFiles) await pace.during(file.sync());
+    await pace.during(task.beforeSwap());
+    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset);
+    if (!isSwapped) throw new CleaningAborted("the log changed while its segment was rewritten");
+  } finally {
+    if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();
+  }
+}
+
+/** Copies the transaction index entries of the abort markers from `offset` on. */
+export function copyAborted(old: SealedSegment, output: CleanedOutput, offset = 0): void {
+  const index = old.abortedTransactions();
+  for (let at = 0; at + TXN_ENTRY_BYTES <= index.length; at += TXN_ENTRY_BYTES) {
+    const aborted = decodeTxnEntry(index, at);
+    if (aborted.lastOffset >= offset) output.addAborted(aborted);
+  }
+}

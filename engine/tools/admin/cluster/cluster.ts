@@ -1,0 +1,185 @@
+import { didYouMean } from "../../../core/base/spelling.ts";
+import type { Cluster } from "../../../cluster/client/cluster.ts";
+import { ConnectionLost } from "../../../cluster/client/connection_lost.ts";
+import { SystemClock } from "../../../io/clock.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { canonicalHost, formatHostAndPort } from "../../../core/config/listener.ts";
+import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
+import { allBrokers } from "./brokers.ts";
+import { risksOf } from "../../client/cluster_risks.ts";
+import type { PartitionState, Risk } from "../../client/cluster_risks.ts";
+import { queryQuorum, summaryOf } from "../../client/cluster_summary.ts";
+import type { State } from "../../client/cluster_summary.ts";
+import { storedOrNothing } from "./stored_replicas.ts";
+import { compareReplicas } from "./cluster_compare.ts";
+import { removeNodes } from "./cluster_remove.ts";
+import type { Command, Flags, Terminal } from "../../shell/command.ts";
+import { CONNECTION_FLAGS, withCluster } from "../../shell/connection_flags.ts";
+import { warningLine } from "../../shell/error_line.ts";
+import { tableText } from "../../shell/table.ts";
+import { configsOf } from "../topics/topic_description.ts";
+
+const REACH_MS_MAX = 3_000;
+
+/** `millrace cluster`: shows leaders, in-sync replicas, risks and suggested fixes on one screen. */
+export const clusterCommand: Command = {
+  name: "cluster",
+  summary: "Show cluster health, risks and suggested fixes; compare replicas; remove nodes.",
+  positionals: "[compare | remove ID...]",
+  flags: {
+    ...CONNECTION_FLAGS,
+    json: { kind: "switch", help: "print JSON" },
+    topic: { kind: "list", value: "NAME", help: "compare: only this topic; can be repeated" },
+    partition: { kind: "text", value: "N", help: "compare: only this partition" },
+    "fewer-replicas": { kind: "switch", help: "remove: proceed even if too few brokers remain" },
+    "lose-records": { kind: "switch", help: "remove: proceed even if records would be lost" },
+  },
+  notes: `
+Exits with code 1 if a partition is offline or rejects acks=all.
+
+compare checks that the replicas of each partition hold the same records, by digests that the brokers compute.
+It exits with code 2 if replicas differ, and otherwise with code 1 if one could not be compared.
+
+remove permanently decommissions nodes, running or not: it reassigns their replicas, removes them from the
+controller quorum and shuts down running brokers. After Ctrl-C, run the same command again to resume.
+An ID can be a range, such as 3..4 or 3.. (3 and above).`,
+  run(flags, [action, ...ids], terminal) {
+    if (action === "compare") return compareReplicas(flags, ids, terminal);
+    if (flags.has("topic") || flags.has("partition")) {
+      throw new UsageError("--topic and --partition are only for `millrace cluster compare`");
+    }
+    if (action === "remove") return removeNodes(flags, ids, terminal);
+    if (action !== undefined) {
+      const hint = didYouMean(action, ["compare", "remove"]);
+      throw new UsageError(`${action}: write \`millrace cluster [compare | remove ID]\`${hint}`);
+    }
+    return printStatus(flags, terminal);
+  },
+};
+
+function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
+  return withCluster(flags, async (cluster) => {
+    const state = await stateOf(cluster);
+    const risks = risksOf(state);
+    if (state.isQuorumHidden === true) {
+      terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
+    }
+    terminal.out(
+      flags.switch("json")
+        ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
+        : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`,
+    );
+    return risks.some(({ kind }) => kind === "down") ? 1 : 0;
+  });
+}
+
+async function stateOf(cluster: Cluster): Promise<State> {
+  // Apache Kafka before 4.0 cannot list fenced brokers.
+  const found = await allBrokers(cluster, true).catch(() => allBrokers(cluster));
+  const metadata = await cluster.any(
+    { request: metadataRequest, response: metadataResponse },
+    { topics: null, allowAutoTopicCreation: false },
+  );
+  const topics = metadata.topics.map((topic) => ({ ...topic, name: topic.name! }));
+  const configs = await configsOf(
+    cluster,
+    topics.map(({ name }) => name),
+  );
+  const partitions = topics.flatMap(({ name: topic, partitions: all }) =>
+    all.map((each): PartitionState => ({
+      topic,
+      partition: each.partitionIndex,
+      leader: each.leaderId,
+      replicas: each.replicaNodes,
+      isr: each.isrNodes,
+      minInSync: configs.get(topic)!.minInSync,
+    })),
+  );
+  const inService = found.filter(({ isFenced }) => !isFenced);
+  // Replica assignments reveal the brokers that are down.
+  const missing = new Set(partitions.flatMap(({ replicas }) => replicas));
+  for (const { id } of inService) missing.delete(id);
+  return {
+    clusterId: metadata.clusterId,
+    brokers: [
+      ...(await Promise.all(
+        inService.map(async ({ host, id, port, rack }) => {
+          const address = formatHostAndPort(host, port);
+          cluster.learn(id, host, port);
+          const isReached = await isReachable(cluster, id);
+          const reach = isReached ? { isRunning: true } : { unreachableAt: address };
+          const isDrained = isReached && (await storedOrNothing(cluster, id, [])).isCordoned;
+          return { id, isInService: true, address, isDrained, host: canonicalHost(host), rack, ...reach };
+        }),
+      )),
+      ...(await Promise.all(
+        Array.from(missing, async (id) => {
+          const isRunning = found.some((broker) => broker.id === id) && (await isReachable(cluster, id));
+          return { id, isInService: false, isRunning, address: null };
+        }),
+      )),
+    ].sort((one, other) => one.id - other.id),
+    partitions,
+    ...(await queryQuorum(cluster)),
+  };
+}
+
+/** A broker that responds counts as reachable, even if it rejects this user. */
+function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  new SystemClock().after(REACH_MS_MAX, () => resolve(false));
+  cluster.broker(brokerId).then(
+    (client) => {
+      client.close();
+      resolve(true);
+    },
+    (error: unknown) => resolve(!(error instanceof ConnectionLost)),
+  );
+  return promise;
+}
+
+function stateText(state: State): string {
+  const { clusterId, nodes } = summaryOf(state);
+  const rows = nodes.map(({ address, controller, id, inSync, isDrained, isInService, leads, replicas }) => [
+    String(id),
+    address ?? "-",
+    isInService === null
+      ? "-"
+      : isDrained === true
+        ? replicas > 0
+          ? "draining"
+          : "drained"
+        : isInService
+          ? "in service"
+          : "not there",
+    controller ?? "-",
+    String(leads),
+    `${inSync} of ${replicas}`,
+  ]);
+  return (
+    `cluster ${clusterId ?? "-"}\n\n` +
+    tableText(["node", "address", "broker", "controller", "leads", "replicas in sync"], rows)
+  );
+}
+
+function risksText(risks: readonly Risk[]): string {
+  if (risks.length === 0) return "Nothing is at risk.\n";
+  return risks.map(({ advice, kind, what }) => `${kind}: ${what}\n  -> ${advice}\n`).join("");
+}
+
+/** Returns recovery advice for a node that cannot simply be restarted. */
+export function lossText(state: State): string {
+  // Both --replace and remove need an active controller.
+  if (state.quorum === null && state.isQuorumHidden !== true) {
+    return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
+  }
+  const downNode = summaryOf(state)
+    .nodes.filter(({ id }) => !state.brokers.some((broker) => broker.id === id && broker.isRunning === true))
+    .find((node) => node.isInService === false || node.controller === "silent");
+  const runningBroker = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
+  if (downNode === undefined || runningBroker === undefined) return "";
+  return (
+    `\nIf node ${downNode.id} has lost its disk, add --join ${runningBroker.address} --replace ${downNode.id}\n` +
+    `If it is permanently lost: millrace cluster remove ${downNode.id}\n`
+  );
+}

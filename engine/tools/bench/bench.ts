@@ -1,0 +1,138 @@
+import { BenchSession } from "./bench_session.ts";
+import { figuresOf } from "./load_result.ts";
+import { LOAD_KINDS } from "./plan.ts";
+import type { LoadPlan } from "./plan.ts";
+import { loadHtml } from "./report_html.ts";
+import { loadText } from "./report_text.ts";
+import type { Live } from "./run_load.ts";
+import { shortNumber } from "../shell/units.ts";
+import { WORKLOADS } from "./workloads.ts";
+import { UsageError } from "../../core/model/errors.ts";
+import { COMPARE_FLAGS, compare } from "./bench_compare.ts";
+import { PLAN_FLAGS, kindOf, planOf } from "./bench_flags.ts";
+import { benchWorld, checkPage, runFacts, writePage } from "./bench_world.ts";
+import type { Command, Flags, Terminal } from "../shell/command.ts";
+import { CONNECTION_FLAGS, connectionOf } from "../shell/connection_flags.ts";
+
+const LOADS = LOAD_KINDS.join(", ");
+
+/** `millrace bench`: a load on any broker that speaks Kafka's protocol, and two of them side by side. */
+export const benchCommand: Command = {
+  name: "bench",
+  summary: "Benchmark a broker's throughput, latency and CPU time, or compare two brokers.",
+  positionals: "LOAD | compare A B",
+  flags: {
+    ...CONNECTION_FLAGS,
+    ...PLAN_FLAGS,
+    records: {
+      kind: "text",
+      value: "N",
+      help: "produce or fetch about this many records, and measure the whole run",
+    },
+    ...COMPARE_FLAGS,
+    keep: { kind: "switch", help: "do not delete the topics afterwards" },
+    json: { kind: "switch", help: "print the full result as JSON" },
+    html: { kind: "text", value: "FILE", help: "write a self-contained HTML report with plots" },
+  },
+  notes: `
+LOAD: produce   maximum produce throughput (closed loop, 256 KiB batches)
+      fetch     maximum fetch throughput for stored data (1 MiB responses)
+      latency   acknowledgement and end-to-end latency at a fixed rate, one record per request (open loop:
+                measured from the scheduled send time, so a stall counts for every request it delays)
+      mixed     producers and consumers together (16 KiB batches)
+      durable   one record per request, acknowledged after fsync, 128 in flight
+compare A B: alternates short runs (slices) on two brokers, and reports the median ratio with its 95%
+confidence interval. A and B are addresses, or these brokers, started locally with matching settings:
+      millrace                this program
+      kafka                   Apache Kafka 4.3.1; needs Java, and Maven to download it (or --kafka-libs)
+      kfake, kfake-memory     franz-go's broker, on disk or in memory; needs Go to build it once
+If a C compiler is available, a minimal C server runs as a baseline ("floor" in the report). Each slice
+lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.
+With --nodes 3, millrace and kafka run as clusters with replication factor 3 and acks=all. Each slice then
+has 2s of warm-up, and there is no baseline.
+
+Batches are encoded once, so requests differ in little more than their correlation ID. Requests that are due
+at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged
+count against what is stored, and deletes them. The broker needs disk space for everything written.
+
+The load generator is single-threaded; docs/reference/benchmark-results.md lists its limits.
+"generator" in the report is its CPU usage: near 1, the generator is the bottleneck. (An open loop
+busy-waits between closely spaced requests, so its usage is always high.)
+
+Workloads: ${workloadLines()}
+
+Examples:
+  millrace bench produce --workload 1-topic-16-partitions-1kb --connections 4
+  millrace bench latency --rate 10000 --html latency.html
+  millrace bench compare millrace kafka --nodes 3 --rtt-ms 20
+  millrace bench compare millrace kafka --load fetch --html fetch.html`,
+  run: bench,
+};
+
+function workloadLines(): string {
+  const names = Object.keys(WORKLOADS);
+  const rows: string[] = [];
+  for (let at = 0; at < names.length; at += 3) rows.push(names.slice(at, at + 3).join(", "));
+  return rows.join(",\n  ");
+}
+
+async function bench(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
+  const [what, ...rest] = positionals;
+  if (what === "compare") return compare(flags, rest, terminal);
+  const kind = kindOf(what, `name what to measure: ${LOADS} or compare`);
+  if (rest.length > 0) throw new UsageError(`unexpected "${rest[0]}": one load at a time`);
+  for (const name of Object.keys(COMPARE_FLAGS)) {
+    if (flags.has(name)) throw new UsageError(`--${name} is for \`millrace bench compare\``);
+  }
+  return load(planOf(kind, flags), flags, terminal);
+}
+
+async function load(plan: LoadPlan, flags: Flags, terminal: Terminal): Promise<number> {
+  checkPage(flags);
+  const live = new LiveLine(plan, terminal);
+  const facts = runFacts();
+  const onSample = (sample: Live): void => live.draw(sample);
+  const { security, servers } = connectionOf(flags);
+  const options = { ...benchWorld(flags, security), onSample, topicConfigs: {} };
+  const session = await BenchSession.open(plan, servers, options);
+  const result = await session.measure().finally(() => live.end()).catch(async (error: unknown) => {
+    await session.close().catch(() => {}); // fails for the same reason, and says less
+    throw error;
+  });
+  await session.close();
+  const json = { facts, figures: figuresOf(result), result };
+  terminal.out(flags.switch("json") ? `${JSON.stringify(json)}\n` : loadText(result, facts));
+  const { problem } = result.check;
+  if (problem !== null) terminal.error(`millrace: ${problem}\n`);
+  writePage(flags, () => loadHtml(result, facts));
+  return problem === null ? 0 : 1;
+}
+
+/** What happens now, on one line of a screen. */
+class LiveLine {
+  readonly #plan: LoadPlan;
+  readonly #terminal: Terminal;
+  #drawn = false;
+
+  constructor(plan: LoadPlan, terminal: Terminal) {
+    this.#plan = plan;
+    this.#terminal = terminal;
+  }
+
+  draw({ phase, meter, elapsedMs }: Live): void {
+    if (!this.#terminal.interactive) return;
+    const sample = meter.samples.at(-1);
+    const rate = sample === undefined ? "" : `${shortNumber(sample.records / sample.seconds)} records/s  ` +
+      `${shortNumber(sample.bytes / 1e6 / sample.seconds)} MB/s  ` +
+      `p99 ${shortNumber(meter.latency.percentile(99) / 1e6)} ms`;
+    const errors = meter.errors > 0 ? `  ${meter.errors} errors` : "";
+    const seconds = (elapsedMs / 1000).toFixed(1);
+    this.#terminal.error(`\r\x1b[K${this.#plan.kind} ${phase} ${seconds} s  ${rate}${errors}`);
+    this.#drawn = true;
+  }
+
+  end(): void {
+    if (this.#drawn) this.#terminal.error("\r\x1b[K");
+    this.#drawn = false;
+  }
+}
