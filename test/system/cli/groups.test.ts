@@ -156,17 +156,8 @@ describe("consume --group", () => {
 
 test("a member that its group took for dead joins again, and reads what came since", async () => {
   await topicWith("expelled", 2);
-  const reading = millrace([
-    "consume",
-    ...world.at,
-    "--topic",
-    "expelled",
-    "--group",
-    "expellers",
-    "--from-beginning",
-    "--max-messages",
-    "4",
-  ]);
+  const read = [...world.at, "--topic", "expelled", "--group", "expellers", "--from-beginning"];
+  const reader = Program.start([process.execPath, MAIN, "consume", ...read]);
   const memberId = async () => {
     const listed = await millrace([
       "groups",
@@ -196,12 +187,12 @@ test("a member that its group took for dead joins again, and reads what came sin
   client.close();
   await member((id) => id !== undefined && id !== first);
   await printed(["produce", ...world.at, "--topic", "expelled"], "three\nfour\n");
-  const { code, error, out } = await reading;
-  expect([code, error.split("\n").length]).toEqual([0, 2]);
-  expect(error).toContain("joining the group again");
+  await until(() => reader.output.includes("four\n"), "the new records are read");
+  expect(await reader.stop()).toBe(0);
+  const warning = /^millrace: .*: joining the group again\n/m;
+  expect(reader.output).toMatch(warning);
   // What was read and not committed comes again.
-  expect(out).toStartWith("record 0\nrecord 1\n");
-  expect(lineCount(out)).toBe(4);
+  expect(reader.output.replace(warning, "")).toMatch(/^(record 0\nrecord 1\n){1,2}three\nfour\n$/);
 }, 180_000);
 
 test("a share group is listed and described: how far it is, who reads", async () => {

@@ -165,14 +165,12 @@ describe.skipIf(!canRun)("the event loop", () => {
     await produce("read", 100_000);
     await produce("short", 700_000);
     // strace delays only these paths, because the runtime's garbage collector reads /proc on the event loop.
-    const ofSegments = [0, 1, 2].flatMap((offset) =>
-      ["log", "index", "timeindex", "snapshot"].map((suffix) => `short-0/${`${offset}`.padStart(20, "0")}.${suffix}`),
-    );
-    const names = [
-      ...readdirSync(broker.dataDir, { recursive: true }),
-      ...ofSegments,
-      "recovery-point-offset-checkpoint",
-    ];
+    // They include every file yet to be created: one fast write tells the broker that the loop may append again.
+    const ofSegments = ["short-0", "read-0", "__cluster_metadata-0"]
+      .flatMap((folder) => [0, 1, 2].map((offset) => `${folder}/${`${offset}`.padStart(20, "0")}`))
+      .flatMap((stem) => ["log", "index", "timeindex", "snapshot"].map((suffix) => `${stem}.${suffix}`));
+    const checkpoints = ["recovery-point", "log-start", "replication"].map((kind) => `${kind}-offset-checkpoint`);
+    const names = [...readdirSync(broker.dataDir, { recursive: true }), ...ofSegments, ...checkpoints];
     const paths = ["", ...names.flatMap((name) => [`/${name}`, `/${name}.tmp`, `/${name}.deleted`])];
     const delay = ["-e", `inject=${CALLS}:delay_enter=1s`, ...paths.flatMap((path) => ["-P", broker.dataDir + path])];
     let answers = 0;
