@@ -4,7 +4,7 @@
  * Every record, offset and config must be the same to the eyes of a third program.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
@@ -32,6 +32,17 @@ const HARMLESS_AFTER_KILL = [
   /Corruption found in segment/,
   /Non-monotonic update of high watermark .* to \(offset=0, /,
 ];
+
+const NO_INDEX = "Could not find offset index file corresponding to log file";
+
+/** Millrace keeps the index of a short active segment in memory. Every other segment must have its index file. */
+function unindexedActiveSegments(dataDir: string): string[] {
+  return readdirSync(dataDir).filter((name) => /-\d+$/.test(name)).flatMap((folder) => {
+    const names = readdirSync(join(dataDir, folder)).sort();
+    const active = names.findLast((name) => name.endsWith(".log"));
+    return active === undefined || names.includes(active.replace(".log", ".index")) ? [] : [join(dataDir, folder, active)];
+  });
+}
 
 /** Logs that Kafka scanned at its start. After a clean stop: the metadata log alone, as always. */
 function recoveredLogs(kafka: Kafka): string[] {
@@ -71,10 +82,13 @@ async function withKafka<T>(
   work: (kafka: Kafka) => Promise<T>,
   properties: Readonly<Record<string, string>> = {},
 ): Promise<T> {
+  const rebuilt = before === "kill" ? unindexedActiveSegments(dataDir) : [];
   const kafka = await Kafka.start({ dataDir, properties });
   const result = await work(kafka);
   await (end === "stop" ? kafka.stop() : kafka.kill());
-  expect(kafka.complaints(before === "kill" ? HARMLESS_AFTER_KILL : []), "Kafka's complaints").toEqual([]);
+  const complaints = kafka.complaints(before === "kill" ? HARMLESS_AFTER_KILL : [])
+    .filter((line) => !rebuilt.some((path) => line.includes(`${NO_INDEX} ${path},`)));
+  expect(complaints, "Kafka's complaints").toEqual([]);
   return result;
 }
 
@@ -173,6 +187,21 @@ describe.skipIf(WHY_NOT !== null)("one directory, two brokers", () => {
     await expectSame(written, kafka.address);
     await kafka.stop();
     expect(kafka.complaints()).toEqual([]);
+  }, TIMEOUT_MS);
+
+  test("Kafka rebuilds the indexes that a Millrace had in memory when it was killed after a checkpoint", async () => {
+    const dataDir = newDir();
+    const checkpoint = join(dataDir, "recovery-point-offset-checkpoint");
+    const written = await withMillrace(dataDir, "kill", async (broker) => {
+      await fillBroker(broker.address, "m");
+      await until(() => existsSync(checkpoint) && /^m-none 0 [1-9]/m.test(readFileSync(checkpoint, "utf8")));
+      return readEverything(broker.address);
+    });
+    await withKafka(dataDir, { before: "kill", end: "stop" }, async (kafka) => {
+      await expectSame(written, kafka.address);
+      expect(kafka.log).toContain(`${NO_INDEX} ${dataDir}/m-none-0/`);
+    });
+    expect(await problemsIn(dataDir)).toBe("");
   }, TIMEOUT_MS);
 
   test("Kafka refuses a directory with a journal until it was recovered", async () => {
