@@ -36,7 +36,7 @@ const sides: Side[] = [];
 const clientTls = rows.some(({ isTls }) => isTls) ? "clients" : "none";
 for (const name of options.sides) {
   tell(`formatting ${name}`);
-  sides.push(await Side.format(name, options.isAllTls ? "all" : clientTls, options.hasThreads));
+  sides.push(await Side.format(name, options.isAllTls ? "all" : clientTls, options));
 }
 const network = new Network(sides.flatMap((side) => [...side.ports(false), ...side.ports(true)]));
 /** By workload: the highest throughput so far, which predicts how much page cache a slice needs. */

@@ -21,6 +21,8 @@ enum {
 #if HAS_THREADS
 
 #define NO_LIMIT (1L << 62)
+/* As UNPACKED_NOW_BYTES_MAX in batch_preparation.ts. */
+#define SCAN_UNPACKED_MAX (128 << 10)
 #define CLOCK_MONOTONIC 1
 
 struct io_job {
@@ -39,6 +41,7 @@ struct io_thread {
   i32 channel; /* the end that threads write to */
   thread_id thread;
   const struct io_threads *shared;
+  u8 room[SCAN_UNPACKED_MAX + 2 * STEP]; /* resident only after a scan has decompressed into it */
 };
 
 struct io_threads {
@@ -95,17 +98,38 @@ static void finish_pages(u8 *pages, const struct page_work *work, const struct c
   for (i = 0; i < 4; i++) pages[(i64)work->checksum_at + i] = (u8)(crc >> (24 - 8 * i));
 }
 
-/* As in scan_list.ts. The pieces of all batches follow the last row. */
+/* As in scan_list.ts. The pieces of all batches follow the last row, and then the unpackings. */
 struct scan_row {
   double out[16], reason, piece_count;
+  double unpacking_at; /* in words from the first row; 0: none */
 };
 
-static i64 scan_rows(struct scan_row *rows, i64 count, i32 flags, const struct crc_tables *tables) {
+struct unpacking {
+  struct record_walk walk; /* JavaScript leaves it zeroed */
+  double walk_padding[16 - sizeof(struct record_walk) / 8], reason, block_count;
+  struct packed_block blocks[];
+};
+
+static void unpack_row(const struct scan_row *row, struct unpacking *unpacking, const u8 *batch, u8 *room) {
+  struct record_walk *walk = &unpacking->walk;
+  walk->base_timestamp = row->out[OUT_BASE_TIMESTAMP];
+  walk->count = row->out[OUT_RECORDS_COUNT];
+  walk->max_timestamp = walk->min_timestamp = walk->first_null_key = -1;
+  unpacking->reason = unpack_and_walk(walk, batch + HEADER_BYTES, unpacking->blocks, (i32)unpacking->block_count, room,
+                                      SCAN_UNPACKED_MAX);
+}
+
+static i64 scan_rows(struct scan_row *rows, i64 count, i32 flags, const struct crc_tables *tables, u8 *room) {
   union piece_slot *slots = (union piece_slot *)(rows + count);
   i64 i;
   for (i = 0; i < count; i++) {
     i32 piece_count = (i32)rows[i].piece_count;
-    rows[i].reason = scan_batch(rows[i].out, flags, take_pieces(slots, piece_count), piece_count, tables);
+    const struct piece *pieces = take_pieces(slots, piece_count);
+    rows[i].reason = scan_batch(rows[i].out, flags, pieces, piece_count, tables);
+    if (rows[i].reason != SCAN_OK) rows[i].unpacking_at = 0;
+    if (rows[i].unpacking_at != 0) {
+      unpack_row(&rows[i], (struct unpacking *)((double *)rows + (i64)rows[i].unpacking_at), pieces[0].bytes, room);
+    }
     slots += piece_count;
   }
   return 0;
@@ -148,7 +172,7 @@ static i64 free_bytes(const u8 *path) {
 }
 
 /* JobKind in io_threads.ts documents the inputs and results of each kind. */
-static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
+static i64 run_io_job(const struct io_threads *shared, struct io_job *job, u8 *room) {
   i32 fd = (i32)job->fd, count = (i32)job->piece_count, flags = (i32)job->flags;
   i64 position = (i64)job->position, length = (i64)job->length, result;
   const struct piece *pieces = take_pieces(job->pieces, count);
@@ -159,7 +183,7 @@ static i64 run_io_job(const struct io_threads *shared, struct io_job *job) {
     if (count > 1) finish_pages((u8 *)pieces[0].bytes, (const struct page_work *)pieces[1].bytes, &shared->tables);
     result = count > 0 ? write_directly(fd, pieces[0], shared->zeros, length, position) : 0;
     return result != 0 ? result : call(SYS_FDATASYNC, fd, 0, 0, 0, 0, 0);
-  case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables);
+  case IO_SCAN: return scan_rows((struct scan_row *)pieces[0].bytes, position, flags, &shared->tables, room);
   case IO_OPEN: return call(SYS_OPENAT, AT_FDCWD, path, flags | O_CLOEXEC, 0644, 0, 0);
   case IO_CLOSE: return (i64)mr_close(fd);
   case IO_MAKE_DIRECTORY: return call(SYS_MKDIRAT, AT_FDCWD, path, 0777, 0, 0, 0);
@@ -190,7 +214,7 @@ static void *run_io_thread(void *given) {
       STORE(thread->is_asleep, 0);
     }
     if (LOAD(thread->is_quitting)) break;
-    job->result = (double)run_io_job(thread->shared, job);
+    job->result = (double)run_io_job(thread->shared, job, thread->room);
     STORE(thread->done, done + 1);
     if (EXCHANGE(thread->has_rung, 1)) continue;
     call(SYS_SENDTO, thread->channel, (i64)words, sizeof words, MSG_NOSIGNAL, 0, 0);

@@ -1,17 +1,34 @@
 /** The batches of one request or frame, laid out for one job of an I/O thread. */
+import { assert } from "../engine/core/base/assert.ts";
 import { addressOfView } from "./builtins.ts";
+import { WALK_WORDS } from "./record_walk.ts";
+import type { RecordWalk } from "./record_walk.ts";
 import type { BatchScan } from "./scan.ts";
 import { takeScan } from "./shim_native.ts";
+import { BLOCK_WORDS } from "./unpack.ts";
 
 /** As `struct scan_row` in io_threads.c. */
-const ROW_WORDS = 18;
+const ROW_WORDS = 19;
 const REASON_AT = 16;
 const PIECE_COUNT_AT = 17;
+const UNPACKING_AT = 18;
+/** As `struct unpacking`. */
+const WALK_REASON_AT = WALK_WORDS;
+const BLOCK_COUNT_AT = WALK_WORDS + 1;
+const BLOCKS_AT = WALK_WORDS + 2;
 
 export interface ScannedBatch {
   /** Has the effect and the result of Native.scanBatch. */
   readInto(out: BatchScan): number;
+  /** For a valid batch, the same for Native.unpackAndWalk. Null or absent: the thread has not decompressed it. */
+  readWalkInto?(out: RecordWalk): number | null;
 }
+
+/**
+ * The batches that a scan also decompresses, by their index, each with the words of its PackedBlocks. Such a batch is
+ * in one piece, and the positions of its blocks count from the end of its header.
+ */
+export type BlocksByBatch = ReadonlyMap<number, readonly number[]>;
 
 class ScanRow implements ScannedBatch {
   /** Keeps the batch from being garbage collected while the thread reads it. */
@@ -30,6 +47,13 @@ class ScanRow implements ScannedBatch {
   readInto(out: BatchScan): number {
     return takeScan(this.#words, this.#at, out, this.#words[this.#at + REASON_AT]!, this.#flags);
   }
+
+  readWalkInto(out: RecordWalk): number | null {
+    const at = this.#words[this.#at + UNPACKING_AT]!;
+    if (at === 0) return null;
+    out.memory.set(this.#words.subarray(at, at + WALK_WORDS));
+    return this.#words[at + WALK_REASON_AT]!;
+  }
 }
 
 export interface ScanList {
@@ -40,11 +64,16 @@ export interface ScanList {
   readonly bytes: number;
 }
 
-export function scanListOf(batches: readonly (readonly Uint8Array[])[], flags: number): ScanList {
+export function scanListOf(
+  batches: readonly (readonly Uint8Array[])[],
+  flags: number,
+  unpacked?: BlocksByBatch,
+): ScanList {
   let word = ROW_WORDS * batches.length;
-  let pieceCount = 0;
-  for (const pieces of batches) pieceCount += pieces.length;
-  const memory = new ArrayBuffer(8 * (word + 2 * pieceCount));
+  let wordCount = word;
+  for (const pieces of batches) wordCount += 2 * pieces.length;
+  if (unpacked !== undefined) for (const blocks of unpacked.values()) wordCount += BLOCKS_AT + blocks.length;
+  const memory = new ArrayBuffer(8 * wordCount);
   const words = new Float64Array(memory);
   const results: ScannedBatch[] = [];
   let bytes = 0;
@@ -59,5 +88,17 @@ export function scanListOf(batches: readonly (readonly Uint8Array[])[], flags: n
     }
     results.push(new ScanRow(pieces, words, at, flags));
   }
+  if (unpacked !== undefined) addUnpackings(words, word, unpacked);
   return { table: new Uint8Array(memory), results, bytes };
+}
+
+function addUnpackings(words: Float64Array, from: number, unpacked: BlocksByBatch): void {
+  let at = from;
+  for (const [index, blocks] of unpacked) {
+    assert(words[ROW_WORDS * index + PIECE_COUNT_AT] === 1, "a batch to decompress is not in one piece", index);
+    words[ROW_WORDS * index + UNPACKING_AT] = at;
+    words[at + BLOCK_COUNT_AT] = blocks.length / BLOCK_WORDS;
+    at += BLOCKS_AT;
+    for (const value of blocks) words[at++] = value;
+  }
 }

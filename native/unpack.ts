@@ -14,7 +14,7 @@ export const BLOCK_BYTES_MAX = 4 * 1024 * 1024;
 /** ROOM in unpack.c. */
 export const UNPACK_ROOM_BYTES = BLOCK_BYTES_MAX + 32;
 const BLOCKS_MAX = 4096;
-const BLOCK_WORDS = 4;
+export const BLOCK_WORDS = 4;
 
 /** The block positions of a compressed batch, parsed from its framing. */
 export class PackedBlocks {

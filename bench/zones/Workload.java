@@ -1,6 +1,7 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.CountDownLatch;
@@ -18,6 +19,8 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 /** Runs Kafka's clients for clients.ts. Input lines are "start" with tab-separated settings, "begin" and "end". */
 public class Workload {
   private static final long WAIT_MS_MAX = 90_000;
+  /** Compressed loads cut their values from this, because one repeated value would compress to nearly nothing. */
+  private static final byte[] EVENTS = jsonEvents(4 << 20);
 
   private final Map<String, String> settings = new HashMap<>();
   private final Map<String, Object> properties = new HashMap<>();
@@ -146,6 +149,19 @@ public class Workload {
     else firstAck.countDown();
   }
 
+  private static byte[] jsonEvents(int bytes) {
+    var random = new Random(1);
+    var text = new StringBuilder();
+    String[] actions = {"view", "click", "search", "purchase"};
+    while (text.length() < bytes) {
+      text.append("{\"user\":").append(random.nextInt(1_000_000))
+          .append(",\"action\":\"").append(actions[random.nextInt(actions.length)])
+          .append("\",\"page\":\"/products/").append(random.nextInt(10_000))
+          .append("\",\"durationMs\":").append(random.nextInt(5_000)).append("}");
+    }
+    return text.toString().getBytes(StandardCharsets.US_ASCII);
+  }
+
   /** One producer's records. With a rate, latency counts from the scheduled time, to avoid coordinated omission. */
   private class Source {
     private final KafkaProducer<byte[], byte[]> producer;
@@ -153,6 +169,7 @@ public class Workload {
     private final String topic = settings.get("topic");
     private final boolean keyed = settings.containsKey("keys");
     private final byte[] value = new byte[number("size", 1024)];
+    private final boolean compressed = properties.containsKey("compression.type");
     private final long gapNanos;
     private long dueAt;
 
@@ -166,6 +183,7 @@ public class Workload {
 
     void send() {
       long sentAt = gapNanos == 0 ? System.nanoTime() : awaitTurn();
+      if (compressed) System.arraycopy(EVENTS, random.nextInt(EVENTS.length - value.length), value, 0, value.length);
       ByteBuffer.wrap(value).putLong(sentAt);
       byte[] key = keyed ? ByteBuffer.allocate(Long.BYTES).putLong(random.nextLong()).array() : null;
       producer.send(new ProducerRecord<>(topic, key, value), (metadata, error) -> acknowledged(sentAt, error));

@@ -20,6 +20,7 @@ const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited]...]
   --warm-millrace N  the same for each other side (default 60)
   --tls              TLS in every row, for clients and for replication
   --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
+  --fetching         Millrace's followers fetch, as they do while they catch up, instead of streaming
   --thread-share N   the share in :limited rows, from 0.05 to 1 (default 0.07)
   --json             every sample as one JSON document; the tables go to stderr`;
 
@@ -31,6 +32,7 @@ export interface Options extends Timing {
   readonly warmMillraceSeconds: number;
   readonly isAllTls: boolean;
   readonly hasThreads: boolean;
+  readonly isFetching: boolean;
   readonly isJson: boolean;
 }
 
@@ -56,6 +58,7 @@ function parseOptions(): Options {
       "warm-millrace": { type: "string", default: "60" },
       tls: { type: "boolean", default: false },
       threads: { type: "boolean", default: false },
+      fetching: { type: "boolean", default: false },
       "thread-share": { type: "string", default: "0.07" },
       json: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -80,6 +83,7 @@ function parseOptions(): Options {
     warmMillraceSeconds: number("warm-millrace", 0),
     isAllTls: values.tls,
     hasThreads: values.threads,
+    isFetching: values.fetching,
     threadShare: number("thread-share", 0.05),
     isJson: values.json,
   };

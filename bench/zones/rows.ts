@@ -20,6 +20,8 @@ export const WORKLOADS: ReadonlyMap<string, Workload> = new Map<string, Workload
   ["bulk-consumed", { ...BULK, settings: `${BULK.settings} consumers=2` }],
   ["keyed", KEYED],
   ["keyed-consumed", { ...KEYED, settings: `${KEYED.settings} consumers=2` }],
+  ["keyed-lz4", { ...KEYED, settings: `${KEYED.settings} compression.type=lz4` }],
+  ["keyed-zstd", { ...KEYED, settings: `${KEYED.settings} compression.type=zstd` }],
   ["steady", { ...USUAL, settings: "rate=200 producers=2 consumers=1 linger.ms=0" }],
   ["steady-keyed", { ...USUAL, partitions: 100, settings: "keys=1 rate=4000 producers=4 consumers=2 linger.ms=1" }],
   ["transactions", { ...USUAL, settings: "transaction=10 keys=1 linger.ms=0" }],
@@ -51,7 +53,7 @@ export function parseRows(texts: readonly string[], isAllTls: boolean): Row[] {
 
 function parseRow(title: string, isAllTls: boolean): Row {
   const [, name = "", rtt, suffixes = ""] =
-    /^([a-z-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited)*)$/.exec(title) ?? [];
+    /^([a-z\d-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited)*)$/.exec(title) ?? [];
   const workload = WORKLOADS.get(name);
   if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets][:limited]`);
   const rttMs = Number(rtt);

@@ -77,7 +77,11 @@ export class Side {
   readonly #topics = new Map<number, { readonly name: string; bytes: number }>();
   #topicCount = 0;
 
-  static async format(name: string, tls: keyof typeof TLS_PROPERTIES, hasThreads = false): Promise<Side> {
+  static async format(
+    name: string,
+    tls: keyof typeof TLS_PROPERTIES,
+    { hasThreads = false, isFetching = false } = {},
+  ): Promise<Side> {
     const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
     const threads = hasThreads && !isKafka(name) ? THREADS : NO_THREADS;
     const properties = {
@@ -85,6 +89,7 @@ export class Side {
       "transaction.state.log.replication.factor": "3",
       "transaction.state.log.min.isr": "2",
       ...threads.properties,
+      ...(isFetching && !isKafka(name) && { "replica.stream.enable": "false" }),
       ...PROPERTIES[name],
     };
     const trio = await Trio.format({

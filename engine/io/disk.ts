@@ -1,6 +1,6 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
 import type { DirectWrite } from "../../native/io_threads.ts";
-import type { ScannedBatch } from "../../native/scan_list.ts";
+import type { BlocksByBatch, ScannedBatch } from "../../native/scan_list.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
@@ -44,10 +44,15 @@ export interface Disk {
   /** Whether a request or frame of this size is worth `scanBeside` now. */
   scansBeside(bytes: number): boolean;
   /**
-   * Scans batches on one thread that no disk can block. "produced" also validates their records. The arrays stay
-   * as they are until it resolves. Null: no thread can be had, so the appends scan.
+   * Scans batches on one thread that no disk can block. "produced" also validates their records, of compressed
+   * ones only if `unpacked` names them. The arrays stay as they are until it resolves.
+   * Null: no thread can be had, so the appends scan.
    */
-  scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches>;
+  scanBeside(
+    batches: readonly (readonly Uint8Array[])[],
+    origin: BatchOrigin,
+    unpacked?: BlocksByBatch,
+  ): Promise<ScannedBatches>;
   /** The first latched fault of this data directory (K1). */
   readonly fault: DiskFault | null;
   /** Called once, when a fault latches; at once when that has already happened. */
@@ -142,7 +147,7 @@ export interface PathFacts {
   readonly modifiedMs: number;
 }
 
-export type { ScannedBatch };
+export type { BlocksByBatch, ScannedBatch };
 export type ScannedBatches = readonly ScannedBatch[] | null;
 export type BatchOrigin = "produced" | "replicated";
 

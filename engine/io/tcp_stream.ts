@@ -22,6 +22,8 @@ export interface TcpStream {
 export interface TcpEvents {
   /** The receiver pins (pins.ts) what it needs after `onData` has returned, so the socket may reuse the rest. */
   readonly borrows?: boolean;
+  /** The peer will send records, so a network thread should decrypt them. */
+  readonly isBulk?: boolean;
   /** `bytes` belong to the receiver, unless it `borrows`. */
   onData(bytes: Uint8Array): void;
   /** Once, however the connection ended; null after `close()`, `reset()` or the peer's FIN. */

@@ -32,6 +32,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "stalled partition leaves the stream": SHORT,
   "frame arrives for a partition that has left the stream": SHORT,
   "frame is verified on a thread": SHORT,
+  "fetch response is verified on a thread": SHORT,
   "produce request is verified on a thread": SHORT,
   "write-behind pins a receive buffer": SHORT,
   "stream window is full": FULL,

@@ -57,9 +57,12 @@ export interface ClientOptions {
   readonly answerMsMax?: number;
   /** Absent: the listener asks nobody. With a clock, the login is renewed before it ends. */
   readonly login?: Credentials;
-  /** It will `subscribe`, so its frames may stay in the socket's buffers. */
-  readonly isSubscriber?: boolean;
+  /** Absent: ordinary requests. */
+  readonly traffic?: Traffic | undefined;
 }
+
+/** How a follower receives records. "stream": it will `subscribe`, so frames may stay in the socket's buffers. */
+export type Traffic = "stream" | "fetches";
 
 /** A login is renewed when this part of its life is over. */
 const LOGIN_SHARE = 0.85;
@@ -133,7 +136,7 @@ export class Client {
     this.#clock = options.clock ?? null;
     this.#answerMsMax = options.answerMsMax ?? Infinity;
     this.#login = options.login ?? null;
-    this.#pins = options.isSubscriber === true ? new Pins() : null;
+    this.#pins = options.traffic === "stream" ? new Pins() : null;
   }
 
   /** Connects and asks for the versions that the broker serves. Rejects with ConnectionLost. */
@@ -154,7 +157,7 @@ export class Client {
       late.reject(stopping());
     });
     try {
-      await Promise.race([client.#greet(), late.promise]);
+      await Promise.race([client.#greet(options.traffic), late.promise]);
       return client;
     } catch (error) {
       client.#leaveLifetime?.();
@@ -165,11 +168,12 @@ export class Client {
     }
   }
 
-  async #greet(): Promise<void> {
+  async #greet(traffic: Traffic | undefined): Promise<void> {
     const address = `${this.host}:${this.port}`;
     try {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
-        borrows: this.#pins !== null,
+        borrows: traffic === "stream",
+        isBulk: traffic !== undefined,
         onData: (bytes) => this.#received(bytes),
         onEnd: (error) => this.#ended(error),
         onLookup: (isPending) => {

@@ -1,6 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
+import type { Client, Traffic } from "../client/client.ts";
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { HeartbeatResponse } from "../controller/controller.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
@@ -65,7 +65,7 @@ export interface MemberOptions {
   readonly settings: MemberSettings;
   /** Starts following the metadata log, and resolves with a view that stays up to date. */
   readonly followMetadata: () => Promise<FollowedMetadata>;
-  readonly connect: (brokerId: number, isSubscriber?: boolean) => Promise<Client>;
+  readonly connect: (brokerId: number, traffic?: Traffic) => Promise<Client>;
 }
 
 /** The retry delay for a registration, for example while the previous process still has a session. */

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
+import type { Client, Traffic } from "../client/client.ts";
 import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import {
@@ -161,7 +161,7 @@ class ClusterConnection {
       controller,
       settings: { ...memberSettings(config), ...this.#options.tuning?.fetcher },
       followMetadata: () => this.#follow(source, controller, joining.directories),
-      connect: (brokerId, isSubscriber) => this.#connectBroker(source.image, brokerId, isSubscriber),
+      connect: (brokerId, traffic) => this.#connectBroker(source.image, brokerId, traffic),
     }));
     source.start();
     const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
@@ -296,7 +296,7 @@ class ClusterConnection {
     return metadata;
   }
 
-  #connectBroker(image: MetadataImage, brokerId: number, isSubscriber = false): Promise<Client> {
+  #connectBroker(image: MetadataImage, brokerId: number, traffic?: Traffic): Promise<Client> {
     const { config } = this.#options;
     const { interBrokerListener } = quorumPlace(config);
     const endpoint = image.brokers.get(brokerId)?.endpoints.find(({ name }) => name === interBrokerListener);
@@ -305,7 +305,7 @@ class ClusterConnection {
       return Promise.reject(new ConnectionLost(text));
     }
     const responseMsMax = memberNumber(config, "replica.socket.timeout.ms");
-    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers, isSubscriber);
+    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers, traffic);
   }
 
   #connect(
@@ -313,11 +313,11 @@ class ClusterConnection {
     clientId: string,
     responseMsMax: number,
     security = this.#towardsControllers,
-    isSubscriber = false,
+    traffic?: Traffic,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
     return connectPeer(
-      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime, isSubscriber },
+      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime, traffic },
       security(),
     );
   }

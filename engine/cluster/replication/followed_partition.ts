@@ -2,6 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Disk, ScannedBatches, Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
+import type { FetchedScans } from "./fetched_scans.ts";
 import type { FollowerLog } from "./log_truncation.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { PartitionWaiter } from "../../storage/partition/partition.ts";
@@ -33,7 +34,7 @@ export interface FollowedPartition extends FollowerLog {
    * Appends whole batches unchanged. The next fetch may acknowledge them when the promise resolves, or at once if the
    * result is null. Throws KafkaError for invalid records, or DiskFault.
    */
-  take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null;
+  take(records: readonly Uint8Array[], leader: LeaderOffsets, scans: FetchedScans): Promise<void> | null;
   /** Appends batches of this epoch that continue the log exactly. False: it could not. Throws as `take` does. */
   takeStreamed(entry: StreamEntry, batches: StreamFrame["batches"], scanned: ScannedBatches): boolean;
   /** Reports every change of the offsets or the role. */

@@ -13,6 +13,7 @@ import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Partition, PartitionWaiter } from "../../storage/partition/partition.ts";
 import { copiedSpans, damageText, epochOfCopied, isInOrder, isNextBatch } from "./batch_order.ts";
+import type { FetchedScans } from "./fetched_scans.ts";
 import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
@@ -128,12 +129,14 @@ export class Follower implements FollowedPartition {
    * The next fetch acknowledges everything below its offset. So a replica in the ISR, or about to join it, fetches only
    * when its records are durable. One that lags waits only until they are written.
    */
-  take(records: readonly Uint8Array[], leader: LeaderOffsets): Promise<void> | null {
+  take(records: readonly Uint8Array[], leader: LeaderOffsets, scans: FetchedScans): Promise<void> | null {
     assert(this.isFollowing(this.leaderEpoch), "a response of a past leader epoch", this.topic, this.index);
     this.#leaderHighWatermark = leader.highWatermark;
     let settled: Promise<void> | null = null;
     for (const piece of records) {
       this.#options.rate.copied(this, piece.length);
+      const scanned = scans.get(piece);
+      let taken = 0;
       for (const span of copiedSpans(piece)) {
         const { end, start } = span;
         // A newer leader took over while the response was in flight, and its history may differ (KAFKA-18723).
@@ -145,7 +148,7 @@ export class Follower implements FollowedPartition {
           return this.truncate(baseOffsetOf(piece, start), leader.logStartOffset);
         }
         if (!isInOrder(piece, span, this)) break;
-        const appended = this.#partition.replicate([piece.subarray(start, end)]);
+        const appended = this.#partition.replicate([piece.subarray(start, end)], scanned?.[taken++]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
         if (!appended.ok) {
           // Retention deletes only below the high watermark, and is what ends a full disk.

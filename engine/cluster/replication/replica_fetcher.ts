@@ -1,6 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client } from "../client/client.ts";
+import type { Client, Traffic } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { nextBackoffMs, within } from "../../io/async/wait.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -20,6 +20,8 @@ import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
+import { NO_SCANS, scanFetched } from "./fetched_scans.ts";
+import type { FetchedScans } from "./fetched_scans.ts";
 import { onceWritten } from "./followed_partition.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { truncationOffset, rangeStep } from "./log_truncation.ts";
@@ -47,13 +49,14 @@ export interface FetcherOptions {
   readonly brokerEpoch: () => number;
   readonly leaderId: number;
   /** Connects to the leader's current address. Rejects if it is unreachable. */
-  readonly connect: (isSubscriber?: boolean) => Promise<Client>;
+  readonly connect: (traffic?: Traffic) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
   /** Called when the partition's response is processed, so that another fetcher may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
 
-type PartitionResponse = ValueOf<typeof fetchResponse>["responses"][number]["partitions"][number];
+type TopicResponse = ValueOf<typeof fetchResponse>["responses"][number];
+type PartitionResponse = TopicResponse["partitions"][number];
 
 interface Followed {
   readonly partition: FollowedPartition;
@@ -278,7 +281,7 @@ export class ReplicaFetcher {
 
   async #connect(): Promise<void> {
     this.#session.reset();
-    const client = await this.#options.connect();
+    const client = await this.#options.connect("fetches");
     if (this.#lifetime.isStopped) return client.close();
     this.#client = client;
     this.#options.lostLeaders.remove(this.#options.leaderId);
@@ -310,12 +313,13 @@ export class ReplicaFetcher {
     this.#backoffMs = 0;
     this.#isStreamOffered = response.offersStream;
     this.#session.responded(response.sessionId);
+    const fetched = recordsOf(response.responses);
+    const scanning = this.#scan(fetched);
+    const scans = scanning === null ? NO_SCANS : await scanning; // before F2 is checked
     const syncs: Promise<void>[] = [];
     const takers: FollowedPartition[] = [];
-    let records: Uint8Array | null = null;
     for (const { partitions, topicId } of response.responses) {
       for (const part of partitions) {
-        if (records === null || records.length === 0) records = part.records as Uint8Array | null;
         const followed = this.#byKey.get(keyOf(topicId, part.partitionIndex));
         if (followed !== undefined) this.#changed.add(followed);
         if (followed === undefined || !this.#isCurrent(followed)) continue; // F2
@@ -323,14 +327,20 @@ export class ReplicaFetcher {
           this.#moveToEnd(followed);
           takers.push(followed.partition);
         }
-        const sync = this.#take(followed, part);
+        const sync = this.#take(followed, part, scans);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
         else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
       }
     }
-    if (records !== null) onceWritten(takers, () => client.giveBack(records));
+    if (fetched.length > 0) onceWritten(takers, () => client.giveBack(fetched[0]!));
     const { syncWaitMsMax = SYNC_WAIT_MS_MAX } = this.#options.settings;
     if (syncs.length > 0) await within(this.#options.clock, syncWaitMsMax, Promise.all(syncs));
+  }
+
+  /** Any partition's disk will do, because a scan does no file I/O. */
+  #scan(fetched: readonly Uint8Array[]): Promise<FetchedScans> | null {
+    const [partition] = this.#followed.keys();
+    return partition === undefined ? null : scanFetched(partition.disk, fetched);
   }
 
   /** A leader fills its response in the order of a full request, so the others come first next time. */
@@ -384,7 +394,7 @@ export class ReplicaFetcher {
   }
 
   /** Returns the work that must finish before the partition's next fetch, or null. */
-  #take(followed: Followed, response: PartitionResponse): Promise<void> | null {
+  #take(followed: Followed, response: PartitionResponse, scans: FetchedScans): Promise<void> | null {
     const { partition } = followed;
     const { divergingEpoch, errorCode } = response;
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#findRange(followed);
@@ -411,7 +421,7 @@ export class ReplicaFetcher {
         logStartOffset: response.logStartOffset as Offset,
       };
       const { records } = response;
-      const work = partition.take(records === null ? [] : [records as Uint8Array], offsets);
+      const work = partition.take(records === null ? [] : [records as Uint8Array], offsets, scans);
       followed.backoffMs = 0;
       followed.warnAtMs = null;
       return work;
@@ -534,6 +544,14 @@ export class ReplicaFetcher {
   #longer(backoffMs: number): number {
     return Math.max(1, nextBackoffMs(backoffMs, BACKOFF_MS_FIRST, this.#options.settings.backoffMs));
   }
+}
+
+function recordsOf(topics: readonly TopicResponse[]): Uint8Array[] {
+  const fetched: Uint8Array[] = [];
+  for (const { partitions } of topics) {
+    for (const { records } of partitions) if (records !== null && records.length > 0) fetched.push(records);
+  }
+  return fetched;
 }
 
 /** An empty log cannot diverge, and what it remembers of deleted records may differ from the leader's. */

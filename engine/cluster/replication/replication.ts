@@ -1,5 +1,5 @@
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
-import type { Client } from "../client/client.ts";
+import type { Client, Traffic } from "../client/client.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -23,7 +23,7 @@ export interface ReplicationOptions {
   /** The epoch of this broker's registration. */
   readonly brokerEpoch: () => number;
   /** A new connection to another broker. Rejects with ConnectionLost. */
-  readonly connect: (brokerId: number, isSubscriber?: boolean) => Promise<Client>;
+  readonly connect: (brokerId: number, traffic?: Traffic) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
   readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
 }
@@ -133,7 +133,7 @@ export class Replication {
       nodeId,
       settings,
       leaderId,
-      connect: (isSubscriber) => connect(leaderId, isSubscriber),
+      connect: (traffic) => connect(leaderId, traffic),
     });
     this.#fetchers.set(leaderId, fetcher);
     return fetcher;

@@ -24,6 +24,7 @@ export type Probe =
   | "stalled partition leaves the stream"
   | "frame arrives for a partition that has left the stream"
   | "frame is verified on a thread"
+  | "fetch response is verified on a thread"
   | "produce request is verified on a thread"
   | "write-behind pins a receive buffer"
   | "stream window is full"

@@ -32,9 +32,21 @@ export class FrameReceiver {
     this.#handOn = handOn;
   }
 
-  /** Copies `bytes`. `missing` must be null. */
+  /** Copies `bytes`. */
   received(bytes: Uint8Array): void {
-    this.#split(this.#withPrefix(bytes));
+    const long = this.#long;
+    if (long === null) return this.#split(this.#withPrefix(bytes));
+    const count = Math.min(bytes.length, long.length - this.#filled);
+    long.set(bytes.subarray(0, count), this.#filled);
+    this.#filled += count;
+    if (this.#filled < long.length) return;
+    this.filled();
+    this.#split(bytes.subarray(count));
+  }
+
+  /** How much of the long frame that is under way came through `received`. */
+  get copiedBytes(): number {
+    return this.#long === null ? 0 : this.#filled;
   }
 
   /** Where the next bytes of the stream belong. Null: no long frame is under way. */

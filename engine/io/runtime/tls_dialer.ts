@@ -1,5 +1,6 @@
 import { loadNative } from "../../../native/native.ts";
 import { connectTls } from "../bun/tls_stream.ts";
+import { connectAssembling } from "../reactor/assembling_stream.ts";
 import type { Dialer, TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { TlsRefused } from "../tls_side.ts";
 import { dial } from "./dial.ts";
@@ -21,7 +22,11 @@ export function tlsDialer(identity: TlsIdentity, checksHost: boolean): Dialer {
     connect: (host, port, events) =>
       dial(host, port, events, async (address, own) => {
         const target = { host, address, port };
-        const stream = events.borrows === true ? await connectOnThreads(identity, checksHost, target, own) : null;
+        const onThreads = (borrower: TcpEvents): Promise<TcpStream | null> =>
+          connectOnThreads(identity, checksHost, target, borrower);
+        let stream: TcpStream | null = null;
+        if (events.borrows === true) stream = await onThreads(own);
+        else if (events.isBulk === true) stream = await connectAssembling(onThreads, own);
         return stream ?? connectOnLoop(identity, isHarmless, target, own);
       }),
   };

@@ -10,7 +10,7 @@ import type { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
 import type {
-  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, BatchOrigin, ScannedBatches, Soon,
+  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, BatchOrigin, BlocksByBatch, ScannedBatches, Soon,
 } from "../disk.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
@@ -105,8 +105,12 @@ export class NodeDisk implements Disk {
     return this.#threads?.scans(bytes) === true;
   }
 
-  scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
-    return this.#threads?.scan(batches, origin) ?? Promise.resolve(null);
+  scanBeside(
+    batches: readonly (readonly Uint8Array[])[],
+    origin: BatchOrigin,
+    unpacked?: BlocksByBatch,
+  ): Promise<ScannedBatches> {
+    return this.#threads?.scan(batches, origin, unpacked) ?? Promise.resolve(null);
   }
 
   get fault(): DiskFault | null {

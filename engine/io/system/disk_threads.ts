@@ -5,7 +5,7 @@ import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads
 import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
 import { SCAN_PRODUCE } from "../../../native/scan.ts";
 import { scanListOf } from "../../../native/scan_list.ts";
-import type { BatchOrigin, PathFacts, ScannedBatches } from "../disk.ts";
+import type { BatchOrigin, BlocksByBatch, PathFacts, ScannedBatches } from "../disk.ts";
 import { codeOf } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import type { WritePlacement } from "../placement.ts";
@@ -50,9 +50,13 @@ export class DiskThreads {
     return this.placement.isSpread;
   }
 
-  scan(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
+  scan(
+    batches: readonly (readonly Uint8Array[])[],
+    origin: BatchOrigin,
+    unpacked?: BlocksByBatch,
+  ): Promise<ScannedBatches> {
     const flags = origin === "produced" ? SCAN_PRODUCE : 0;
-    const { bytes, results, table } = scanListOf(batches, flags);
+    const { bytes, results, table } = scanListOf(batches, flags, unpacked);
     const job = { kind: JobKind.SCAN, flags, position: batches.length, length: bytes, pieces: [table], keeps: results };
     return new Promise((resolve) => {
       const done = (result: number): void => resolve(result < 0 ? null : results);

@@ -38,7 +38,7 @@ const UNPACKING_LARGE = new Semaphore(1);
  * Up to here, and to here unpacked, a batch is judged at about the price of handing it over, and before
  * anybody else has to wait for long (bench/micro/judge.bench.ts).
  */
-const PACKED_NOW_BYTES_MAX = 20 * 1024;
+export const PACKED_NOW_BYTES_MAX = 20 * 1024;
 const UNPACKED_NOW_BYTES_MAX = 128 * 1024;
 
 /**
@@ -47,8 +47,9 @@ const UNPACKED_NOW_BYTES_MAX = 128 * 1024;
  */
 export type Preparation = "none" | "inspect" | "recompress";
 
+/** `scanned`: the scan from before the preparation, if that has changed no byte. */
 export type Prepared =
-  | { readonly ok: true; readonly records: readonly Uint8Array[] }
+  | { readonly ok: true; readonly records: readonly Uint8Array[]; readonly scanned?: ScannedBatch | undefined }
   | AppendRefusal;
 
 /** By the batch's header alone: costs nothing on the usual path. `isOwn`: this process has encoded it. */
@@ -86,10 +87,10 @@ export function prepareNow(
 ): Prepared | null {
   if (preparation === "recompress" || totalBytes(records) > PACKED_NOW_BYTES_MAX) return null;
   const inspection = beginInspection(records, rules, native, codecs, scanned);
-  if (inspection === null) return { ok: true, records };
-  const refused = inspectNow(inspection, UNPACKED_NOW_BYTES_MAX);
+  if (inspection === null) return { ok: true, records, scanned };
+  const refused = inspectNow(inspection, UNPACKED_NOW_BYTES_MAX, scanned);
   if (refused === "undecided" || isOfManyRecords(refused)) return null;
-  return refused ?? { ok: true, records };
+  return refused ?? inspected(inspection, scanned);
 }
 
 /** The same off the loop, for any batch; and packs it anew when the topic wants another codec. */
@@ -102,17 +103,22 @@ export async function prepareBatch(
   scanned?: ScannedBatch,
 ): Promise<Prepared> {
   const inspection = beginInspection(records, rules, native, codecs, scanned);
-  if (inspection === null) return { ok: true, records };
+  if (inspection === null) return { ok: true, records, scanned };
   return UNPACKING.run(async () => {
     // The cleaner needs each record in one piece.
     const refused = await inspectRecords(inspection, isCompacted(rules.config) ? unpackedBytesMax : Infinity);
     const bytesMax = Math.floor(unpackedBytesMax * SMALL_SHARE);
     if (refused !== null) return isOfManyRecords(refused) ? blameAll(refused, inspection, bytesMax) : refused;
-    if (preparation === "inspect") return { ok: true, records };
+    if (preparation === "inspect") return inspected(inspection, scanned);
     const small = await recompress(inspection, bytesMax);
     if (small.ok || small.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) return small;
     return UNPACKING_LARGE.run(() => recompress(inspection, unpackedBytesMax));
   });
+}
+
+/** An inspection corrects the header's max timestamp in place, and the append must index the corrected one. */
+function inspected({ batch, scan }: Inspection, scanned: ScannedBatch | undefined): Prepared {
+  return { ok: true, records: batch, scanned: scan.maxTimestamp === scan.walkedMaxTimestamp ? scanned : undefined };
 }
 
 /** Why an append would reject this prepared batch, or null. */

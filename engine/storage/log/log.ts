@@ -404,7 +404,7 @@ export class Log {
   /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
   prepareNow(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Prepared | null {
     const preparation = preparationOf(this.#config, records[0]!, isOwn);
-    if (preparation === "none") return { ok: true, records };
+    if (preparation === "none") return { ok: true, records, scanned };
     const { codecs } = this.#environment;
     return prepareNow(records, preparation, this.#clientRules(), scans(), codecs, scanned);
   }
@@ -502,8 +502,8 @@ export class Log {
    * compaction does, but not go back. Only the first batch of an empty log may begin below the log's end:
    * DeleteRecords can put the leader's start offset inside a batch.
    */
-  appendAsFollower(records: readonly Uint8Array[]): AppendResult {
-    const stored = this.#copy(records, undefined);
+  appendAsFollower(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
+    const stored = this.#copy(records, scanned);
     if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
     return this.#appended(this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP, stored);
   }

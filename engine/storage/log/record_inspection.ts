@@ -10,6 +10,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
+import type { ScannedBatch } from "../../io/disk.ts";
 import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";
@@ -66,19 +67,27 @@ function decompressOnThread({ batch, native, scan }: Inspection, walk: RecordWal
   });
 }
 
+/** `inspectNow` is done with it when it returns, and an ArrayBuffer for each batch is expensive. */
+const INLINE_WALK = new RecordWalk();
+
 /** Validates synchronously. Returns "undecided" if the batch decompresses to more than `unpackedBytesMax`. */
-export function inspectNow(inspection: Inspection, unpackedBytesMax: number): AppendRefusal | null | "undecided" {
-  const { codecs, native, scan } = inspection;
-  const walk = startWalk(scan);
+export function inspectNow(
+  inspection: Inspection,
+  unpackedBytesMax: number,
+  scanned?: ScannedBatch,
+): AppendRefusal | null | "undecided" {
+  const { batch, codecs, native, scan } = inspection;
+  const walk = startWalk(scan, INLINE_WALK);
   const codec = scan.codec as Codec;
-  const packed = packedRecords(inspection.batch);
   try {
     if (native.capabilities.unpacks && isOfBlocks(codec)) {
-      const reason = native.unpackAndWalk(walk, packed, blocksOf(codec), unpackedBytesMax);
+      const reason =
+        scanned?.readWalkInto?.(walk) ??
+        native.unpackAndWalk(walk, packedRecords(batch), blocksOf(codec), unpackedBytesMax);
       if (reason === BLOCK_DAMAGED) return refuseDamage(DAMAGED_BLOCK);
       if (reason === UNPACKS_TO_MORE) return "undecided";
     } else {
-      const plain = codecs.decompressNow(codec, packed, unpackedBytesMax);
+      const plain = codecs.decompressNow(codec, packedRecords(batch), unpackedBytesMax);
       native.walkRecords(walk, plain, 0, plain.length);
       // An uncompressed LZ4 block is a view of the batch itself.
       if (!isOfBlocks(codec)) freeArray(plain);
@@ -97,8 +106,7 @@ export function isOfBlocks(codec: Codec): boolean {
 
 const DAMAGED_BLOCK = new CompressionError("CORRUPT", "compressed records are damaged");
 
-function startWalk(scan: BatchScan): RecordWalk {
-  const walk = new RecordWalk();
+function startWalk(scan: BatchScan, walk = new RecordWalk()): RecordWalk {
   walk.start(scan.baseTimestamp, scan.recordsCount);
   return walk;
 }

@@ -336,10 +336,10 @@ export class Partition {
   // Following
 
   /** Appends one batch of the leader's, as it is. */
-  replicate(records: readonly Uint8Array[]): AppendResult {
+  replicate(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
     if (this.#isGone || !this.isFollowing) return this.#refuseGone();
     this.traffic.replicationBytesIn += totalBytes(records);
-    return this.#log.appendAsFollower(records);
+    return this.#log.appendAsFollower(records, scanned);
   }
 
   /** See Log.appendStreamed. */
@@ -456,7 +456,7 @@ export class Partition {
     if (before === null) {
       if (!log.needsPreparation(records, isOwn)) return this.append(records, "client", guard, scanned);
       const prepared = log.prepareNow(records, isOwn, scanned);
-      if (prepared !== null) return this.#appendPrepared(prepared, guard, scanned);
+      if (prepared !== null) return this.#appendPrepared(prepared, guard);
     }
     return this.#holdBackLater(this.#prepareAndAppend(records, guard, isOwn, before, scanned));
   }
@@ -495,13 +495,12 @@ export class Partition {
   ): Promise<AppendResult> {
     const prepared = await this.log.prepare(records, isOwn, scanned);
     await before;
-    const isUnchanged = prepared.ok && prepared.records === records;
-    return this.#appendPrepared(prepared, guard, isUnchanged ? scanned : undefined);
+    return this.#appendPrepared(prepared, guard);
   }
 
-  #appendPrepared(prepared: Prepared, guard: VerificationGuard | null, scanned?: ScannedBatch): AppendResult {
+  #appendPrepared(prepared: Prepared, guard: VerificationGuard | null): AppendResult {
     if (!prepared.ok) return { ...prepared, logStartOffset: this.log.logStartOffset };
-    return this.append(prepared.records, "client", guard, scanned);
+    return this.append(prepared.records, "client", guard, prepared.scanned);
   }
 
   /**

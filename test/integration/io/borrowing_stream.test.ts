@@ -1,5 +1,5 @@
 /** Outgoing connections whose receivers borrow slabs, with and without TLS on the network threads. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { readTlsSettings } from "../../../engine/core/config/tls_settings.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
 import { pooledBufferOf } from "../../../engine/io/pins.ts";
@@ -146,4 +146,39 @@ test.each([
     ({ message }: Error) => message,
   );
   expect(told).toMatch(outcome);
+});
+
+describe("a fetcher over TLS", () => {
+  async function connectFetcher(port: number) {
+    const received: Uint8Array[] = [];
+    const ended = Promise.withResolvers<Error | null>();
+    using onThreads = spyOn(BorrowingStream, "connect");
+    const events = { isBulk: true, onData: (bytes: Uint8Array) => void received.push(bytes), onEnd: ended.resolve };
+    const stream = await overTls().connect("127.0.0.1", port, events);
+    expect(await onThreads.mock.results[0]!.value).toBeInstanceOf(BorrowingStream);
+    return { stream, received, ended: ended.promise };
+  }
+
+  test("owns what it receives, and gets each long frame in one piece", async () => {
+    using server = serve("server", Buffer.concat(FRAMES), true);
+    const { ended, received } = await connectFetcher(server.port);
+    await ended;
+    expect(Buffer.concat(received).equals(Buffer.concat(FRAMES))).toBe(true);
+    expect(received.filter((bytes) => pooledBufferOf(bytes) !== undefined)).toEqual([]);
+    const longSizes = (all: Uint8Array[]) => all.map(({ length }) => length).filter((length) => length > 9_000);
+    expect(longSizes(received)).toEqual(longSizes(FRAMES));
+  });
+
+  test("sees the progress of a response that is still arriving", async () => {
+    using server = serve("server", frameOf(1_000_000, 1).subarray(0, 300_000));
+    const { received, stream } = await connectFetcher(server.port);
+    await until("all bytes", () => stream.heldBytes === 300_000);
+    expect(received).toEqual([]);
+    stream.reset();
+  });
+
+  test("refuses a stranger with the usual reason", async () => {
+    using server = serve("stranger", new Uint8Array(0));
+    expect(await connectFetcher(server.port).catch(({ message }) => message)).toMatch(/is not trusted/);
+  });
 });

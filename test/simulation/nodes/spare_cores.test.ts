@@ -4,15 +4,16 @@ import { watchProbes } from "../../../engine/core/base/probes.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { Chance } from "../../support/chance.ts";
 import { EAGER_JOURNAL, makeBatch } from "../../support/log_harness.ts";
+import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { PATIENT, PRODUCE } from "../stream_harness.ts";
 
 const PARTITIONS = [0, 1, 2];
 const JOURNAL = { ...EAGER_JOURNAL, entryBytesMax: 128 * 1024, fileBytes: 8 << 20, fileBytesMax: 8 << 20 };
 
-function started(seed: number) {
+function started(seed: number, streams = true) {
   const options = { hasSpareCores: true, syncMsMax: 3, tuning: { journal: JOURNAL } };
-  const harness = new ClusterHarness(seed, 3, PATIENT, options);
+  const harness = new ClusterHarness(seed, 3, { ...PATIENT, "replica.stream.enable": String(streams) }, options);
   const assignments = PARTITIONS.map(() => [1, 2, 3]);
   harness.createTopic("t", assignments);
   for (let round = 0; round < 3; round++) {
@@ -85,8 +86,8 @@ test("each batch of a request gets its own verdict, also behind batches that are
   for (const id of [1, 2, 3]) expect(valuesAt(id)).toEqual([[], [], ["g".repeat(5_000)]]);
 });
 
-test("a batch that is damaged on its way to a follower is not stored there", () => {
-  const { harness, send, valuesAt } = started(1);
+test.each([true, false])("a batch that is damaged on its way to a follower is not stored; streams: %p", (streams) => {
+  const { harness, send, valuesAt } = started(1, streams);
   let damagedFrames = 0;
   harness.world.network.onAnswer = (to, _, bytes) => {
     const at = Buffer.from(bytes).indexOf("v".repeat(100));
@@ -97,4 +98,40 @@ test("a batch that is damaged on its way to a follower is not stored there", () 
   expect(harness.world.wait(send([{ name: "t", partitionData }]))).toEqual([0, 0, 0]);
   expect(damagedFrames).toBeGreaterThan(1);
   for (const id of [1, 2, 3]) expect(valuesAt(id)).toEqual([[value], [value], [value]]);
+});
+
+test("a follower that catches up has each fetched batch verified on a thread, and refetches a damaged one", () => {
+  const { harness, send, valuesAt } = started(1);
+  harness.world.wait(harness.node(2).stop());
+  const sent = PARTITIONS.map((index) => [..."abcde"].map((letter) => `${letter}${index}`.repeat(5_000)));
+  for (let at = 0; at < 5; at++) {
+    const partitionData = PARTITIONS.map((index) => ({ index, records: makeBatch([sent[index]![at]!]) }));
+    expect(harness.world.wait(send([{ name: "t", partitionData }]))).toEqual([0, 0, 0]);
+  }
+  let [copies, scans] = [0, 0];
+  using _ = watchProbes((name) => void (name === "fetch response is verified on a thread" && scans++));
+  harness.world.network.onAnswer = (to, _from, bytes) => {
+    const at = Buffer.from(bytes).indexOf("c1".repeat(100));
+    if (to === "n2" && at >= 0 && copies++ === 0) bytes[at]! ^= 1;
+  };
+  harness.world.wait(harness.node(2).start());
+  harness.until(() => PARTITIONS.every((index) => harness.partition("t", index).isr.length === 3));
+  expect(copies).toBeGreaterThan(1);
+  // One response has everything, and a second the damaged batch and those behind it.
+  expect(scans).toBe(2);
+  expect(valuesAt(2)).toEqual(sent);
+});
+
+test("a follower drops a fetch response if it has become the leader during the scan", () => {
+  const { harness, valuesAt } = started(1, false);
+  const scan = Promise.withResolvers<void>();
+  let scans = 0;
+  (harness.logAt(2, "t").disk as SimulatedDisk).whileScanning = () => (scans++ === 0 ? scan.promise : null);
+  expect(harness.produce("t", "never committed", 0, 1).errorCode).toBe(0);
+  harness.until(() => scans === 1);
+  harness.node(1).kill();
+  harness.until(() => harness.partition("t").leader === 2 && harness.isLed("t"), 200_000);
+  scan.resolve();
+  expect(harness.produce("t", "new").errorCode).toBe(0);
+  for (const id of [2, 3]) expect(valuesAt(id)[0]).toEqual(["new"]);
 });

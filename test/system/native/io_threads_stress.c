@@ -21,6 +21,7 @@ static struct {
   struct scan_row row;
   union piece_slot piece;
   double work[7];
+  double unpacking[sizeof(struct unpacking) / 8 + 4];
 } tables[THREADS][JOBS_A_THREAD];
 static u8 sources[THREADS][JOBS_A_THREAD][1000];
 static struct io_thread *threads[THREADS];
@@ -30,6 +31,24 @@ static void check(int holds, const char *what) {
   if (holds) return;
   printf("%s\n", what);
   abort();
+}
+
+/* A batch whose one snappy block fills the thread's room with zeros, which are no record. */
+static u8 packed[HEADER_BYTES + 3 + 65 + 1 + 3 * (SCAN_UNPACKED_MAX / 64 - 1)];
+
+static void put_i32(u8 *at, u32 value) {
+  for (i32 i = 0; i < 4; i++) at[i] = (u8)(value >> (24 - 8 * i));
+}
+
+static void make_packed(const struct crc_tables *crc) {
+  u8 *at = packed + HEADER_BYTES;
+  *at++ = 0x80, *at++ = 0x80, *at++ = SCAN_UNPACKED_MAX >> 14;
+  *at++ = 60 << 2, *at++ = 63; /* 64 literal bytes */
+  for (at += 64; at < packed + sizeof packed; at += 3) at[0] = 63 << 2 | 2, at[1] = 64; /* copies of them */
+  put_i32(packed + 8, sizeof packed - OVERHEAD_BYTES);
+  packed[MAGIC_AT] = packed[ATTRIBUTES_AT + 1] = 2;
+  put_i32(packed + RECORDS_COUNT_AT, 1);
+  put_i32(packed + CRC_AT, ~crc_update(crc, ~0u, packed + ATTRIBUTES_AT, sizeof packed - ATTRIBUTES_AT));
 }
 
 static void give(i32 number, i32 file) {
@@ -43,6 +62,13 @@ static void give(i32 number, i32 file) {
   for (i32 i = 0; i < 7; i++) table->work[i] = work[i];
   table->row.piece_count = 1;
   table->piece = (union piece_slot){{(double)(i64)source, 1000}};
+  if (count % 100 == 2) {
+    struct unpacking *unpacking = (struct unpacking *)table->unpacking;
+    *unpacking = (struct unpacking){.block_count = 1};
+    unpacking->blocks[0] = (struct packed_block){0, sizeof packed - HEADER_BYTES, KIND_SNAPPY, UNPACKED_MAX};
+    table->piece = (union piece_slot){{(double)(i64)packed, sizeof packed}};
+  }
+  table->row.unpacking_at = count % 100 == 2 ? table->unpacking - (double *)table : 0;
   job->kind = count % 5 == 0 ? IO_TRUNCATE : count % 3;
   job->fd = count % 5 == 0 ? CLOSED_FD : file;
   job->length = 4096;
@@ -64,6 +90,7 @@ int main(void) {
   i32 channel = (i32)mr_io_channel(all);
   check(all > 0, "no channel");
   mr_open();
+  make_packed(&((struct io_threads *)(i64)all)->tables);
   fcntl(channel, F_SETFL, 0);
   for (number = 0; number < THREADS; number++) {
     threads[number] = (struct io_thread *)(i64)mr_io_start(all, number, number == 0);
@@ -81,7 +108,11 @@ int main(void) {
       check(threads[number]->jobs[count % JOBS_A_THREAD].result == expected(count), "the result of another job");
       u32 at = count % JOBS_A_THREAD, kind = threads[number]->jobs[at].kind;
       if (kind == IO_SYNC) check(pages[number][at][110] == (u8)count, "no copy");
-      if (kind == IO_SCAN) check(tables[number][at].row.out[OUT_SIZE] == 1000, "no scan");
+      if (kind == IO_SCAN && count % 100 == 2) {
+        check(((struct unpacking *)tables[number][at].unpacking)->reason == SCAN_BAD_RECORD_LENGTH, "not decompressed");
+      } else if (kind == IO_SCAN) {
+        check(tables[number][at].row.out[OUT_SIZE] == 1000, "no scan");
+      }
       if (given[number] < JOBS) give(number, file);
     }
   }

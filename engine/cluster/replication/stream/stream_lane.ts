@@ -44,7 +44,7 @@ export class StreamLane {
     if (clock.monotonicMs() < this.#connectAtMs) return;
     this.#connectAtMs = Infinity;
     try {
-      const client = await connect(true);
+      const client = await connect("stream");
       if (this.#isStopped) return client.close();
       this.#stream = new FollowerStream(client, {
         ...this.#owner,

@@ -62,6 +62,7 @@ import type { SettlementWaiter } from "../settlements.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
 import type { WriteQueue } from "../write_queues.ts";
+import { UNPACKED_BATCHES_MAX, blocksForScan, isUnpackableInScan } from "../../../storage/log/scan_blocks.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { Turn } from "../../../io/async/turn.ts";
@@ -177,11 +178,19 @@ class ProduceCall implements Reply, SettlementWaiter {
     const { disk } = store.directories[0]!;
     if (!disk.scansBeside(header.frameBytes)) return null;
     const batches: (readonly Uint8Array[])[] = [];
-    for (const { partitionData } of topicData) {
-      for (const { records } of partitionData) batches.push(records ?? NO_RECORDS);
+    let unpacked: Map<number, number[]> | undefined;
+    let triesLeft = UNPACKED_BATCHES_MAX;
+    for (const topic of topicData) {
+      for (const { index, records } of topic.partitionData) {
+        batches.push(records ?? NO_RECORDS);
+        if (records === null || !isUnpackableInScan(records) || triesLeft-- <= 0) continue;
+        const isInspected = this.#partitionOf(topic, index)?.log.needsPreparation(records) === true;
+        const blocks = isInspected ? blocksForScan(records[0]!) : null;
+        if (blocks !== null) (unpacked ??= new Map()).set(batches.length - 1, blocks);
+      }
     }
     probe("produce request is verified on a thread");
-    return disk.scanBeside(batches, "produced").then((scanned) => {
+    return disk.scanBeside(batches, "produced", unpacked).then((scanned) => {
       this.#scanned = scanned;
       return earlier ?? undefined;
     });
