@@ -119,8 +119,11 @@ export class JoinTarget {
         if (closings === CLOSINGS_MAX && !isOfTls) {
           throw new UsageError(`${text}: it may require TLS or SASL: give a --config like that node's`);
         }
-        const isFinal = error instanceof HostUnknown || closings === CLOSINGS_MAX;
-        if (isFinal || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
+        if (closings === CLOSINGS_MAX) {
+          const advice = "this node connects as it does between brokers, so the port must be that listener's";
+          throw new UsageError(`${text} (${advice})`, { cause: error });
+        }
+        if (error instanceof HostUnknown || clock.monotonicMs() > untilMs) throw new UsageError(text, { cause: error });
         if (turn === 0) logger.info("waiting for the cluster", { address: this.name, reason: error.message });
         await pause(RETRY_MS);
       }

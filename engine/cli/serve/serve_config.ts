@@ -1,6 +1,6 @@
 /** Reads the configuration of `serve` from its file, its environment and its flags. */
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import type { Logger } from "../../io/logger.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -154,6 +154,7 @@ const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
 /** Kafka's container images format a new directory by themselves. A joining node learns the cluster ID first. */
 export function prepareDirectories(flags: Flags, { bitnami, config, host }: ServeConfig, logger: Logger): void {
   const warn = (text: string): void => logger.warn(text);
+  for (const dir of config.dataDirectories) warnIfNested(resolve(dir), warn);
   if (isInImage(host)) {
     const { checkVolumeAccess } = require("./volume_access.ts") as typeof VolumeAccess;
     for (const dir of config.dataDirectories) checkVolumeAccess(resolve(dir), warn);
@@ -162,6 +163,15 @@ export function prepareDirectories(flags: Flags, { bitnami, config, host }: Serv
   if (!flags.switch("from-environment") || flags.has("join")) return;
   const { formatFirst } = require("./first_format.ts") as typeof FirstFormat;
   formatFirst(config, host.variables, bitnami?.scramUsers ?? [], warn);
+}
+
+/** Only a warning, because the outer directory may be out of use. */
+function warnIfNested(dir: string, warn: (text: string) => void): void {
+  for (let inner = dir; dirname(inner) !== inner; inner = dirname(inner)) {
+    const outer = dirname(inner);
+    if (!existsSync(join(outer, META_PROPERTIES_FILE))) continue;
+    return warn(`${dir} is inside the data directory ${outer}, whose node cannot start until you move it out`);
+  }
 }
 
 /** For --write-config. Throws UsageError. */

@@ -1,5 +1,6 @@
 import { probe } from "../../core/base/probes.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
@@ -44,6 +45,11 @@ export class FetchLanes {
 
   get isIdle(): boolean {
     return this.#streamAtMs.size === 0;
+  }
+
+  /** A stream that fails hands its partitions to a fetcher. */
+  get problem(): Problem | null {
+    return this.#near.problem ?? this.#far.problem;
   }
 
   follow(partition: FollowedPartition): void {

@@ -10,6 +10,7 @@ import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 import {
@@ -18,6 +19,7 @@ import {
 } from "../../core/wire/api/23_offset_for_leader_epoch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { damageText } from "./batch_order.ts";
+import { FetchOutage } from "./fetch_outage.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
 import { NO_SCANS, scanFetched } from "./fetched_scans.ts";
@@ -128,6 +130,7 @@ export class ReplicaFetcher {
   #isStreamOffered = false;
   /** The last backoff; 0 after a successful response. */
   #backoffMs = 0;
+  #outage: FetchOutage | null = null;
 
   constructor(options: FetcherOptions) {
     this.#lifetime = new Lifetime(options.clock);
@@ -141,6 +144,10 @@ export class ReplicaFetcher {
   /** According to the leader's last response. */
   get isStreamOffered(): boolean {
     return this.#isStreamOffered;
+  }
+
+  get problem(): Problem | null {
+    return this.#outage?.problem(this.#options.leaderId) ?? null;
   }
 
   has(partition: FollowedPartition): boolean {
@@ -222,6 +229,7 @@ export class ReplicaFetcher {
       }
     }
     this.#isRunning = false;
+    this.#outage = null;
     this.#unusedSinceMs = clock.monotonicMs();
   }
 
@@ -270,10 +278,11 @@ export class ReplicaFetcher {
   }
 
   #lost(error: Error): void {
-    const { leaderId, logger, lostLeaders } = this.#options;
-    if (this.#backoffMs === 0 && !this.#lifetime.isStopped) {
-      if (error instanceof ConnectionLost) lostLeaders.add(leaderId);
-      logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
+    const { clock, leaderId, logger, lostLeaders } = this.#options;
+    if (!this.#lifetime.isStopped) {
+      if (this.#backoffMs === 0 && error instanceof ConnectionLost) lostLeaders.add(leaderId);
+      const isNews = (this.#outage ??= new FetchOutage(clock)).note(error.message);
+      if (isNews) logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
     this.#backoffMs = this.#longer(this.#backoffMs);
     this.disconnect();
@@ -311,6 +320,7 @@ export class ReplicaFetcher {
       throw new KafkaError(errorCode, `the leader responds to fetches with ${errorName(errorCode)}`);
     }
     this.#backoffMs = 0;
+    this.#outage = null;
     this.#isStreamOffered = response.offersStream;
     this.#session.responded(response.sessionId);
     const fetched = recordsOf(response.responses);

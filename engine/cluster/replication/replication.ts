@@ -1,4 +1,5 @@
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import type { Client, Traffic } from "../client/client.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -92,6 +93,10 @@ export class Replication {
   forget(partition: Partition): void {
     this.#unfollow(partition);
     this.#isrs.forget(partition);
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const { problem } of this.#fetchers.values()) if (problem !== null) yield problem;
   }
 
   stop(): void {

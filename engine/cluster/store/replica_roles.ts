@@ -1,6 +1,7 @@
 import type { Clock } from "../../io/clock.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import type { Replication } from "../replication/replication.ts";
 
@@ -53,6 +54,10 @@ export class ReplicaRoles {
 
   letGo(partition: Partition): void {
     this.#options.replication.forget(partition);
+  }
+
+  problems(): Iterable<Problem> {
+    return this.#options.replication.problems();
   }
 
   stop(): void {

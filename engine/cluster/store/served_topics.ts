@@ -219,9 +219,10 @@ export class ServedTopics {
     return this.#config;
   }
 
-  /** Configs that are not in force as they stand, and topics that cannot be served. */
+  /** Configs that are not in force as they stand, and topics that cannot be served or replicated. */
   *problems(): Generator<Problem, void, undefined> {
     yield* this.#warnings.problems();
+    yield* this.#roles?.problems() ?? [];
     for (const { name, type } of this.#image.configResources()) {
       if (type !== ConfigResourceType.TOPIC || !this.#lacksTier(name)) continue;
       const isAssigned = this.#image.topic(name)?.partitions.some((each) => this.#isHere(each)) === true;

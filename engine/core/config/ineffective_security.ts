@@ -69,7 +69,8 @@ function listenerSettingReason(config: SecurityConfig, name: string): string | n
   if (findServedConfig(name) !== undefined) return null;
   if (!isSecurityConfig(name)) {
     const isOfSecurity = /^(authorizer|super\.users|allow\.everyone)/.test(setting);
-    return isOfSecurity || JAVA_ONLY.test(setting) ? "it cannot be set for one listener" : null;
+    const isBrokerWide = findServedConfig(setting) !== undefined;
+    return isOfSecurity || isBrokerWide || JAVA_ONLY.test(setting) ? "it cannot be set for one listener" : null;
   }
   const protocol = protocolFor(config, listener.toUpperCase());
   const isUnused = setting.startsWith("ssl.") ? !isEncrypted(protocol) : !usesSasl(protocol);

@@ -24,6 +24,7 @@ export const PROBLEM_LEVELS = {
   folder_not_used: "warn",
   config_not_in_force: "warn",
   connections_wait: "warn",
+  replica_fetch_failed: "warn",
 } as const;
 
 export type ProblemKind = keyof typeof PROBLEM_LEVELS;

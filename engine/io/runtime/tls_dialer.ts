@@ -74,6 +74,7 @@ function connectOnLoop(
 function refusalText(code: string, host: string): string {
   if (code === OTHER_HOST) return `its certificate is not for ${host}`;
   // An errno name, which has no underscore, means that the peer disconnected or used another protocol.
-  if (/^E[A-Z]+$/.test(code)) return "no common TLS version or cipher, or it requires a certificate";
+  if (/^E[A-Z]+$/.test(code))
+    return "that port has no TLS, has no common TLS version or cipher, or requires a certificate";
   return `its certificate is not trusted (${code}): add its CA to ssl.truststore.location`;
 }

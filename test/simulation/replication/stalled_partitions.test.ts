@@ -160,3 +160,27 @@ test("a fetch error that persists is logged, once a minute", () => {
   harness.world.time.advance(50_000);
   expect(lines).toEqual([{ topic: "t", partition: 0, leaderId: 1, offset: 0, response: "UNKNOWN_TOPIC_ID" }]);
 });
+
+test("a follower that cannot reach its leader logs each reason once, and reports a problem until it can", () => {
+  const reasons: unknown[] = [];
+  const warn = (message: string, fields?: { reason?: unknown }) =>
+    void (message === "cannot fetch from a leader" && reasons.push(fields!.reason));
+  const logger = () => ({ ...SILENT_LOGGER, warn, info() {}, debug() {}, error() {} });
+  const harness = new ClusterHarness(1, 2, {}, { logger });
+  const { network, time } = harness.world;
+  const problems = () => harness.node(2).store!.problems.list(10).problems;
+  harness.createTopic("t", [[1, 2]]);
+  time.advance(1_000);
+  network.resetConnections("n1", "n2");
+  time.advance(4);
+  network.cut("n2", "n1");
+  time.advance(25_000);
+  expect(problems()).toEqual([]);
+  time.advance(60_000);
+  expect(reasons).toEqual([expect.stringContaining("is closed"), expect.not.stringContaining("is closed")]);
+  expect(problems()).toMatchObject([
+    { kind: "replica_fetch_failed", level: "warn", reason: `cannot fetch from broker 1: ${String(reasons[1])}` },
+  ]);
+  network.mendAll();
+  harness.until(() => problems().length === 0);
+});

@@ -28,6 +28,10 @@ test(
   "joining needs a login and rights on both sides",
   async () => {
     await printed(["secure", files, "--host", "localhost"]);
+    const plaintext = machine();
+    await plaintext.start();
+    expect(await second.refusal(...CONFIG, ...plaintext.join)).toMatch(/that port has no TLS.*between brokers/);
+    await killAll(plaintext);
     first.login = second.login = ["--command-config", `${files}/client.properties`];
     await first.start(...CONFIG, "--set", "sasl.mechanism.inter.broker.protocol=GSSAPI");
     await first.says(

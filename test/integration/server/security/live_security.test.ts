@@ -210,6 +210,7 @@ test.each([
   [{ "listener.name.both.plain.ssl.client.auth": "required" }, "write listener.name.both.ssl.client.auth"],
   [{ "listener.name.login.sasl.jaas.config": USERS }, "write listener.name.login.MECHANISM.sasl.jaas.config"],
   [{ "listener.name.login.super.users": "User:a" }, "cannot be set for one listener"],
+  [{ "listener.name.open.num.network.threads": "2" }, "cannot be set for one listener"],
   [{ "ssl.client.auth": "required" }, "no effect on the SASL_SSL listener BOTH"],
   [
     { "ssl.cipher.suites": "TLS_AES_256_GCM_SHA384" },
