@@ -15,6 +15,12 @@ export interface LoadOptions {
   readonly properties?: string;
 }
 
+/**
+ * For clusters with Apache Kafka's brokers. While an old leader's response is late, the Java producer can send the new
+ * leader more batches than it remembers, and then retries the first one until its delivery timeout.
+ */
+export const ONE_IN_FLIGHT: LoadOptions = { properties: "max.in.flight.requests.per.connection=1\n" };
+
 export class SteadyLoad {
   readonly #producer: Program;
   readonly #consumer: Program;

@@ -21,7 +21,7 @@ import { numberedId } from "../../../support/images.ts";
 import { restartNode } from "../../../support/programs/kafka_cluster.ts";
 import { MAIN } from "../../../support/programs/millrace.ts";
 import { Program, freePort, freePorts } from "../../../support/programs/process.ts";
-import { SteadyLoad } from "../../../support/programs/steady_load.ts";
+import { ONE_IN_FLIGHT, SteadyLoad } from "../../../support/programs/steady_load.ts";
 import { kafkaTool, whyNoKafka } from "../../../support/kafka/kafka.ts";
 import type { Kafka } from "../../../support/kafka/kafka.ts";
 
@@ -198,7 +198,7 @@ describe.skipIf(WHY_NOT !== null)("combined nodes", () => {
     "of Kafka are replaced one by one while its clients work, and come back",
     async () => {
       const nodes = await startCluster("KKK", process.env["MILLRACE_VOTERS"] === "fixed");
-      const load = await SteadyLoad.start(root, nodes.map(({ address }) => address).join(), "orders");
+      const load = await SteadyLoad.start(root, nodes.map(({ address }) => address).join(), "orders", ONE_IN_FLIGHT);
       await load.goesOn();
       const made: string[] = [];
       for (const [kind, node] of (["M", "K"] as const).flatMap((each) => nodes.map((one) => [each, one] as const))) {

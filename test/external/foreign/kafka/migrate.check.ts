@@ -11,7 +11,7 @@ import { blocksOf, readPage } from "../../../support/docs/pages.ts";
 import { brokerProperties, startController, startNode } from "../../../support/programs/kafka_cluster.ts";
 import { MAIN, millrace } from "../../../support/programs/millrace.ts";
 import { Program, freePorts } from "../../../support/programs/process.ts";
-import { SteadyLoad } from "../../../support/programs/steady_load.ts";
+import { ONE_IN_FLIGHT, SteadyLoad } from "../../../support/programs/steady_load.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
@@ -103,7 +103,7 @@ describe.skipIf(WHY_NOT !== null)("docs/start/migrate-from-kafka.md", () => {
       const created = await first.run(["topics", "--create", "--topic", "orders", "--partitions", "3"]);
       expect(created, created.stderr).toMatchObject({ code: 0 });
       const servers = places.map(({ port }) => `127.0.0.1:${port}`).join(",");
-      const load = await SteadyLoad.start(root, servers, "orders");
+      const load = await SteadyLoad.start(root, servers, "orders", ONE_IN_FLIGHT);
       await load.goesOn();
 
       const ours: Program[] = [];
