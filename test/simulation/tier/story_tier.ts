@@ -247,7 +247,9 @@ export class StoryTier {
     this.#until("rest", this.#options.isAtRest);
     const holders = () => {
       const { brokers, controllers } = this.#cluster.image;
-      return [...brokers.values(), ...controllers.values()].map(({ incarnationId }) => incarnationId).join();
+      // Two nodes' images can list the same registrations in different orders.
+      const all = [...brokers, ...controllers].map(([id, { incarnationId }]) => `${id} ${incarnationId}`);
+      return all.toSorted().join();
     };
     // A controller registers shortly after its start.
     this.#wait("time", this.#caller.pause(MISTAKE_MS));
