@@ -28,7 +28,7 @@ export async function connectAssembling(
       return receiver.copiedBytes;
     },
     drained: () => stream.drained(),
-    giveBack: (bytes) => void setImmediate(() => receiver.giveBack(bytes)),
+    giveBack: (bytes) => receiver.giveBackLater(bytes),
     close: () => stream.close(),
     reset: () => stream.reset(),
   };

@@ -71,6 +71,11 @@ export class FrameReceiver {
     if (this.#lent.delete(bytes.buffer)) this.#free.push(new WeakRef(bytes.buffer));
   }
 
+  /** The same after this tick, as TcpStream.giveBack promises. */
+  giveBackLater(bytes: Uint8Array): void {
+    if (this.#lent.has(bytes.buffer)) setImmediate(() => this.giveBack(bytes));
+  }
+
   #memoryFor(frameBytes: number): Uint8Array {
     let memory = this.#free.pop()?.deref();
     if (memory === undefined || memory.byteLength < frameBytes) memory = Buffer.allocUnsafeSlow(frameBytes).buffer;

@@ -1,6 +1,5 @@
 import type { Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
-import { REUSED_FRAME_BYTES_MIN } from "../tcp_stream.ts";
 import type { TcpEvents, TcpStream } from "../tcp_stream.ts";
 import { connectSocket } from "./connecting.ts";
 import { FrameReceiver } from "./frame_receiver.ts";
@@ -81,7 +80,7 @@ export class ReactorStream implements TcpStream, Member {
   }
 
   giveBack(bytes: Uint8Array): void {
-    if (bytes.buffer.byteLength >= REUSED_FRAME_BYTES_MIN) setImmediate(() => this.#receiver.giveBack(bytes));
+    this.#receiver.giveBackLater(bytes);
   }
 
   // Sending
