@@ -11,6 +11,7 @@ import { batchOf, native, startTestBroker } from "../../../support/broker/harnes
 import { Chance } from "../../../support/chance.ts";
 
 const NOW = Date.now();
+const XERIAL_HEADER = Buffer.from("82534e41505059000000000100000001", "hex");
 const KEY = Uint8Array.of(1);
 
 function compressed(codec: Codec, count = 100, key: Uint8Array | null = KEY): Uint8Array {
@@ -100,6 +101,24 @@ withThreads.each(["lz4", "snappy"] as const)("unusual and damaged %s batches get
   const known = [INVALID_RECORD, CORRUPT_MESSAGE, INVALID_RECORD, INVALID_TIMESTAMP, 0, 0, 0];
   expect(verdicts.slice(0, known.length).map(([errorCode]) => errorCode)).toEqual(known);
   expect(verdicts).toEqual(await verdictsIn("inline"));
+});
+
+withThreads("a scan decompresses 256 batches at most, and the loop the rest", async () => {
+  const batches = Array.from({ length: 300 }, () => compressed(Codec.lz4, 2));
+  const offsetsAtNow = batches.map(() => 0);
+  expect(await outcomeOf("threads", batches)).toMatchObject({ offsetsAtNow, inScan: 256, onLoop: 44 });
+});
+
+withThreads.each([
+  [8, 1],
+  [9, 0],
+])("of a batch with %i blocks, the scan takes %i", async (blocks, inScan) => {
+  // A record has seven bytes of overhead, and each byte becomes a snappy block of its own.
+  const values = ["x".repeat(blocks - 7)];
+  const plain = batchOf(values).subarray(header.BATCH_HEADER_BYTES);
+  const packed = Buffer.concat([XERIAL_HEADER, ...Array.from(plain, (byte) => Uint8Array.of(0, 0, 0, 3, 1, 0, byte))]);
+  const batch = batchOf(values, { codec: Codec.snappy, timestamp: NOW, packed });
+  expect(await outcomeOf("threads", [batch])).toMatchObject({ offsetsAtNow: [0], inScan });
 });
 
 withThreads.each(["inline", "threads"])("a wrong max timestamp is indexed as corrected, %s", async (mode) => {
