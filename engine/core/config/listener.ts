@@ -49,6 +49,17 @@ export function parseListener(text: string): Listener | null {
   return { name: match[1]!.toUpperCase(), host: match[2] ?? match[3]!, port };
 }
 
+/** The address that a listener advertises. Null if the configs name no host for it. */
+export function advertisedListener(
+  config: { effectiveText(name: string): string | null },
+  name: string,
+): Listener | null {
+  const listener = ["advertised.listeners", "listeners"]
+    .flatMap((setting) => (config.effectiveText(setting) ?? "").split(",").map(parseListener))
+    .find((each) => each?.name === name);
+  return !listener || listener.host === "" || EVERY_ADDRESS.has(listener.host) ? null : listener;
+}
+
 /** `NAME://host:port`, with brackets around IPv6. */
 export function formatListener(listener: Listener): string {
   return `${listener.name}://${formatHostAndPort(listener.host, listener.port)}`;

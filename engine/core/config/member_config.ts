@@ -111,7 +111,13 @@ export function quorumPlace(config: ConfigTexts): QuorumEndpoints {
   return { servers, voters, interBrokerListener: interBrokerListener(config) };
 }
 
-function interBrokerListener(config: ConfigTexts): string {
+/** Whether other nodes connect to this listener. */
+export function isPeerListener(config: Pick<ConfigTexts, "effectiveText">, name: string): boolean {
+  const controllers = listOf(config.effectiveText("controller.listener.names")).map((each) => each.toUpperCase());
+  return isMember(config) && (name === interBrokerListener(config) || controllers.includes(name));
+}
+
+export function interBrokerListener(config: Pick<ConfigTexts, "effectiveText">): string {
   const name = config.effectiveText("inter.broker.listener.name");
   return (name ?? config.effectiveText("security.inter.broker.protocol") ?? "PLAINTEXT").toUpperCase();
 }

@@ -2,7 +2,7 @@ import { within } from "../../io/async/wait.ts";
 import { SystemClock } from "../../io/clock.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { describeConfigsRequest, describeConfigsResponse } from "../../core/wire/api/32_describe_configs.ts";
+import { brokerConfigs } from "./broker_configs.ts";
 import type { Cluster } from "../../cluster/client/cluster.ts";
 import type { BrokerState, ClusterState, QuorumState } from "./cluster_risks.ts";
 import { ConnectionLost } from "../../cluster/client/connection_lost.ts";
@@ -11,8 +11,6 @@ import { describeQuorum, hasFixedVoters, isFollowing } from "../../cluster/clien
 /** A timeout is needed because controllers without a leader never respond. */
 const QUORUM_MS_MAX = 5_000;
 const AUTO_GROW = "controller.quorum.auto.grow.enable";
-/** Kafka's number for brokers among the kinds of config resources. */
-const BROKER_RESOURCE = 4;
 
 export interface State extends ClusterState {
   readonly clusterId: string | null;
@@ -45,16 +43,9 @@ export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, 
 }
 
 /** False if the node does not tell. */
-function lacksAutoGrow(cluster: Cluster, brokerId: number): Promise<boolean> {
-  const resources = [{ resourceType: BROKER_RESOURCE, resourceName: String(brokerId), configurationKeys: [AUTO_GROW] }];
-  const asked = cluster
-    .broker(brokerId)
-    .then((client) =>
-      client.call({ request: describeConfigsRequest, response: describeConfigsResponse }, { resources }),
-    )
-    .then(({ results: [result] }) => result?.errorCode === ErrorCode.NONE && result.configs[0]?.value !== "true")
-    .catch(() => false);
-  return within(new SystemClock(), QUORUM_MS_MAX, asked, () => false);
+async function lacksAutoGrow(cluster: Cluster, brokerId: number): Promise<boolean> {
+  const configs = await brokerConfigs(cluster, brokerId, [AUTO_GROW]);
+  return configs !== null && configs.get(AUTO_GROW) !== "true";
 }
 
 /** A row for each node. */

@@ -139,13 +139,14 @@ describe("the advice", () => {
   const lagging = [partition({ isr: [1, 2] })];
   const dead = [...BROKERS.slice(0, 2), { id: 3, isInService: true, unreachableAt: "c:9092" }];
 
-  test("for a lost disk is to join a node that answers", () => {
+  test("for a lost disk is to join a node that answers", async () => {
     const brokers = [
       { id: 1, isInService: true, address: "a:9092", unreachableAt: "a:9092" },
       { id: 2, isInService: true, address: "b:9092", isRunning: true },
     ];
     const quorum = { leaderId: 2, voters: [{ id: 1, isFollowing: false }, ...VOTERS.slice(1)] };
-    expect(lossText({ clusterId: "c", brokers, partitions: [], quorum })).toContain("--join b:9092 --replace 1");
+    const text = await lossText({ clusterId: "c", brokers, partitions: [], quorum }, async () => null);
+    expect(text).toContain("--join b:9092 --replace 1");
   });
 
   const two = { leaderId: 1, voters: VOTERS.slice(0, 2) };

@@ -6,6 +6,7 @@ import { UsageError } from "../../../core/model/errors.ts";
 import { canonicalHost, formatHostAndPort } from "../../../core/config/listener.ts";
 import { metadataRequest, metadataResponse } from "../../../core/wire/api/03_metadata.ts";
 import { allBrokers } from "./brokers.ts";
+import { interBrokerAddress } from "../../client/broker_configs.ts";
 import { risksOf } from "../../client/cluster_risks.ts";
 import type { PartitionState, Risk } from "../../client/cluster_risks.ts";
 import { queryQuorum, summaryOf } from "../../client/cluster_summary.ts";
@@ -61,13 +62,14 @@ function printStatus(flags: Flags, terminal: Terminal): Promise<number> {
   return withCluster(flags, async (cluster) => {
     const state = await stateOf(cluster);
     const risks = risksOf(state);
+    const joinAddressOf = (id: number): Promise<string | null> => interBrokerAddress(cluster, id);
     if (state.isQuorumHidden === true) {
       terminal.error(warningLine("this user may not describe the cluster: the controllers are not checked"));
     }
     terminal.out(
       flags.switch("json")
         ? `${JSON.stringify({ ...summaryOf(state), risks }, null, 2)}\n`
-        : `${stateText(state)}\n${risksText(risks)}${lossText(state)}`,
+        : `${stateText(state)}\n${risksText(risks)}${await lossText(state, joinAddressOf)}`,
     );
     return risks.some(({ kind }) => kind === "down") ? 1 : 0;
   });
@@ -168,7 +170,10 @@ function risksText(risks: readonly Risk[]): string {
 }
 
 /** Returns recovery advice for a node that cannot simply be restarted. */
-export function lossText(state: State): string {
+export async function lossText(
+  state: State,
+  joinAddressOf: (brokerId: number) => Promise<string | null>,
+): Promise<string> {
   // Both --replace and remove need an active controller.
   if (state.quorum === null && state.isQuorumHidden !== true) {
     return "\nIf a majority of the controllers is permanently lost: see `millrace quorum rescue`\n";
@@ -178,8 +183,9 @@ export function lossText(state: State): string {
     .find((node) => node.isInService === false || node.controller === "silent");
   const runningBroker = state.brokers.find(({ address, isRunning }) => address !== null && isRunning === true);
   if (downNode === undefined || runningBroker === undefined) return "";
+  const address = (await joinAddressOf(runningBroker.id)) ?? runningBroker.address;
   return (
-    `\nIf node ${downNode.id} has lost its disk, add --join ${runningBroker.address} --replace ${downNode.id}\n` +
+    `\nIf node ${downNode.id} has lost its disk, add --join ${address} --replace ${downNode.id}\n` +
     `If it is permanently lost: millrace cluster remove ${downNode.id}\n`
   );
 }
