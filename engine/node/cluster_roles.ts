@@ -49,6 +49,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     ...(clusterRole(options.config) === "both" && { ownSource }),
   });
   store.problems.add(() => (member.isWithoutController ? [QUORUM_MISSING] : []));
+  store.problems.add(() => controller?.problems() ?? []);
   let isExcluded = false;
   const excluded = failed.catch((error: Error): NodeEnd => {
     isExcluded = true;

@@ -24,6 +24,7 @@ import { ControllerMetadata } from "../cluster/member/controller_metadata.ts";
 import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
 import { withDynamicConfigs } from "../cluster/store/served_topics.ts";
+import type { Problem } from "../core/model/problem.ts";
 import { ControllerListener } from "../server/kafka/controller_listener.ts";
 import type * as AutoRebalancing from "../cluster/member/auto_rebalancer.ts";
 import { BrokerHolders } from "../cluster/member/broker_holders.ts";
@@ -195,6 +196,10 @@ export class ControllerNode {
   /** The security settings of the listeners that authenticate or encrypt. */
   get gates(): ControllerListener["gates"] {
     return this.#listener.gates;
+  }
+
+  problems(): Iterable<Problem> {
+    return this.#listener.problems();
   }
 
   /** Rejects with ConnectionLost. */

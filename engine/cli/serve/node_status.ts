@@ -153,7 +153,8 @@ function controllerHealth(node: Node): Health {
   const { epoch, leaderId } = controller!.quorum;
   const found = new Problems();
   found.add(() => (hasQuorum(node) ? [] : [QUORUM_MISSING]));
-  const { count: problemCount, problems } = found.list(1);
+  found.add(() => controller!.problems());
+  const { count: problemCount, problems } = found.list(Infinity);
   const diskFault = fault?.message ?? null;
   return { ok: fault === null, details: { clusterId, nodeId, leaderId, epoch, diskFault, problemCount, problems } };
 }

@@ -15,6 +15,7 @@ export const PROBLEM_LEVELS = {
   remote_read_failed: "error",
   certificate_expired: "error",
   certificate_expires_soon: "warn",
+  certificate_unfit_for_peers: "warn",
   compaction_stopped: "warn",
   remote_copy_failed: "warn",
   remote_read_only: "warn",

@@ -52,6 +52,12 @@ export class ClientVerifier {
     return null;
   }
 
+  /** Checks only the signatures, because the policy is for clients. The first certificate is the server's own. */
+  trustsServer(chain: readonly string[]): boolean {
+    const [own, ...issuers] = readCertificates(chain);
+    return own !== undefined && this.#search(own, new Set(issuers)) !== null;
+  }
+
   #chainOf(peer: PeerChain): Certificate[] | null {
     const own = readCertificate(peer.certificate);
     const issuers = peer.issuers().slice(0, ISSUERS_MAX);

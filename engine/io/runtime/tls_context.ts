@@ -93,8 +93,13 @@ export class TlsIdentity {
 
   problemOf(peer: PeerChain): string | null {
     const loaded = this.#loaded;
-    const { ClientVerifier } = require("../pki/client_verifier.ts") as typeof Verifiers;
-    return (loaded.verifier ??= new ClientVerifier(loaded.material()?.anchors ?? [])).problemOf(peer);
+    return (loaded.verifier ??= verifierOf(loaded.material()?.anchors ?? [])).problemOf(peer);
+  }
+
+  /** Whether the chain in the key store leads to the trust store. */
+  get trustsItself(): boolean {
+    const { own, trust } = this.#loaded;
+    return own !== null && verifierOf(anchorsOf(trust)).trustsServer(own.chain);
   }
 
   get problem(): string | null {
@@ -213,7 +218,6 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
 const USUAL_CIPHERS = "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1:kRSA+AESGCM:kRSA+AES+SHA1:!aNULL";
 
 function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trust): TlsMaterial {
-  const wellKnown = () => (require("node:tls") as typeof Tls).getCACertificates("default");
   return {
     versionMin: versions[0]!,
     versionMax: versions.at(-1)!,
@@ -221,9 +225,18 @@ function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trus
     key: own.key,
     passphrase: own.passphrase ?? "",
     chain: own.chain,
-    anchors: trust === "nobody" ? [] : trust === "system" ? wellKnown() : trust,
+    anchors: anchorsOf(trust),
     namesAnchors: typeof trust !== "string" && namesFit(trust),
   };
+}
+
+function anchorsOf(trust: Trust): readonly string[] {
+  if (trust === "system") return (require("node:tls") as typeof Tls).getCACertificates("default");
+  return trust === "nobody" ? [] : trust;
+}
+
+function verifierOf(anchors: readonly string[]): Verifiers.ClientVerifier {
+  return new (require("../pki/client_verifier.ts") as typeof Verifiers).ClientVerifier(anchors);
 }
 
 /** A CertificateRequest holds 64 KiB, signature algorithms included. Like Kafka, we omit a list that is too long. */

@@ -12,6 +12,7 @@ import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Net } from "../../io/net.ts";
 import type { Random } from "../../io/random.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import type { Listener as ListenerConfig } from "../../core/config/listener.ts";
 import { envelopeApi } from "./envelope.ts";
@@ -59,6 +60,10 @@ export class ControllerListener {
   /** The security settings of each listener that uses SASL or TLS. */
   get gates(): KafkaServer["gates"] {
     return this.#server.gates;
+  }
+
+  problems(): Iterable<Problem> {
+    return this.#server.problems();
   }
 
   listen(wanted: ListenerConfig): void {

@@ -5,6 +5,8 @@ import { openTlsIdentity } from "../../io/runtime/tls.ts";
 import type { TlsIdentity } from "../../io/runtime/tls.ts";
 import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import type { ConfigTexts } from "../../core/config/member_config.ts";
+import { PeerAcceptance } from "./peer_acceptance.ts";
 
 const DAY_MS = 86_400_000;
 const EXPIRY_NOTICE_MS = 14 * DAY_MS;
@@ -18,6 +20,8 @@ export interface ListenerTlsOptions {
   readonly started: TlsRules;
   /** Returns a new object after each config change. */
   readonly rulesNow: () => TlsRules;
+  /** Tells whether other nodes connect to this listener, and at which host. Absent: none does. */
+  readonly configNow?: () => Pick<ConfigTexts, "effectiveText">;
 }
 
 /**
@@ -28,6 +32,8 @@ export interface ListenerTlsOptions {
 export class ListenerTls implements TlsListening {
   readonly #options: ListenerTlsOptions;
   readonly #identity: TlsIdentity;
+  readonly #peers: PeerAcceptance;
+  #peerWarning: string | null = null;
   #rules: TlsRules;
   #reviewedAt = -Infinity;
   #logged: { readonly reason: string; readonly atMs: number } | null = null;
@@ -41,7 +47,10 @@ export class ListenerTls implements TlsListening {
     this.#identity.onChanged = (problem) => {
       if (problem === null) logger.info("new connections use the changed certificate", { listener });
       else logger.warn(`the changed certificate is not used: ${problem}`, { listener });
+      this.#reviewForPeers();
     };
+    this.#peers = new PeerAcceptance(listener);
+    this.#reviewForPeers();
     const { problem } = this.#identity;
     if (problem !== null) logger.warn(`a store set at run time is not used: ${problem}`, { listener });
     this.sweep();
@@ -70,6 +79,7 @@ export class ListenerTls implements TlsListening {
   *problems(): Generator<Problem, void, undefined> {
     const [{ problem }, { listener }] = [this.identity, this.#options];
     if (problem !== null) yield { kind: "config_not_in_force", reason: `listener ${listener}: ${problem}` };
+    if (this.#peerWarning !== null) yield { kind: "certificate_unfit_for_peers", reason: this.#peerWarning };
     const expiry = this.#expiryProblem();
     if (expiry !== null) yield expiry;
   }
@@ -79,6 +89,13 @@ export class ListenerTls implements TlsListening {
     if (nowMs - this.#reviewedAt < REVIEW_MS) return;
     this.#reviewedAt = nowMs;
     this.#logExpiry();
+  }
+
+  #reviewForPeers(): void {
+    const { configNow, logger } = this.#options;
+    if (configNow === undefined) return;
+    this.#peerWarning = this.#peers.review(this.#identity, configNow());
+    if (this.#peerWarning !== null) logger.warn(this.#peerWarning);
   }
 
   /** Logs once a day while the certificate is expired or about to expire. */
