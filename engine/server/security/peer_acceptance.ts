@@ -34,6 +34,6 @@ export class PeerAcceptance {
     const warning = `other nodes may reject the certificate of listener ${listener}, because`;
     if (this.#hadHost && !hasHost) return `${warning} it is not valid for ${host}: install one that is`;
     if (trustsItself || !this.#wasTrusted) return null;
-    return `${warning} its chain does not lead to this node's truststore: add its CA to every truststore, or replace it`;
+    return `${warning} this node's truststore does not accept it: add its CA to every truststore, or replace it`;
   }
 }
