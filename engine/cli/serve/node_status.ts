@@ -10,6 +10,7 @@ import type * as StopChecks from "../../node/stop_check.ts";
 import { RequestTimes } from "../../server/kafka/request_times.ts";
 import type { Exposition } from "../../server/metrics/exposition.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
+import { PROBLEMS_TOLD_MAX } from "../../server/net/broker_limits.ts";
 import type { Health } from "../../server/net/health.ts";
 import { startHttp } from "./serve_health.ts";
 import type { HttpEndpoint } from "./serve_health.ts";
@@ -154,7 +155,7 @@ function controllerHealth(node: Node): Health {
   const found = new Problems();
   found.add(() => (hasQuorum(node) ? [] : [QUORUM_MISSING]));
   found.add(() => controller!.problems());
-  const { count: problemCount, problems } = found.list(Infinity);
+  const { count: problemCount, problems } = found.list(PROBLEMS_TOLD_MAX);
   const diskFault = fault?.message ?? null;
   return { ok: fault === null, details: { clusterId, nodeId, leaderId, epoch, diskFault, problemCount, problems } };
 }
