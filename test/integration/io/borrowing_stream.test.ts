@@ -12,6 +12,11 @@ import { loadNative } from "../../../native/native.ts";
 import { certificatePath, certificateText } from "../../support/certificates.ts";
 import { until } from "../../support/programs/until.ts";
 
+/** The TinyCC build has no threads, and leaves TLS to the runtime. */
+const hasThreads = loadNative().capabilities.threads;
+const withThreads = test.skipIf(!hasThreads);
+const ACCEPTED = hasThreads ? /^on a thread$/ : /^on the loop$/;
+
 const net = new SystemNet(loadNative(), { mode: "threads" });
 const usualMode = process.env["MILLRACE_IO"];
 let listener: { stop(): void };
@@ -81,7 +86,8 @@ describe.each([
   ["plaintext", null, () => net.dialer()],
   ["TLS", "server", () => overTls()],
 ])("over %s", (_, certificate, dialer) => {
-  test("everything arrives in order as views of slabs, and then the end", async () => {
+  const withSlabs = certificate === null ? test : withThreads;
+  withSlabs("everything arrives in order as views of slabs, and then the end", async () => {
     const sent = Buffer.concat(FRAMES);
     using server = serve(certificate, sent, true);
     const { borrowedBytes, ended, received, stream } = await connect(dialer(), server.port);
@@ -132,10 +138,10 @@ describe.each([
 });
 
 test.each([
-  ["server", "localhost", true, /^on a thread$/],
+  ["server", "localhost", true, ACCEPTED],
   ["elsewhere", "localhost", true, /^its certificate is not for localhost$/],
   ["elsewhere", "127.0.0.1", true, /^its certificate is not for 127.0.0.1$/],
-  ["elsewhere", "localhost", false, /^on a thread$/],
+  ["elsewhere", "localhost", false, ACCEPTED],
   ["stranger", "localhost", true, /^its certificate is not trusted/],
   ["stranger", "localhost", false, /^its certificate is not trusted/],
   ["expired", "localhost", false, /^its certificate is not trusted \(CERT_HAS_EXPIRED/],
@@ -159,7 +165,7 @@ describe("a fetcher over TLS", () => {
     return { stream, received, ended: ended.promise };
   }
 
-  test("owns what it receives, and gets each long frame in one piece", async () => {
+  withThreads("owns what it receives, and gets each long frame in one piece", async () => {
     using server = serve("server", Buffer.concat(FRAMES), true);
     const { ended, received } = await connectFetcher(server.port);
     await ended;
@@ -169,7 +175,7 @@ describe("a fetcher over TLS", () => {
     expect(longSizes(received)).toEqual(longSizes(FRAMES));
   });
 
-  test("sees the progress of a response that is still arriving", async () => {
+  withThreads("sees the progress of a response that is still arriving", async () => {
     using server = serve("server", frameOf(1_000_000, 1).subarray(0, 300_000));
     const { received, stream } = await connectFetcher(server.port);
     await until("all bytes", () => stream.heldBytes === 300_000);
