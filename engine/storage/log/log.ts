@@ -37,6 +37,7 @@ import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
 import { GroupCommit, WriteGroup } from "./group_commit.ts";
+import { findOriginal } from "./late_retry.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
 import { LogSegments, segmentSettings } from "./log_segments.ts";
@@ -481,7 +482,7 @@ export class Log {
       if ((scan.attributes & CONTROL_BIT) !== 0) {
         marker = endTransactionMarker(joined(records, batchBytes), 0, batchBytes);
       }
-      const verdict = this.#checkProducer(source, marker, guard, transactionVersion);
+      const verdict = this.#checkProducer(records, source, marker, guard, transactionVersion);
       if (verdict?.kind === "duplicate") return this.#answerDuplicate(verdict);
       if (verdict?.kind === "refused") {
         return this.#refuse(refusal(verdict.errorCode, verdict.message));
@@ -564,6 +565,7 @@ export class Log {
   }
 
   #checkProducer(
+    records: readonly Uint8Array[],
     source: AppendSource,
     marker: EndTransactionMarker | null,
     guard: VerificationGuard | null,
@@ -572,8 +574,12 @@ export class Log {
     const { scan } = this.#environment;
     const producers = this.#producers;
     if (marker !== null) return producers.checkMarker(scan, marker, transactionVersion);
-    if (source === "client") return producers.checkClient(scan, guard);
-    return producers.checkEpoch(scan) ?? producers.checkGuard(scan, guard);
+    if (source !== "client") return producers.checkEpoch(scan) ?? producers.checkGuard(scan, guard);
+    const verdict = producers.checkClient(scan, guard);
+    if (verdict?.kind !== "refused" || verdict.errorCode !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) return verdict;
+    const offsetMax = producers.offsetMaxOf(scan);
+    if (offsetMax === null) return verdict;
+    return findOriginal(this.#environment, this.#segments.all, { batch: scan, records, offsetMax }) ?? verdict;
   }
 
   /** The answer to the first time, and not before the first time was settled. */

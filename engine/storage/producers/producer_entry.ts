@@ -6,7 +6,7 @@ import type { ProducerSnapshotEntry, StoredBatch } from "./producer_snapshot.ts"
 
 /**
  * Batches remembered per producer: what a client may have in flight (max.in.flight.requests is at most
- * 5 for an idempotent producer), so that every retry of one is recognised.
+ * 5 for an idempotent producer), on one connection. The log searches its segments for older ones.
  */
 export const WINDOW_BATCHES = 5;
 
@@ -23,6 +23,12 @@ export function incrementSequence(sequence: number, by: number): number {
 
 export function decrementSequence(sequence: number, by: number): number {
   return sequence >= by ? sequence - by : SEQUENCE_RANGE - (by - sequence);
+}
+
+/** Negative if `to` comes first. Sequences wrap around, so the shorter way counts. */
+export function sequenceDistance(from: number, to: number): number {
+  const ahead = decrementSequence(to, from);
+  return ahead < SEQUENCE_RANGE / 2 ? ahead : ahead - SEQUENCE_RANGE;
 }
 
 /**
@@ -110,6 +116,14 @@ export class ProducerEntry {
       };
     }
     return null;
+  }
+
+  /** The highest offset that a sequence from before the window can have. Null for any other sequence. */
+  offsetMaxOf(sequence: number): Offset | null {
+    if (this.isEmpty) return null;
+    const [lastSequence, lastOffset, offsetDelta] = this.#window;
+    const behind = sequenceDistance(sequence, lastSequence!);
+    return behind > offsetDelta! ? ((lastOffset! - behind) as Offset) : null;
   }
 
   addBatch(

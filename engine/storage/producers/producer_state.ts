@@ -208,6 +208,12 @@ export class ProducerState {
       (entry === undefined ? null : this.#checkSequence(entry, batch));
   }
 
+  /** The highest base offset of a batch that is older than the remembered ones of its epoch. Null for any other. */
+  offsetMaxOf(batch: ProducerBatch): Offset | null {
+    const entry = this.#entries.get(batch.producerId);
+    return entry?.producerEpoch === batch.producerEpoch ? entry.offsetMaxOf(batch.baseSequence) : null;
+  }
+
   /** For every leader's append: a producer that was fenced may not write. */
   checkEpoch(batch: Pick<ProducerBatch, "producerId" | "producerEpoch">): ProducerRefusal | null {
     const entry = this.#entries.get(batch.producerId);

@@ -171,6 +171,10 @@ export class HeaderScanner {
     return batch.maxTimestampOf(this.#chunk, this.#at);
   }
 
+  get crc(): number {
+    return batch.crcOf(this.#chunk, this.#at);
+  }
+
   get attributes(): number {
     return batch.attributesOf(this.#chunk, this.#at);
   }

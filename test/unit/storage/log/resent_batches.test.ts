@@ -25,7 +25,8 @@ test("after a clean stop each of them is there once", async () => {
   await log.close();
   const again = open(true);
   for (let at = 1; at <= IN_FLIGHT; at++) expect(append(again, batch(at))).toMatchObject({ ok: true, baseOffset: at });
-  expect(append(again, batch(0)).ok).toBe(false);
+  expect(again.producers.snapshot(true)[0]!.earlier).toHaveLength(IN_FLIGHT - 1);
+  expect(append(again, batch(0))).toMatchObject({ duplicate: true, baseOffset: 0 });
   expect(again.logEndOffset as number).toBe(IN_FLIGHT + 1);
   await again.close();
 });
