@@ -3,12 +3,10 @@
  * connection, so while an old leader's response is late, a producer can send the new leader any number of batches.
  * A low sequence alone does not prove that a batch is stored, because an unknown producer may begin at any sequence.
  */
-import { writeInt16, writeInt64 } from "../../core/base/int64.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CONTROL_BIT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
-import { scans } from "../../io/scans.ts";
+import { BATCH_HEADER_BYTES, CONTROL_BIT, crcOf } from "../../core/model/record_batch.ts";
 import { sequenceDistance } from "../producers/producer_entry.ts";
 import type { DuplicateBatch, ProducerBatch, ProducerRefusal } from "../producers/producer_state.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
@@ -17,6 +15,7 @@ import { PendingRead } from "../segment/pending_read.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { floorIndex } from "./read_planner.ts";
+import { rewriteHeader } from "./rewrite_header.ts";
 
 /** Searches run on the event loop, so both their length and a data directory's rate are limited. */
 const HEADERS_MAX = 8192;
@@ -68,10 +67,8 @@ export function findOriginal(
 function hasSameChecksum(records: readonly Uint8Array[], stored: HeaderScanner): boolean {
   const head = records[0]!;
   const header = new Uint8Array(head.subarray(0, BATCH_HEADER_BYTES));
-  writeInt16(header, ATTRIBUTES_AT, stored.attributes);
-  writeInt64(header, MAX_TIMESTAMP_AT, stored.maxTimestamp);
-  const covered = [header.subarray(ATTRIBUTES_AT), head.subarray(BATCH_HEADER_BYTES), ...records.slice(1)];
-  return scans().crc32cPieces(covered) === stored.crc;
+  rewriteHeader([header, head.subarray(BATCH_HEADER_BYTES), ...records.slice(1)], stored);
+  return crcOf(header, 0) === stored.crc;
 }
 
 /** An exponential search backwards, which works because a producer's sequences ascend with the offsets. */

@@ -1,5 +1,4 @@
 import { assert } from "../../core/base/assert.ts";
-import { writeInt16, writeInt32, writeInt64 } from "../../core/base/int64.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -10,11 +9,8 @@ import type { LogConfig } from "../../core/config/log_config.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
-  ATTRIBUTES_AT,
   CONTROL_BIT,
-  CRC_AT,
   MAGIC_AT,
-  MAX_TIMESTAMP_AT,
   stampBatch,
 } from "../../core/model/record_batch.ts";
 import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
@@ -61,6 +57,7 @@ import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { RecoveryAids } from "./recovery_aids.ts";
+import { rewriteHeader } from "./rewrite_header.ts";
 import { StepQueue, unattended } from "./step_queue.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -492,7 +489,7 @@ export class Log {
     const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, leaderEpoch);
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     stampBatch(head, 0, baseOffset, leaderEpoch);
-    if (plan.rewritesHeader) this.#rewriteHeader(records, plan);
+    if (plan.rewritesHeader) rewriteHeader(records, plan);
     const stored = this.#store(records, batchBytes, baseOffset, plan, marker);
     if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
     return this.#appended(baseOffset, plan.logAppendTimeMs, stored);
@@ -629,14 +626,6 @@ export class Log {
       if (error instanceof DiskFault) return error;
       throw error;
     }
-  }
-
-  #rewriteHeader(records: readonly Uint8Array[], plan: AppendPlan): void {
-    const head = records[0]!;
-    writeInt16(head, ATTRIBUTES_AT, plan.attributes);
-    writeInt64(head, MAX_TIMESTAMP_AT, plan.maxTimestamp);
-    const covered = [head.subarray(ATTRIBUTES_AT), ...records.slice(1)];
-    writeInt32(head, CRC_AT, scans().crc32cPieces(covered));
   }
 
   /** The batch in the scan result is accepted: it goes to the tail. */
