@@ -55,7 +55,8 @@ export function findOriginal(
   } catch (error) {
     if (error instanceof DiskFault || error instanceof KafkaError) return null;
     if (!(error instanceof PendingRead)) throw error;
-    void error.load();
+    // No request waits for this read, so retries could otherwise queue any number of them on a disk that hangs.
+    retrySearches.loading ??= error.load().finally(() => (retrySearches.loading = null));
     return UNDECIDED;
   } finally {
     scanner.mayWait = true;

@@ -39,8 +39,8 @@ export interface LogEnvironment {
   readonly scanner: HeaderScanner;
   readonly scan: BatchScan;
   readonly gate: AppendGate;
-  /** The rate limit of late_retry.ts: searches have used its allowance up to this monotonic time. */
-  readonly retrySearches: { spentUntilMs: number };
+  /** For late_retry.ts: the monotonic time up to which its rate limit is spent, and its one read in flight. */
+  readonly retrySearches: { spentUntilMs: number; loading: Promise<void> | null };
   readonly stall: StallWatch;
   readonly suspects: Suspects;
   readonly thresholds: LogThresholds;
@@ -94,7 +94,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
     gate: { reason: null, isExhausted: false, neededBytes: 0, reservableBytes: Infinity },
-    retrySearches: { spentUntilMs: 0 },
+    retrySearches: { spentUntilMs: 0, loading: null },
     suspects: new Suspects(options.clock),
     stall: new StallWatch(options.disk, options.clock),
     producerExpirationMs: options.producerExpirationMs ?? (() => PRODUCER_EXPIRATION_MS_DEFAULT),

@@ -1,5 +1,5 @@
 /** Retries of batches that are older than the five that the producer state remembers. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TRANSACTIONAL_BIT } from "../../../../engine/core/model/record_batch.ts";
 import {
@@ -107,6 +107,25 @@ test("a cold header is read off the loop, for the next retry", async () => {
   await microtasks();
   expect(append(log, one(1))).toMatchObject({ duplicate: true, baseOffset: 1 });
   expect(disk.coldReads).toBe(0);
+});
+
+test("retries do not pile up reads on a disk that hangs", async () => {
+  const { log, disk } = await logWith(run(0, 10));
+  const { file } = log.batchRange(log.logStartOffset, 1, null)!;
+  const read = Promise.withResolvers<void>();
+  const warm = spyOn(file, "warm").mockImplementationOnce(() => read.promise);
+  disk.chill(file.path);
+  for (let retry = 0; retry < 50; retry++) expect(append(log, one(1))).toMatchObject(RETRIABLE);
+  expect(warm).toHaveBeenCalledTimes(1);
+  read.reject(new Error("EIO"));
+  await microtasks();
+  expect(append(log, one(1))).toMatchObject(RETRIABLE);
+  expect(warm).toHaveBeenCalledTimes(2);
+});
+
+test("the original is found after kill -9", async () => {
+  const { disk } = await logWith(run(0, 10));
+  expect(append(openLog({ disk: disk.kill() }).log, one(1))).toMatchObject({ duplicate: true, baseOffset: 1 });
 });
 
 test("the search skips most of a long log", async () => {
