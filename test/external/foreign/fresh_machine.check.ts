@@ -2,7 +2,7 @@
  * A machine with Node.js and npm alone: a fresh clone and an installed package, on a PATH with neither
  * bun nor a compiler, and where this is root also without libc's headers and link libraries.
  */
-import { afterAll, afterEach, describe, expect, test } from "bun:test";
+import { afterEach, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -35,10 +35,11 @@ function newRoot(): string {
   mkdirSync(join(root, "home"));
   return root;
 }
-afterEach(Program.killAll);
-afterAll(() => {
-  for (const root of roots) rmSync(root, { recursive: true, force: true });
-}, 180_000);
+// On a busy disk, deleting an installation can take as long as installing it.
+afterEach(async () => {
+  await Program.killAll();
+  for (const root of roots.splice(0)) rmSync(root, { recursive: true, force: true });
+}, TIMEOUT_MS);
 
 /** Puts programs of this machine into root/bin, which will be all of PATH. */
 function offer(root: string, ...names: string[]): void {
