@@ -3,7 +3,10 @@ import { once } from "node:events";
 import {
   Admin,
   ConfigResourceTypes,
+  Connection,
   Consumer,
+  consumerGroupDescribeV0,
+  FindCoordinatorKeyTypes,
   IncrementalAlterConfigOperationTypes,
   type Message,
   Producer,
@@ -22,6 +25,7 @@ import {
   pause,
   runScenario,
   type TransactionalProducer,
+  until,
 } from "./scenario.ts";
 
 const LATEST = -1n;
@@ -45,8 +49,16 @@ function newProducer(options: object): TextProducer {
   return new Producer({ clientId: "conformance", bootstrapBrokers, serializers: stringSerializers, ...PATIENCE, ...options });
 }
 
-function newConsumer(groupId: string): TextConsumer {
-  return new Consumer({ clientId: "conformance", bootstrapBrokers, groupId, deserializers: stringDeserializers, ...PATIENCE });
+/** The client reads `groupProtocol` only in its constructor; `consume()` ignores it. */
+function newConsumer(groupId: string, protocol: JoinOptions["protocol"]): TextConsumer {
+  return new Consumer({
+    clientId: "conformance",
+    bootstrapBrokers,
+    groupId,
+    deserializers: stringDeserializers,
+    ...PATIENCE,
+    ...(protocol === "consumer" ? { groupProtocol: protocol } : SESSION),
+  });
 }
 
 const asMessages = (topic: string, partition: number, values: readonly string[]) =>
@@ -56,7 +68,7 @@ const asMessages = (topic: string, partition: number, values: readonly string[])
 async function consume(
   consumer: TextConsumer,
   topic: string,
-  { protocol, readCommitted }: Pick<JoinOptions, "protocol" | "readCommitted">,
+  { readCommitted }: Pick<JoinOptions, "readCommitted">,
   handle: (message: TextMessage) => Promise<void>,
 ): Promise<Member> {
   const stream = await consumer.consume({
@@ -66,7 +78,6 @@ async function consume(
     autocommit: false,
     maxWaitTime: 100,
     isolationLevel: readCommitted ? READ_COMMITTED : 0,
-    ...(protocol === "consumer" ? { groupProtocol: "consumer" } : SESSION),
   } as Parameters<TextConsumer["consume"]>[0]);
   const working = (async () => {
     for await (const message of stream) await handle(message as TextMessage);
@@ -75,17 +86,41 @@ async function consume(
     async leave() {
       await Promise.race([stream.close(), once(stream, "close")]);
       await working;
+      // A rejoin that close() interrupts emits an error. Without a listener it is thrown, and close() never resolves.
+      consumer.on("error", (error) => console.error(`while leaving ${consumer.groupId}: ${error.message}`));
       await consumer.close();
     },
   };
 }
 
-function join(groupId: string, topic: string, options: JoinOptions): Promise<Member> {
-  return consume(newConsumer(groupId), topic, options, async (message) => {
+async function join(groupId: string, topic: string, options: JoinOptions): Promise<Member> {
+  const consumer = newConsumer(groupId, options.protocol);
+  const member = await consume(consumer, topic, options, async (message) => {
     options.take({ partition: message.partition, offset: Number(message.offset), value: message.value });
+    // The client still delivers buffered records of a revoked partition. Their commit would rewind the new owner's offset.
+    if (!consumer.assignments?.some(({ partitions }) => partitions.includes(message.partition))) return;
     // Refused while the group rebalances: then somebody else is given the record once more.
     await Promise.resolve(message.commit()).catch(() => {});
   });
+  await until(`the broker lists a group of type ${options.protocol}`, 10_000, () => hasType(groupId, options.protocol));
+  return member;
+}
+
+async function hasType(groupId: string, type: JoinOptions["protocol"]): Promise<boolean> {
+  return (await admin.listGroups({ types: [type] })).has(groupId);
+}
+
+/** `Admin` only sends DescribeGroups, which covers classic groups. */
+async function describeConsumerGroup(groupId: string): ReturnType<ClientAdapter["describeGroup"]> {
+  const [coordinator] = await admin.findCoordinator({ keyType: FindCoordinatorKeyTypes.GROUP, keys: [groupId] });
+  const connection = new Connection("conformance");
+  await connection.connect(coordinator!.host, coordinator!.port);
+  try {
+    const [group] = (await consumerGroupDescribeV0.api.async(connection, [groupId], false)).groups;
+    return { state: group!.groupState, members: group!.members.length };
+  } finally {
+    await connection.close();
+  }
 }
 
 /**
@@ -120,7 +155,7 @@ async function transactional(id: string): Promise<TransactionalProducer> {
 }
 
 async function transform(id: string, topic: string, output: string, count: number): Promise<void> {
-  const consumer = newConsumer(`${id}-group`);
+  const consumer = newConsumer(`${id}-group`, "classic");
   const own = newProducer({ transactionalId: id, idempotent: true });
   const done = deferred();
   let seen = 0;
@@ -132,7 +167,7 @@ async function transform(id: string, topic: string, output: string, count: numbe
     await transaction.commit();
     if (++seen === count) done.resolve();
   };
-  const member = await consume(consumer, topic, { protocol: "classic", readCommitted: true }, (message) =>
+  const member = await consume(consumer, topic, { readCommitted: true }, (message) =>
     handle(message).catch((error: unknown) => {
       done.reject(error);
       throw error;
@@ -173,10 +208,11 @@ const client: ClientAdapter = {
   transactional,
   transform,
   async describeGroup(groupId) {
+    if (await hasType(groupId, "consumer")) return describeConsumerGroup(groupId);
     const group = (await admin.describeGroups({ groups: [groupId] })).get(groupId)!;
     return { state: group.state, members: group.members.size };
   },
-  listGroups: async () => [...(await admin.listGroups()).keys()],
+  listGroups: async () => [...(await admin.listGroups({ types: ["classic", "consumer"] })).keys()],
   deleteGroup: (groupId) => admin.deleteGroups({ groups: [groupId] }),
   async committed(groupId, topic, partitions) {
     const [group] = await admin.listConsumerGroupOffsets({ groups: [groupId] });
