@@ -78,7 +78,7 @@ async function consume(
     autocommit: false,
     maxWaitTime: 100,
     isolationLevel: readCommitted ? READ_COMMITTED : 0,
-  } as Parameters<TextConsumer["consume"]>[0]);
+  });
   const working = (async () => {
     for await (const message of stream) await handle(message as TextMessage);
   })();
