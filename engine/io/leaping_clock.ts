@@ -2,8 +2,12 @@ import { SystemClock } from "./clock.ts";
 import type { Cancel } from "./clock.ts";
 import type { MonotonicMs, TimestampMs } from "../core/model/offsets.ts";
 
+/** Bounds a leap, because sliced work can reschedule itself forever. */
+const DEFERRAL_ROUNDS_MAX = 100;
+
 interface Timer {
   readonly at: number;
+  readonly delayMs: number;
   readonly action: () => void;
   cancel: Cancel;
 }
@@ -25,7 +29,7 @@ export class LeapingClock extends SystemClock {
   }
 
   override after(delayMs: number, action: () => void): Cancel {
-    const timer: Timer = { at: this.monotonicMs() + delayMs, action, cancel: () => {} };
+    const timer: Timer = { at: this.monotonicMs() + delayMs, delayMs, action, cancel: () => {} };
     this.#timers.add(timer);
     this.#arm(timer, delayMs);
     return () => {
@@ -53,6 +57,23 @@ export class LeapingClock extends SystemClock {
       timer.cancel();
       if (timer.at <= now) this.#fire(timer);
       else this.#arm(timer, timer.at - now);
+    }
+    this.#fireDeferred();
+  }
+
+  /**
+   * Group coordinators remove expired members in a zero-delay timer. If the event loop ran first, a heartbeat could
+   * renew a session that ended during the leap.
+   */
+  #fireDeferred(): void {
+    for (let round = 0; round < DEFERRAL_ROUNDS_MAX; round++) {
+      const deferred = [...this.#timers].filter(({ delayMs }) => delayMs === 0);
+      if (deferred.length === 0) return;
+      for (const timer of deferred) {
+        if (!this.#timers.has(timer)) continue;
+        timer.cancel();
+        this.#fire(timer);
+      }
     }
   }
 
