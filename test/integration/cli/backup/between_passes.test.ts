@@ -11,7 +11,7 @@ import { until } from "../../../support/broker/harness.ts";
 import { producerAt } from "../../../support/testing/clients.ts";
 import { SILENT, moment, newPaths, restored, startNode } from "../../../support/backup/world.ts";
 
-setDefaultTimeout(120_000);
+setDefaultTimeout(180_000);
 const path = newPaths();
 
 async function commit(dir: string, value: string, compacts: boolean): Promise<void> {

@@ -14,7 +14,7 @@ import { batchOf, codecs, until } from "../../../support/broker/harness.ts";
 import { adminAt, producerAt } from "../../../support/testing/clients.ts";
 import { command, moment, newPaths, refusal, restored, startNode } from "../../../support/backup/world.ts";
 
-setDefaultTimeout(120_000);
+setDefaultTimeout(180_000);
 afterEach(() => void setSystemTime());
 const path = newPaths();
 

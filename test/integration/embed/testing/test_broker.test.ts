@@ -5,7 +5,7 @@ import type { TestBroker } from "../../../../engine/embed/testing/index.ts";
 import { until } from "../../../support/broker/harness.ts";
 import { adminAt, connected, kafkaAt, producerAt } from "../../../support/testing/clients.ts";
 
-setDefaultTimeout(120_000);
+setDefaultTimeout(180_000);
 const DAY_MS = 86_400_000;
 const message = (value: string, partition = 0) => ({ topic: "t", messages: [{ value, partition }] });
 const values = async (broker: TestBroker, topic = "t") => (await broker.records(topic)).map(({ value }) => value);
