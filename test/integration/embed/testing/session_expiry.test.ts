@@ -2,10 +2,6 @@
 import { expect, test } from "bun:test";
 import { Client } from "../../../../engine/cluster/client/client.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
-import {
-  findCoordinatorRequest,
-  findCoordinatorResponse,
-} from "../../../../engine/core/wire/api/10_find_coordinator.ts";
 import { joinGroupRequest, joinGroupResponse } from "../../../../engine/core/wire/api/11_join_group.ts";
 import { heartbeatRequest, heartbeatResponse } from "../../../../engine/core/wire/api/12_heartbeat.ts";
 import { syncGroupRequest, syncGroupResponse } from "../../../../engine/core/wire/api/14_sync_group.ts";
@@ -13,19 +9,15 @@ import {
   consumerGroupHeartbeatRequest,
   consumerGroupHeartbeatResponse,
 } from "../../../../engine/core/wire/api/68_consumer_group_heartbeat.ts";
-import {
-  shareGroupHeartbeatRequest,
-  shareGroupHeartbeatResponse,
-} from "../../../../engine/core/wire/api/76_share_group_heartbeat.ts";
 import { testBroker } from "../../../../engine/embed/testing/index.ts";
 import { until } from "../../../support/broker/harness.ts";
+import { findGroup } from "../../../support/group/wire_groups.ts";
+import { ShareMemberClient } from "../../../support/share/wire_shares.ts";
 
-const FIND = { request: findCoordinatorRequest, response: findCoordinatorResponse };
 const JOIN = { request: joinGroupRequest, response: joinGroupResponse };
 const SYNC = { request: syncGroupRequest, response: syncGroupResponse };
 const HEARTBEAT = { request: heartbeatRequest, response: heartbeatResponse };
 const CONSUMER = { request: consumerGroupHeartbeatRequest, response: consumerGroupHeartbeatResponse };
-const SHARE = { request: shareGroupHeartbeatRequest, response: shareGroupHeartbeatResponse };
 const DAY_MS = 86_400_000;
 /** Not every jump has a heartbeat right behind it. */
 const JUMPS = 10;
@@ -53,9 +45,9 @@ const JOINS = {
     return () => client.call(CONSUMER, { ...member, memberEpoch });
   },
   async share(client: Client) {
-    const member = { groupId, memberId: "m" };
-    const { memberEpoch } = await client.call(SHARE, { ...member, memberEpoch: 0, subscribedTopicNames: ["t"] });
-    return () => client.call(SHARE, { ...member, memberEpoch });
+    const member = new ShareMemberClient(client, groupId, "m");
+    await member.heartbeat(["t"]);
+    return () => member.heartbeat();
   },
 };
 
@@ -64,7 +56,7 @@ test.each(["classic", "consumer", "share"] as const)("a jump removes a busy memb
   const port = Number(broker.bootstrapServers.split(":")[1]);
   const client = await Client.connect({ host: "127.0.0.1", port, clientId: "test" });
   try {
-    await client.call(FIND, { key: groupId }, 0);
+    await findGroup(client, groupId);
     await until(
       async () =>
         (await client.call(HEARTBEAT, { groupId, generationId: 0, memberId: "m" })).errorCode ===
