@@ -16,6 +16,7 @@ import { gitIn, type NewLines, newLines, whyNoHistory } from "./changes.ts";
 /** Code from this commit or earlier is not linted. */
 const BASE = "b466281";
 const ROOT = join(import.meta.dir, "../..");
+const UNFORMATTED = "test/lint/unformatted.txt";
 
 interface Complaint {
   readonly path: string;
@@ -71,7 +72,17 @@ function lintScripts(paths: readonly string[]): Complaint[] {
   }));
 }
 
-/** Returns the files that need formatting, if `mode` lists them. `.prettierignore` names the older files. */
+/** Throws if the list names a missing file, because the formatter would rewrite that file under its new name. */
+function exemptFromFormatting(): Set<string> {
+  const lines = readFileSync(join(ROOT, UNFORMATTED), "utf8").split(/\r?\n/);
+  const paths = lines.filter((line) => line !== "" && !line.startsWith("#"));
+  const missing = paths.filter((path) => !existsSync(join(ROOT, path)));
+  if (missing.length > 0)
+    throw new LintError(`rename or remove these missing files in ${UNFORMATTED}: ${missing.join(", ")}`);
+  return new Set(paths);
+}
+
+/** Returns the files that need formatting, if `mode` lists them. */
 function runFormatter(paths: readonly string[], mode: "--list-different" | "--write"): string[] {
   if (paths.length === 0) return [];
   const ran = runTool("oxfmt", [mode, "--no-error-on-unmatched-pattern", ...paths]);
@@ -119,7 +130,9 @@ function main(args: readonly string[]): number {
   const paths = [...changes.keys()].filter(isWanted);
   // Declaration files are generated.
   const scripts = paths.filter((path) => /\.(ts|mjs|js)$/.test(path) && !path.endsWith(".d.ts"));
-  const unformatted = runFormatter(scripts, "--list-different");
+  const exempt = exemptFromFormatting();
+  const formatted = scripts.filter((path) => !exempt.has(path));
+  const unformatted = runFormatter(formatted, "--list-different");
   if (args.includes("--format")) {
     runFormatter(unformatted, "--write");
     console.log(`format: ${unformatted.length} files changed`);
