@@ -7,6 +7,7 @@ test.each([
   ["b466281", "embedding.ts"],
   ["4e6a637", "test_kit.ts"],
   ["ca4ec91c", "database_api.ts"],
+  ["95c8e38c", "keys_api.ts"],
 ])(
   "a program written for %s runs; `npm run typecheck` shows that it compiles",
   (_release, file) => {

@@ -81,6 +81,19 @@ test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", as
   expect((await program(runtime, ["promises/nodejs.mjs", newDir()])).stdout).toBe("all as it was\n".repeat(2));
 });
 
+test.each([NODE_22, NODE_24])("programs written for ca4ec91c and 95c8e38c run on $name", async (runtime) => {
+  for (const name of ["database_api", "keys_api"]) {
+    await Bun.build({
+      entrypoints: [join(ROOT, `test/system/promises/${name}.ts`)],
+      outdir: join(cwd, "promises"),
+      naming: "[name].mjs",
+      target: "node",
+      external: ["millrace"],
+    });
+    expect((await program(runtime, [`promises/${name}.mjs`, newDir()])).stdout).toBe("all as it was\n");
+  }
+});
+
 test("each runtime reads what the others have written, in every codec, with and without the native library", async () => {
   const [dir, writers] = [newDir(), [] as string[]];
   for (const env of [{}, PORTABLE]) {
