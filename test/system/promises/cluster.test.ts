@@ -1,6 +1,7 @@
 /** Every later release opens a release's cluster directories and backups intact. `golden_cluster.ts` creates them. */
 import { describe, expect, test } from "bun:test";
-import { join } from "node:path";
+import { cpSync, readdirSync, readFileSync, rmSync, truncateSync } from "node:fs";
+import { basename, join } from "node:path";
 import { openLog } from "../../../engine/embed/index.ts";
 import { printed } from "../../support/cli/harness.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
@@ -34,6 +35,59 @@ describe.each(LATER_RELEASES)("a cluster that grew from one node under %s, of wh
         await cluster.killAll();
       }
       for (const index of [1, 2]) expect(await problemsIn(cluster.dirOf(index))).toBe("");
+    },
+    TIMEOUT_MS,
+  );
+});
+
+describe.each(RELEASES.slice(4))("the history marks in a cluster of %s", (release) => {
+  const golden = unpacked(release, "grown");
+  const stranger = unpacked(release, "killed");
+  const METADATA = "__cluster_metadata-0";
+
+  /** Starts the killed node without its peers, so that its own files are all the evidence it has. */
+  async function expectAtStart(name: string, change: (folder: string) => void, line: RegExp): Promise<void> {
+    const cluster = new GrownCluster(join(import.meta.dir, "../../.."), join(golden.root, name), TIMELESS);
+    cpSync(join(golden.dir, "node-3"), cluster.dirOf(2), { recursive: true });
+    change(join(cluster.dirOf(2), METADATA));
+    try {
+      await cluster.launch(2).waitFor(line, TIMEOUT_MS);
+    } finally {
+      await cluster.killAll();
+    }
+  }
+
+  test("name the first batch on every node, also on those that joined from a snapshot", () => {
+    const read = (node: number, file: string) => readFileSync(join(golden.dir, `node-${node}`, METADATA, file));
+    const firstCrc = read(1, "00000000000000000000.log").subarray(17, 21);
+    expect([1, 2, 3].filter((node) => read(node, "quorum-history").includes(firstCrc))).toEqual([1, 2, 3]);
+  });
+
+  test(
+    "reveal that a killed node has lost committed metadata",
+    async () => {
+      const committed = readFileSync(join(golden.dir, "node-3", METADATA, "committed-offset")).readBigInt64BE();
+      const emptyLog = (folder: string): void => {
+        for (const name of readdirSync(folder)) if (name.endsWith(".log")) truncateSync(join(folder, name));
+      };
+      await expectAtStart(
+        "cut",
+        emptyLog,
+        new RegExp(`copies them before it votes.* to ${committed - 1n} are missing`),
+      );
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
+    "reveal a log that is from another cluster",
+    async () => {
+      const swapLog = (folder: string): void => {
+        for (const name of readdirSync(folder)) if (/^\d/.test(name)) rmSync(join(folder, name));
+        const filter = (path: string): boolean => !basename(path).startsWith("quorum-");
+        cpSync(join(stranger.dir, METADATA), folder, { recursive: true, filter });
+      };
+      await expectAtStart("mixed", swapLog, /its files are from different clusters/);
     },
     TIMEOUT_MS,
   );

@@ -1,30 +1,27 @@
 /** A release's database opens in every later one. `golden_embedded.ts` makes it. */
 import { describe, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
 import { ConflictError, openDatabase } from "../../../engine/embed/index.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
 import { readDatabase } from "./database_contents.ts";
 import type { DatabaseInventory } from "./database_contents.ts";
+import { indexFiles, indexFormats } from "./key_indexes.ts";
 import { RELEASES, unpacked } from "./unpacked.ts";
-
-function indexFiles(dir: string): string[] {
-  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" });
-  return paths.filter((path) => path.includes("millrace.keys")).sort();
-}
 
 describe.each(RELEASES.slice(3))("a database of %s", (release) => {
   const golden = unpacked<DatabaseInventory>(release, "database");
+  const isOrdered = release !== "ca4ec91c";
 
-  test("has its records, keys and positions, and replaces its key indexes with ordered ones", async () => {
+  test(`has its records, keys and positions, and ${isOrdered ? "keeps its" : "gets"} ordered key indexes`, async () => {
     const saved = indexFiles(golden.dir);
     expect(saved).toHaveLength(4);
     await using database = await openDatabase(golden.dir);
     expect(await readDatabase(database)).toEqual(golden.found);
     await database.close();
-    const rebuilt = indexFiles(golden.dir);
-    expect([rebuilt.length, rebuilt.filter((path) => path.includes("keys-") && saved.includes(path))]).toEqual([4, []]);
+    const current = indexFiles(golden.dir);
+    const keptRuns = current.filter((path) => path.includes("keys-") && saved.includes(path));
+    expect([current.length, keptRuns.length, indexFormats(golden.dir)]).toEqual([4, isOrdered ? 2 : 0, [2, 2]]);
     await using again = await openDatabase(golden.dir);
-    expect([await readDatabase(again), indexFiles(golden.dir)]).toEqual([golden.found, rebuilt]);
+    expect([await readDatabase(again), indexFiles(golden.dir)]).toEqual([golden.found, current]);
   });
 
   test("accepts conditional and atomic writes", async () => {

@@ -6,7 +6,10 @@ import { Program } from "../../support/programs/process.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { must } from "./asking.ts";
 
-/** The metadata log names the voters' addresses, so these are fixed: loopback addresses that no other test uses. */
+/**
+ * The metadata log names the voters' addresses, so these are fixed. Test files may run in parallel, so only
+ * cluster.test.ts may use them.
+ */
 const HOSTS = ["127.77.0.1", "127.77.0.2", "127.77.0.3"];
 const PORT = 19_092;
 const READY_MS_MAX = 300_000;
@@ -37,9 +40,14 @@ export class GrownCluster {
   }
 
   async start(index: number): Promise<void> {
+    await this.launch(index).waitFor(/^millrace ready/m, READY_MS_MAX);
+  }
+
+  /** Does not wait, because a node without a quorum never becomes ready. */
+  launch(index: number): Program {
     const place = ["--dir", this.dirOf(index), "--host", HOSTS[index]!, "--port", String(PORT)];
     const joins = index === 0 ? [] : ["--join", `${HOSTS[0]}:${PORT}`];
-    const program = (this.#programs[index] = Program.start([
+    return (this.#programs[index] = Program.start([
       process.execPath,
       this.#main,
       "serve",
@@ -47,7 +55,6 @@ export class GrownCluster {
       ...joins,
       ...this.#settings,
     ]));
-    await program.waitFor(/^millrace ready/m, READY_MS_MAX);
   }
 
   async stop(index: number): Promise<void> {

@@ -11,7 +11,10 @@ export type Layout = (typeof LAYOUTS)[number];
 
 /** Long enough that no session expires while a slow machine starts the servers. */
 export const SESSION_MS = 3_600_000;
-/** The logs may name the voters' addresses, so these are fixed: loopback addresses that no other test uses. */
+/**
+ * The logs may name the voters' addresses, so these are fixed. Test files may run in parallel, so only znodes.test.ts
+ * may use them.
+ */
 const HOSTS = ["127.77.1.1", "127.77.1.2", "127.77.1.3"];
 const PORT = 19_092;
 const READY_MS_MAX = 300_000;
