@@ -4,18 +4,25 @@
  */
 import { afterEach, describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
+import { Client } from "../../../../engine/cluster/client/client.ts";
+import { produceRequest, produceResponse } from "../../../../engine/core/wire/api/00_produce.ts";
+import { batchOf } from "../../../support/broker/harness.ts";
 import { machines } from "../../../support/node/machines.ts";
 import type { Machine } from "../../../support/node/machines.ts";
 import { MAIN, problemsIn } from "../../../support/programs/millrace.ts";
-import { Program } from "../../../support/programs/process.ts";
+import { Program, freePort } from "../../../support/programs/process.ts";
 import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
 import { SteadyLoad } from "../../../support/programs/steady_load.ts";
+import { eventually } from "../../../support/node/nodes.ts";
+import { scrape } from "../../../support/scrape.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
 
 const TIMEOUT_MS = 900_000;
-/** The first release, which has no cluster support, and the previous release. */
-const [FIRST, BEFORE] = ["b466281", "60d37ca"];
-const WHY_NOT = whyNoKafka() ?? ([FIRST, BEFORE].every(hasRelease) ? null : "this clone lacks the earlier releases");
+const PROBES = 50;
+/** The first release, which has no cluster support, one whose followers only fetch, and the first with streams. */
+const [FIRST, BEFORE, STREAMING] = ["b466281", "60d37ca", "95c8e38c"];
+const WHY_NOT =
+  whyNoKafka() ?? ([FIRST, BEFORE, STREAMING].every(hasRelease) ? null : "this clone lacks the earlier releases");
 if (WHY_NOT !== null) console.error(`skipped: upgrades under load: ${WHY_NOT}`);
 
 const NOW = [process.execPath, MAIN];
@@ -37,6 +44,43 @@ async function expectEachOnce(load: SteadyLoad, node: Machine): Promise<void> {
   const acknowledged = await load.end();
   const stored = (await node.says("consume --topic orders --from-beginning --exit-at-end")).trim().split("\n");
   expect(stored.toSorted()).toEqual(acknowledged.toSorted());
+}
+
+async function sendProbe(client: Client, index: number): Promise<void> {
+  const topicData = [{ name: "probes", partitionData: [{ index, records: batchOf(["probe"]) }] }];
+  const request = { transactionalId: null, acks: -1, timeoutMs: 60_000, topicData };
+  const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 11);
+  const { errorCode } = responses[0]!.partitionResponses[0]!;
+  if (errorCode !== 0) throw new Error(`produce to probes-${index}: error ${errorCode}`);
+}
+
+/** Writes to a partition that `node` leads, one record at a time, and counts its followers' requests meanwhile. */
+async function probe(node: Machine, healthPort: number, partition: number) {
+  const client = await Client.connect({ host: "127.0.0.1", port: node.port, clientId: "probe" });
+  try {
+    const before = await scrape(healthPort);
+    for (let sent = 0; sent < PROBES; sent++) await sendProbe(client, partition);
+    const after = await scrape(healthPort);
+    const added = (name: string): number => (after.get(name) ?? 0) - (before.get(name) ?? 0);
+    return {
+      fetches: added('kafka_network_requestmetrics_requests_total{request="FetchFollower"}'),
+      heartbeats: added('kafka_network_requestmetrics_requests_total{request="ReplicaStream"}'),
+      underReplicated: after.get("kafka_server_replicamanager_underreplicatedpartitions"),
+    };
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * Heartbeats only show that a stream is open. With acks=all, an in-sync follower that fetches needs a request for each
+ * probe, so far fewer fetches show that streams carried the records to both followers.
+ */
+async function untilStreaming(node: Machine, healthPort: number, partition: number): Promise<void> {
+  await eventually(
+    () => probe(node, healthPort, partition),
+    ({ fetches, heartbeats, underReplicated }) => underReplicated === 0 && heartbeats > 0 && fetches < PROBES / 2,
+  );
 }
 
 describe.skipIf(WHY_NOT !== null)("under load", () => {
@@ -63,6 +107,45 @@ describe.skipIf(WHY_NOT !== null)("under load", () => {
         expect(await node.program!.stop()).toBe(0);
         await start(node, command);
         await Promise.all([node.untilWell(), load.goesOn()]);
+      }
+      await expectEachOnce(load, first);
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
+    `a cluster of ${STREAMING} is upgraded and rolled back node by node, with streams between the versions`,
+    async () => {
+      const nodes = [machine(), machine(), machine()] as const;
+      const [first] = nodes;
+      const healthPorts = nodes.map(() => freePort());
+      const old = await release(STREAMING);
+      const start = (node: Machine, command: string[]) => {
+        node.command = command;
+        const health = ["--health-port", String(healthPorts[nodes.indexOf(node)])];
+        // A restarted node must lead again, so that each version streams to the other.
+        const leads = ["--set", "leader.imbalance.check.interval.seconds=1"];
+        const joins = node === first ? [] : first.join;
+        return node.start("--controller-port", String(node.port + 1), ...health, ...leads, ...joins);
+      };
+      for (const node of nodes) await start(node, old);
+      await first.says(
+        "topics --create --topic orders --partitions 3 --replication-factor 3 --config min.insync.replicas=2",
+      );
+      await first.says(
+        "topics --create --topic probes --replica-assignment 1:2:3,2:3:1,3:1:2 --config min.insync.replicas=2",
+      );
+      await first.untilWell();
+      const load = await loadOn(first);
+      const untilAllStream = () => Promise.all(nodes.map((node, at) => untilStreaming(node, healthPorts[at]!, at)));
+      await untilAllStream();
+      for (const command of [NOW, old]) {
+        for (const node of nodes) {
+          expect(await node.program!.stop()).toBe(0);
+          await start(node, command);
+          await node.untilWell();
+          await Promise.all([untilAllStream(), load.goesOn()]);
+        }
       }
       await expectEachOnce(load, first);
     },
