@@ -66,9 +66,10 @@ describe("bench", () => {
 
   test("compares clusters with a round trip, and states the conditions", async () => {
     const html = join(world.root, "clusters.html");
+    // A slice counts only if a response arrives within it, so the requests are small enough for a starved cluster.
     const args = "compare millrace millrace --nodes 3 --rtt-ms 2 --partitions 3 --connections 3 --pairs 1 " +
-      "--duration 300ms --warm-up 10ms --first-warm-up 10ms --steal-max 100 --foreign-max 100 --slower-max 9999 " +
-      "--no-touch --json";
+      "--duration 2s --warm-up 10ms --first-warm-up 10ms --steal-max 100 --foreign-max 100 --slower-max 9999 " +
+      "--batch-size 1k --in-flight 1 --no-touch --json";
     const { comparison } = JSON.parse(await printed(["bench", ...args.split(" "), "--html", html]));
     expect(comparison).toMatchObject({
       cluster: { nodes: 3, minInSyncReplicas: 2, rttMs: 2 },

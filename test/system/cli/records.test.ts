@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openLog, startBroker } from "../../../engine/embed/index.ts";
 import { MAIN, cliWorld, millrace, millraceBytes, printed } from "../../support/cli/harness.ts";
+import { freePort } from "../../support/programs/process.ts";
 
 /** Some records are dated 1970: no retention may come upon them. */
 const world = cliWorld({ "num.partitions": "1", "log.retention.ms": "-1" });
@@ -264,7 +265,7 @@ describe("where to read", () => {
   test.each(["", "--group patient"])("waits for a broker that goes away: %p", async (flags) => {
     const group = flags.split(" ").filter((one) => one !== "");
     const dir = join(world.root, `away${group.length}`);
-    const first = await startBroker({ dir, port: 0, flush: "os" });
+    const first = await startBroker({ dir, port: freePort(), flush: "os" });
     const { port } = first;
     const at = ["-b", `127.0.0.1:${port}`];
     await printed(["produce", ...at, "-t", "t"], "before\n");

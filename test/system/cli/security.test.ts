@@ -44,7 +44,7 @@ test("users of --add-scram are there before anybody else, and make others", asyn
   expect(await printed(["consume", ...admin, "--topic", "t", "--from-beginning", "--exit-at-end"])).toBe("hello\n");
 
   for (const load of ["produce", "latency", "fetch"]) {
-    const shortly = ["--warm-up", "0s", "--duration", "1s", "--fill", "4m", "--json"];
+    const shortly = ["--records", "500", "--fill", "4m", "--json"];
     const measured = await printed(["bench", load, ...admin, ...shortly]);
     expect(JSON.parse(measured).result.check.problem).toBeNull();
   }

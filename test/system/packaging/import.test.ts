@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { requireBun } from "../../../engine/embed/bun_version.ts";
 import * as api from "../../../engine/embed/index.ts";
-import { hasProgram, Program, run } from "../../support/programs/process.ts";
+import { freePort, hasProgram, Program, run } from "../../support/programs/process.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const WAIT_MS_MAX = 120_000;
@@ -68,14 +68,11 @@ describe("under bun --hot", () => {
   });
 
   test("a test broker gets its port back, and has the errors of the library", async () => {
+    const port = freePort();
     const withKit = (round: string): string => `
       import { UsageError } from "millrace";
       import { testBroker } from "millrace/testing";
-      if (globalThis.port === undefined) {
-        await using probe = await testBroker();
-        globalThis.port = Number(probe.brokers[0].split(":")[1]);
-      }
-      const broker = await testBroker({ port: globalThis.port }).catch((error) => console.log("${round}:", error.message));
+      const broker = await testBroker({ port: ${port} }).catch((error) => console.log("${round}:", error.message));
       console.log("${round}:", await broker.records("missing").catch((error) => error instanceof UsageError));`;
     const cwd = project({ "app.ts": withKit("first") });
     const running = Program.start([process.execPath, "--hot", "app.ts"], { cwd, env: { TMPDIR: cwd } });

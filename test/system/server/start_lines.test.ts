@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { millrace } from "../../support/cli/harness.ts";
 import { until } from "../../support/broker/harness.ts";
 import { servingWorld } from "../../support/broker/serving.ts";
+import { freePort } from "../../support/programs/process.ts";
 import type { Serving } from "../../support/broker/serving.ts";
 
 const { newFolder, serve } = servingWorld();
@@ -38,9 +39,7 @@ test("a start says which version starts on what", async () => {
 }, 60_000);
 
 test("the health page names the version, and settings that were left out", async () => {
-  const probe = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-  const { port } = probe;
-  probe.stop(true);
+  const port = freePort();
   const unknown = ["--set", "no.such.thing=1"];
   const serving = serve("--port", "0", "--dir", newFolder(), "--health-port", String(port), ...unknown);
   await serving.ready();
