@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { run } from "../support/programs/process.ts";
-import { SLOW_FILES, filesOf } from "../support/runner/tiers.ts";
+import { LISTED, filesOf } from "../support/runner/tiers.ts";
 import { skipsIn } from "../support/skips/skips.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -32,8 +32,8 @@ describe("npm test", () => {
     return run([process.execPath, "test/run.ts"], { cwd });
   }
 
-  test("every file that is listed as slow exists", () => {
-    expect(filesOf(["slow"])).toEqual(SLOW_FILES.toSorted());
+  test.each(["slow", "extended"] as const)("every file that is listed as %s exists", (tier) => {
+    expect(filesOf([tier])).toEqual(LISTED[tier].toSorted());
   });
 
   test("counts passed tests, and names only skips", async () => {

@@ -6,6 +6,7 @@ import { simulatedDisk } from "../../support/log_harness.ts";
 import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
 import { COMMITTERS, withDatabase } from "../../support/simulated_database.ts";
+import { sampled } from "../../support/runner/form.ts";
 
 setDefaultTimeout(180_000);
 
@@ -105,7 +106,7 @@ describe.each(Object.entries(COMMITTERS))("committed by the %s", (committer, con
       await run(config, progress, disk, before, () => cut("after the last write"));
       expect(progress.acknowledged).toEqual([...WRITES]);
       expect(cuts.length).toBeGreaterThan(WRITES.length * 10);
-      for (const each of cuts) await verify(...each);
+      for (const each of sampled(cuts)) await verify(...each);
     },
   );
 

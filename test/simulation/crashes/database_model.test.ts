@@ -8,6 +8,7 @@ import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import { withDatabase } from "../../support/simulated_database.ts";
 import { afterKill } from "../../support/store_harness.ts";
 import { ConflictError } from "../../../engine/embed/database/conflict_error.ts";
+import { sampled } from "../../support/runner/form.ts";
 
 const FIRST_SEED = Number(process.env["MILLRACE_SEED"] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env["MILLRACE_ROUNDS"] ?? 6) }, (_, at) => FIRST_SEED + at);
@@ -159,7 +160,7 @@ async function live(disk: SimulatedDisk, model: Model, chance: Chance): Promise<
   return cut ?? [afterKill(disk), model];
 }
 
-test.each(SEEDS)(
+test.each(sampled(SEEDS))(
   "seed %d",
   async (seed) => {
     const chance = new Chance(seed);

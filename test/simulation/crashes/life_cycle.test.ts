@@ -5,6 +5,7 @@ import { ReceiptWriter } from "../../../engine/storage/journal/receipts.ts";
 import { Log } from "../../../engine/storage/log/log.ts";
 import { SYNC_MODES } from "../../support/lived_directory.ts";
 import { damage, live, sequences } from "./life_cycle.ts";
+import { sampled } from "../../support/runner/form.ts";
 
 const TIMEOUT_MS = 600_000;
 
@@ -17,7 +18,7 @@ describe.each([...SYNC_MODES])("fsyncs by %s", (mode) => {
     async () => {
       const all = sequences(length);
       expect(all).toHaveLength(length === 3 ? 1_464 : 133);
-      for (const sequence of all) await live(mode, sequence);
+      for (const sequence of sampled(all)) await live(mode, sequence);
     },
     TIMEOUT_MS,
   );
@@ -25,7 +26,7 @@ describe.each([...SYNC_MODES])("fsyncs by %s", (mode) => {
   test(
     "after any two operations, damage is harmless or reported, and the rest is salvaged",
     async () => {
-      for (const sequence of sequences(2)) await live(mode, sequence, damage);
+      for (const sequence of sampled(sequences(2))) await live(mode, sequence, damage);
     },
     TIMEOUT_MS,
   );

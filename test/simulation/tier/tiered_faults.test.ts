@@ -4,6 +4,7 @@ import { Chance } from "../../support/chance.ts";
 import { SECOND_DIR } from "../cluster.ts";
 import { TierHarness } from "./tier_harness.ts";
 import { isOfSegment } from "./settings.ts";
+import { sampled } from "../../support/runner/form.ts";
 
 const SEEDS = Number(process.env["MILLRACE_ROUNDS"] ?? 12);
 const TIMEOUT_MS = 300_000;
@@ -117,7 +118,7 @@ test.each(Array.from({ length: 6 }, (_, step) => step))(
   TIMEOUT_MS,
 );
 
-test.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+test.each(sampled(Array.from({ length: SEEDS }, (_, seed) => seed)))(
   "faults of the store and of nodes, seed %d",
   (seed) => {
     const harness = new TierHarness(seed, [1, 2, 3], { "min.insync.replicas": "2" }, {}, { syncMsMax: 5 });

@@ -7,17 +7,18 @@ export type Tier = (typeof TIERS)[number];
 
 const ROOT = join(import.meta.dir, "../../..");
 const SMOKE = "test/system/smoke.test.ts";
-/** These files take minutes of CPU time, and test only the C threads and the simulator, so the gate leaves them out. */
-const EXTENDED = ["test/system/native/threads.test.ts", "test/simulation/known_bugs.test.ts"];
 
-export const SLOW_FILES: readonly string[] = readFileSync(join(import.meta.dir, "slow.txt"), "utf8")
-  .split(/\r?\n/)
-  .filter((line) => line !== "" && !line.startsWith("#"));
+function listedIn(name: string): readonly string[] {
+  const lines = readFileSync(join(import.meta.dir, name), "utf8").split(/\r?\n/);
+  return lines.filter((line) => line !== "" && !line.startsWith("#"));
+}
+
+export const LISTED = { slow: listedIn("slow.txt"), extended: listedIn("extended.txt") };
 
 function tierOf(path: string): Tier {
-  if (SLOW_FILES.includes(path)) return "slow";
+  if (LISTED.extended.includes(path)) return "extended";
+  if (LISTED.slow.includes(path)) return "slow";
   if (path === SMOKE || /^test\/(unit|integration)\//.test(path)) return "quick";
-  if (EXTENDED.includes(path)) return "extended";
   if (path.startsWith("test/simulation/")) return "simulation";
   return path.startsWith("test/system/promises/") ? "promises" : "system";
 }

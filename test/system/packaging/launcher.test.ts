@@ -5,7 +5,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
-  copyFileSync,
+  copyFileSync, cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -266,15 +266,18 @@ describe.skipIf(NODE === null)("the launcher under Node, neither bun nor cc on P
 
   test("runs the tests under test/ for --run-tests, with further arguments", async () => {
     const root = makeTree("linked");
+    for (const path of ["test/support/runner", "test/support/skips", "engine/io/system/output_file.ts"]) {
+      cpSync(join(ROOT, path), join(root, path), { recursive: true });
+    }
     const one = (name: string): string => `import { test } from "bun:test"; test("${name}", () => {});\n`;
     for (const name of ["unit/a", "integration/b", "system/smoke", "system/c", "simulation/d", "external/e"]) {
       await Bun.write(join(root, `test/${name}.test.ts`), one(name));
     }
     writeFileSync(join(root, "outside.test.ts"), "throw new Error('not a test of ours');\n");
-    const counts = ({ stderr }: { stderr: string }) => stderr.match(/\d+(?= pass)/g)?.join();
+    const counts = ({ stderr }: { stderr: string }) => stderr.match(/\d+(?= pass$)/gm)?.join();
     expect(counts(await launch(root, ["--run-tests"]))).toBe("3");
     const all = await launch(root, ["--run-tests", "--all"]);
-    expect([counts(all), all.stderr]).toEqual(["3,3", expect.stringContaining("slowest files")]);
+    expect([counts(all), all.stderr]).toEqual(["6", expect.stringContaining("slowest files")]);
     expect(all.code).toBe(0);
     const some = await launch(root, ["--run-tests", "a.test"]);
     expect(some.stderr).toContain(" 1 pass");

@@ -5,6 +5,7 @@ import { millrace } from "../../support/cli/harness.ts";
 import { Program } from "../../support/programs/process.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { must } from "./asking.ts";
+import { serverEntryOf } from "../../support/programs/server_entry.ts";
 
 /**
  * The metadata log names the voters' addresses, so these are fixed. Test files may run in parallel, so only
@@ -24,7 +25,7 @@ export class GrownCluster {
   readonly #programs: Program[] = [];
 
   constructor(release: string, root: string, properties: Readonly<Record<string, string>>) {
-    this.#main = join(release, "engine/cli/main.ts");
+    this.#main = serverEntryOf(release);
     this.#root = root;
     this.#settings = Object.entries({ ...properties, "broker.heartbeat.interval.ms": "500" }).flatMap(
       ([name, value]) => ["--set", `${name}=${value}`],

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { SOON, TieredTopic } from "../../support/objects/tiered_topic.ts";
 import { Program } from "../../support/programs/process.ts";
+import { serverEntryOf } from "../../support/programs/server_entry.ts";
 
 export interface TieredInventory {
   readonly count: number;
@@ -23,7 +24,7 @@ export async function withTieredTopic<Result>(
   const places = ["--port", "0", "--dir", join(root, "data"), "--remote", join(root, "remote")];
   const program = Program.start([
     process.execPath,
-    join(release, "engine/cli/main.ts"),
+    serverEntryOf(release),
     "serve",
     ...places,
     ...SOON,

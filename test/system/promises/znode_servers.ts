@@ -5,6 +5,7 @@ import { Program, freePorts } from "../../support/programs/process.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { ZooClient, fourLetters } from "../../support/zookeeper/client.ts";
 import type { ConnectOptions } from "../../support/zookeeper/client.ts";
+import { serverEntryOf } from "../../support/programs/server_entry.ts";
 
 export const LAYOUTS = ["ensemble", "standalone", "hosted"] as const;
 export type Layout = (typeof LAYOUTS)[number];
@@ -29,7 +30,7 @@ export class ZnodeServers {
 
   constructor(release: string, root: string, layout: Layout) {
     this.indexes = layout === "standalone" ? [0] : [0, 1, 2];
-    this.#main = join(release, "engine/cli/main.ts");
+    this.#main = serverEntryOf(release);
     this.#root = root;
     this.#layout = layout;
   }

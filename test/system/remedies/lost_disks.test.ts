@@ -4,7 +4,7 @@ import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { commandIn, flagsIn, quoted, succeeds } from "../../support/remedies/advice.ts";
-import { testUsuallyIf } from "../../support/remedies/long_form.ts";
+import { sampled, testUsuallyIf } from "../../support/runner/form.ts";
 import type { OperatedNode } from "../../support/remedies/operated_node.ts";
 import { CLUSTERS, Site } from "../../support/remedies/site.ts";
 
@@ -24,7 +24,7 @@ async function expectWhole(site: Site, node: OperatedNode): Promise<void> {
   expect(await node.succeeds("millrace cluster compare")).toContain("2 equal, 0 different, 0 not fully");
 }
 
-describe.each([...CLUSTERS, ["--join and millrace secure", (site: Site) => site.startSecured(3)] as const])(
+describe.each(sampled([...CLUSTERS, ["--join and millrace secure", (site: Site) => site.startSecured(3)] as const]))(
   "%s",
   (name, start) => {
     const site = new Site(2);

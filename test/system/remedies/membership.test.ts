@@ -4,6 +4,7 @@ import { metaOf } from "../../../engine/tools/shell/node_directory.ts";
 import { commandIn, flagsIn, match, quoted, succeeds } from "../../support/remedies/advice.ts";
 import { CLUSTERS, Site } from "../../support/remedies/site.ts";
 import type { Role } from "../../support/remedies/site.ts";
+import { sampled } from "../../support/runner/form.ts";
 
 const COMBINED = "broker,controller";
 const SERVERS = /all three in (\S+)/;
@@ -27,7 +28,7 @@ async function addVoter(site: Site, advice: string, role: Role, way: "format" | 
 }
 
 // Both mostly wait for sessions to expire.
-test.concurrent.each(CLUSTERS)(
+test.concurrent.each(sampled(CLUSTERS))(
   "%s: a node that is lost for good is removed, following each refusal",
   async (name, start) => {
     await using site = new Site();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Program, freePort } from "../../support/programs/process.ts";
 import { SERVER_ENTRY } from "../../support/programs/server_entry.ts";
 import { flagsIn, match, quoted } from "../../support/remedies/advice.ts";
-import { testUsuallyIf } from "../../support/remedies/long_form.ts";
+import { testUsuallyIf } from "../../support/runner/form.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { produce } from "../../support/remedies/records.ts";
 import { Site } from "../../support/remedies/site.ts";

@@ -4,7 +4,7 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { commandIn, fails, flagsIn, manual, match, quoted, succeeds } from "../../support/remedies/advice.ts";
 import { cutAt, flipBit } from "../../support/remedies/damage.ts";
-import { testUsuallyIf } from "../../support/remedies/long_form.ts";
+import { testUsuallyIf } from "../../support/runner/form.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { CLUSTERS, Site } from "../../support/remedies/site.ts";
 

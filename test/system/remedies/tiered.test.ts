@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SOON, linesOf } from "../../support/objects/tiered_topic.ts";
 import { commandIn, flagsIn, manual, match, quoted, succeeds } from "../../support/remedies/advice.ts";
-import { testUsuallyIf } from "../../support/remedies/long_form.ts";
+import { testUsuallyIf } from "../../support/runner/form.ts";
 import { untilMatch } from "../../support/remedies/operated_node.ts";
 import { consume, produce } from "../../support/remedies/records.ts";
 import { Site } from "../../support/remedies/site.ts";
