@@ -131,7 +131,7 @@ function ownerOf(inodes: ReadonlySet<string>): number | null {
     if (!/^\d+$/.test(name)) continue;
     try {
       for (const fd of readdirSync(`/proc/${name}/fd`)) {
-        const inode = /^socket:\[(\d+)\]$/.exec(readlinkSync(`/proc/${name}/fd/${fd}`))?.[1];
+        const inode = /^socket:\[(\d+)\]$/.exec(readLink(`/proc/${name}/fd/${fd}`))?.[1];
         if (inode !== undefined && inodes.has(inode)) return Number(name);
       }
     } catch {
@@ -139,6 +139,15 @@ function ownerOf(inodes: ReadonlySet<string>): number | null {
     }
   }
   return null;
+}
+
+/** Returns "" for a descriptor that its process has closed since the listing. */
+function readLink(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return "";
+  }
 }
 
 function isOwnAddress(host: string): boolean {

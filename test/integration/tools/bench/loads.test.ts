@@ -1,6 +1,6 @@
 /** Short loads of each kind on a broker of this process, by number of records and not by time. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BenchSession } from "../../../../engine/tools/bench/bench_session.ts";
@@ -117,7 +117,15 @@ describe("a load", () => {
   });
 
   test("that measures nothing says so", async () => {
-    const { check } = await run("latency", { rate: 1, recordsMax: null, durationMs: 1, warmupMs: 50 });
+    const durationMs = 0.5;
+    // This clock ends the window in the turn that begins it, so that no late response falls into it.
+    const hasty = new SystemClock();
+    hasty.after = (delayMs, action) => {
+      if (delayMs !== durationMs) return clock.after(delayMs, action);
+      queueMicrotask(action);
+      return () => {};
+    };
+    const { check } = await run("latency", { rate: 1, recordsMax: null, durationMs, warmupMs: 50 }, { clock: hasty });
     expect(check.problem).toContain("give a longer --duration");
   });
 
@@ -160,6 +168,14 @@ describe("the machine", () => {
     expect(machine.listenerOf("127.0.0.1", broker!.port)).toBe(process.pid);
     expect(machine.listenerOf("192.0.2.1", broker!.port)).toBeNull();
     expect(machine.processUsage(2 ** 30)).toBeNull();
+  });
+
+  test("finds a listener although a lower descriptor closes during the search", () => {
+    const lower = openSync(import.meta.path, "r");
+    using listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+    // The listing of this process's descriptors takes the free number, and closes it before the links are read.
+    closeSync(lower);
+    expect(new SystemMachineWatch().listenerOf("127.0.0.1", listener.port)).toBe(process.pid);
   });
 
   test("reads the kernel's tables", () => {
