@@ -7,6 +7,8 @@ import type { Program } from "./process.ts";
 const LOOK_MS = 100;
 /** The number of acknowledged messages that `goesOn` waits for. */
 const SOME = 100;
+/** The tool's shutdown hook can close the producer during its last send. That record never reaches a broker. */
+const UNSENT_AT_SHUTDOWN = /Producer closed while send in progress|after producer has been closed/;
 
 export interface LoadOptions {
   /** Words before the clients' commands, such as those that enter a network namespace. */
@@ -73,8 +75,9 @@ export class SteadyLoad {
   /** Returns all acknowledged values once the consumer has read them. Rejects if the producer reported an error. */
   async end(): Promise<readonly string[]> {
     await this.#producer.stop();
-    const failure = /.*producer_send_error.*/.exec(this.#producer.output);
-    if (failure !== null) throw new Error(failure[0]);
+    const errors = this.#producer.output.match(/^.*producer_send_error.*$/gm) ?? [];
+    const failure = errors.find((line) => !UNSENT_AT_SHUTDOWN.test(line));
+    if (failure !== undefined) throw new Error(failure);
     const all = this.acknowledged;
     const consumed = () => new Set(this.#consumer.output.split("\n"));
     for (let seen = consumed(); all.some((value) => !seen.has(value)); seen = consumed()) await Bun.sleep(LOOK_MS);
