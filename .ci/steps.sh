@@ -56,7 +56,10 @@ step() {
   shift
   is_selected "$name" || return
   log="$(log_of "$name")"
-  mkdir "$log.taken" 2>/dev/null || return # by another lane
+  if ! mkdir "$log.taken" 2>/dev/null; then
+    [ -d "$log.taken" ] || give_up "$name"
+    return # Another lane has taken it.
+  fi
   echo "-- $name: begins"
   cpu=$(cpu_seconds "$lane")
   timeout --kill-after=20 "$STEP_SECONDS_MAX" "$@" >"$log" 2>&1 &
@@ -83,13 +86,36 @@ step() {
     cat "$log"
     echo "-- $name: $passes passed, ${fails:-0} failed, $((SECONDS - begun)) s, $(($(cpu_seconds "$lane") - cpu)) s of CPU"
     echo "$passes ${fails:-0} $((SECONDS - begun)) $name" >>"$results"
-  } 9>"$logs/shown"
+  } 9>"$logs/shown" || give_up "$name"
+}
+
+# Ends the lane, because the summary would count a step without a result as neither passed nor failed.
+give_up() {
+  echo "-- $1: cannot write to $logs; check that its disk has free space"
+  lost_lanes=$((lost_lanes + 1))
+  [ "$BASHPID" -eq $$ ] && report_and_exit
+  exit 1
+}
+
+lanes=()
+lost_lanes=0
+
+# lane COMMAND...: runs steps in the background. Its exit code says only whether it reached its end.
+lane() {
+  { "$@"; exit 0; } &
+  lanes+=($!)
+}
+
+wait_for_lanes() {
+  local pid
+  for pid in "${lanes[@]}"; do wait "$pid" || lost_lanes=$((lost_lanes + 1)); done
+  lanes=()
 }
 
 # Prints the summary, and exits with code 1 if a step failed.
 report_and_exit() {
   local passes fails seconds name
-  passed=0 failed=0 times=()
+  passed=0 failed=$lost_lanes times=()
   while read -r passes fails seconds name; do
     passed=$((passed + passes)) failed=$((failed + fails))
     times+=("$name $seconds")
@@ -100,6 +126,7 @@ report_and_exit() {
   while read -r _ fails _ name; do
     [ "$fails" -eq 0 ] || { echo "failed: $name"; reasons "$(log_of "$name")"; }
   done <"$results"
+  [ "$lost_lanes" -eq 0 ] || echo "failed: a lane ended early, so some steps have no result"
   (cd "$logs" && grep -asH '^retried: ' -- *.txt | cut -c1-240)
   [ "$failed" -eq 0 ] || echo "whole outputs: $logs"
   echo "$passed passed, $failed failed"
@@ -107,7 +134,7 @@ report_and_exit() {
 }
 
 stop_on_failure() {
-  awk '$2 > 0 { exit 1 }' "$results" && return
+  [ "$lost_lanes" -eq 0 ] && awk '$2 > 0 { exit 1 }' "$results" && return
   say "a step failed, so the remaining steps do not run"
   report_and_exit
 }

@@ -57,11 +57,11 @@ describe("npm test", () => {
 });
 
 describe(".ci/run", () => {
-  /** Every step succeeds at once, except the one that gives npm the arguments `failing`. */
-  async function runSchedule(args: readonly string[], failing = "") {
+  /** Every step succeeds at once, except the one that gives npm the arguments `failing`, which runs `failure`. */
+  async function runSchedule(args: readonly string[], failing = "", failure = "false") {
     const cwd = project([".ci"], {
       ".ci/packages.sh": "install_packages() { :; }; install_npm_packages() { :; }",
-      "bin/npm": `#!/bin/sh\n[ "$*" != "${failing}" ]`,
+      "bin/npm": `#!/bin/sh\n[ "$*" != "${failing}" ] || { ${failure}; }`,
       "node_modules/.bin/bun": "#!/bin/sh",
     });
     const env = { PATH: `${cwd}/bin:${process.env["PATH"]}`, TMPDIR: cwd };
@@ -83,6 +83,17 @@ describe(".ci/run", () => {
   test("a later failure fails the run after the other steps", async () => {
     const { code, steps } = await runSchedule([], "test --silent -- --tier promises");
     expect([code, steps.at(-1)]).toEqual([1, "unlisted skips"]);
+  });
+
+  test.each([
+    // npm's parent is `timeout`, whose parent is the lane.
+    ["a lane is killed", `kill -9 "$(cut -d ' ' -f 4 /proc/$PPID/stat)"`],
+    ["a result cannot be stored", `ln -sf missing/file "$TMPDIR"/tmp.*/shown`],
+  ])("the run fails if %s", async (_event, failure) => {
+    const { code, stdout } = await runSchedule([], "test --silent -- --tier promises", failure);
+    expect(stdout).toContain("failed: a lane ended early");
+    expect(stdout).toMatch(/\n\d+ passed, [1-3] failed\n$/);
+    expect(code).toBe(1);
   });
 
   test("--all includes the gate, and runs each step once", async () => {
