@@ -3,7 +3,7 @@ import type { Clock } from "../io/clock.ts";
 import { NativeCodecs } from "../io/codecs/compression.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
 import type { Logger } from "../io/logger.ts";
-import { isOpenInThisProcess } from "../io/system/own_descriptors.ts";
+import { isOpenInThisProcess } from "../io/system/descriptor_targets.ts";
 import { SystemRandom } from "../io/random.ts";
 import type { Random } from "../io/random.ts";
 import { LOCK_FILE } from "../storage/log/directory_names.ts";

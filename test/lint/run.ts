@@ -11,6 +11,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
+import { readList } from "../support/runner/list_file.ts";
 import { gitIn, type NewLines, newLines, whyNoHistory } from "./changes.ts";
 
 /** Code from this commit or earlier is not linted. */
@@ -74,8 +75,7 @@ function lintScripts(paths: readonly string[]): Complaint[] {
 
 /** Throws if the list names a missing file, because the formatter would rewrite that file under its new name. */
 function exemptFromFormatting(): Set<string> {
-  const lines = readFileSync(join(ROOT, UNFORMATTED), "utf8").split(/\r?\n/);
-  const paths = lines.filter((line) => line !== "" && !line.startsWith("#"));
+  const paths = readList(join(ROOT, UNFORMATTED));
   const missing = paths.filter((path) => !existsSync(join(ROOT, path)));
   if (missing.length > 0)
     throw new LintError(`rename or remove these missing files in ${UNFORMATTED}: ${missing.join(", ")}`);

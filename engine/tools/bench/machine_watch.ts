@@ -1,5 +1,6 @@
-import { readFileSync, readdirSync, readlinkSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { cpus, networkInterfaces, totalmem } from "node:os";
+import { descriptorTargets } from "../../io/system/descriptor_targets.ts";
 
 /** What a process has used so far. */
 export interface ProcessUsage {
@@ -130,8 +131,8 @@ function ownerOf(inodes: ReadonlySet<string>): number | null {
   for (const name of readdirSync("/proc")) {
     if (!/^\d+$/.test(name)) continue;
     try {
-      for (const fd of readdirSync(`/proc/${name}/fd`)) {
-        const inode = /^socket:\[(\d+)\]$/.exec(readLink(`/proc/${name}/fd/${fd}`))?.[1];
+      for (const target of descriptorTargets(Number(name))) {
+        const inode = /^socket:\[(\d+)\]$/.exec(target)?.[1];
         if (inode !== undefined && inodes.has(inode)) return Number(name);
       }
     } catch {
@@ -139,15 +140,6 @@ function ownerOf(inodes: ReadonlySet<string>): number | null {
     }
   }
   return null;
-}
-
-/** Returns "" for a descriptor that its process has closed since the listing. */
-function readLink(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
-  }
 }
 
 function isOwnAddress(host: string): boolean {

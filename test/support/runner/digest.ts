@@ -1,4 +1,5 @@
-const FILE_HEADING = /^(?:::group::)?(\S+\.test\.ts):$/;
+/** The line with which `bun test` begins a file's results. */
+export const FILE_HEADING = /^(?:::group::)?(\S+\.ts):$/;
 const RESULT = /^\((pass|fail|skip|todo)\) /;
 const DURATION = / \[[\d.]+m?s\]$/;
 const SUMMARY = /^(\d+ tests? (skipped|todo|failed):| *\d+ pass)$/;

@@ -1,6 +1,6 @@
 /** Assigns each test file to exactly one tier. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readList } from "./list_file.ts";
 
 export const TIERS = ["quick", "slow", "simulation", "system", "promises", "extended"] as const;
 export type Tier = (typeof TIERS)[number];
@@ -8,12 +8,10 @@ export type Tier = (typeof TIERS)[number];
 const ROOT = join(import.meta.dir, "../../..");
 const SMOKE = "test/system/smoke.test.ts";
 
-function listedIn(name: string): readonly string[] {
-  const lines = readFileSync(join(import.meta.dir, name), "utf8").split(/\r?\n/);
-  return lines.filter((line) => line !== "" && !line.startsWith("#"));
-}
-
-export const LISTED = { slow: listedIn("slow.txt"), extended: listedIn("extended.txt") };
+export const LISTED = {
+  slow: readList(join(import.meta.dir, "slow.txt")),
+  extended: readList(join(import.meta.dir, "extended.txt")),
+};
 
 function tierOf(path: string): Tier {
   if (LISTED.extended.includes(path)) return "extended";

@@ -1,5 +1,6 @@
 /** Finds the skips in the output of a CI step that `allowed.txt` does not list. */
-const FILE_HEADING = /^(?:::group::)?(\S+\.ts):$/;
+import { FILE_HEADING } from "../runner/digest.ts";
+
 const SKIPPED_TEST = /^\((?:skip|todo)\) (.*?)(?: \[[\d.]+m?s\])?$/;
 const SUMMARY_HEADING = /^\d+ tests? (?:skipped|todo|failed):$/;
 const SUMMARY_COUNT = /^ *(\d+) (?:skip|todo)$/;
