@@ -24,6 +24,9 @@ const nodes = new Nodes([BOTH, BOTH, BOTH], {
   "listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:SSL",
   "ssl.client.auth": "required",
   "min.insync.replicas": "2",
+  // Retention runs from the start, so that the result does not depend on whether a run is slow enough to meet it.
+  "log.initial.task.delay.ms": "1000",
+  "log.retention.check.interval.ms": "1000",
   "broker.session.timeout.ms": "4000",
   "replica.lag.time.max.ms": "10000",
   ...KEYS,
@@ -58,7 +61,7 @@ async function produceTo(id: number): Promise<void> {
   using node = await connected(id);
   const send = async () => {
     const values = PARTITIONS.map(() => `${++made} `.padEnd(SIZES[(made % 7) % 3]!, String(made)));
-    const partitionData = PARTITIONS.map((index) => ({ index, records: makeBatch([values[index]!]) }));
+    const partitionData = values.map((value, index) => ({ index, records: makeBatch([value], { nowMs: Date.now() }) }));
     const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name: "t", partitionData }] };
     const { responses } = await node.client.call({ request: produceRequest, response: produceResponse }, body, 9);
     for (const { baseOffset, errorCode, index } of responses[0]!.partitionResponses) {
