@@ -209,8 +209,9 @@ static void *run_io_thread(void *given) {
   for (done = 0;; done++) {
     struct io_job *job = &thread->jobs[done % JOBS_A_THREAD];
     while (LOAD(thread->given) == done) {
+      /* The thread sleeps on the flag, because a submit whose job has already run may still clear it. */
       STORE(thread->is_asleep, 1);
-      raw_call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAIT_PRIVATE, done, 0, 0, 0);
+      if (LOAD(thread->given) == done) raw_call(SYS_FUTEX, (i64)&thread->is_asleep, FUTEX_WAIT_PRIVATE, 1, 0, 0, 0);
       STORE(thread->is_asleep, 0);
     }
     if (LOAD(thread->is_quitting)) break;
@@ -275,7 +276,7 @@ EXPORT double mr_io_submit(double thread_address, double given) {
 #if HAS_THREADS
   struct io_thread *thread = (struct io_thread *)(i64)thread_address;
   STORE(thread->given, (u32)(i64)given);
-  if (EXCHANGE(thread->is_asleep, 0)) call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
+  if (EXCHANGE(thread->is_asleep, 0)) call(SYS_FUTEX, (i64)&thread->is_asleep, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
 #endif
   return 0;
 }
@@ -296,8 +297,7 @@ EXPORT double mr_io_stop(double thread_address) {
 #if HAS_THREADS
   struct io_thread *thread = (struct io_thread *)(i64)thread_address;
   STORE(thread->is_quitting, 1);
-  STORE(thread->given, LOAD(thread->given) + 1);
-  call(SYS_FUTEX, (i64)&thread->given, FUTEX_WAKE_PRIVATE, 1, 0, 0, 0);
+  mr_io_submit(thread_address, (i32)(LOAD(thread->given) + 1));
   join_thread(thread->thread);
   mr_munmap(thread_address, sizeof *thread);
 #endif
