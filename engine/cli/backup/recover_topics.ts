@@ -17,6 +17,7 @@ import { readServerConfig } from "../../tools/shell/server_properties.ts";
 import { bytesText, counted } from "../../tools/shell/units.ts";
 import { parseLocation, withStore } from "../../tools/backup/open_store.ts";
 import { findShortPartition } from "./recovered_ends.ts";
+import { StoreIdLookup } from "./store_id.ts";
 
 const CREATE_TOPICS = { request: createTopicsRequest, response: createTopicsResponse };
 const METADATA = { request: metadataRequest, response: metadataResponse };
@@ -47,7 +48,9 @@ Without --take-over the cluster only reads the remote segments. The command can 
       if (terminal.interactive) terminal.error(`listing ${locationText(location)} ...\n`);
       const topics = chosenTopics(await storedTopics(notes), flags, location);
       if (!flags.switch("dry-run"))
-        return withCluster(flags, (cluster) => recoverAll({ cluster, notes, flags, terminal }, topics));
+        return withCluster(flags, (cluster) =>
+          recoverAll({ cluster, storeId: new StoreIdLookup(cluster), notes, flags, terminal }, topics),
+        );
       for (const topic of topics) print(terminal, flags, topic, { state: "in the store" });
       return 0;
     });
@@ -56,6 +59,7 @@ Without --take-over the cluster only reads the remote segments. The command can 
 
 interface Target {
   readonly cluster: Cluster;
+  readonly storeId: StoreIdLookup;
   readonly notes: StoreNotes;
   readonly flags: Flags;
   readonly terminal: Terminal;
@@ -103,15 +107,12 @@ async function recoverAll(target: Target, topics: readonly StoredTopic[]): Promi
 
 async function recover(target: Target, topic: StoredTopic): Promise<Result> {
   const [{ cluster, flags, notes }, { note, topicId }] = [target, topic];
-  const { clusterId, topics } = await cluster.any(METADATA, {
-    topics: [{ name: note.name }],
-    allowAutoTopicCreation: false,
-  });
+  const { topics } = await cluster.any(METADATA, { topics: [{ name: note.name }], allowAutoTopicCreation: false });
   const existing = topics.find((each) => each.topicId === topicId);
   const error = existing === undefined ? await create(target, topic) : null;
   if (error !== null) return failed(error);
   const recoveries = existing === undefined ? note.recoveries + 1 : recoveriesOf(existing.partitions);
-  const isReader = recoveries > note.recoveries;
+  const isReader = recoveries > note.recoveries || (note.heir !== undefined && recoveries === note.recoveries);
   const short = await findShortPartition(cluster, notes, topic, target.terminal);
   if (short !== null) {
     const advice = isReader
@@ -119,9 +120,16 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
       : "recover it on an empty cluster";
     return failed(`${short}: ${advice}`);
   }
-  if (!isReader) return { state: "exists" };
-  if (!flags.switch("take-over")) return { state: "recovered read-only" };
-  await notes.topic(topicId).write({ ...note, storeId: null, heir: clusterId!, recoveries });
+  if (!flags.switch("take-over")) return { state: isReader ? "recovered read-only" : "exists" };
+  const storeId = await target.storeId.find();
+  if (storeId === null) {
+    return failed("the cluster may not write to the store: see the brokers' /health. They must run this release");
+  }
+  if (!isReader) {
+    if (recoveries === note.recoveries && (note.storeId ?? storeId) === storeId) return { state: "exists" };
+    return failed("another cluster owns it: delete the topic here, which leaves its objects, and recover it again");
+  }
+  await notes.topic(topicId).write({ ...note, storeId, heir: undefined, recoveries });
   return { state: "recovered" };
 }
 

@@ -114,6 +114,11 @@ export class Tier {
     };
   }
 
+  /** Null while this node may not write to the store. */
+  get storeId(): Uuid | null {
+    return this.#ownership.isOwner ? this.#ownership.storeId : null;
+  }
+
   /** Called once for every partition, because any topic may become tiered. */
   remotePartOf(partition: Partition): RemotePart {
     const context = this.#context;

@@ -1,13 +1,26 @@
 /** Every kind of reader on a tiered topic whose store is a folder. */
 import { afterEach, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
+import { formatDirectory } from "../../../engine/cluster/metadata/log/format.ts";
 import { metadataRequest, metadataResponse } from "../../../engine/core/wire/api/03_metadata.ts";
 import { openLog } from "../../../engine/embed/index.ts";
+import { SystemClock } from "../../../engine/io/clock.ts";
+import { SystemRandom } from "../../../engine/io/random.ts";
+import { systemDisk } from "../../../engine/io/system/disk_system.ts";
 import { command, newPaths } from "../../support/backup/world.ts";
 import { millrace, printed } from "../../support/cli/harness.ts";
 import { findGroup } from "../../support/group/wire_groups.ts";
-import { eventually } from "../../support/node/nodes.ts";
+import { CLUSTER_ID, eventually } from "../../support/node/nodes.ts";
 import { SOON, TieredTopic, linesOf } from "../../support/objects/tiered_topic.ts";
 import { startSite } from "../../support/page/site.ts";
 import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
@@ -215,6 +228,45 @@ test("recover-topics brings a topic back on an empty node, first read-only and t
   const { length } = await topic.consume();
   expect(length).toBeGreaterThanOrEqual(5000);
   expect([(await recover("--take-over")).state, (await recover("--take-over")).state]).toEqual(["recovered", "exists"]);
+  await topic.produce(linesOf(length, 3000));
+  await topic.untilLocalFrom(length + 1000);
+  expect(await topic.consume()).toEqual(linesOf(0, length + 3000));
+});
+
+test("only the cluster that was given --take-over becomes the owner, although another has its ID", async () => {
+  const store = path();
+  const remote = ["--remote", store];
+  const start = async () => {
+    const dataDir = path();
+    const machine = { disk: systemDisk({ readOnly: false }), clock: new SystemClock(), random: new SystemRandom() };
+    mkdirSync(dataDir, { recursive: true });
+    formatDirectory({ ...machine, dir: dataDir, nodeId: 1, clusterId: CLUSTER_ID });
+    return { dataDir, broker: await Millrace.start({ dataDir, args: [...remote, ...SOON] }) };
+  };
+  const recover = ({ broker }: { broker: Millrace }, ...more: string[]) =>
+    millrace(["recover-topics", "-b", broker.address, ...remote, ...more]);
+  const storeIdIn = (file: string) => (JSON.parse(readFileSync(file, "utf8")) as { storeId: string | null }).storeId;
+  const lost = await start();
+  await offloaded(lost.broker.address);
+  await lost.broker.kill();
+  const note = `${store}/millrace/topics/${readdirSync(`${store}/millrace/topics`)[0]}`;
+  const [drill, heir] = [await start(), await start()];
+  expect((await recover(drill)).out).toContain("recovered read-only");
+  expect((await recover(heir)).out).toContain("recovered read-only");
+
+  // An earlier release named the heir by its cluster ID.
+  const earlier = { ...JSON.parse(readFileSync(note, "utf8")), storeId: null, heir: CLUSTER_ID, recoveries: 1 };
+  writeFileSync(note, JSON.stringify(earlier));
+
+  expect((await recover(heir, "--take-over")).out).toEndWith(": recovered\n");
+  expect(storeIdIn(note)).toBe(storeIdIn(`${heir.dataDir}/millrace.remote`)!);
+  expect(await recover(drill, "--take-over")).toMatchObject({
+    code: 1,
+    out: expect.stringContaining("another cluster"),
+  });
+  const topic = new TieredTopic(heir.broker);
+  const { length } = await topic.consume();
+  await new TieredTopic(drill.broker).delete();
   await topic.produce(linesOf(length, 3000));
   await topic.untilLocalFrom(length + 1000);
   expect(await topic.consume()).toEqual(linesOf(0, length + 3000));

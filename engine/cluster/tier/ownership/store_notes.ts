@@ -19,10 +19,10 @@ export interface OwnerMarker {
 /** All that a recovery needs to create the topic again. */
 export interface TopicNote {
   readonly name: string;
-  /** The owner's store ID; null while the topic waits for its `heir`. */
+  /** The owner's store ID; null if the topic has no owner. */
   readonly storeId: Uuid | null;
-  /** The ID of the cluster that `recover-topics` has given the topic to. */
-  readonly heir?: string;
+  /** The cluster ID in an unfinished takeover of an earlier release. Clusters share such IDs, so it gives no rights. */
+  readonly heir?: string | undefined;
   readonly partitions: number;
   readonly replicationFactor: number;
   readonly configs: Readonly<Record<string, string>>;

@@ -82,11 +82,10 @@ export class TopicOwner {
     const { clock, host, logger, notes } = this.#context;
     const found = await notes.topic(this.#topicId).read();
     const note = this.#withTiering(this.#describe(), found);
-    const isHeir = found?.heir === host.clusterId && found.recoveries === note.recoveries;
     // A read-only recovery leaves a note without an owner, which the topic's first cluster may still claim.
     const isUnclaimed =
       found === null || (found.storeId === null && found.heir === undefined && found.recoveries === note.recoveries);
-    const isOurs = isUnclaimed || isHeir || found.storeId === note.storeId;
+    const isOurs = isUnclaimed || found.storeId === note.storeId;
     if (!isOurs && !this.#takesOver) {
       this.#checkedAtMs = null;
       throw new ObjectStoreError(

@@ -4,7 +4,8 @@
  * Versions 0-2, flexible always; from 1 it may ask for controllers instead (KIP-919), from 2 for
  * fenced brokers too (KIP-1073).
  */
-import { array, bool, int16, int32, int8, message, nullableString, string } from "../schema.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
+import { array, bool, int16, int32, int8, message, nullableString, string, uuid } from "../schema.ts";
 
 export const describeClusterRequest = message({
   name: "DescribeClusterRequest",
@@ -41,5 +42,7 @@ export const describeClusterResponse = message({
       isFenced: bool({ versions: "2+" }),
     }),
     clusterAuthorizedOperations: int32({ default: -0x8000_0000 }),
+    /** Millrace's own: the ID under which the broker writes to its tiered store. Zero while it may not write. */
+    storeId: uuid({ tag: OWN_TAGS_FROM }),
   }),
 });

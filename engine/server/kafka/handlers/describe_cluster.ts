@@ -5,6 +5,7 @@
  * From version 1 the client says whether it asks for brokers (1) or controllers (2): on a broker's
  * listener the latter is MISMATCHED_ENDPOINT_TYPE, anything else UNSUPPORTED_ENDPOINT_TYPE.
  */
+import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {
   describeClusterRequest,
@@ -49,6 +50,7 @@ function handle(
     errorCode: ErrorCode.NONE,
     clusterId: store.clusterId,
     controllerId: store.nodeId,
+    storeId: store.tier?.storeId ?? ZERO_UUID,
     brokers: nodesInService(call, request.includeFencedBrokers)
       .map(({ nodeId: brokerId, host, port, rack }) =>
         ({ brokerId, host, port, rack, isFenced: isFenced(call, brokerId) })),
