@@ -236,6 +236,8 @@ export interface DiskFile {
   writeDurably(write: DirectWrite): Promise<void>;
   /** Whether reading the range would not wait for the disk. True where that cannot be told. */
   isResident(position: number, length: number): boolean;
+  /** Drops the clean pages that lie wholly in [start, end) from the page cache, where the system allows it. */
+  evict(start: number, end: number): void;
   /** Reads the range into the page cache, off the loop. */
   warm(position: number, length: number): Promise<void>;
   /** The descriptor, pinned until `giveBack`: for sendfile. Pairs may nest. */

@@ -332,8 +332,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "unwritten-pages": {
     what: "recovery accepts the pages that a failed fsync left clean, and does not write them again",
-    file: "engine/storage/log/finish_recovery.ts",
-    right: "if (writeback !== undefined)",
+    file: "engine/storage/log/recovery.ts",
+    right: "if (writeback !== undefined && !cleanStop)",
     wrong: "if (false)",
   },
   "silent-journal-damage": {

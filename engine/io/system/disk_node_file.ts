@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
-import { FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
+import { FADVISE_DONTNEED, FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
 import { assert } from "../../core/base/assert.ts";
@@ -330,6 +330,10 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   protected override isCached(position: number, length: number): boolean {
     this.#checkOpen("read");
     return this.#context.native.isResident(this.#use(), position, length) ?? true;
+  }
+
+  evict(start: number, end: number): void {
+    this.#context.native.fadvise(this.#use(), start, end - start, FADVISE_DONTNEED);
   }
 
   async warm(position: number, length: number): Promise<void> {

@@ -141,10 +141,7 @@ class Replay {
       if (target.hasConflict || !(isOfThisLife || this.#hasLostBlocks)) return false;
     }
     if (fit !== "present") this.report.restoredBytes += bytes.length;
-    // Also what is there: after a failed write-back the page cache has what the device lacks, and no sync
-    // would write it again.
-    target.file.write([bytes], position);
-    target.writtenBytes = position + bytes.length;
+    target.write(entry);
     return true;
   }
 

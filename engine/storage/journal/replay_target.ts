@@ -8,6 +8,7 @@ import { parsePartitionDirectory } from "../log/directory_names.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
 import { segmentNames } from "../log/recovery_files.ts";
 import { indexedPosition } from "../log/truncate_files.ts";
+import { rewritePages } from "../segment/rewrite_pages.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
 import type { Entry, Place } from "./journal_format.ts";
 import { isZeros } from "../../core/base/zeros.ts";
@@ -34,6 +35,8 @@ export class ReplayTarget {
   /** A batch boundary: the end of the last entry that was written. */
   writtenBytes = 0;
   hasConflict = false;
+  /** No page of a failed writeback is left between the first entry and here. */
+  #rewrittenBytes = 0;
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #baseOffset: Offset;
@@ -73,6 +76,16 @@ export class ReplayTarget {
 
   has(entry: Entry): boolean {
     return Buffer.compare(this.#stored(entry), entry.bytes) === 0;
+  }
+
+  /** Also for an entry that is present, because the page cache may have what the device lacks. */
+  write({ bytes, position }: Entry): void {
+    const end = position + bytes.length;
+    if (end > this.#rewrittenBytes) {
+      this.#rewrittenBytes = rewritePages(this.file, Math.max(position, this.#rewrittenBytes), end);
+    }
+    this.file.write([bytes], position);
+    this.writtenBytes = end;
   }
 
   fitOf(entry: Entry): Fit {

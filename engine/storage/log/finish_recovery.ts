@@ -32,7 +32,8 @@ export function finishRecovery(recovered: RecoveredLog, options: Opening, parts:
   const { config, dir, environment, recoveryPoint, writeback } = options;
   const { commit, epochFile, files } = parts;
   const hasScanned = recovered.scannedLogs.length > 0;
-  if (writeback !== undefined) rewriteUnproven(environment.disk, dir, recovered, writeback);
+  if (writeback !== undefined && recovered.report.wasUnclean)
+    rewriteUnproven(environment.disk, dir, recovered, writeback);
   for (const file of recovered.writtenFiles) commit.touchFile(file);
   for (const { file } of recovered.remembered) commit.touchFile(file);
   for (const file of recovered.indexFiles) commit.touchDerived(file);

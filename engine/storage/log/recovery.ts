@@ -31,6 +31,8 @@ import type { SegmentOpening } from "./segment_opening.ts";
 import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
 import type { SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
+import { rewriteSegment } from "./unwritten_pages.ts";
+import type { Writeback } from "./unwritten_pages.ts";
 import { LogDamaged, verdictOn } from "./verdict.ts";
 import type { Evidence } from "./verdict.ts";
 
@@ -53,6 +55,7 @@ export interface RecoveryOptions {
   readonly logStartOffset: Offset;
   /** See LogOptions. */
   readonly evidence?: Evidence;
+  readonly writeback?: Writeback;
 }
 
 /** What opening found and did; plain data for the log lines of the caller. */
@@ -381,7 +384,7 @@ class LogRecovery {
    * offsets may not be missing, because the next segment (null: none) does not follow on.
    */
   #rebuild(listing: SegmentListing, nextBase: Offset | null): boolean {
-    const { cleanStop, dir, environment, isCompacted, recoveryPoint, settings } = this.#options;
+    const { cleanStop, dir, environment, isCompacted, recoveryPoint, settings, writeback } = this.#options;
     sharedScan ??= new RunScan();
     const context = {
       environment,
@@ -427,6 +430,7 @@ class LogRecovery {
       this.#requireUndamaged(endOffset, nextBase !== null || this.#truncatedBytes > truncatedBefore ? stop : null);
     }
     if (endsHere) this.#removeSegmentsAfter(listing.baseOffset);
+    if (writeback !== undefined && !cleanStop) rewriteSegment(segment, outcome.validBytes, writeback);
     if (this.#truncatedBytes > truncatedBefore) {
       // Durably, too: or another loss of power brings single batches back among those that are written there.
       segment.file.truncate(outcome.validBytes);

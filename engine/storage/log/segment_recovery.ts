@@ -13,6 +13,7 @@ import type { LogEnvironment } from "../segment/log_environment.ts";
 import { scanLog } from "./log_scan.ts";
 import type { BatchVisitor, ScanOutcome } from "./log_scan.ts";
 import type { ProducerBatch, ProducerState } from "../producers/producer_state.ts";
+import { forgetPages } from "../segment/rewrite_pages.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
 import type { SegmentListing } from "./recovery_files.ts";
 
@@ -68,6 +69,12 @@ export function startRebuild(
 ): ActiveSegment {
   const { disk, scanner } = context.environment;
   const files = new SegmentFiles(disk, context.dir, listing.baseOffset);
+  // The rebuild writes to the indexes, after which the pages of a failed writeback could not be evicted.
+  if (!context.isRemembered) {
+    if (listing.hasOffsetIndex) forgetPages(files.offsetIndex);
+    if (listing.hasTimeIndex) forgetPages(files.timeIndex);
+    if (listing.hasTxnIndex) forgetPages(files.txnIndex);
+  }
   const hasIndexes = listing.hasOffsetIndex && listing.hasTimeIndex;
   const kept = resumeAt !== null && hasIndexes
     ? keptBelow(files, resumeAt, listing.hasTxnIndex, scanner, context.isRemembered)

@@ -1,13 +1,12 @@
-/**
- * After a failed writeback, Linux keeps the pages readable and marks them clean, so no later fsync writes them.
- * Recovery therefore writes again what it accepts without proof of an fsync.
- */
+/** Recovery writes again what it accepts without proof of an fsync: see segment/rewrite_pages.ts. */
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { withFile } from "../../io/with_file.ts";
+import type { ActiveSegment } from "../segment/active_segment.ts";
+import { rewritePages } from "../segment/rewrite_pages.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { EPOCH_CHECKPOINT_FILE } from "./epoch_checkpoint.ts";
 import { PARTITION_METADATA_FILE } from "./partition_metadata.ts";
-import type { RecoveredLog } from "./recovery.ts";
 
 export interface Writeback {
   /** The segments are known to be on the device below this offset. */
@@ -16,22 +15,41 @@ export interface Writeback {
   readonly mayHaveFailed: boolean;
 }
 
-const CHUNK_BYTES = 1 << 20;
+/** See RecoveredLog. */
+interface RecoveredFiles {
+  readonly active: ActiveSegment | null;
+  readonly remembered: readonly SealedSegment[];
+  readonly indexFiles: readonly DiskFile[];
+  readonly writtenFiles: readonly DiskFile[];
+}
+
 /** A process that is killed during a failing fsync sees no fault. This covers that write, at a bounded cost. */
 const LAST_WRITE_BYTES = 1 << 20;
 
-/** The caller fsyncs the files. Throws DiskFault. */
-export function rewriteUnproven(disk: Disk, dir: string, recovered: RecoveredLog, writeback: Writeback): void {
+/**
+ * Comes before the segment is truncated to `validBytes`, which would make its last page dirty. The caller fsyncs the
+ * file. Throws DiskFault.
+ */
+export function rewriteSegment(segment: ActiveSegment | SealedSegment, validBytes: number, writeback: Writeback): void {
   const { fsyncedOffset, mayHaveFailed } = writeback;
-  const { active, indexFiles, sealed, writtenFiles } = recovered;
-  if (!recovered.report.wasUnclean) return;
-  let budget = mayHaveFailed ? Infinity : LAST_WRITE_BYTES;
-  for (const segment of active === null ? [] : [active, ...sealed.toReversed()]) {
-    const { file, readableBytes, readableEnd } = segment;
-    if (readableEnd <= fsyncedOffset || budget === 0) break;
-    const from = Math.max(segment.positionBefore(fsyncedOffset as Offset), readableBytes - budget);
-    rewrite(file, from, readableBytes);
-    budget -= readableBytes - from;
+  if (segment.nextOffset > fsyncedOffset) {
+    const least = mayHaveFailed ? 0 : validBytes - LAST_WRITE_BYTES;
+    rewritePages(segment.file, Math.max(segment.positionBefore(fsyncedOffset as Offset), least), validBytes);
+  } else if (mayHaveFailed) {
+    // A failed write may begin in the page that the next append uses.
+    rewritePages(segment.file, validBytes, validBytes);
+  }
+}
+
+/** For the files that recovery has not passed to `rewriteSegment`. The caller fsyncs them. Throws DiskFault. */
+export function rewriteUnproven(disk: Disk, dir: string, recovered: RecoveredFiles, writeback: Writeback): void {
+  const { fsyncedOffset, mayHaveFailed } = writeback;
+  const { active, indexFiles, remembered, writtenFiles } = recovered;
+  let laterBytes = active?.readableBytes ?? 0;
+  for (const segment of remembered.toReversed()) {
+    if (laterBytes >= LAST_WRITE_BYTES && !mayHaveFailed) break;
+    rewriteSegment(segment, segment.readableBytes, writeback);
+    laterBytes += segment.readableBytes;
   }
   if (!mayHaveFailed) return;
   for (const { path } of new Set([...indexFiles, ...writtenFiles])) rewriteFile(disk, path);
@@ -42,12 +60,5 @@ export function rewriteUnproven(disk: Disk, dir: string, recovered: RecoveredLog
 
 function rewriteFile(disk: Disk, path: string): void {
   const sizeBytes = disk.fileSize(path);
-  if (sizeBytes > 0) withFile(disk, path, (file) => rewrite(file, 0, sizeBytes));
-}
-
-function rewrite(file: DiskFile, from: number, to: number): void {
-  const chunk = new Uint8Array(Math.min(CHUNK_BYTES, to - from));
-  for (let at = from; at < to; at += chunk.length) {
-    file.write([chunk.subarray(0, file.read(chunk, 0, Math.min(chunk.length, to - at), at))], at);
-  }
+  if (sizeBytes > 0) withFile(disk, path, (file) => rewritePages(file, 0, sizeBytes));
 }

@@ -39,7 +39,7 @@ import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
  *    has had since its sync, any subset of unsynced names; another cut during recovery
  *  - a write that fails with ENOSPC, EIO or stays short, having changed part of its range
  *  - a sync that fails: no later sync of this process succeeds. Its sectors stay readable and clean, also
- *    after `kill`; no sync writes them unless they are written again, and a power cut loses them
+ *    after `kill`; no sync writes them unless they are evicted and written again, and a power cut loses them
  * And must detect, though it cannot repair: lost writes (claimed done), flipped bits.
  *
  * A point is one call that changes or syncs something. The `plan` decides each by its number, which is

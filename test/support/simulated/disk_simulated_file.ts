@@ -173,6 +173,10 @@ export class SimulatedFile extends TailedFile implements DiskFile {
     this.#disk.syncInode(this.#inode(), this.#path, this.#disk.lastChange);
   }
 
+  evict(start: number, end: number): void {
+    this.#inode().evict(start, end);
+  }
+
   dropCache(_position: number, _length: number): void {
     this.#inode().isCold = true;
   }

@@ -71,8 +71,13 @@ export class SimulatedInode {
   #isShared = true;
   #size = 0;
   readonly #sectors = new Map<number, OlderSector[]>();
-  /** What the device holds of the sectors whose writeback failed. They are clean, so no fsync writes them. */
+  /**
+   * What the device holds of the sectors whose writeback failed. As on ext4, nothing that is written to them reaches
+   * the device until they have left the page cache.
+   */
   readonly #unwritten = new Map<number, OlderSector>();
+  /** The last change of each such sector that is dirty again, and so cannot be evicted. */
+  readonly #redirtied = new Map<number, number>();
   #sizes: Older<number>[] = [];
 
   constructor(number: number) {
@@ -117,6 +122,12 @@ export class SimulatedInode {
       this.#keepOlder(size, Math.min(this.#size, this.#content.length), change);
       this.#content.fill(0, size);
     }
+    for (const [sector, stored] of this.#unwritten) {
+      if (sector * SECTOR_BYTES < size) continue;
+      this.#unwritten.delete(sector);
+      this.#redirtied.delete(sector);
+      this.#sectors.set(sector, [{ ...stored, endedBy: change }]);
+    }
     this.#setSize(size, change);
   }
 
@@ -135,11 +146,24 @@ export class SimulatedInode {
 
   /** Marks the sectors changed up to `upTo` clean without writing them, as Linux does when an fsync fails. */
   syncFailed(upTo: number): void {
+    this.#markClean(upTo);
     for (const [sector, list] of this.#sectors) {
       // A truncation is metadata, which the file system's own journal still commits.
       if (list.at(-1)!.endedBy > upTo || sector * SECTOR_BYTES >= this.#size) continue;
       this.#unwritten.set(sector, list[0]!);
       this.#sectors.delete(sector);
+    }
+  }
+
+  /** Evicts the clean sectors that lie wholly in the range, so readers see what the device holds of them. */
+  evict(start: number, end: number): void {
+    for (const [sector, { state }] of this.#unwritten) {
+      const at = sector * SECTOR_BYTES;
+      if (at < start || at + SECTOR_BYTES > end || this.#redirtied.has(sector)) continue;
+      this.#own(at + SECTOR_BYTES);
+      this.#content.set(state, at);
+      this.#content.fill(0, this.#size);
+      this.#unwritten.delete(sector);
     }
   }
 
@@ -171,6 +195,7 @@ export class SimulatedInode {
     this.#isShared = true;
     for (const [sector, older] of this.#sectors) result.#sectors.set(sector, [...older]);
     for (const [sector, stored] of this.#unwritten) result.#unwritten.set(sector, stored);
+    for (const [sector, change] of this.#redirtied) result.#redirtied.set(sector, change);
     result.#sizes = [...this.#sizes];
     return result;
   }
@@ -205,8 +230,13 @@ export class SimulatedInode {
     return result;
   }
 
+  #markClean(upTo: number): void {
+    for (const [sector, change] of this.#redirtied) if (change <= upTo) this.#redirtied.delete(sector);
+  }
+
   /** Each list is in the order of the changes. */
   #forget(upTo: number): void {
+    this.#markClean(upTo);
     for (const [sector, list] of this.#sectors) {
       if (list.at(-1)!.endedBy <= upTo) this.#sectors.delete(sector);
       else if (list[0]!.endedBy <= upTo) {
@@ -219,10 +249,8 @@ export class SimulatedInode {
   #keepOlder(start: number, end: number, change: number): void {
     const first = Math.floor(start / SECTOR_BYTES);
     for (let sector = first; sector * SECTOR_BYTES < end; sector++) {
-      const stored = this.#unwritten.get(sector);
-      if (stored !== undefined) {
-        this.#unwritten.delete(sector);
-        this.#sectors.set(sector, [{ ...stored, endedBy: change }]);
+      if (this.#unwritten.has(sector)) {
+        this.#redirtied.set(sector, change);
         continue;
       }
       const at = sector * SECTOR_BYTES;

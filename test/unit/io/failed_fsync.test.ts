@@ -30,9 +30,20 @@ test("the sectors of a failed fsync stay readable until a power cut, and no late
   expect(disk.crash({ sector: () => true }).readAll(PATH)).toEqual(sectors(1, 0, 0, 4));
 });
 
-test("a sector of a failed fsync becomes durable once it is rewritten and fsynced", () => {
+test("nothing that is written to a sector of a failed fsync is stored while the sector is cached", () => {
   const disk = restartedAfterFailedFsync();
   const file = disk.file(PATH);
+  file.write([sectors(4)], SECTOR_BYTES);
+  file.evict(0, 3 * SECTOR_BYTES);
+  file.syncNow();
+  expect(disk.readAll(PATH)).toEqual(sectors(1, 4, 0));
+  expect(disk.crash({}).readAll(PATH)).toEqual(sectors(1, 0, 0));
+});
+
+test("a sector of a failed fsync becomes durable once it is evicted, rewritten and fsynced", () => {
+  const disk = restartedAfterFailedFsync();
+  const file = disk.file(PATH);
+  file.evict(SECTOR_BYTES, 2 * SECTOR_BYTES);
   file.write([sectors(2)], SECTOR_BYTES);
   expect(disk.crash({ size: () => true }).readAll(PATH)).toEqual(sectors(1, 0, 0));
   file.syncNow();

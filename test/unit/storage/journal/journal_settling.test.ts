@@ -201,14 +201,13 @@ test("a replay writes what it finds, too: pages whose write-back failed are clea
   const disk = new SimulatedDisk();
   const tail = new Tail(disk, "t");
   await tail.append(smallJournal(disk));
+  const path = `${DATA}/t-0/${FIRST_LOG}`;
+  disk.plan = () => "EIO";
+  expect(() => disk.file(path).syncNow()).toThrow("EIO");
   const killed = disk.kill();
-  const written: string[] = [];
-  killed.plan = ({ kind, path }) => {
-    if (kind === "write") written.push(path);
-    return "go";
-  };
+  expect(killed.hasUnwrittenBytes(path)).toBe(true);
   expect(replayJournal(killed, DATA)).toEqual({ entries: 1, restoredBytes: 0, skippedEntries: 0, ends: expect.any(Map) });
-  expect(written).toEqual([`${DATA}/t-0/${FIRST_LOG}`]);
+  expect(killed.crash({}).readAll(path)).toEqual(disk.readAll(path));
 });
 
 describe("batches that were cut off do not come back behind one that only the journal has", () => {
