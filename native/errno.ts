@@ -1,3 +1,5 @@
+import { constants } from "node:os";
+
 /** Error numbers as Linux has them; the native surface speaks these on every platform. */
 const NUMBERS: Readonly<Record<string, number>> = {
   EPERM: 1,
@@ -19,6 +21,7 @@ const NUMBERS: Readonly<Record<string, number>> = {
   EINVAL: 22,
   ENFILE: 23,
   EMFILE: 24,
+  ENOTTY: 25,
   EFBIG: 27,
   ENOSPC: 28,
   ESPIPE: 29,
@@ -34,6 +37,7 @@ const NUMBERS: Readonly<Record<string, number>> = {
   EOVERFLOW: 75,
   EBADFD: 77,
   ENOTSOCK: 88,
+  ENOTSUP: 95,
   EOPNOTSUPP: 95,
   EAFNOSUPPORT: 97,
   EADDRINUSE: 98,
@@ -82,6 +86,11 @@ export function errnoName(result: number): string {
 export function errnoOf(error: unknown): number {
   const code = (error as { code?: unknown } | null)?.code;
   return -((typeof code === "string" ? NUMBERS[code] : undefined) ?? NUMBERS["EIO"]!);
+}
+
+/** The same for a value of this system's own errno, whose numbers differ from Linux's on macOS. */
+export function errnoOfSystem(errno: number): number {
+  return errnoOf({ code: Object.entries(constants.errno).find(([, number]) => number === errno)?.[0] });
 }
 
 /** A refused system call, for the few calls whose result is not a number. */

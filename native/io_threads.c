@@ -165,10 +165,10 @@ static i64 stat_path(const u8 *path, double *out) {
 
 static i64 free_bytes(const u8 *path) {
   struct {
-    i64 type, block_bytes, blocks, free_blocks, available_blocks, rest[10];
+    i64 type, block_bytes, blocks, free_blocks, available_blocks, files, free_files, id, name_max, fragment_bytes, rest[5];
   } stat;
   i64 result = call(SYS_STATFS, (i64)path, (i64)&stat, 0, 0, 0, 0);
-  return result < 0 ? result : stat.available_blocks * stat.block_bytes;
+  return result < 0 ? result : stat.available_blocks * stat.fragment_bytes;
 }
 
 /* JobKind in io_threads.ts documents the inputs and results of each kind. */

@@ -12,6 +12,7 @@ import { assert } from "../engine/core/base/assert.ts";
 import { scanBatch, scanRun } from "./batch_scan.ts";
 import { type RecordWalk, walkRecords } from "./record_walk.ts";
 import { crc32c, crc32cPieces } from "./crc32c.ts";
+import { flushDrive } from "./drive_cache.ts";
 import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
 import { portableLocks } from "./runtime.ts";
 import type { LockedFile } from "./system_locks.ts";
@@ -85,7 +86,10 @@ export class PortableNative {
   }
 
   fdatasync(fd: number): number {
-    return attempt(() => fdatasyncSync(fd));
+    return attempt(() => {
+      fdatasyncSync(fd);
+      flushDrive(fd);
+    });
   }
 
   fdatasyncBeside(): boolean {
@@ -101,7 +105,10 @@ export class PortableNative {
   release(): void {}
 
   fsync(fd: number): number {
-    return attempt(() => fsyncSync(fd));
+    return attempt(() => {
+      fsyncSync(fd);
+      flushDrive(fd);
+    });
   }
 
   syncfs(_fd: number): number {

@@ -1,6 +1,6 @@
 /** The runtime-specific parts of this directory. The Node.js and Deno bundle replaces bun/ with nodejs/. */
 export { Doorbell } from "./bun/doorbell.ts";
-export { portableLocks } from "./bun/file_lock.ts";
+export { foreignCalls, portableLocks } from "./bun/file_lock.ts";
 export {
   SHARES_DESCRIPTORS,
   compileInMemory,

@@ -2,7 +2,8 @@
 import { closeSync, constants as fileConstants, openSync } from "node:fs";
 import { constants } from "node:os";
 import { toNamespacedPath } from "node:path";
-import { ENOSYS, NativeError, errnoOf } from "./errno.ts";
+import { ENOSYS, NativeError, errnoOfSystem } from "./errno.ts";
+import { DARWIN_LIBRARY } from "./foreign_calls.ts";
 import type { ForeignCalls, ForeignFunctions, Signatures } from "./foreign_calls.ts";
 
 /** A lock that conflicts with the shim's and with Apache Kafka's, and ends with the process. */
@@ -56,8 +57,7 @@ function descriptorLock(ffi: ForeignCalls): (fd: number) => boolean {
     if (libc.set(fd) === 0) return true;
     const errno = ffi.readInt32(address);
     if (errno === constants.errno.EAGAIN || errno === constants.errno.EACCES) return false;
-    const code = Object.entries(constants.errno).find(([, number]) => number === errno)?.[0];
-    throw new NativeError("lock", errnoOf({ code }));
+    throw new NativeError("lock", errnoOfSystem(errno));
   };
 }
 
@@ -71,9 +71,9 @@ function openLinux(ffi: ForeignCalls): LibcLock {
   return { set: (fd) => libc.fcntl(fd, F_OFD_SETLK, range), errnoAddress: libc.__errno_location };
 }
 
-/** On macOS flock and fcntl locks conflict with each other, and an FFI cannot call the variadic fcntl. */
+/** On macOS flock and fcntl locks conflict with each other, and an FFI cannot pass fcntl a variadic argument. */
 function openDarwin(ffi: ForeignCalls): LibcLock {
-  const libc = openFirst(ffi, ["/usr/lib/libSystem.B.dylib"], {
+  const libc = openFirst(ffi, [DARWIN_LIBRARY], {
     flock: { args: ["i32", "i32"], returns: "i32" },
     __error: { args: [], returns: "address" },
   });

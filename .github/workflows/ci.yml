@@ -36,3 +36,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       # The fault checks need root for loop devices and network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run "$TIER"
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - run: npm ci
+      - run: npm test

@@ -18,9 +18,11 @@ const DENO_TYPES = { i32: "i32", u32: "u32", i64: "i64", buffer: "buffer", addre
 const UV_FS_O_EXLOCK = 0x1000_0000;
 const DARWIN_O_EXLOCK = 0x20;
 
-export const portableLocks: PortableLocks = IS_DENO
-  ? systemLocks(denoCalls((globalThis as unknown as { Deno: DenoFfi }).Deno))
-  : { lockDescriptor: null, openLocked };
+export const foreignCalls: ForeignCalls | null = IS_DENO
+  ? denoCalls((globalThis as unknown as { Deno: DenoFfi }).Deno)
+  : null;
+export const portableLocks: PortableLocks =
+  foreignCalls === null ? { lockDescriptor: null, openLocked } : systemLocks(foreignCalls);
 
 function denoCalls(deno: DenoFfi): ForeignCalls {
   return {

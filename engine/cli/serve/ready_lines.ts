@@ -3,6 +3,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { isInPath, isOneFile } from "../../io/bun/programs.ts";
 import { isAnyHost } from "../../io/net.ts";
+import { survivesPowerLoss } from "../../io/system/power_loss.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
 import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
 import { securedSettings } from "../../tools/shell/secure_folder.ts";
@@ -13,22 +14,26 @@ export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string)
 }
 
 /** Shows a new user the node's addresses, its durability guarantee and a command to try. */
-export function readyLines(broker: Broker, config: BrokerConfig, dir: string): string {
+export function readyLines(broker: Broker, config: BrokerConfig, dirs: readonly string[]): string {
   const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
   const mode = config.text("flush.mode");
-  const promise =
-    mode === "os"
-      ? "acknowledged records survive a crash of the process; a power cut loses up to the last 30 s"
-      : "acknowledged records survive a crash and a power cut";
+  const promise = durabilityPromise(mode, dirs);
   const launched = isInPath("npx") ? "npx millrace" : "bun run millrace";
   const program = isOneFile() ? process.argv0 : launched;
   const open = broker.addresses.findIndex(({ listener }) => !config.listeners.security.has(listener));
   const login = open < 0 ? ` --command-config ${securedSettings("client") ?? "client.properties"}` : "";
   const address = addresses[Math.max(open, 0)];
   return (
-    `millrace ready on ${addresses.join(", ")}, data in ${dir}, flush.mode ${mode}: ${promise}\n` +
+    `millrace ready on ${addresses.join(", ")}, data in ${dirs.join(", ")}, flush.mode ${mode}: ${promise}\n` +
     `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`
   );
+}
+
+function durabilityPromise(mode: string | null, dirs: readonly string[]): string {
+  const afterCrash = "acknowledged records survive a crash of the process";
+  if (!dirs.every(survivesPowerLoss)) return `${afterCrash}; on this system a power cut can lose them`;
+  if (mode === "os") return `${afterCrash}; a power cut loses up to the last 30 s`;
+  return "acknowledged records survive a crash and a power cut";
 }
 
 function reachable(host: string): string {

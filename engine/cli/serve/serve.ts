@@ -271,7 +271,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   if (broker === null) terminal.out(controllerLine(config, dirs[0]) + (znodes?.line ?? ""));
   else {
     const others = [znodes?.line, registry && `registry: ${registry.url}\n`, page?.line];
-    terminal.out(readyLines(broker, config, dirs.join(", ")) + others.join(""));
+    terminal.out(readyLines(broker, config, dirs) + others.join(""));
   }
   if (isInImage(systemEnvironment())) terminal.out(KAFKA_READY_LINE);
   if (broker !== null) warnOfMissingCodecs((text) => run.settings.warn(text));

@@ -1,5 +1,6 @@
 import * as fs from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { flushDrive } from "../../../native/drive_cache.ts";
 import { ObjectStoreError, rangesOf } from "../object_store.ts";
 import type { ByteRange, ByteSource, ListedObject, ObjectStore } from "../object_store.ts";
 import type { Random } from "../random.ts";
@@ -26,7 +27,7 @@ export class FolderStore implements ObjectStore {
       const file = await create(temporary);
       try {
         for (const range of rangesOf(source.sizeBytes, WRITE_BYTES)) await file.writeFile(await source.read(range));
-        await file.sync();
+        await sync(file);
         await fs.rename(temporary, path);
       } catch (error) {
         await fs.rm(temporary, { force: true });
@@ -120,10 +121,15 @@ async function create(path: string): Promise<fs.FileHandle> {
   }
 }
 
+async function sync(file: fs.FileHandle): Promise<void> {
+  await file.sync();
+  flushDrive(file.fd);
+}
+
 async function syncFolder(path: string): Promise<void> {
   if (IS_WINDOWS) return; // it has no fsync for a directory
   const folder = await fs.open(path);
-  await folder.sync().finally(() => folder.close());
+  await sync(folder).finally(() => folder.close());
 }
 
 function noneIfMissing(error: NodeJS.ErrnoException): never[] {

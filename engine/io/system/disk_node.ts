@@ -401,7 +401,7 @@ export class NodeDisk implements Disk {
   freeBytes(dir: string): number {
     return this.#latch.run("statfs", dir, () => {
       const stat = fs.statfsSync(dir);
-      return stat.bavail * stat.bsize;
+      return stat.bavail * blockBytesOf(stat);
     });
   }
 
@@ -414,7 +414,7 @@ export class NodeDisk implements Disk {
   totalBytes(dir: string): number {
     return this.#latch.run("statfs", dir, () => {
       const stat = fs.statfsSync(dir);
-      return stat.blocks * stat.bsize;
+      return stat.blocks * blockBytesOf(stat);
     });
   }
 
@@ -577,6 +577,11 @@ function removeQuietly(path: string): void {
   } catch {
     // The file stays; every reader of the directory ignores it.
   }
+}
+
+/** Linux counts blocks in f_frsize, which differs from f_bsize on Docker Desktop's shared folders. */
+function blockBytesOf({ bsize, frsize = 0 }: { readonly bsize: number; readonly frsize?: number }): number {
+  return process.platform === "linux" && frsize > 0 ? frsize : bsize;
 }
 
 function identityFrom(stats: fs.Stats): string {

@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { afterDriveFlush } from "../../../native/drive_cache.ts";
 import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import { FADVISE_DONTNEED, FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
@@ -307,7 +308,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     }, write);
     if (isTaken) return;
     const whole = this.#buffered(fd, write);
-    const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, done) : done(fault));
+    const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, afterDriveFlush(fd, done)) : done(fault));
     if (threads !== null) return writeWholeBeside(threads, latch, whole, sync);
     try {
       writeWhole(native, latch, whole);
@@ -542,7 +543,7 @@ export function unlinkIfThere(path: string): boolean {
 function syncBeside(native: Native, fd: number, bytes: number, done: (error: unknown) => void): void {
   const isTaken = bytes <= SMALL_SYNC_BYTES_MAX &&
     native.fdatasyncBeside(fd, (result) => done(errorOf(result)));
-  if (!isTaken) fs.fdatasync(fd, done);
+  if (!isTaken) fs.fdatasync(fd, afterDriveFlush(fd, done));
 }
 
 function errorOf(syncResult: number): NativeError | null {
@@ -561,7 +562,7 @@ function truncateLater(latch: FaultLatch, fd: number, size: number, path: string
 /** fsync off the loop of a descriptor that the caller keeps open. */
 export function syncLater(latch: FaultLatch, fd: number, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    fs.fsync(fd, (error) => settleSync(latch, path, error, resolve, reject));
+    fs.fsync(fd, afterDriveFlush(fd, (error) => settleSync(latch, path, error, resolve, reject)));
   });
 }
 
