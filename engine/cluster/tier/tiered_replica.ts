@@ -186,7 +186,7 @@ export class TieredReplica {
   }
 
   get #retention(): Retention {
-    const [{ config }, nowMs] = [this.log, this.#context.clock.wallMs()];
+    const { config, expiryMs: nowMs } = this.log;
     const isOff = !config.cleanupPolicy.includes("delete") || this.#context.delaysRetention;
     return { retentionMs: isOff ? -1 : config.retentionMs, retentionBytes: isOff ? -1 : config.retentionBytes, nowMs };
   }
@@ -220,12 +220,12 @@ export class TieredReplica {
   }
 
   async #deleteLocal(): Promise<void> {
-    const { clock, logger } = this.#context;
+    const { logger } = this.#context;
     for (let isMoreDue = true; isMoreDue && this.log.isOpen && !this.#context.isStopped;) {
       await this.#persistStart();
       await this.log.retention.deletionSync;
       if (!this.#owner().isOwner) this.log.tiering.forgetCopies();
-      isMoreDue = await enforceAndTell(this.log, logger, clock.wallMs(), this.partition.highWatermark, 1);
+      isMoreDue = await enforceAndTell(this.log, logger, this.log.expiryMs, this.partition.highWatermark, 1);
     }
   }
 

@@ -20,6 +20,7 @@ export const PROBLEM_LEVELS = {
   remote_copy_failed: "warn",
   remote_read_only: "warn",
   remote_data_unused: "warn",
+  clock_jumped: "warn",
   upkeep_failed: "warn",
   checkpoint_not_written: "warn",
   folder_not_used: "warn",

@@ -121,8 +121,8 @@ class LogCleaning {
       keysMax,
       random: environment.random,
     });
-    this.#nowMs = environment.clock.wallMs();
-    const untilMs = this.#nowMs + log.config.deleteRetentionMs;
+    this.#nowMs = environment.expiry.earliestMs();
+    const untilMs = environment.expiry.latestMs() + log.config.deleteRetentionMs;
     this.#horizonMs = untilMs <= EXACT_TIMESTAMP_MAX ? untilMs as TimestampMs : null;
     this.#rules = {
       nowMs: this.#nowMs,

@@ -188,7 +188,7 @@ export class LogCleaner {
       this.#postponed.delete(log);
       const isFree = log.isOpen && !this.#isStopped && !this.#running.has(log) && !this.#left.has(log);
       if (isFree && !this.#uncleanable.has(log)) {
-        const range = this.#rangeOf(log, clock.wallMs());
+        const range = this.#rangeOf(log, log.expiryMs);
         if (range.dirtyBytes === 0 || range.firstDirtyOffset >= Math.min(endOffset, range.endOffset)) return;
         const pace = new CleaningPace(clock, this.#budget, Math.max(1, this.#settings.threads));
         this.#running.set(log, pace);
@@ -273,7 +273,7 @@ export class LogCleaner {
   /** The dirtiest log that nobody is cleaning, as taken. */
   async #take(): Promise<TakenLog | null> {
     const { environment, logs } = this.#options;
-    const nowMs = environment.clock.wallMs();
+    const nowMs = environment.expiry.earliestMs();
     const candidates: TakenLog[] = [];
     await this.#slices.run([...logs()], (log) => {
       if (!isCompacted(log.config) || !log.isOpen || log.sealedSegments.length === 0) return;
@@ -407,7 +407,7 @@ export class LogCleaner {
       const fields = { topic: log.topic, partition: log.partition, reason: error.message };
       logger.warn("retention of a compacted log failed", fields);
     };
-    const nowMs = environment.clock.wallMs();
+    const nowMs = environment.expiry.earliestMs();
     return attempt(() => enforceAndTell(log, logger, nowMs, highWatermarkOf(log)), failed);
   }
 }

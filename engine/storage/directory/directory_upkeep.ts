@@ -7,6 +7,7 @@ import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/erro
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import { ClockWatch } from "./clock_watch.ts";
 import { expiresAtMs } from "./closed_retention.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
@@ -113,6 +114,7 @@ export interface UpkeepOptions {
 export class DirectoryUpkeep {
   readonly #options: UpkeepOptions;
   readonly #work: SlicedWork;
+  readonly #clockWatch: ClockWatch;
   readonly #timers: Cancel[] = [];
   readonly #running = new Map<string, Promise<void>>();
   /** Per log: its written offset when its indexes were last saved. */
@@ -125,6 +127,7 @@ export class DirectoryUpkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    this.#clockWatch = new ClockWatch(options.environment.expiry, options.logger);
     this.#work = new SlicedWork(options.environment.clock);
   }
 
@@ -135,6 +138,7 @@ export class DirectoryUpkeep {
     space.look();
     this.#every(settings.spaceCheckIntervalMs, () => space.look());
     this.#every(RETENTION_WHEN_FULL_MS, () => {
+      this.#clockWatch.check();
       if (space.isLow) this.#enforceRetention();
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
@@ -157,7 +161,7 @@ export class DirectoryUpkeep {
     );
     this.#every(settings.producerExpirationIntervalMs, () =>
       this.#once("producer expiration", () =>
-        this.#work.run(this.#options.entries(), ({ log }) => log?.producers.expire(clock.wallMs()))),
+        this.#work.run(this.#options.entries(), ({ log }) => log?.producers.expire(log.expiryMs))),
     );
     this.#timers.push(
       clock.after(settings.retentionFirstCheckMs, () => {
@@ -176,6 +180,8 @@ export class DirectoryUpkeep {
   /** What the last passes could not do. */
   *problems(): Generator<Problem, void, undefined> {
     for (const failures of this.#failures.values()) yield* failures;
+    const { problem } = this.#clockWatch;
+    if (problem !== null) yield problem;
   }
 
   /** Ends all passes. What is under way at the disk is waited for. */
@@ -279,11 +285,11 @@ export class DirectoryUpkeep {
 
   /** One segment, if one is due. True: one is still due. */
   #deleteOldest(log: Log): Soon<boolean> {
-    const { clock, disk } = this.#options.environment;
+    const { disk } = this.#options.environment;
     if (!log.isOnDisk || disk.fault !== null) return false;
     if (log.retention.deletionSync !== null) return true;
     const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
-    const enforce = () => enforceAndTell(log, this.#options.logger, clock.wallMs(), highWatermark, 1);
+    const enforce = () => enforceAndTell(log, this.#options.logger, log.expiryMs, highWatermark, 1);
     return andThen(this.#guarded(log, "retention", enforce), (isMoreDue) => isMoreDue === true);
   }
 
@@ -304,8 +310,8 @@ export class DirectoryUpkeep {
     if (entry.log !== null || entry.needsRecovery) return true;
     const config = this.#source?.describe(entry.topic, entry.partition)?.config;
     if (config === undefined) return false;
-    const { checkpoints, environment: { clock, disk }, dirOf } = this.#options;
-    const nowMs = clock.wallMs();
+    const { checkpoints, environment: { disk, expiry }, dirOf } = this.#options;
+    const nowMs = expiry.earliestMs();
     if (entry.outlook?.config !== config) {
       try {
         const { logStartOffset } = checkpoints.of(entry.topic, entry.partition);

@@ -257,6 +257,11 @@ export class Log {
     return this.#environment.disk;
   }
 
+  /** The time by which records, and the state that this log stores, expire. */
+  get expiryMs(): TimestampMs {
+    return this.#environment.expiry.earliestMs();
+  }
+
   get config(): LogConfig {
     return this.#config;
   }

@@ -1,6 +1,7 @@
 import { BatchScan } from "../../../native/scan.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
+import { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { Random } from "../../io/random.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
@@ -29,6 +30,7 @@ export interface AppendGate {
 export interface LogEnvironment {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly expiry: ExpiryClock;
   readonly random: Random;
   /** For lookups by time inside compressed batches. */
   readonly codecs: Codecs;
@@ -86,6 +88,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     thresholds,
     disk: options.disk,
     clock: options.clock,
+    expiry: new ExpiryClock(options.clock),
     random: options.random,
     codecs: options.codecs,
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),

@@ -87,7 +87,7 @@ export class Reclaimer {
     const { log } = partition;
     // A pass that is already running may have started before records expired.
     while (log.retention.running !== null) await log.retention.running;
-    await enforceAndTell(log, this.#logger, this.#store.clock.wallMs(), partition.highWatermark);
+    await enforceAndTell(log, this.#logger, log.expiryMs, partition.highWatermark);
     await log.retention.deletionSync;
   }
 

@@ -240,7 +240,7 @@ export class GroupShard implements StateMachine, GroupContext {
     for (const groupId of [...this.groups.keys()]) {
       const group = this.groups.get(groupId);
       if (group === undefined) continue;
-      const expiry = this.offsets.expire(group, this.clock.wallMs(), retentionMs);
+      const expiry = this.offsets.expire(group, this.#shard.expiryMs, retentionMs);
       if (expiry.tombstones.length > 0) {
         const fields = { group: groupId, count: expiry.tombstones.length };
         this.logger.info("committed offsets expired: offsets.retention.minutes have passed", fields);

@@ -56,6 +56,10 @@ export class PartitionShard<S extends StateMachine> implements Shard<S> {
     this.state = parts.makeState(this);
   }
 
+  get expiryMs(): TimestampMs {
+    return this.partition.log.expiryMs;
+  }
+
   get index(): number {
     return this.partition.index;
   }

@@ -1,3 +1,4 @@
+import type { TimestampMs } from "../../../core/model/offsets.ts";
 import type { StateMachine, StateRecord } from "./state_machine.ts";
 
 /** The producer in whose transaction records are written. */
@@ -17,6 +18,8 @@ export interface Shard<S extends StateMachine> {
   readonly index: number;
   /** The leader epoch of the partition, which is the coordinator epoch of the protocol. */
   readonly epoch: number;
+  /** The time by which its state expires: see Log.expiryMs. */
+  readonly expiryMs: TimestampMs;
   readonly state: S;
   /**
    * Appends the records as one atomic batch and replays them before it returns; resolves when they are

@@ -402,7 +402,7 @@ export class TransactionCoordinator {
   async #forgetExpired(state: TransactionShard): Promise<void> {
     const { clock, store: { config } } = this.#options;
     const expirationMs = config.number("transactional.id.expiration.ms");
-    const isDue = ({ transaction }: Entry): boolean => isExpired(transaction, clock.wallMs(), expirationMs);
+    const isDue = ({ transaction }: Entry): boolean => isExpired(transaction, state.expiryMs, expirationMs);
     const expired = [...state.transactions.values()].filter(isDue);
     for (let at = 0; at < expired.length; at += EXPIRED_AT_ONCE) {
       // Some may have been used since.

@@ -1,3 +1,4 @@
+import type { TimestampMs } from "../../../core/model/offsets.ts";
 import { assert } from "../../../core/base/assert.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
@@ -110,6 +111,10 @@ export class TransactionShard implements StateMachine {
     if (isPreparing(next.state)) this.#beginCompletion(next.transactionalId, durable);
     else this.#endCompletion(next.transactionalId);
     return durable;
+  }
+
+  get expiryMs(): TimestampMs {
+    return this.#shard.expiryMs;
   }
 
   /** Forgets ids, in as few batches as their size allows. */
