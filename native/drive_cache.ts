@@ -2,14 +2,12 @@
  * On macOS an fsync leaves the data in the drive's cache, and only F_FULLFSYNC flushes that. Node.js issues it for each
  * fsync. On Bun and Deno it follows each fsync, through the FFI and so on the event loop.
  */
-import { EINVAL, EOPNOTSUPP, NativeError, errnoOfSystem } from "./errno.ts";
+import { EINTR, EINVAL, ENOTTY, EOPNOTSUPP, NativeError, errnoOfSystem } from "./errno.ts";
 import { DARWIN_LIBRARY } from "./foreign_calls.ts";
 import type { ForeignCalls, ForeignFunctions } from "./foreign_calls.ts";
 import { foreignCalls } from "./runtime.ts";
 
 const F_FULLFSYNC = 51;
-const EINTR = 4;
-const ENOTTY = 25;
 /** Network file systems, among others, do not have the call. */
 const UNSUPPORTED = [-EINVAL, -ENOTTY, -EOPNOTSUPP];
 

@@ -64,9 +64,11 @@ const NUMBERS: Readonly<Record<string, number>> = {
 const NAMES = new Map(Object.entries(NUMBERS).map(([name, number]) => [number, name]));
 
 export const EPERM = 1;
+export const EINTR = 4;
 export const EAGAIN = 11;
 export const EACCES = 13;
 export const EINVAL = 22;
+export const ENOTTY = 25;
 export const ENOSPC = 28;
 export const EPIPE = 32;
 export const ENOSYS = 38;

@@ -400,15 +400,14 @@ export class LogCleaner {
   }
 
   #deleteExpired(log: Log): Soon<unknown> {
-    const { environment, highWatermarkOf, logger } = this.#options;
+    const { highWatermarkOf, logger } = this.#options;
     const failed = (error: unknown): void => {
       if (!log.isOpen && error instanceof KafkaError) return;
       if (!(error instanceof DiskFault)) throw error;
       const fields = { topic: log.topic, partition: log.partition, reason: error.message };
       logger.warn("retention of a compacted log failed", fields);
     };
-    const nowMs = environment.expiry.earliestMs();
-    return attempt(() => enforceAndTell(log, logger, nowMs, highWatermarkOf(log)), failed);
+    return attempt(() => enforceAndTell(log, logger, log.expiryMs, highWatermarkOf(log)), failed);
   }
 }
 
