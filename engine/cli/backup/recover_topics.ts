@@ -127,7 +127,10 @@ async function recover(target: Target, topic: StoredTopic): Promise<Result> {
   }
   if (!isReader) {
     if (recoveries === note.recoveries && (note.storeId ?? storeId) === storeId) return { state: "exists" };
-    return failed("another cluster owns it: delete the topic here, which leaves its objects, and recover it again");
+    return failed(
+      "another cluster owns it: delete the topic here, and recover it again. That leaves its objects, but loses " +
+        "the records that this cluster has not uploaded",
+    );
   }
   await notes.topic(topicId).write({ ...note, storeId, heir: undefined, recoveries });
   return { state: "recovered" };
