@@ -1,69 +1,135 @@
 import type { TimestampMs } from "../core/model/offsets.ts";
 import type { Clock } from "./clock.ts";
+import { CORRECTION_MS_MAX, JUMP_HOLD_MS, JumpGuard } from "./jump_guard.ts";
 
-/** NTP corrects a healthy clock by far less. */
-const CORRECTION_MS_MAX = 60_000;
-/** An operator has this long to correct a wrong clock. */
-export const JUMP_HOLD_MS = 24 * 3_600_000;
-/** An erratic clock only delays the acceptance of its earlier jumps. */
-const JUMPS_MAX = 64;
+/** What the clocks of a cluster's nodes say, according to its controller. */
+export type ClusterTime =
+  /** If at most one clock is wrong, the true time is in this range. */
+  | { readonly kind: "between"; readonly earliestMs: number; readonly latestMs: number }
+  /** Other nodes exist, but none has reported its clock. */
+  | { readonly kind: "unknown" }
+  /** There is no other clock, or the controller does not compare them. */
+  | { readonly kind: "uncompared" };
 
-interface Jump {
-  /** The wall clock minus the monotonic one. */
-  readonly offsetMs: number;
-  readonly sinceMs: number;
+/** Why the time for expiry is not simply that of this node's clock. */
+export type ClockDoubt =
+  | { readonly kind: "jumped" | "differs"; readonly aheadMs: number }
+  | { readonly kind: "unconfirmed" };
+
+/** The ends of a range of times, minus the monotonic clock. */
+interface Offsets {
+  earliestMs: number;
+  latestMs: number;
 }
 
+type Source =
+  | { readonly kind: "own" }
+  | { readonly kind: "waiting"; readonly sinceMs: number }
+  | { readonly kind: "cluster"; readonly offsets: Offsets; readonly guard: JumpGuard };
+
+type Clocks = Pick<Clock, "monotonicMs" | "wallMs">;
+
 /**
- * The time for decisions that delete data. After a jump of the wall clock there are two candidates: the wall clock,
- * and the time before the jump plus the monotonic time since. A caller takes the one that deletes less, until the
- * jump is undone or has lasted JUMP_HOLD_MS. The wall clock at construction is believed.
+ * The time for a node's decisions that delete data.
+ *
+ *   own       a single node has only its own clock
+ *   waiting   a broker has not compared its clock with another node's yet, so nothing expires
+ *   cluster   the median of the nodes' clocks, continued by the monotonic clock between heartbeats
+ *
+ * A jump of either time is held back by a JumpGuard.
  */
 export class ExpiryClock {
-  readonly #clock: Pick<Clock, "monotonicMs" | "wallMs">;
-  #believedOffsetMs: number;
-  /** Oldest first. A laptop adds one at each suspension, so a later jump must not restart the wait of the others. */
-  #jumps: Jump[] = [];
+  readonly #clock: Clocks;
+  readonly #ownGuard: JumpGuard;
+  #source: Source;
 
-  constructor(clock: Pick<Clock, "monotonicMs" | "wallMs">) {
+  constructor(clock: Clocks, isInCluster = false) {
     this.#clock = clock;
-    this.#believedOffsetMs = clock.wallMs() - clock.monotonicMs();
+    this.#ownGuard = new JumpGuard(clock);
+    this.#source = isInCluster ? { kind: "waiting", sinceMs: clock.monotonicMs() } : { kind: "own" };
   }
 
   /** For deciding whether something has expired. */
   earliestMs(): TimestampMs {
-    const { jumpMs, wallMs } = this.#read();
-    return (wallMs - Math.max(0, jumpMs)) as TimestampMs;
+    return this.#guard()?.earliestMs() ?? (0 as TimestampMs);
   }
 
-  /** For setting the time at which something will expire. */
+  /** For setting the time at which something will expire. Infinity while that cannot be told. */
   latestMs(): TimestampMs {
-    const { jumpMs, wallMs } = this.#read();
-    return (wallMs - Math.min(0, jumpMs)) as TimestampMs;
+    return Math.max(this.#guard()?.latestMs() ?? Infinity, this.#clusterLatestMs()) as TimestampMs;
   }
 
-  /** How far the wall clock is ahead of the believed time; 0 if it is believed. */
-  jumpMs(): number {
-    return this.#read().jumpMs;
+  /**
+   * For timestamps. What a slow clock stamps would expire early on all replicas, so the cluster's time replaces it. A
+   * fast clock stays: after a suspension of all machines it is right before the cluster's time is.
+   */
+  stampMs(): TimestampMs {
+    const [ownMs, clusterMs] = [this.#clock.wallMs(), this.#clusterLatestMs()];
+    return clusterMs - ownMs > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
   }
 
-  #read(): { readonly wallMs: number; readonly jumpMs: number } {
-    const [wallMs, nowMs] = [this.#clock.wallMs(), this.#clock.monotonicMs()];
-    const offsetMs = wallMs - nowMs;
-    const isCurrent = (otherMs: number): boolean => Math.abs(offsetMs - otherMs) <= CORRECTION_MS_MAX;
-    const last = this.#jumps.at(-1);
-    if (!isCurrent(last?.offsetMs ?? this.#believedOffsetMs)) {
-      // A jump counts only while the clock stays at least as far from the believed time.
-      const isKept = (jump: Jump): boolean => (jump.offsetMs - this.#believedOffsetMs) * (offsetMs - jump.offsetMs) > 0;
-      this.#jumps = [...this.#jumps.filter(isKept).slice(0, JUMPS_MAX), { offsetMs, sinceMs: nowMs }];
-    }
-    while (this.#jumps.length > 0 && nowMs - this.#jumps[0]!.sinceMs >= JUMP_HOLD_MS) {
-      this.#believedOffsetMs = this.#jumps.shift()!.offsetMs;
-    }
-    if (isCurrent(this.#believedOffsetMs)) {
-      this.#believedOffsetMs = offsetMs;
-      this.#jumps.length = 0;
-    }
-    return { wallMs, jumpMs: Math.round(offsetMs - this.#believedOffsetMs) };
+  /** What this node reports to its controller. */
+  ownMs(): TimestampMs {
+    return this.#clock.wallMs();
   }
+
+  hear(time: ClusterTime): void {
+    if (time.kind === "uncompared") this.#source = { kind: "own" };
+    if (time.kind !== "between") return;
+    const clock = this.#clock;
+    const nowMs = clock.monotonicMs();
+    const offsets = { earliestMs: time.earliestMs - nowMs, latestMs: time.latestMs - nowMs };
+    const source = this.#source;
+    // While the clocks are split evenly, the time on which they agreed before goes on.
+    if (source.kind === "cluster" && isAgreed(source.offsets)) {
+      if (isAgreed(offsets)) Object.assign(source.offsets, offsets);
+      return;
+    }
+    const wallMs = () => Math.floor(clock.monotonicMs() + offsets.earliestMs) as TimestampMs;
+    const guard = new JumpGuard({ wallMs, monotonicMs: () => clock.monotonicMs() });
+    this.#source = { kind: "cluster", offsets, guard };
+  }
+
+  doubt(): ClockDoubt | null {
+    const jumpMs = this.#guard()?.jumpMs() ?? 0;
+    const source = this.#source;
+    const nowMs = this.#clock.monotonicMs();
+    if (source.kind === "waiting") return nowMs - source.sinceMs > CORRECTION_MS_MAX ? { kind: "unconfirmed" } : null;
+    if (source.kind === "cluster") {
+      const ownOffsetMs = this.#clock.wallMs() - nowMs;
+      const differences = [ownOffsetMs - source.offsets.earliestMs, ownOffsetMs - source.offsets.latestMs];
+      const aheadMs = differences.find((ms) => Math.abs(ms) > CORRECTION_MS_MAX);
+      if (aheadMs !== undefined) return { kind: "differs", aheadMs };
+    }
+    return jumpMs === 0 ? null : { kind: "jumped", aheadMs: jumpMs };
+  }
+
+  #clusterLatestMs(): number {
+    const source = this.#source;
+    return source.kind === "cluster" ? Math.floor(this.#clock.monotonicMs() + source.offsets.latestMs) : 0;
+  }
+
+  /** Null while waiting. The wait ends, or the last node of a cluster would fill its disk. */
+  #guard(): JumpGuard | null {
+    if (this.#source.kind === "waiting" && this.#clock.monotonicMs() - this.#source.sinceMs >= JUMP_HOLD_MS) {
+      this.#source = { kind: "own" };
+    }
+    const source = this.#source;
+    return source.kind === "waiting" ? null : source.kind === "own" ? this.#ownGuard : source.guard;
+  }
+}
+
+function isAgreed({ earliestMs, latestMs }: Offsets): boolean {
+  return latestMs - earliestMs <= CORRECTION_MS_MAX;
+}
+
+/** `clock` for a broker in a cluster: its wall time is `expiry.stampMs`. */
+export function stampingClock(clock: Clock, expiry: ExpiryClock): Clock {
+  return {
+    wallMs: () => expiry.stampMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    after: (delayMs, action) => clock.after(delayMs, action),
+    every: (periodMs, action) => clock.every(periodMs, action),
+    atEndOfTick: (action) => clock.atEndOfTick(action),
+  };
 }

@@ -8,6 +8,7 @@ import { openIdentity } from "../cluster/store/store_start.ts";
 import { clusterRole } from "../core/config/member_config.ts";
 import { QUORUM_MISSING } from "../core/model/problem.ts";
 import { within } from "../io/async/wait.ts";
+import { ExpiryClock, stampingClock } from "../io/expiry_clock.ts";
 import type { Platform } from "../io/platform.ts";
 import { ControllerNode } from "./controller_node.ts";
 import type { ControllerNodeOptions } from "./controller_node.ts";
@@ -30,7 +31,8 @@ export interface Membership {
 
 export async function join(platform: Platform, options: NodeOptions): Promise<Membership> {
   const { cancelled = new Promise<never>(() => {}), logger } = options;
-  const { clock, hostName } = platform;
+  const expiry = new ExpiryClock(platform.clock, true);
+  const clock = stampingClock(platform.clock, expiry);
   let controller = null as ControllerNode | null;
   const ownSource: JoinOptions["ownSource"] = (joining, clusterId, leader) => {
     const {
@@ -43,8 +45,10 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   };
   const { failed, member, store } = await joinCluster({
     ...storeOptionsOf(platform, options),
+    clock,
+    expiry,
     dialer: platform.dialerOf("broker"),
-    hostName,
+    hostName: platform.hostName,
     cancelled,
     ...(clusterRole(options.config) === "both" && { ownSource }),
   });

@@ -57,7 +57,8 @@ async function startKafkaRoles(platform: Platform, options: NodeOptions): Promis
   const store = membership?.store ?? (await (options.openStore?.() ?? openOwnStore(platform, options)));
   try {
     options.events?.storeOpened?.(store);
-    const { clock, codecs, random } = platform;
+    const { codecs, random } = platform;
+    const clock = membership === null ? platform.clock : store.clock;
     const net = platform.netOf("broker");
     const broker = Broker.start(store, { ...options, clock, codecs, random, net, makeRegistry });
     const mayGrow = membership === null && options.mayGrow === true;

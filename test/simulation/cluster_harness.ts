@@ -1,5 +1,6 @@
 /** A cluster for single-scenario tests, which send requests step by step and wait for conditions. */
 import type { Call } from "../../engine/cluster/client/client.ts";
+import { planElections } from "../../engine/cluster/controller/plan_reassignments.ts";
 import type { Log } from "../../engine/storage/log/log.ts";
 import { planCreateTopics } from "../../engine/cluster/metadata/plans/plan_topics.ts";
 import { planDeleteTopics } from "../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
@@ -76,6 +77,16 @@ export class ClusterHarness {
     const topics = [{ name: topic, partitions: [{ partitionIndex: 0, replicas }] }];
     const { errorCode } = this.call(replicas[0]!, REASSIGN, { topics }).responses[0]!.partitions[0]!;
     if (errorCode !== 0) throw new Error(`not reassigned: ${errorCode}`);
+  }
+
+  /** Makes a replica of the topic's first partition its leader, once it is in sync. */
+  elect(topic: string, id: number): void {
+    this.until(() => this.partition(topic).isr.includes(id));
+    const replicas = [id, ...this.partition(topic).replicas.filter((other) => other !== id)];
+    if (replicas.length > 1) this.reassign(topic, replicas);
+    const partitions = [{ topic, partitionIndex: 0 }];
+    this.world.wait(this.cluster.controller.change((context) => planElections(context, partitions, "preferred")));
+    this.until(() => this.partition(topic).leader === id && this.isLed(topic));
   }
 
   /** Waits until exactly these replicas are in the ISR. */

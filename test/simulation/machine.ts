@@ -64,6 +64,7 @@ export abstract class Machine {
   #clock: SimulatedClock | null = null;
   readonly #diskCalls = new Set<{ readonly kind: string }>();
   #starts = 0;
+  #clockErrorMs = 0;
   #stalledUntilMs = 0;
   #hungUntilMs = 0;
   #exhaustedUntilMs = 0;
@@ -147,8 +148,9 @@ export abstract class Machine {
     if (this.isUp) this.disk.lacksDescriptors = () => this.world.time.nowMs < this.#exhaustedUntilMs;
   }
 
-  /** Offsets the process's wall clock by `ms`. */
+  /** Offsets the machine's wall clock by `ms`, also for later processes. */
   jumpClock(ms: number): void {
+    this.#clockErrorMs = ms;
     if (this.#clock !== null) this.#clock.wallAtStartMs = NOW + ms;
   }
 
@@ -177,7 +179,7 @@ export abstract class Machine {
       disk.leaveThreads();
       disk.whileWorking = () => this.#working();
     }
-    const clock = (this.#clock = new SimulatedClock(this.world.time, NOW));
+    const clock = (this.#clock = new SimulatedClock(this.world.time, NOW + this.#clockErrorMs));
     if (this.#options.hasSpareCores === true) {
       for (const disk of [this.disk, this.secondDisk])
         if (disk !== null) disk.whileScanning = () => this.#scanning(clock);

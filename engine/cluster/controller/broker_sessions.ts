@@ -19,6 +19,8 @@ export interface Heartbeat {
   readonly impairedReplicas?: readonly ImpairedReplica[];
   /** Absent, null: this broker never sends any. */
   readonly leaderlessLogs?: readonly LogReport[] | null;
+  /** The broker's wall clock. Absent, null: this broker never reports it. */
+  readonly wallMs?: number | null;
 }
 
 /** The state transition that a heartbeat causes. */

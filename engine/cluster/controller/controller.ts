@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
+import type { ClusterTime } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/runtime/tls.ts";
@@ -40,6 +41,7 @@ import { cordonDirectories, loseDirectories, planDirectories } from "./plan_dire
 import type { PlacedReplica } from "./plan_directories.ts";
 import { registerBroker } from "./registration.ts";
 import type { BrokerRegistration } from "./registration.ts";
+import { ClockReports } from "./clock_reports.ts";
 import { LogReports } from "./log_reports.ts";
 import type { ElectionKind } from "./election.ts";
 
@@ -86,6 +88,7 @@ export interface HeartbeatResponse {
   readonly shouldShutDown: boolean;
   /** It acts on `impairedReplicas`. Apache Kafka's controllers and those of earlier releases do not. */
   readonly handsOver: boolean;
+  readonly time: ClusterTime;
 }
 
 /** The number of expiry checks per session timeout. */
@@ -112,6 +115,7 @@ export class Controller {
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
   readonly #logs: LogReports;
+  readonly #clocks: ClockReports;
   readonly #timers: Cancel[] = [];
   #cancelExpiry: Cancel = () => {};
   /** When the next expiry check is due. */
@@ -121,6 +125,7 @@ export class Controller {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
+    this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);
     this.#checkDueMs = options.clock.monotonicMs();
   }
 
@@ -230,6 +235,7 @@ export class Controller {
     this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
     const { leaderlessLogs = null } = heartbeat;
     this.#logs.take(brokerId, leaderlessLogs, clock.monotonicMs());
+    this.#clocks.take(brokerId, heartbeat.wallMs ?? null);
     const failed = heartbeat.failedDirectories ?? [];
     if (failed.length > 0) {
       await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
@@ -261,6 +267,7 @@ export class Controller {
       isFenced: step === "unfence" ? false : isFenced || step === "fence" || step === "go",
       shouldShutDown: step === "go",
       handsOver: true,
+      time: this.#clocks.clusterTime(metadata.latest.brokers),
     };
   }
 

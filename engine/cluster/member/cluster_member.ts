@@ -7,6 +7,7 @@ import type { Heartbeat } from "../controller/broker_sessions.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
+import type { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import type { EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
@@ -75,6 +76,9 @@ const REGISTER_RETRY_MS = 500;
 const SHUTDOWN_SILENCE_MS = 6_000;
 const SHUTDOWN_HEARTBEATS = 3;
 
+/** The time in a response that took longer is stale. */
+const TIME_DELAY_MS_MAX = 10_000;
+
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
 
@@ -92,6 +96,7 @@ export class ClusterMember {
   #epoch = -1;
   #registration: BrokerRegistration | null = null;
   #metadata: FollowedMetadata | null = null;
+  #expiry: ExpiryClock | null = null;
   #wantsFence = true;
   /** The controller has not accepted `#registration` yet. */
   #mustRegister = false;
@@ -136,7 +141,8 @@ export class ClusterMember {
   }
 
   /** For openMember. */
-  async join({ directories, directory, directoryId, forgottenEpoch, previousEpoch }: Joining): Promise<Joined> {
+  async join(joining: Joining): Promise<Joined> {
+    const { directories, directory, directoryId, environment, forgottenEpoch, previousEpoch } = joining;
     assert(this.#registration === null, "a member joins twice", this.#epoch);
     const { clock, clusterId, endpoints, features, logger, nodeId, random, rack, settings } = this.#options;
     const incarnationId = random.uuid();
@@ -154,6 +160,7 @@ export class ClusterMember {
     this.#epoch = await this.#register(this.#registration);
     const metadata = await this.#options.followMetadata();
     this.#metadata = metadata;
+    this.#expiry = environment.expiry;
     const selfFencing = new SelfFencing(nodeId);
     // In all other cases the controller knows which partitions were on the failed disk, and moves only those.
     const isUnusable = (failed: readonly Uuid[]): boolean =>
@@ -302,9 +309,11 @@ export class ClusterMember {
         wantsShutdown: this.#wantsShutdown,
         impairedReplicas: this.#impairedReplicas(),
         leaderlessLogs: this.#leaderlessLogs(),
+        wallMs: this.#expiry!.ownMs(),
       });
       this.#controllerHandsOver = response.handsOver;
       this.#heardMs = clock.monotonicMs();
+      if (this.#heardMs - sentMs <= TIME_DELAY_MS_MAX) this.#expiry!.hear(response.time);
       this.#isFenced = response.isFenced;
       if (!response.isFenced) this.#served.resolve();
       if (response.shouldShutDown) {

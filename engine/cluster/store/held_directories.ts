@@ -17,6 +17,7 @@ import { firstMeta, refuseMisplaced, refuseNewFirst } from "./several_directorie
 import type { DirectoryPlace } from "./several_directories.ts";
 import { directorySettings } from "./store_settings.ts";
 import type { Tuning } from "./tuning.ts";
+import { ExpiryClock } from "../../io/expiry_clock.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** A node's data directories, locked by this process. */
@@ -34,7 +35,8 @@ export interface Held {
 /**
  * Opens all directories or none, but skips one with a disk fault unless it is the first. Throws as LogDirectory.open.
  */
-export function holdAll(holding: Holding): Held {
+export function holdAll(options: Holding): Held {
+  const holding = { ...options, expiry: options.expiry ?? new ExpiryClock(options.clock) };
   const nodeDirs = [holding, ...(holding.others ?? [])].map(({ dir }) => dir);
   const { directory: first, environment } = holdDirectory(holding, nodeDirs);
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
@@ -91,6 +93,8 @@ export interface Holding {
   readonly others?: readonly DirectoryPlace[];
   readonly config: BrokerConfig;
   readonly clock: Clock;
+  /** See StoreOptions. */
+  readonly expiry?: ExpiryClock;
   readonly random: Random;
   readonly codecs: Codecs;
   readonly logger: Logger;
@@ -104,7 +108,7 @@ export interface Holding {
 
 /** Locks the directory and creates the environment that its logs share. */
 function holdDirectory(
-  holding: Holding,
+  holding: Holding & { readonly expiry: ExpiryClock },
   nodeDirs: readonly string[],
 ): { directory: LogDirectory; environment: LogEnvironment } {
   const { clock, codecs, config, configNow, dir, disk, expected, hasPeers = false, logger, random } = holding;
@@ -118,6 +122,7 @@ function holdDirectory(
   const environment = createLogEnvironment({
     disk,
     clock,
+    expiry: holding.expiry,
     random,
     codecs,
     syncer,

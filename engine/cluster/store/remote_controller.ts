@@ -2,6 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { Call, Client } from "../client/client.ts";
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import type { Heartbeat } from "../controller/broker_sessions.ts";
+import { clusterTimeOf } from "../controller/clock_reports.ts";
 import type { HeartbeatResponse } from "../controller/controller.ts";
 import type { BrokerRegistration } from "../controller/registration.ts";
 import { within } from "../../io/async/wait.ts";
@@ -202,11 +203,12 @@ export class RemoteController {
       wantShutDown: heartbeat.wantsShutdown,
       impairedReplicas: heartbeat.impairedReplicas ?? [],
       leaderlessLogs: heartbeat.leaderlessLogs ?? null,
+      wallMs: heartbeat.wallMs ?? -1,
       offlineLogDirs: this.#options.offlineDirectories(),
       cordonedLogDirs: this.#options.cordonedDirectories?.() ?? null,
     });
     refuse(response.errorCode, "the controller refused the heartbeat");
-    return response;
+    return { ...response, time: clusterTimeOf(response) };
   }
 
   async alterPartitions(

@@ -1,6 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
@@ -18,6 +18,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { Problems } from "../../core/model/problem.ts";
 import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
+import { CLOCK_CHECK_MS, ClockWatch } from "./clock_watch.ts";
 import { LostPartitions } from "./lost_partitions.ts";
 import type { Peers } from "./peers.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
@@ -80,6 +81,7 @@ export class Store implements MetadataAccess {
   readonly #producerIds: ProducerIds;
   readonly #listeners = new Set<ImageListener>();
   readonly #onDemand = new OnDemandTopics();
+  readonly #cancelClockChecks: Cancel;
   #users = 1;
   #closing: Promise<void> | null = null;
 
@@ -129,6 +131,9 @@ export class Store implements MetadataAccess {
     this.#topics.openReplicas();
     tier?.start();
     this.problems.add(() => tier?.problems() ?? []);
+    const clockWatch = new ClockWatch(parts.environment.expiry, logger);
+    this.problems.add(() => clockWatch.problems());
+    this.#cancelClockChecks = clock.every(CLOCK_CHECK_MS, () => clockWatch.check());
     void this.moves.resume();
     options.clock.after(0, () => void directory.noteRun(metadata.epoch));
   }
@@ -292,6 +297,7 @@ export class Store implements MetadataAccess {
 
   async #closeNow(): Promise<void> {
     const { directory, metadata, vouchForStop = (epoch) => epoch } = this.#parts;
+    this.#cancelClockChecks();
     const tierStopped = this.tier?.stop();
     await this.moves.stop();
     this.lost?.noteRemoved();

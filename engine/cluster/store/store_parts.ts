@@ -1,6 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
+import type { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { ObjectStore } from "../../io/object_store.ts";
 import type { Random } from "../../io/random.ts";
@@ -20,6 +21,8 @@ export interface StoreOptions {
   readonly dir: string;
   readonly config: BrokerConfig;
   readonly clock: Clock;
+  /** Absent: data expires by `clock` alone. */
+  readonly expiry?: ExpiryClock;
   readonly random: Random;
   readonly codecs: Codecs;
   readonly logger: Logger;

@@ -21,6 +21,8 @@ export const PROBLEM_LEVELS = {
   remote_read_only: "warn",
   remote_data_unused: "warn",
   clock_jumped: "warn",
+  clock_differs: "warn",
+  clock_unconfirmed: "warn",
   upkeep_failed: "warn",
   checkpoint_not_written: "warn",
   folder_not_used: "warn",

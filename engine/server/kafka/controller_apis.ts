@@ -25,6 +25,7 @@ import {
 import { findApi } from "../../core/wire/apis.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
 import type { BrokerHolders } from "../../cluster/member/broker_holders.ts";
+import { clusterTimeFields } from "../../cluster/controller/clock_reports.ts";
 import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import type { DeathWatch } from "../../cluster/member/death_watch.ts";
 
@@ -148,9 +149,9 @@ async function orCode<Response extends { readonly errorCode: ErrorCode }, Rest e
   }
 }
 
-function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeatRequest>) {
+async function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeatRequest>) {
   const { brokerEpoch, brokerId, currentMetadataOffset, offlineLogDirs, wantFence, wantShutDown } = request;
-  return role
+  const { time, ...response } = await role
     .require()
     .heartbeat({
       brokerId,
@@ -162,7 +163,9 @@ function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHeartbeat
       cordonedDirectories: request.cordonedLogDirs,
       impairedReplicas: request.impairedReplicas,
       leaderlessLogs: request.leaderlessLogs,
+      wallMs: request.wallMs < 0 ? null : request.wallMs,
     });
+  return { ...response, ...clusterTimeFields(time) };
 }
 
 async function alterPartitions(

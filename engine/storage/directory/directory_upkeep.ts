@@ -7,7 +7,6 @@ import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/erro
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import { ClockWatch } from "./clock_watch.ts";
 import { expiresAtMs } from "./closed_retention.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
 import type { Log } from "../log/log.ts";
@@ -114,7 +113,6 @@ export interface UpkeepOptions {
 export class DirectoryUpkeep {
   readonly #options: UpkeepOptions;
   readonly #work: SlicedWork;
-  readonly #clockWatch: ClockWatch;
   readonly #timers: Cancel[] = [];
   readonly #running = new Map<string, Promise<void>>();
   /** Per log: its written offset when its indexes were last saved. */
@@ -127,7 +125,6 @@ export class DirectoryUpkeep {
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
-    this.#clockWatch = new ClockWatch(options.environment.expiry, options.logger);
     this.#work = new SlicedWork(options.environment.clock);
   }
 
@@ -138,7 +135,6 @@ export class DirectoryUpkeep {
     space.look();
     this.#every(settings.spaceCheckIntervalMs, () => space.look());
     this.#every(RETENTION_WHEN_FULL_MS, () => {
-      this.#clockWatch.check();
       if (space.isLow) this.#enforceRetention();
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
@@ -180,8 +176,6 @@ export class DirectoryUpkeep {
   /** What the last passes could not do. */
   *problems(): Generator<Problem, void, undefined> {
     for (const failures of this.#failures.values()) yield* failures;
-    const { problem } = this.#clockWatch;
-    if (problem !== null) yield problem;
   }
 
   /** Ends all passes. What is under way at the disk is waited for. */

@@ -488,8 +488,8 @@ class LogRecovery {
 
   /** False: damage hid some batches from the state. */
   #loadProducers(from: Offset, upTo: Offset, segments: readonly ReadableSegment[]): boolean {
-    const { clock, scanner } = this.#options.environment;
-    this.#notes.push(...this.#snapshots.load(this.#producers, from, upTo, clock.wallMs()));
+    const { expiry, scanner } = this.#options.environment;
+    this.#notes.push(...this.#snapshots.load(this.#producers, from, upTo, expiry.earliestMs()));
     const isWhole = replayProducers(this.#producers, segments, scanner, upTo);
     if (!isWhole) this.#notes.push(`${this.#options.dir}: damage hid batches from producer state`);
     this.#producers.settle();

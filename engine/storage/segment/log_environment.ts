@@ -69,6 +69,8 @@ export interface LogEnvironmentOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly codecs: Codecs;
+  /** Shared by a node's directories. Absent: `clock` alone decides. */
+  readonly expiry?: ExpiryClock;
   /** Absent: one fdatasync per file. */
   readonly syncer?: Syncer;
   readonly thresholds?: Partial<LogThresholds>;
@@ -88,7 +90,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     thresholds,
     disk: options.disk,
     clock: options.clock,
-    expiry: new ExpiryClock(options.clock),
+    expiry: options.expiry ?? new ExpiryClock(options.clock),
     random: options.random,
     codecs: options.codecs,
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),

@@ -1,45 +1,70 @@
 import { expect, test } from "bun:test";
+import { ClockReports, clusterTimeFields, clusterTimeOf } from "../../../engine/cluster/controller/clock_reports.ts";
 import type { MonotonicMs, TimestampMs } from "../../../engine/core/model/offsets.ts";
-import { ExpiryClock, JUMP_HOLD_MS } from "../../../engine/io/expiry_clock.ts";
+import { ExpiryClock } from "../../../engine/io/expiry_clock.ts";
+import { JUMP_HOLD_MS } from "../../../engine/io/jump_guard.ts";
 
-const HOUR_MS = 3_600_000;
+const TRUE_MS = 1_800_000_000_000;
+const WEEK_MS = 7 * 86_400_000;
 
-function machine() {
-  const time = { elapsedMs: 0, shiftMs: 0 };
+/** Node 1 is a broker and the controller. `errors` has the errors of the clocks that are running, by node ID. */
+function cluster(registered: number[], errors: Record<number, number | null>) {
+  const time = { elapsedMs: 0 };
   const clock = {
-    wallMs: () => (time.elapsedMs + time.shiftMs) as TimestampMs,
+    wallMs: () => (TRUE_MS + time.elapsedMs + errors[1]!) as TimestampMs,
     monotonicMs: () => time.elapsedMs as MonotonicMs,
   };
-  return { time, expiry: new ExpiryClock(clock) };
+  const [expiry, reports] = [new ExpiryClock(clock, true), new ClockReports(clock, 1)];
+  const after = (ms: number) => {
+    time.elapsedMs += ms;
+    const nowMs = TRUE_MS + time.elapsedMs;
+    for (const [id, error] of Object.entries(errors)) reports.take(Number(id), error === null ? null : nowMs + error);
+    expiry.hear(clusterTimeOf(clusterTimeFields(reports.clusterTime(new Set(registered)))));
+    const [earliest, latest, stamp] = [expiry.earliestMs(), expiry.latestMs(), expiry.stampMs()];
+    return { earliest: earliest - nowMs, latest: latest - nowMs, stamp: stamp - nowMs, doubt: expiry.doubt()?.kind };
+  };
+  return { after, errors };
 }
 
-test("a small correction is followed at once", () => {
-  const { time, expiry } = machine();
-  time.shiftMs = 30_000;
-  expect([expiry.earliestMs(), expiry.latestMs(), expiry.jumpMs()]).toEqual([30_000, 30_000, 0]);
+const RIGHT = { earliest: 0, latest: 0, stamp: 0, doubt: undefined };
+
+test("a wrong clock among three is outvoted for good", () => {
+  const { after } = cluster([1, 2, 3], { 1: WEEK_MS, 2: 0, 3: 0 });
+  for (const ms of [0, 3 * JUMP_HOLD_MS]) expect(after(ms)).toEqual({ ...RIGHT, stamp: WEEK_MS, doubt: "differs" });
 });
 
-test.each([HOUR_MS, -HOUR_MS])("a jump of %d ms is believed once it has lasted", (shiftMs) => {
-  const { time, expiry } = machine();
-  time.shiftMs = shiftMs;
-  expect(expiry.jumpMs()).toBe(shiftMs);
-  const elapsedMs = (time.elapsedMs = JUMP_HOLD_MS - 1);
-  expect<number[]>([expiry.earliestMs(), expiry.latestMs()]).toEqual([
-    elapsedMs + Math.min(0, shiftMs),
-    elapsedMs + Math.max(0, shiftMs),
-  ]);
-  time.elapsedMs++;
-  expect([expiry.earliestMs(), expiry.jumpMs()]).toEqual([JUMP_HOLD_MS + shiftMs, 0]);
+test("of two clocks that never agreed, each decision takes the one that deletes less", () => {
+  const { after, errors } = cluster([1, 2], { 1: -WEEK_MS, 2: 0 });
+  expect(after(2 * JUMP_HOLD_MS)).toEqual({ earliest: -WEEK_MS, latest: 0, stamp: 0, doubt: "differs" });
+  errors[1] = 0;
+  expect(after(2_000)).toEqual(RIGHT);
 });
 
-test("a further jump has its own wait, and does not prolong that of the first", () => {
-  const { time, expiry } = machine();
-  time.shiftMs = HOUR_MS;
-  expiry.jumpMs();
-  Object.assign(time, { elapsedMs: JUMP_HOLD_MS - 1, shiftMs: 500 * HOUR_MS });
-  expiry.jumpMs();
-  time.elapsedMs++;
-  expect<number>(expiry.earliestMs()).toBe(JUMP_HOLD_MS + HOUR_MS);
-  time.elapsedMs = 2 * JUMP_HOLD_MS - 1;
-  expect(expiry.jumpMs()).toBe(0);
+test.each([WEEK_MS, -WEEK_MS])("the time on which two clocks agreed outlasts a jump of one by %d ms", (errorMs) => {
+  const { after, errors } = cluster([1, 2], { 1: 0, 2: 0 });
+  after(0);
+  errors[2] = errorMs;
+  for (const ms of [2_000, 2 * JUMP_HOLD_MS]) expect(after(ms)).toEqual(RIGHT);
+});
+
+test("a node that starts without its peers expires nothing for a day, and says so", () => {
+  const { after } = cluster([1, 2, 3], { 1: 0 });
+  expect(after(JUMP_HOLD_MS - 1)).toMatchObject({ latest: Infinity, stamp: 0, doubt: "unconfirmed" });
+  expect(after(0).earliest).toBeLessThan(-TRUE_MS);
+  expect(after(1)).toEqual(RIGHT);
+});
+
+test("a node whose peers have stopped goes on from the agreed time", () => {
+  const { after, errors } = cluster([1, 2], { 1: 0, 2: 0 });
+  after(0);
+  delete errors[2];
+  errors[1] = WEEK_MS;
+  expect(after(2 * JUMP_HOLD_MS)).toMatchObject({ earliest: 0, doubt: "differs" });
+});
+
+test.each([
+  ["no other node", [1], { 1: 0 }],
+  ["only brokers that report no clock", [1, 2], { 1: 0, 2: null }],
+])("with %s, a node's own clock decides", (_what, registered, errors) => {
+  expect(cluster(registered, errors).after(0)).toEqual(RIGHT);
 });

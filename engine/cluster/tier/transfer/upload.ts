@@ -111,15 +111,15 @@ async function indexesOf(context: TierContext, upload: Upload): Promise<Indexes<
 
 /** A roll leaves a snapshot. One that is lost is replayed from an earlier one. */
 function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Array {
-  const { clock, producerExpirationMs, scanner } = host.environment;
+  const { producerExpirationMs, scanner } = host.environment;
   const producers = new ProducerState(producerExpirationMs);
-  producers.load([], log.logStartOffset, clock.wallMs());
+  producers.load([], log.logStartOffset, log.expiryMs);
   for (const at of log.snapshotOffsets.filter((each) => each <= offset).reverse()) {
     const bytes = log.disk.readAll(segmentPath(log.dir, at, SNAPSHOT_SUFFIX)) ?? new Uint8Array(0);
     const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
     if (!snapshot.ok) continue;
     if (at === offset) return bytes;
-    producers.load(snapshot.value, at, clock.wallMs());
+    producers.load(snapshot.value, at, log.expiryMs);
     break;
   }
   replayProducers(producers, log.readableSegments, scanner, offset);

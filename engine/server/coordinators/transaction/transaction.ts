@@ -94,11 +94,14 @@ export function newTransaction(
   };
 }
 
-/** Whether it has been open for longer than its producer wanted. */
+/**
+ * Whether it has been open for longer than its producer wanted. A start that far in the future is from a wrong clock,
+ * and would block read_committed consumers until then.
+ */
 export function isTimedOut(transaction: Transaction, nowMs: TimestampMs): boolean {
   const { state, startedMs, timeoutMs } = transaction;
   return state === TransactionState.ONGOING && timeoutMs !== TIMEOUT_NEVER_MS &&
-    startedMs + timeoutMs < nowMs;
+    Math.abs(nowMs - startedMs) > timeoutMs;
 }
 
 export function containsAll(set: PartitionSet, partitions: readonly TopicPartition[]): boolean {
