@@ -16,8 +16,10 @@ export type ClockDoubt =
   | { readonly kind: "jumped" | "differs"; readonly aheadMs: number }
   | { readonly kind: "unconfirmed" };
 
-/** The ends of a range of times, minus the monotonic clock. */
-interface Offsets {
+/** After a suspension of all machines, a node's clock is right for a few heartbeats before the median is. */
+const AHEAD_MS_MAX = 10_000;
+
+interface Range {
   earliestMs: number;
   latestMs: number;
 }
@@ -25,7 +27,8 @@ interface Offsets {
 type Source =
   | { readonly kind: "own" }
   | { readonly kind: "waiting"; readonly sinceMs: number }
-  | { readonly kind: "cluster"; readonly offsets: Offsets; readonly guard: JumpGuard };
+  /** `offsets` are relative to the monotonic clock. */
+  | { readonly kind: "cluster"; readonly offsets: Range; readonly guard: JumpGuard };
 
 type Clocks = Pick<Clock, "monotonicMs" | "wallMs">;
 
@@ -42,6 +45,9 @@ export class ExpiryClock {
   readonly #clock: Clocks;
   readonly #ownGuard: JumpGuard;
   #source: Source;
+  /** When the cluster's time was last heard without this node's clock being ahead of it. */
+  #notAheadAtMs = -Infinity;
+  #isFast = false;
 
   constructor(clock: Clocks, isInCluster = false) {
     this.#clock = clock;
@@ -59,13 +65,11 @@ export class ExpiryClock {
     return Math.max(this.#guard()?.latestMs() ?? Infinity, this.#clusterLatestMs()) as TimestampMs;
   }
 
-  /**
-   * For timestamps. What a slow clock stamps would expire early on all replicas, so the cluster's time replaces it. A
-   * fast clock stays: after a suspension of all machines it is right before the cluster's time is.
-   */
+  /** For timestamps. What a slow clock stamps would expire early, and other brokers would reject that of a fast one. */
   stampMs(): TimestampMs {
     const [ownMs, clusterMs] = [this.#clock.wallMs(), this.#clusterLatestMs()];
-    return clusterMs - ownMs > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
+    const errorMs = this.#isFast ? Math.abs(clusterMs - ownMs) : clusterMs - ownMs;
+    return errorMs > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
   }
 
   /** What this node reports to its controller. */
@@ -74,8 +78,16 @@ export class ExpiryClock {
   }
 
   hear(time: ClusterTime): void {
-    if (time.kind === "uncompared") this.#source = { kind: "own" };
-    if (time.kind !== "between") return;
+    if (time.kind === "unknown") return;
+    if (time.kind === "between") this.#adopt(time);
+    else this.#source = { kind: "own" };
+    const nowMs = this.#clock.monotonicMs();
+    const isAhead = time.kind === "between" && this.#clock.wallMs() - this.#clusterLatestMs() > CORRECTION_MS_MAX;
+    if (!isAhead) this.#notAheadAtMs = nowMs;
+    this.#isFast = nowMs - this.#notAheadAtMs > AHEAD_MS_MAX;
+  }
+
+  #adopt(time: Range): void {
     const clock = this.#clock;
     const nowMs = clock.monotonicMs();
     const offsets = { earliestMs: time.earliestMs - nowMs, latestMs: time.latestMs - nowMs };
@@ -119,7 +131,7 @@ export class ExpiryClock {
   }
 }
 
-function isAgreed({ earliestMs, latestMs }: Offsets): boolean {
+function isAgreed({ earliestMs, latestMs }: Range): boolean {
   return latestMs - earliestMs <= CORRECTION_MS_MAX;
 }
 

@@ -46,7 +46,7 @@ async function startWithRegistry(platform: Platform, options: NodeOptions): Prom
   return withRegistry(platform, options, options.registry, await startKafkaRoles(platform, options));
 }
 
-function makeRegistry({ clock, codecs, logger, store }: Broker): Registries.Registry {
+function makeRegistry({ codecs, logger, recordClock: clock, store }: Broker): Registries.Registry {
   return new (require("../registry/registry.ts") as typeof Registries).Registry({ clock, codecs, logger, store });
 }
 
@@ -57,8 +57,7 @@ async function startKafkaRoles(platform: Platform, options: NodeOptions): Promis
   const store = membership?.store ?? (await (options.openStore?.() ?? openOwnStore(platform, options)));
   try {
     options.events?.storeOpened?.(store);
-    const { codecs, random } = platform;
-    const clock = membership === null ? platform.clock : store.clock;
+    const { clock, codecs, random } = platform;
     const net = platform.netOf("broker");
     const broker = Broker.start(store, { ...options, clock, codecs, random, net, makeRegistry });
     const mayGrow = membership === null && options.mayGrow === true;

@@ -14,8 +14,9 @@ import { DATA_DIR } from "../support/log_harness.ts";
 import type { Chance } from "../support/chance.ts";
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { TOPIC } from "./actors/actors.ts";
+import { TIERED_TOPIC } from "./actors/housekeeper.ts";
 import { findingsIn, giveUpReplica, isBelowRecoveryScan } from "./damage.ts";
-import { damageFile } from "./file_damage.ts";
+import { damageFile, foldersWithOldSegments, removeOldestSegments, segmentBases } from "./file_damage.ts";
 import type { FileDamage } from "./file_damage.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
 import type { WholeNode } from "./whole_node.ts";
@@ -35,6 +36,7 @@ type Shutdown = "kill" | "power cut" | "stop";
 const DOWN_MS_MAX = 3_000;
 /** By then the other replicas are back and have reported their logs. */
 const OPERATOR_MS = 30_000;
+const SHORT_REPLICA_SHARE = 0.3;
 const POLL_MS = 50;
 const META_PROPERTIES = `${DATA_DIR}/meta.properties`;
 
@@ -74,7 +76,7 @@ export class DamagingOutage {
       else if (how === "power cut") node.powerOff(chance);
       else await node.stop();
     }
-    const mustBeLast = this.#damage(how);
+    const mustBeLast = !this.#removeOldSegments() && this.#damage(how);
     const { kind, path } = this.#damaged.at(-1)!;
     if (path === META_PROPERTIES) this.#electLater(hasNoCandidate);
     if (kind === "journal") this.#electLater(isOfflineInReassignment);
@@ -118,6 +120,21 @@ export class DamagingOutage {
       node.powerOn();
       void node.start();
     });
+  }
+
+  /** The cluster gets no help with this. */
+  #removeOldSegments(): boolean {
+    const { chance, tell } = this.#options;
+    const { disk, name, watch } = this.victim;
+    const folders = foldersWithOldSegments(disk).filter((folder) => !folder.startsWith(`${TIERED_TOPIC}-`));
+    if (folders.length === 0 || !chance.is(SHORT_REPLICA_SHARE)) return false;
+    const folder = chance.one(folders);
+    const count = 1 + chance.below(segmentBases(disk, folder).length - 1);
+    this.#damaged.push(removeOldestSegments(disk, folder, count));
+    watch.forgetEnds();
+    watch.crashing(null);
+    tell(`${name}: the oldest ${count} segments of ${folder} are removed`);
+    return true;
   }
 
   /** Returns whether the victim cannot know what it lacks, so that only a comparison with running replicas shows it. */

@@ -90,6 +90,8 @@ const MARKERS = 27;
 /** Requests between brokers time out after five seconds. */
 const GIVEN_UP_MS = 5_500;
 const LATE_MS_MAX = 8_000;
+/** Beyond the default retention of records, offsets and transactional IDs. */
+const WRONG_CLOCK_MS = 21 * 86_400_000;
 const HUNG_MS_MAX = 15_000;
 /** The position of the API key's low byte in a request frame. */
 export const API_KEY_AT = 5;
@@ -108,6 +110,7 @@ export class Faults {
   readonly #cutUntilMs = new Map<string, number>();
   /** Null if a log that commits immediately stands in for the quorum. */
   #strikeQuorum: (() => void) | null = null;
+  #wrongClock: Machine | null = null;
   #isCalm = false;
   count = 0;
   /** The time at which the last delayed request arrives. */
@@ -147,6 +150,7 @@ export class Faults {
         });
       }
     };
+    if (happens("wrong clock from the start", 2)) this.#setWrongClock(chance.one(cluster.machines));
     this.#plan();
   }
 
@@ -178,6 +182,12 @@ export class Faults {
     if (this.#isCalm) return;
     this.#tell(`restart ${node.name}`);
     this.#stop(node);
+  }
+
+  keepAway(node: Machine, ms: number): void {
+    if (this.#isCalm) return;
+    this.#tell(`${node.name} is away for ${ms} ms`);
+    this.#isolate(node, ms);
   }
 
   /** Heals all faults and stops injecting new ones. */
@@ -265,6 +275,7 @@ export class Faults {
       cut: () => this.#cut(node.name, other),
       "cut both ways": () => this.#part(node.name, other),
       "clock jump": () => node.jumpClock((chance.below(3_600) - 1_800) * 1000),
+      "clock off by weeks": () => this.#setWrongClock(node),
       reset: () => cluster.ways(node.name, other).forEach((way) => network.resetConnections(...way)),
       "drop SYNs": () => network.dropSyns(chance.one(node.hosts), chance.below(CUT_MS_MAX)),
       "silence connections": () => {
@@ -277,6 +288,14 @@ export class Faults {
     const kind = this.#pick(kinds);
     this.#tell(`${kind} ${node.name} ${other}`);
     kinds[kind]!();
+  }
+
+  /** One machine of a run has this fault. It outlasts restarts, and the end of the other faults. */
+  #setWrongClock(node: Machine): void {
+    const { chance } = this.#options;
+    const wrong = (this.#wrongClock ??= node);
+    wrong.jumpClock(chance.one([WRONG_CLOCK_MS, WRONG_CLOCK_MS, -WRONG_CLOCK_MS, 0]));
+    if (chance.is(0.3)) this.#stop(wrong);
   }
 
   /** These faults need complete nodes, which have a supervisor and are reachable only through the network. */

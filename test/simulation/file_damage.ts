@@ -1,5 +1,11 @@
 /** Damages any one file in the data directory of a node that is down. */
-import { JOURNAL_DIRECTORY, METADATA_LOG_DIRECTORY } from "../../engine/storage/log/directory_names.ts";
+import { SILENT_LOGGER } from "../../engine/io/logger.ts";
+import { DirectoryCheckpoints } from "../../engine/storage/log/directory_checkpoints.ts";
+import {
+  JOURNAL_DIRECTORY,
+  METADATA_LOG_DIRECTORY,
+  parsePartitionDirectory,
+} from "../../engine/storage/log/directory_names.ts";
 import type { Chance } from "../support/chance.ts";
 import { DATA_DIR } from "../support/log_harness.ts";
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
@@ -43,6 +49,29 @@ export function damageFile(disk: SimulatedDisk, chance: Chance): FileDamage {
   if (harm === "missing") disk.remove(path);
   else disk.install(path, harm === "cut" ? bytes.subarray(0, position) : bytes);
   return { path, kind, harm, position };
+}
+
+/** The folders of partitions with several segments, in which a loss of the first ones can be noticed. */
+export function foldersWithOldSegments(disk: SimulatedDisk): string[] {
+  const checkpoints = new DirectoryCheckpoints(disk, DATA_DIR, SILENT_LOGGER);
+  return disk.list(DATA_DIR).filter((name) => {
+    const found = parsePartitionDirectory(name);
+    if (found?.kind !== "live" || !checkpoints.hasLogStart(found.topic, found.partition)) return false;
+    return segmentBases(disk, name).length > 1;
+  });
+}
+
+export function segmentBases(disk: SimulatedDisk, folder: string): string[] {
+  return disk.list(`${DATA_DIR}/${folder}`).flatMap((name) => (name.endsWith(".log") ? [name.slice(0, -4)] : []));
+}
+
+/** Leaves no trace of them, like an operator who frees space. */
+export function removeOldestSegments(disk: SimulatedDisk, folder: string, count: number): FileDamage {
+  const dir = `${DATA_DIR}/${folder}`;
+  const bases = segmentBases(disk, folder).slice(0, count);
+  for (const name of disk.list(dir)) if (bases.some((base) => name.startsWith(base))) disk.remove(`${dir}/${name}`);
+  disk.syncDirectory(dir);
+  return { path: `${dir}/${bases[0]}.log`, kind: "segment", harm: "missing", position: 0 };
 }
 
 /** Skips padding and preallocated space, and favors both ends, which recovery treats specially. */

@@ -15,6 +15,8 @@ interface Past {
   /** Indexed by leader epoch. */
   readonly leaders: number[];
   committed: number;
+  /** The highest of any replica. A follower that is further behind starts over. */
+  purgedBelow: number;
 }
 
 /** The batch of a replica in which a bit has flipped. */
@@ -79,11 +81,14 @@ export class Invariants {
     const { highWatermark, leaderEpoch, log } = partition;
     const replica = this.#replicas.get(partition) ?? this.#meet(partition);
     const { past } = replica;
+    past.purgedBelow = Math.max(past.purgedBelow, log.compaction.purgedBelow);
     const isRefetching = this.#hasDroppedRot(partition, replica.committed) && partition.isFollowing;
     if (isRefetching && Math.min(highWatermark, log.stableOffset) < Math.max(replica.committed, past.committed))
       return null;
     // A replica that starts over is temporarily empty. InSyncHasAll checks that it is not electable then.
-    if (highWatermark < replica.committed && log.sizeBytes > 0 && !isCompactedAway(nodes, partition, replica.committed))
+    const hasLess = highWatermark < replica.committed && log.sizeBytes > 0;
+    const isCopiedAgain = hasLess && replica.committed < past.purgedBelow && partition.isFollowing;
+    if (hasLess && !isCopiedAgain && !isCompactedAway(nodes, partition, replica.committed))
       return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
     if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
@@ -100,7 +105,7 @@ export class Invariants {
   #meet(partition: Partition) {
     const pasts = this.#pasts.get(partition.topicId) ?? [];
     this.#pasts.set(partition.topicId, pasts);
-    const replica = { past: (pasts[partition.index] ??= { leaders: [], committed: 0 }), committed: 0 };
+    const replica = { past: (pasts[partition.index] ??= { leaders: [], committed: 0, purgedBelow: 0 }), committed: 0 };
     this.#replicas.set(partition, replica);
     return replica;
   }

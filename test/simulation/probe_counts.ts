@@ -22,6 +22,8 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "logs share a file system sync": SHORT,
   "repair copies whole segments": FULL,
   "repair patches in place": SHORT,
+  "repair restores the oldest segments": FULL,
+  "follower has missed a purge": FULL,
   "follower truncates": SHORT,
   "truncation under a held tail": FULL,
   "follower restarts its log": SHORT,

@@ -532,6 +532,7 @@ class Story {
         replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
+        keepAway: (id, ms) => this.#faults.keepAway(nodes[id - 1]!, ms),
       }).filter(({ name }) => this.#swarm.has(name)),
     ];
   }
@@ -612,6 +613,10 @@ class Story {
         if (partition?.isLed !== true) return `${where} has no leader`;
         if (partition.highWatermark < partition.log.logEndOffset) return `${where} is not committed to its end`;
         if (partition.lastStableOffset < partition.highWatermark) return `${where} holds an open transaction`;
+        const short = replicas.find(
+          (id) => nodes[id - 1]!.store?.partitions.openedAt(topic.name, index)?.log.front.missingBelow != null,
+        );
+        if (short !== undefined) return `${where} lacks its oldest segments on ${short}`;
         const ends = replicas.map(
           (id) => nodes[id - 1]!.store?.partitions.openedAt(topic.name, index)?.log.logEndOffset,
         );

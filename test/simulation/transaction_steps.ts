@@ -1,5 +1,6 @@
 /** A transactional producer, step by step, with the protocol of librdkafka: one epoch for all its transactions. */
 import { TRANSACTIONAL_BIT } from "../../engine/core/model/record_batch.ts";
+import type { RecordInput } from "../../engine/core/model/records.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { initProducerIdRequest, initProducerIdResponse } from "../../engine/core/wire/api/22_init_producer_id.ts";
 import {
@@ -41,7 +42,7 @@ export class TransactionSteps {
   }
 
   /** Produces to the topic's first partition with acks=1. */
-  write(topic: string, value: string): void {
+  write(topic: string, value: string | RecordInput): void {
     const harness = this.#harness;
     const { producerEpoch, producerId, transactionalId } = this.who;
     const added = {

@@ -20,6 +20,7 @@ import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
 import type { Cancel } from "../../io/clock.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import type { StreamEntry, StreamFrame } from "../../core/wire/stream_frame.ts";
 
@@ -148,6 +149,12 @@ export class Follower implements FollowedPartition {
           return this.truncate(baseOffsetOf(piece, start), leader.logStartOffset);
         }
         if (!isInOrder(piece, span, this)) break;
+        if (this.#mayHidePurge(piece, start)) {
+          if (settled !== null) break;
+          // The high watermark covers the gaps that follow, so that a long copy writes the checkpoint once.
+          const below = Math.max(leader.highWatermark, lastOffsetOf(piece, start) + 1) as Offset;
+          return this.#partition.log.compaction.notePurge(below);
+        }
         const appended = this.#partition.replicate([piece.subarray(start, end)], scanned?.[taken++]);
         if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
         if (!appended.ok) {
@@ -206,6 +213,14 @@ export class Follower implements FollowedPartition {
     return baseOffset < log.logEndOffset && log.logEndOffset === leader.logStartOffset && log.sizeBytes > 0;
   }
 
+  /** The leader's compaction has removed records in or before this batch, of which this log has no note yet. */
+  #mayHidePurge(piece: Uint8Array, start: number): boolean {
+    const { compaction, config, logEndOffset } = this.#partition.log;
+    if (!isCompacted(config) || magicOf(piece, start) !== MAGIC_V2) return false;
+    const nextOffset = lastOffsetOf(piece, start) + 1;
+    return nextOffset - logEndOffset > recordsCountOf(piece, start) && nextOffset > compaction.purgedBelow;
+  }
+
   /** This log ends inside an empty batch, with which the leader's salvage has replaced several lost ones. */
   #endsInGap(piece: Uint8Array, start: number): boolean {
     if (baseOffsetOf(piece, start) >= this.logEndOffset || magicOf(piece, start) !== MAGIC_V2) return false;
@@ -226,7 +241,7 @@ export class Follower implements FollowedPartition {
     const { log } = this.#partition;
     if (offset >= log.logEndOffset) return;
     // A topic that allows unclean elections has accepted such losses.
-    const from = Math.max(offset, log.localStartOffset) as Offset;
+    const from = Math.max(offset, log.front.missingBelow ?? log.localStartOffset) as Offset;
     const losesCommitted = from < this.highWatermark && !log.config.uncleanLeaderElectionEnable;
     if (offset < from) {
       return this.#replace(async (truncator) =>

@@ -1,4 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
+import { probe } from "../../core/base/probes.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client, Traffic } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
@@ -12,7 +13,13 @@ import { NO_EPOCH } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
+import {
+  EARLIEST,
+  EARLIEST_LOCAL,
+  LATEST,
+  listOffsetsRequest,
+  listOffsetsResponse,
+} from "../../core/wire/api/02_list_offsets.ts";
 import {
   offsetForLeaderEpochRequest,
   offsetForLeaderEpochResponse,
@@ -78,9 +85,6 @@ interface Followed {
 
 /** The first version of Fetch that carries the broker epoch. */
 const EPOCH_SINCE = 15;
-const EARLIEST = -2;
-const EARLIEST_LOCAL = -4;
-const LATEST = -1;
 /** After this time the other partitions continue, and the slow one rejoins when its fsync completes. */
 const SYNC_WAIT_MS_MAX = 50;
 /**
@@ -418,6 +422,7 @@ export class ReplicaFetcher {
       return null;
     }
     try {
+      if (response.mustStartOver) return this.#startOver(partition, response.logStartOffset as Offset);
       if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
         const { endOffset, epoch } = divergingEpoch;
         const end = { epoch: epoch as LeaderEpoch, endOffset: endOffset as Offset };
@@ -439,6 +444,15 @@ export class ReplicaFetcher {
       this.#failed(followed, error);
       return null;
     }
+  }
+
+  async #startOver(partition: FollowedPartition, leaderStart: Offset): Promise<void> {
+    const { index, logEndOffset: offset, topic } = partition;
+    probe("follower has missed a purge");
+    await partition.beginAnew(leaderStart);
+    const { leaderId, logger } = this.#options;
+    const text = "the replica is copied again: compaction has removed tombstones or markers that it lacks";
+    logger.info(text, { topic, partition: index, leaderId, offset });
   }
 
   /** Handles OFFSET_OUT_OF_RANGE by looking up the leader's start and end offsets. */

@@ -5,9 +5,16 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { DEBUGGING_REPLICA_ID, fetchRequest, fetchResponse } from "../../core/wire/api/01_fetch.ts";
+import {
+  EARLIEST_LOCAL,
+  LATEST,
+  listOffsetsRequest,
+  listOffsetsResponse,
+} from "../../core/wire/api/02_list_offsets.ts";
 import type { Peers } from "./peers.ts";
 
 const FETCH = { request: fetchRequest, response: fetchResponse };
+const LIST_OFFSETS = { request: listOffsetsRequest, response: listOffsetsResponse };
 /** The first version with topic ids; Apache Kafka has it since 3.1. */
 const FETCH_VERSION = 13;
 /** Large responses must not hold up transaction markers. */
@@ -24,6 +31,36 @@ export function replicaCopies(peers: Peers, image: MetadataImage, nodeId: number
   return [...new Set([state.leader, ...state.isr, ...state.replicas])]
     .filter((id) => id !== nodeId && image.brokers.get(id)?.fenced === false)
     .map((id) => (offset: Offset, maxBytes: number) => fetchCopy(peers, id, log, offset, maxBytes));
+}
+
+/** See PartitionSource. It asks every assigned replica, because one that is down may be the last with the records. */
+export async function storedElsewhereFrom(
+  peers: Peers,
+  image: MetadataImage,
+  nodeId: number,
+  log: Log,
+): Promise<number | null> {
+  const others = image.topicById(log.topicId)?.partitions[log.partition]?.replicas.filter((id) => id !== nodeId);
+  if (others === undefined || others.some((id) => image.brokers.get(id)?.fenced !== false)) return null;
+  let lowest = Infinity;
+  for (const id of others) {
+    const [start, end] = await Promise.all([EARLIEST_LOCAL, LATEST].map((which) => offsetOn(peers, id, log, which)));
+    if (start == null || end == null) return null;
+    if (start < end) lowest = Math.min(lowest, start);
+  }
+  return lowest;
+}
+
+async function offsetOn(peers: Peers, brokerId: number, log: Log, timestamp: number): Promise<number | null> {
+  const topics = [{ name: log.topic, partitions: [{ partitionIndex: log.partition, timestamp }] }];
+  try {
+    const request = { replicaId: DEBUGGING_REPLICA_ID, isolationLevel: 0, topics };
+    const found = (await peers.call(brokerId, LIST_OFFSETS, request, LANE)).topics[0]?.partitions[0];
+    return found?.errorCode === ErrorCode.NONE && found.offset >= 0 ? found.offset : null;
+  } catch (error) {
+    if (!(error instanceof KafkaError)) throw error;
+    return null;
+  }
 }
 
 async function fetchCopy(

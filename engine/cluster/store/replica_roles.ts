@@ -64,7 +64,8 @@ export class ReplicaRoles {
     this.#options.replication.stop();
   }
 
-  #lead(partition: Partition, { isr, leaderEpoch, partitionEpoch, replicas }: PartitionImage): void {
+  #lead(partition: Partition, state: PartitionImage): void {
+    const { eligibleLeaderReplicas, isr, leaderEpoch, partitionEpoch, replicas } = state;
     const { clock, lagMsMax, nodeId, replication } = this.#options;
     if (replicas.length === 1) {
       replication.forget(partition);
@@ -77,6 +78,7 @@ export class ReplicaRoles {
       clock,
       lagMsMax,
       isr,
+      eligibleLeaderReplicas,
       partitionEpoch,
       replicas,
       minIsr: Math.min(partition.log.config.minInsyncReplicas, replicas.length),

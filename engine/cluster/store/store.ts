@@ -24,7 +24,7 @@ import type { Peers } from "./peers.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
-import { replicaCopies } from "./replica_copies.ts";
+import { replicaCopies, storedElsewhereFrom } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
 import { ServedTopics } from "./served_topics.ts";
 import type { MetadataAccess } from "./metadata_changes.ts";
@@ -127,6 +127,7 @@ export class Store implements MetadataAccess {
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) => this.#highWatermarkOf(log),
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
+      storedElsewhereFrom: (log) => storedElsewhereFrom(this.peers!, this.image, this.nodeId, log),
     });
     this.#topics.openReplicas();
     tier?.start();

@@ -122,7 +122,7 @@ export class RemoteHistory {
       "an earlier leader has deleted the records",
     );
     // Retention before the topic was tiered has moved the log start without a checkpoint.
-    const isAssumed = note === null && survey.unlisted.size === 0;
+    const isAssumed = note === null && survey.unlisted.size === 0 && !this.log.front.isStartKnown;
     if (isAssumed && survey.isOfOwner) {
       const first = Math.min(list.finished[0]?.baseOffset ?? Infinity, view.localStartOffset) as Offset;
       this.moveStart(first, "no earlier segment was ever copied");

@@ -14,6 +14,8 @@ export type Probe =
   | "logs share a file system sync"
   | "repair copies whole segments"
   | "repair patches in place"
+  | "repair restores the oldest segments"
+  | "follower has missed a purge"
   | "follower truncates"
   | "truncation under a held tail"
   | "follower restarts its log"

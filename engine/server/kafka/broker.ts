@@ -83,6 +83,8 @@ export interface BrokerAddress {
 export class Broker implements Services {
   readonly store: Store;
   readonly clock: Clock;
+  /** Follows the cluster's time. Credentials go by `clock`, so that another node's clock cannot lock clients out. */
+  readonly recordClock: Clock;
   readonly random: Random;
   readonly codecs: Codecs;
   readonly logger: GatheringLogger;
@@ -113,6 +115,7 @@ export class Broker implements Services {
     this.store = store;
     this.apis = options.apis ?? SERVED_APIS;
     this.clock = options.clock;
+    this.recordClock = store.peers === null ? options.clock : store.clock;
     this.random = options.random;
     this.codecs = options.codecs;
     this.#makeRegistry = options.makeRegistry;
@@ -122,7 +125,7 @@ export class Broker implements Services {
     const slots = config.number("max.incremental.fetch.session.cache.slots");
     this.sessions = new FetchSessionCache(slots, this.clock, this.random);
     this.replicationThrottle = new ReplicationThrottle(store, this.clock);
-    this.#coordinators = Coordinators.of({ ...options, logger: this.logger, store });
+    this.#coordinators = Coordinators.of({ ...options, clock: this.recordClock, logger: this.logger, store });
     this.access = accessTo(store, "broker", SERVED_APIS, this.logger);
     this.deletedTopics = new DeletedTopics(this.clock, (name, call) => this.#createTopic(name, call));
     const stallMs = STALL_TIMEOUTS_WAITED * config.number("log.flush.stall.timeout.ms");

@@ -84,7 +84,6 @@ class LogCleaning {
   readonly #kept = new KeptRecords();
   readonly #map: OffsetMap;
   readonly #crc32c: Crc32c;
-  readonly #nowMs: TimestampMs;
   /** What is found to be forgotten now may go from then on; null: never. */
   readonly #horizonMs: TimestampMs | null;
   readonly #rules: CleaningRules;
@@ -96,6 +95,9 @@ class LogCleaning {
   #hasSwapped = false;
   /** Of the group that is being written. */
   #output: CleanedOutput | null = null;
+  /** Of that group: see LogCompaction. */
+  #purgeLimit = Infinity;
+  #purgedBelow = 0 as Offset;
 
   constructor(task: CleaningTask) {
     this.#task = task;
@@ -121,11 +123,10 @@ class LogCleaning {
       keysMax,
       random: environment.random,
     });
-    this.#nowMs = environment.expiry.earliestMs();
     const untilMs = environment.expiry.latestMs() + log.config.deleteRetentionMs;
     this.#horizonMs = untilMs <= EXACT_TIMESTAMP_MAX ? untilMs as TimestampMs : null;
     this.#rules = {
-      nowMs: this.#nowMs,
+      nowMs: environment.expiry.earliestMs(),
       endOffset: range.endOffset,
       lastOfProducer: (producerId) => log.producers.lastOf(producerId),
     };
@@ -301,6 +302,8 @@ class LogCleaning {
       bufferBytes: this.#bufferBytes,
     });
     this.#output = output;
+    this.#purgeLimit = log.compaction.purgeLimit();
+    this.#purgedBelow = 0 as Offset;
     let sealed: SealedSegment | null = null;
     try {
       await output.begin();
@@ -320,7 +323,7 @@ class LogCleaning {
       if (!this.#hasSwapped) await pace.during(this.#task.beforeFirstSwap());
       this.#hasSwapped = true;
       this.#guard(group);
-      if (!await log.compaction.swap(group, sealed, output.endOffset)) {
+      if (!await log.compaction.swap(group, sealed, output.endOffset, this.#purgedBelow)) {
         throw new CleaningAborted("the log changed during compaction");
       }
       pace.check();
@@ -365,13 +368,15 @@ class LogCleaning {
       ? transactions.onControl(reader.controlKind, producerId, lastOffset)
       : transactions.onData(producerId, lastOffset, reader.isTransactional);
     const judged = { lastOffset, producerId, producerEpoch, isControl, horizonMs, mayGo };
-    const fate = judgeBatch(judged, this.#rules);
+    const rules = lastOffset < this.#purgeLimit ? this.#rules : { ...this.#rules, nowMs: -Infinity as TimestampMs };
+    const fate = judgeBatch(judged, rules);
     const count = batch.recordsCountOf(reader.bytes, reader.start);
     this.#kept.begin();
-    if (fate.records !== "none" && count > 0) await this.#sift(fate);
+    if (fate.records !== "none" && count > 0) await this.#sift(fate, rules.nowMs);
     this.#recordsRead += count;
     const keptCount = this.#kept.count;
     this.#recordsKept += keptCount;
+    if (keptCount < count && (horizonMs ?? Infinity) <= rules.nowMs) this.#purgedBelow = (lastOffset + 1) as Offset;
     if (keptCount > 0) {
       const canHaveHorizon = horizonMs === null && this.#horizonMs !== null && this.#kept.hasExactTimes;
       const needsHorizon = canHaveHorizon && (this.#kept.hasTombstone || fate.getsHorizon);
@@ -392,7 +397,7 @@ class LogCleaning {
   }
 
   /** Takes down which records stay. */
-  async #sift(fate: BatchFate): Promise<void> {
+  async #sift(fate: BatchFate, nowMs: TimestampMs): Promise<void> {
     const reader = this.#reader;
     const walk = this.#walk;
     const map = this.#map;
@@ -409,7 +414,7 @@ class LogCleaning {
         const isKnown = hasKey && offset <= map.latestOffset;
         const lastOffsetOfKey = isKnown ? map.get(walk.bytes, walk.keyStart, walk.keyEnd) : (-1 as Offset);
         const record = { offset, hasKey, hasValue, lastOffsetOfKey };
-        if (!keepsRecord(record, map.latestOffset, horizonMs, this.#nowMs)) continue;
+        if (!keepsRecord(record, map.latestOffset, horizonMs, nowMs)) continue;
       }
       const timestamp = isOfBroker ? maxTimestamp : baseTimestamp + walk.timestampDelta;
       this.#kept.keep(walk, timestamp as TimestampMs);

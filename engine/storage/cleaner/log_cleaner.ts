@@ -278,6 +278,7 @@ export class LogCleaner {
     await this.#slices.run([...logs()], (log) => {
       if (!isCompacted(log.config) || !log.isOpen || log.sealedSegments.length === 0) return;
       if (this.#uncleanable.has(log) || this.#postponed.has(log) || this.#left.has(log)) return;
+      if (log.front.missingBelow !== null) return; // its tombstones and markers are needed for what is restored
       try {
         const pace = new CleaningPace(environment.clock, this.#budget, this.#settings.threads);
         candidates.push({ log, config: log.config, range: this.#rangeOf(log, nowMs), pace });
@@ -353,6 +354,7 @@ export class LogCleaner {
   /** C2. */
   async #nameBefore(log: Log, range: DirtyRange): Promise<void> {
     const { checkpoints } = this.#options;
+    await log.compaction.notePurge(log.compaction.purgedBelow); // without an entry it follows the cleaner's checkpoint
     if (checkpoints.cleanedUpTo(log.topic, log.partition) === null) {
       checkpoints.setCleanedUpTo(log.topic, log.partition, range.firstDirtyOffset);
     }

@@ -1,4 +1,5 @@
 import { DiskFault } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
 import type { Log } from "../log/log.ts";
 import { segmentSettings } from "../log/log_segments.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -14,6 +15,8 @@ interface RewriteTask {
   readonly log: Log;
   readonly environment: LogEnvironment;
   readonly pace: CleaningPace;
+  /** See LogCompaction.swap. */
+  readonly purgedBelow?: Offset;
   beforeSwap(): Promise<unknown>;
 }
 
@@ -41,7 +44,7 @@ export async function rewriteSegment(
     sealed = await output.seal(old.nextOffset, old.file);
     for (const file of output.writtenFiles) await pace.during(file.sync());
     await pace.during(task.beforeSwap());
-    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset);
+    const isSwapped = await log.compaction.swap([old], sealed, output.endOffset, task.purgedBelow);
     if (!isSwapped) throw new CleaningAborted("the log changed while its segment was rewritten");
   } finally {
     if (sealed === null || !log.sealedSegments.includes(sealed)) await output.discard();

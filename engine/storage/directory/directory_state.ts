@@ -1,6 +1,6 @@
 import type { DirectoryEntry, Disk } from "../../io/disk.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import { OFFSET_CHECKPOINT_FILES } from "../log/checkpoint_file.ts";
+import { OFFSET_CHECKPOINT_FILES, PURGED_FILE } from "../log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "./clean_shutdown.ts";
 import {
   JOURNAL_DIRECTORY,
@@ -55,6 +55,7 @@ const FORMAT_FILES: ReadonlySet<string> = new Set([
   ...OFFSET_CHECKPOINT_FILES,
   CLEAN_SHUTDOWN_FILE,
   SCRUB_NOTE_FILE,
+  PURGED_FILE,
   RESERVE_FILE,
 ]);
 

@@ -83,6 +83,8 @@ export interface PartitionSource {
   onEmptied?(log: Log): void;
   /** Absent: this node is alone. */
   readonly copiesOf?: ReplicaCopies;
+  /** The lowest offset that any other replica stores; null if one of them does not respond. Absent: Infinity. */
+  readonly storedElsewhereFrom?: (log: Log) => Promise<number | null>;
 }
 
 export interface UpkeepEntry {
@@ -131,7 +133,7 @@ export class DirectoryUpkeep {
   start(source: PartitionSource): void {
     this.#source = source;
     const { settings, space, checkpoints } = this.#options;
-    const { clock } = this.#options.environment;
+    const { clock, hasPeers } = this.#options.environment;
     space.look();
     this.#every(settings.spaceCheckIntervalMs, () => space.look());
     this.#every(RETENTION_WHEN_FULL_MS, () => {
@@ -139,13 +141,20 @@ export class DirectoryUpkeep {
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
+        let isStartNew = false;
         await this.#forOpenLogs((log) => {
+          // Until a replica has an entry, the loss of its first segment cannot be noticed.
+          if (hasPeers && log.isOnDisk && !checkpoints.hasLogStart(log.topic, log.partition)) {
+            this.#noteLogStart(log);
+            isStartNew = true;
+          }
           this.#noteHighWatermark(log);
           // Recovery can tell damage from a torn write only below this point, so it should be recent.
           this.#noteRecoveryPoint(log);
         });
         await checkpoints.writeHighWatermarks();
         await checkpoints.writeRecoveryPoints();
+        if (isStartNew) await checkpoints.writeLogStarts();
       }),
     );
     this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());
@@ -245,7 +254,7 @@ export class DirectoryUpkeep {
     const firstBase = log.sealedSegments[0]?.baseOffset ?? log.activeBaseOffset;
     // A tiered log without an entry starts at 0.
     const isNeeded = log.logStartOffset > firstBase || log.config.remoteStorageEnable;
-    const start = isNeeded ? log.logStartOffset : null;
+    const start = isNeeded || this.#options.environment.hasPeers ? log.front.explainedStart : null;
     this.#options.checkpoints.setLogStart(log.topic, log.partition, start);
   }
 
@@ -271,19 +280,30 @@ export class DirectoryUpkeep {
       await this.#work.run(entries(), (entry) => {
         if (environment.disk.fault !== null || !this.#mayExpire(entry)) return null;
         const log = this.#opened(entry);
-        return log && andThen(this.#deleteOldest(log), (isMoreDue) => isMoreDue && unfinished.push(log));
+        const countMax = environment.hasPeers ? 0 : 1;
+        return log && andThen(this.#deleteOldest(log, countMax), (isMoreDue) => isMoreDue && unfinished.push(log));
       }, RETENTION_PAUSE_MS);
-      for (const log of unfinished) await this.#deleteRest(log);
+      const rest = environment.hasPeers ? await this.#deleteOfReplicas(unfinished) : unfinished;
+      for (const log of rest) await this.#deleteRest(log);
     });
   }
 
-  /** One segment, if one is due. True: one is still due. */
-  #deleteOldest(log: Log): Soon<boolean> {
+  /** Their starts have moved, and one write of the checkpoint covers them all. Returns those with more to delete. */
+  async #deleteOfReplicas(logs: readonly Log[]): Promise<Log[]> {
+    await this.#work.run(logs, (log) => log.isOpen && this.#noteLogStart(log));
+    const unfinished: Log[] = [];
+    const deleteOldest = (log: Log) => andThen(this.#deleteOldest(log), (isDue) => isDue && unfinished.push(log));
+    if (!this.#isStopped) await this.#work.run(logs, deleteOldest, RETENTION_PAUSE_MS);
+    return unfinished;
+  }
+
+  /** At most `countMax` segments. True: one is still due. */
+  #deleteOldest(log: Log, countMax = 1): Soon<boolean> {
     const { disk } = this.#options.environment;
-    if (!log.isOnDisk || disk.fault !== null) return false;
+    if (!log.isOpen || !log.isOnDisk || disk.fault !== null) return false;
     if (log.retention.deletionSync !== null) return true;
     const highWatermark = this.#source?.highWatermarkOf(log) ?? log.stableOffset;
-    const enforce = () => enforceAndTell(log, this.#options.logger, log.expiryMs, highWatermark, 1);
+    const enforce = () => enforceAndTell(log, this.#options.logger, log.expiryMs, highWatermark, countMax);
     return andThen(this.#guarded(log, "retention", enforce), (isMoreDue) => isMoreDue === true);
   }
 

@@ -6,6 +6,7 @@ import type { Logger } from "../../io/logger.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -33,6 +34,7 @@ import {
   formatPartitionMetadata,
   parsePartitionMetadata,
 } from "../log/partition_metadata.ts";
+import { ReplicaEntries } from "./replica_entries.ts";
 import { readRunNote, removeRunNote, writeRunNote } from "./run_note.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { Scrubber } from "./scrubber.ts";
@@ -378,6 +380,7 @@ export class LogDirectory {
       entry.isStranger = false;
       entry.needsRecovery = false;
     }
+    this.#scrubber.opened(log);
     if (isRemoved) this.#source?.onEmptied?.(log);
     // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
     if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
@@ -392,8 +395,9 @@ export class LogDirectory {
       partition,
       wasCompacted: this.wasCompacted(topic, partition),
       ...(this.#environment.hasPeers && {
-        persistRecoveryPoint: (offset: Offset) =>
-          this.#checkpoints.persistRecoveryPoint(topic, partition, offset),
+        replica: new ReplicaEntries(this.#checkpoints, topic, partition),
+        isStartKnown: this.#checkpoints.hasLogStart(topic, partition),
+        purgedBelow: this.#checkpoints.purgedBelow(topic, partition),
       }),
     };
   }
@@ -533,13 +537,15 @@ export class LogDirectory {
     if (this.#find(topic, partition) !== entry || this.#isClosed) {
       throw gone(topic, partition);
     }
-    const offsets = { recoveryPoint: log.syncedOffset, logStartOffset };
+    const isStartKnown = log.front.missingBelow !== null || (config.remoteStorageEnable && log.front.isStartKnown);
+    const offsets = { recoveryPoint: log.syncedOffset, logStartOffset, isStartKnown };
     const replacement = entry.log = Log.open({
       ...this.#placeOf(topic, partition), ...offsets, topicId, config, cleanStop: false, isRemembered: true,
     });
     entry.needsRecovery = false;
     entry.isStranger = false;
     entry.isTruncating = false;
+    this.#scrubber.opened(replacement);
     try {
       await replacement.persistEmptyStart();
     } catch (error) {
@@ -583,10 +589,12 @@ export class LogDirectory {
 
   /** What is known of a closed log of another directory is on the device here when this resolves. */
   async expectLog(log: Log, { cleanedUpTo, highWatermark }: ArrivingLog): Promise<void> {
-    const { logStartOffset, partition, syncedOffset, topic } = log;
+    const { compaction, front, logStartOffset, partition, syncedOffset, topic } = log;
+    const { hasPeers } = this.#environment;
     await this.#environment.syncer.release(`${this.dir}/${partitionDirectoryName(topic, partition)}`);
     this.#checkpoints.setRecoveryPoint(topic, partition, syncedOffset);
-    this.#checkpoints.setLogStart(topic, partition, logStartOffset > 0 ? logStartOffset : null);
+    this.#checkpoints.setLogStart(topic, partition, hasPeers ? front.explainedStart : logStartOffset || null);
+    if (hasPeers && isCompacted(log.config)) this.#checkpoints.setPurgedBelow(topic, partition, compaction.purgedBelow);
     this.#checkpoints.setHighWatermark(topic, partition, highWatermark);
     if (cleanedUpTo !== null) this.#checkpoints.setCleanedUpTo(topic, partition, cleanedUpTo);
     await this.#checkpoints.persistAll();
@@ -618,6 +626,7 @@ export class LogDirectory {
       cleanStop: true,
     });
     this.#add({ ...NEW_ENTRY, topic, partition, log });
+    this.#scrubber.opened(log);
     return log;
   }
 

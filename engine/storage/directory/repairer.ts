@@ -36,10 +36,10 @@ export interface RepairerOptions {
 }
 
 /** While there is damage, the repairer checks at this interval whether the log has changed. */
-const CHECK_MS = 250;
+export const CHECK_MS = 250;
 /** Doubled after each repair that failed. */
-const RETRY_MS_FIRST = 1_000;
-const RETRY_MS_MAX = 60_000;
+export const RETRY_MS_FIRST = 1_000;
+export const RETRY_MS_MAX = 60_000;
 
 /**
  * Processes the findings of one data directory, one at a time. It repairs them where other

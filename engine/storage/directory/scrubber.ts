@@ -14,6 +14,7 @@ import { SlicedWork } from "../../io/async/sliced_work.ts";
 import { Findings, placeOf } from "../scrub/findings.ts";
 import type { PartitionDamage } from "../scrub/findings.ts";
 import { damageInRecovery } from "../scrub/recovery_check.ts";
+import { FrontRepairer } from "./front_repairer.ts";
 import { Repairer } from "./repairer.ts";
 import { NO_SCRUB_NOTE, readScrubNote, writeScrubNote } from "../segment/scrub_note.ts";
 import type { LogPlace, ScrubNote } from "../segment/scrub_note.ts";
@@ -65,6 +66,7 @@ class ScanEnded extends Error {}
 export class Scrubber {
   readonly #options: ScrubberOptions;
   readonly #findings: Findings;
+  readonly #fronts: FrontRepairer;
   readonly #lifetime: Lifetime;
   readonly #slices: SlicedWork;
   #settings: ScrubSettings;
@@ -86,6 +88,7 @@ export class Scrubber {
     this.#settings = settings;
     this.#lifetime = new Lifetime(clock);
     this.#slices = new SlicedWork(clock);
+    this.#fronts = new FrontRepairer({ ...options, bytesPerSecond: () => repairRate(this.#settings) });
     this.#findings = new Findings(
       logger,
       ({ log, partition, topic }) => log?.logStartOffset ?? checkpoints.of(topic, partition).logStartOffset,
@@ -93,17 +96,18 @@ export class Scrubber {
   }
 
   get hasDamage(): boolean {
-    return this.#findings.all.length > 0;
+    return this.#findings.all.length > 0 || this.#fronts.hasDamage;
   }
 
   get figures(): ScrubFigures {
     const { completedMs } = this.#note;
-    const repairs = this.#repairer?.repairs ?? 0;
+    const repairs = (this.#repairer?.repairs ?? 0) + this.#fronts.repairs;
     return { readBytes: this.#readBytes, completedMs, repairs, damage: [...this.#findings.damage()] };
   }
 
   *problems(): Generator<Problem, void, undefined> {
     yield* this.#findings.problems();
+    yield* this.#fronts.problems();
     if (fitsInterval(this.#settings, this.#totalBytes)) return;
     const reason =
       `the scrub cannot read ${this.#totalBytes} bytes within log.scrub.interval.ms: ` +
@@ -131,7 +135,12 @@ export class Scrubber {
     this.#options.environment.suspects.listener = (place) => {
       if (!this.#isPaused) this.#repairer!.suspect(place);
     };
-    this.#running = Promise.all([this.#run(), this.#repairer.run()]);
+    this.#running = Promise.all([this.#run(), this.#repairer.run(), this.#fronts.run(source)]);
+  }
+
+  /** Called for every log that the directory opens. */
+  opened(log: Log): void {
+    this.#fronts.opened(log);
   }
 
   /**
@@ -161,6 +170,7 @@ export class Scrubber {
     this.#lifetime.stop();
     this.#slices.stop();
     this.#repairer?.stop();
+    this.#fronts.stop();
     await this.#running;
     await this.#noteWrites.idle();
   }

@@ -9,6 +9,8 @@ export const RECOVERY_POINT_FILE = "recovery-point-offset-checkpoint";
 export const LOG_START_FILE = "log-start-offset-checkpoint";
 /** High watermarks. Every 5 s and on a clean stop. */
 export const REPLICATION_FILE = "replication-offset-checkpoint";
+/** Of replicas in a cluster: see LogCompaction.purgedBelow. Apache Kafka ignores it. */
+export const PURGED_FILE = "millrace.purged";
 /** First dirty offset of each compacted log. */
 export const CLEANER_FILE = "cleaner-offset-checkpoint";
 

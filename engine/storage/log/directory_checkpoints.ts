@@ -8,6 +8,7 @@ import {
   CLEANER_FILE,
   LOG_START_FILE,
   OffsetCheckpoint,
+  PURGED_FILE,
   RECOVERY_POINT_FILE,
   REPLICATION_FILE,
   formatOffsetCheckpoint,
@@ -32,7 +33,7 @@ export interface Cut {
 }
 
 /**
- * The four checkpoint files of a data directory. A file that is missing or damaged counts as empty,
+ * The checkpoint files of a data directory. A file that is missing or damaged counts as empty,
  * which costs a longer scan and nothing else; damage is reported.
  *
  * Partitions whose log was not opened in this run keep what was read. Owner: LogDirectory.
@@ -45,6 +46,7 @@ export class DirectoryCheckpoints {
   readonly #logStarts: CheckpointFile;
   readonly #highWatermarks: CheckpointFile;
   readonly #cleaned: CheckpointFile;
+  readonly #purged: CheckpointFile;
   /** The cleaner's file was there and readable: a log that it does not name was never compacted. */
   readonly #knowsCleaned: boolean;
   /** Counts lines and partitions forgotten; of the first `#settled` of them the files know, too. */
@@ -62,6 +64,8 @@ export class DirectoryCheckpoints {
     this.#highWatermarks = this.#open(REPLICATION_FILE);
     this.#cleaned = this.#open(CLEANER_FILE);
     this.#knowsCleaned = !this.#cleaned.isStale;
+    this.#purged = this.#open(PURGED_FILE);
+    this.#purged.isStale &&= this.#purged.mayExist; // a single node never has it
   }
 
   of(topic: string, partition: number): CheckpointedOffsets {
@@ -70,6 +74,25 @@ export class DirectoryCheckpoints {
       logStartOffset: this.#logStarts.content.get(topic, partition) ?? (0 as Offset),
       highWatermark: this.#highWatermarks.content.get(topic, partition) ?? null,
     };
+  }
+
+  hasLogStart(topic: string, partition: number): boolean {
+    return this.#logStarts.content.get(topic, partition) !== undefined;
+  }
+
+  /** Without an entry, another release or a single node may have purged all that it has compacted. */
+  purgedBelow(topic: string, partition: number): Offset {
+    return this.#purged.content.get(topic, partition) ?? this.cleanedUpTo(topic, partition) ?? (0 as Offset);
+  }
+
+  setPurgedBelow(topic: string, partition: number, offset: Offset): void {
+    put(this.#purged, topic, partition, offset);
+  }
+
+  /** Only raises the entry, which is on the device when this resolves. Rejects with the DiskFault. */
+  persistPurgedBelow(topic: string, partition: number, offset: Offset): Promise<void> {
+    if (offset > (this.#purged.content.get(topic, partition) ?? -1)) this.setPurgedBelow(topic, partition, offset);
+    return this.#persist(this.#purged);
   }
 
   /** Null: no compaction ever went over the log. */
@@ -96,7 +119,7 @@ export class DirectoryCheckpoints {
     put(this.#recoveryPoints, topic, partition, offset);
   }
 
-  /** Null: the log starts where its first segment does, which needs no entry. */
+  /** Null: the log starts where its first segment does. */
   setLogStart(topic: string, partition: number, offset: Offset | null): void {
     put(this.#logStarts, topic, partition, offset);
   }
@@ -143,6 +166,12 @@ export class DirectoryCheckpoints {
       if (known > most) put(file, topic, partition, most);
       await this.#persist(file);
     }
+    // The records that are copied next may be less compacted than those that go.
+    if (keptOffset === 0 && this.cleanedUpTo(topic, partition) !== null) {
+      await this.persistPurgedBelow(topic, partition, this.purgedBelow(topic, partition));
+      this.setCleanedUpTo(topic, partition, keptOffset);
+      await this.persistCleaned();
+    }
     if (!startsAnew) return;
     put(this.#logStarts, topic, partition, null);
     await this.#persist(this.#logStarts);
@@ -183,6 +212,14 @@ export class DirectoryCheckpoints {
   async persistLogStarts(): Promise<void> {
     await this.#persist(this.#highWatermarks);
     await this.#persist(this.#logStarts);
+  }
+
+  /** As `persistLogStarts`, for one log. It writes nothing if the file has this start already. */
+  async persistLogStart(topic: string, partition: number, offset: Offset): Promise<void> {
+    this.setLogStart(topic, partition, offset);
+    if (!this.#logStarts.isStale && this.#logStarts.writing === null) return;
+    if ((this.of(topic, partition).highWatermark ?? 0) < offset) this.setHighWatermark(topic, partition, offset);
+    await this.persistLogStarts();
   }
 
   /** What was cleaned is on the device when this resolves. Rejects with the DiskFault. */
@@ -228,7 +265,7 @@ export class DirectoryCheckpoints {
   }
 
   #files(): readonly CheckpointFile[] {
-    return [this.#recoveryPoints, this.#logStarts, this.#highWatermarks, this.#cleaned];
+    return [this.#recoveryPoints, this.#logStarts, this.#highWatermarks, this.#cleaned, this.#purged];
   }
 
   #open(name: string): CheckpointFile {

@@ -40,10 +40,11 @@ import { LogSegments, segmentSettings } from "./log_segments.ts";
 import type { SegmentView } from "./log_segments.ts";
 import { LogCompaction } from "./log_compaction.ts";
 import { LogDamage } from "./log_damage.ts";
+import { LogFront } from "./log_front.ts";
 import { LogRetention } from "./log_retention.ts";
 import { LogTiering } from "./log_tiering.ts";
 import { LogUpkeep } from "./log_upkeep.ts";
-import type { LogParts } from "./log_parts.ts";
+import type { LogParts, ReplicaCheckpoints } from "./log_parts.ts";
 import { LogTail } from "./log_tail.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
@@ -105,8 +106,12 @@ export interface LogOptions {
   readonly wasCompacted?: boolean;
   /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */
   readonly compactedBelow?: number;
-  /** Makes this recovery point durable. Absent: nobody else has a replica, so no gap is taken for a loss. */
-  readonly persistRecoveryPoint?: (offset: Offset) => Promise<void>;
+  /** Absent: nobody else has a replica, so no gap is taken for a loss. */
+  readonly replica?: ReplicaCheckpoints;
+  /** `logStartOffset` holds even if the first segment begins later: see LogFront. */
+  readonly isStartKnown?: boolean;
+  /** See LogCompaction. Absent: 0. */
+  readonly purgedBelow?: Offset;
   /**
    * A scan after an unclean stop starts at the front of this log, whatever happens, and finds its epochs
    * there: so the file of a later epoch can wait for the clean stop.
@@ -129,6 +134,7 @@ export interface LogOptions {
  *  L5  the recovery point never passes the synced offset, whatever the mode
  *  L6  segments follow each other: each starts where the one before ends
  *  L7  a tiered log may start before its first segment, and deletes none that remote storage lacks
+ *  L8  the start of a replica moves only by retention, DeleteRecords or its leader, and not because files are gone
  *
  * Owner: one per partition and process. Concurrency: decisions are synchronous; the files follow in the same
  * order, through the queue. Errors: appends are refused with a code; DiskFault and KafkaError from reading
@@ -144,6 +150,7 @@ export class Log {
   readonly retention: LogRetention;
   readonly compaction: LogCompaction;
   readonly damage: LogDamage;
+  readonly front: LogFront;
   readonly tiering: LogTiering;
   readonly upkeep: LogUpkeep;
 
@@ -214,13 +221,15 @@ export class Log {
       epochFile: this.#epochFile,
       aids: this.#aids,
       queue: this.#queue,
+      replica: options.replica ?? null,
       changes: recovered.scannedLogs.length > 0 ? 1 : 0,
       rollAtEnd: () => this.#rollTo(this.logEndOffset),
       moveStart: (offset) => this.#moveStart(offset),
     };
     this.tiering = new LogTiering(this.#parts);
-    this.retention = new LogRetention(this.#parts, this.tiering);
-    this.compaction = new LogCompaction(this.#parts, options.persistRecoveryPoint);
+    this.front = new LogFront(this.#parts, options.isStartKnown);
+    this.retention = new LogRetention(this.#parts, this.tiering, this.front);
+    this.compaction = new LogCompaction(this.#parts, options.purgedBelow);
     this.damage = new LogDamage(this.#parts);
     this.upkeep = new LogUpkeep(this.#parts);
     this.#tail = new LogTail({
@@ -349,7 +358,7 @@ export class Log {
     if (stall.isStalled) return Impairment.DISK_STALLED;
     if (gate.reason !== null) return Impairment.DISK_FULL;
     const isDamaged = this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
-    return isDamaged ? Impairment.DAMAGED : Impairment.NONE;
+    return isDamaged || this.front.missingBelow !== null ? Impairment.DAMAGED : Impairment.NONE;
   }
 
   /** The disk keeps it from storing records that it was given. */
@@ -773,6 +782,7 @@ export class Log {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
     if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
+    this.front.requirePresent(from);
     const segments = this.damage.intactFrom(from);
     return planRead(segments, this.#environment.scanner, {
       from,
@@ -823,6 +833,7 @@ export class Log {
   ): TimestampHit | null | Promise<TimestampHit | null> {
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
     const from = this.localStartOffset;
+    this.front.requirePresent(from);
     return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
   }
 

@@ -16,10 +16,18 @@ export interface LogParts {
   readonly epochFile: EpochFile;
   readonly aids: RecoveryAids;
   readonly queue: StepQueue;
+  readonly replica: ReplicaCheckpoints | null;
   /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
   changes: number;
   rollAtEnd(): Soon<void>;
   moveStart(offset: Offset): void;
+}
+
+/** The checkpoints that only a replica in a cluster needs. Each resolves when durable, or rejects with DiskFault. */
+export interface ReplicaCheckpoints {
+  persistRecoveryPoint(offset: Offset): Promise<void>;
+  persistLogStart(offset: Offset): Promise<void>;
+  persistPurgedBelow(offset: Offset): Promise<void>;
 }
 
 interface LogState {

@@ -1,8 +1,10 @@
 import { isOffloaded, withLocalRetention } from "../../core/config/log_config.ts";
+import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Soon } from "../../io/disk.ts";
 import { type Steps, waitFor } from "../../io/file_steps.ts";
+import type { LogFront } from "./log_front.ts";
 import type { LogParts } from "./log_parts.ts";
 import type { LogTiering } from "./log_tiering.ts";
 
@@ -10,10 +12,18 @@ import type { LogTiering } from "./log_tiering.ts";
 export class LogRetention {
   readonly #parts: LogParts;
   readonly #tiering: LogTiering;
+  readonly #front: LogFront;
+  #expiredBelow = 0;
 
-  constructor(parts: LogParts, tiering: LogTiering) {
+  constructor(parts: LogParts, tiering: LogTiering, front: LogFront) {
     this.#parts = parts;
     this.#tiering = tiering;
+    this.#front = front;
+  }
+
+  /** Retention has moved the start of a replica to this offset, maybe before it has deleted the segments. */
+  get expiredBelow(): number {
+    return this.#expiredBelow;
   }
 
   /** While retention runs, a segment's files may already have been renamed. */
@@ -32,7 +42,10 @@ export class LogRetention {
     return this.#parts.segments.ended();
   }
 
-  /** Returns the number of segments that were due, of which it deletes at most `countMax`. */
+  /**
+   * Returns the number of segments that were due, of which it deletes at most `countMax`. The start of a replica moves
+   * past all of them, so that a caller can checkpoint the starts of many logs at once before it deletes any.
+   */
   enforce(nowMs: TimestampMs, highWatermark: Offset, countMax = Infinity): Soon<number> {
     if (this.running !== null) return 0;
     return this.#parts.segments.retain(this.#deleteExpired(nowMs, highWatermark, countMax));
@@ -48,19 +61,41 @@ export class LogRetention {
     const wasOffloaded = isOffloaded(log.config);
     const expired = yield* segments.countExpired(() => {
       const { config, logEndOffset, logStartOffset } = log;
-      return { config: withLocalRetention(config), logEndOffset, logStartOffset, highWatermark, nowMs };
+      // Missing records may be newer than the segment after them, and the other replicas would follow this start.
+      const limits = this.#front.missingBelow === null ? config : { ...config, retentionMs: -1 };
+      return { config: withLocalRetention(limits), logEndOffset, logStartOffset, highWatermark, nowMs };
     });
     if (expired === 0 || !log.isOpen) return 0;
     const due = isOffloaded(log.config) ? yield* this.#countCopied(expired) : expired;
     if (due === 0 || !log.isOpen || wasOffloaded !== isOffloaded(log.config)) return 0;
     const count = Math.min(due, countMax);
-    if (count === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());
-    if (count > segments.sealed.length) return 0;
+    const movesFirst = this.#parts.replica !== null && !wasOffloaded;
+    if ((movesFirst ? due : count) === segments.all.length) yield* waitFor(this.#parts.rollAtEnd());
+    if ((movesFirst ? due : count) > segments.sealed.length || !log.isOpen) return 0;
+    if (movesFirst) this.#expireBelow(segments.all[due]!.baseOffset);
+    if (count === 0) return due;
+    if (movesFirst) yield* waitFor(this.#persistStart());
+    if (!log.isOpen) return 0;
     this.#parts.changes++;
     yield* segments.deleteOldest(count, log.config.fileDeleteDelayMs, () => {
       if (!wasOffloaded || !isOffloaded(log.config)) this.#parts.moveStart(segments.all[0]!.baseOffset);
     });
     return due;
+  }
+
+  #expireBelow(offset: Offset): void {
+    if (offset <= this.#parts.log.logStartOffset) return;
+    this.#expiredBelow = offset;
+    this.#parts.moveStart(offset);
+  }
+
+  /** See LogFront. A disk that is too full for the checkpoint must still be freed. */
+  async #persistStart(): Promise<void> {
+    try {
+      await this.#parts.replica!.persistLogStart(this.#parts.log.logStartOffset);
+    } catch (error) {
+      if (!(error instanceof DiskFault) || this.#parts.environment.disk.fault !== null) throw error;
+    }
   }
 
   /** Only copied segments may be deleted (L7 of Log). An expired active one is rolled so that it is copied. */

@@ -23,15 +23,16 @@ export function enforceAndTell(
   return andThen(log.retention.enforce(...bounds), (due) => {
     const firstBase = log.readableSegments[0]?.baseOffset ?? 0;
     const deleted = readableSegments.filter(({ baseOffset }) => baseOffset < firstBase);
-    if (deleted.length === 0) return false;
+    const [, , countMax = Infinity] = bounds;
+    if (deleted.length === 0) return countMax === 0 && due > 0;
     const { logStartOffset, partition, sizeBytes, topic } = log;
     const isBySize = retentionBytes >= 0 && sizeBytes >= retentionBytes;
     const limit = isBySize ? `${kind}.bytes is ${retentionBytes}` : `${kind}.ms is ${retentionMs}`;
-    if (!isBySize && log.localStartOffset !== startBefore) LISTENERS.get(log.disk)?.(log);
-    const reason = log.localStartOffset === startBefore ? "their records were deleted" : limit;
+    const isByLimit = log.localStartOffset !== startBefore || firstBase <= log.retention.expiredBelow;
+    if (!isBySize && isByLimit) LISTENERS.get(log.disk)?.(log);
+    const reason = isByLimit ? limit : "their records were deleted";
     const bytes = deleted.reduce((sum, { readableBytes }) => sum + readableBytes, 0);
     logger.info("old segments deleted", { topic, partition, reason, bytes, logStartOffset });
-    const [, , countMax = Infinity] = bounds;
     return due > countMax;
   });
 }

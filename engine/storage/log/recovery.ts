@@ -46,6 +46,8 @@ export interface RecoveryOptions {
   /** The log may start before its first segment. */
   readonly isTiered?: boolean;
   /** See LogOptions. */
+  readonly isStartKnown?: boolean;
+  /** See LogOptions. */
   readonly compactedBelow?: number;
   /** The data directory was closed cleanly, so that nothing needs scanning. */
   readonly cleanStop: boolean;
@@ -542,8 +544,8 @@ class LogRecovery {
   }
 
   #startOffset(): Offset {
-    const { isTiered = false, logStartOffset } = this.#options;
-    return isTiered ? logStartOffset : Math.max(logStartOffset, this.#firstBase) as Offset;
+    const { isStartKnown = false, isTiered = false, logStartOffset } = this.#options;
+    return isTiered || isStartKnown ? logStartOffset : Math.max(logStartOffset, this.#firstBase) as Offset;
   }
 
   /** A log that ends below its start holds nothing that may be read: it starts over, empty. */

@@ -158,11 +158,11 @@ export class Leadership {
       follower.caughtUpMs = follower.lastFetchMs;
     }
     const hasBacklog = offset < Math.min(written, follower.endAtLastFetch);
-    if (hasBacklog && this.#counts(brokerId)) this.#passMarks(follower, offset, written, nowMs);
+    if (hasBacklog && this.counts(brokerId)) this.#passMarks(follower, offset, written, nowMs);
     else follower.marks = null;
     // The high watermark must not wait for a restarted, lagging follower because its last process was caught up.
     const isRestarted = follower.brokerEpoch !== null && brokerEpoch > follower.brokerEpoch;
-    if (isRestarted && offset < written && !this.#counts(brokerId)) follower.caughtUpMs = NEVER;
+    if (isRestarted && offset < written && !this.counts(brokerId)) follower.caughtUpMs = NEVER;
     const hasDeleted = logStartOffset > follower.logStartOffset;
     const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
     follower.hasAdvanced = offset > follower.offset;
@@ -194,7 +194,7 @@ export class Leadership {
     let least = ends.durable;
     for (const [id, follower] of this.#followers) {
       if (follower.offset >= least) continue;
-      const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));
+      const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));
       if (counts) least = follower.offset;
     }
     if (least <= this.#highWatermark) return false;
@@ -270,7 +270,7 @@ export class Leadership {
   }
 
   /** E2 */
-  #counts(id: number): boolean {
+  counts(id: number): boolean {
     return this.#state.isr.includes(id) || this.#proposed?.includes(id) === true;
   }
 

@@ -22,10 +22,13 @@ import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { CommitWaiters } from "./commit_waiters.ts";
 import type { OnCommitted } from "./commit_waiters.ts";
+import { CopyingFollowers } from "./copying_followers.ts";
+import type { CopyPosition } from "./copying_followers.ts";
 import { Leadership } from "./leadership.ts";
 import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
 import type { RemotePart, RemoteRead } from "./remote_part.ts";
 import { Traffic } from "./traffic.ts";
+import { isCompacted } from "../../core/config/log_config.ts";
 import { RELEASE_ADVICE } from "../../core/config/registry_configs.ts";
 
 /** A second writer would assign ids that the registry has assigned too. */
@@ -43,6 +46,8 @@ export interface LeadingOptions extends ReplicaState {
   readonly clock: Clock;
   readonly lagMsMax: number;
   readonly isEligible: LeadershipOptions["isEligible"];
+  /** They have all committed records, like the ISR. Absent: none. */
+  readonly eligibleLeaderReplicas?: readonly number[];
   /** As this node last knew it, for a partition that it has not served since its start. */
   readonly highWatermark: Offset | null;
   /** A replica that is not in sync has fetched: it may be by now. */
@@ -112,6 +117,8 @@ export class Partition {
   /** Of a partition with several replicas. */
   #sharedHighWatermark: Offset | null = null;
   readonly #commits = new CommitWaiters();
+  /** Null until a follower outside the ISR has fetched. */
+  #copying: CopyingFollowers | null = null;
   #isGone = false;
   /** Of its whole topic. */
   readonly traffic: Traffic;
@@ -193,6 +200,7 @@ export class Partition {
     assert(leaderEpoch >= this.#leaderEpoch, "leader epoch goes back", leaderEpoch);
     this.#leaderEpoch = leaderEpoch;
     this.#role = ALONE;
+    this.#copying = null;
     // A closed log may be under truncation, so `replaceLog` commits what remains of it.
     if (this.#log.isOpen) this.#commitAlone();
     this.#wake();
@@ -216,6 +224,7 @@ export class Partition {
       this.#wake();
       return;
     }
+    if (leaderEpoch > this.#leaderEpoch + 1) this.#copying = null; // another broker may have led in between
     this.#leaderEpoch = leaderEpoch;
     this.#begin(options, this.#share(options.highWatermark));
   }
@@ -237,6 +246,7 @@ export class Partition {
     this.#leaderEpoch = leaderEpoch;
     this.#share(highWatermark);
     this.#role = FOLLOWING;
+    this.#copying = null;
     const reason = `${this.topic}-${this.index} has another leader`;
     this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
     this.#wake();
@@ -294,6 +304,25 @@ export class Partition {
     this.#commits.committed(highWatermark);
   }
 
+  /** Whether a follower may continue its log. If not, it has to start over: see CopyingFollowers. */
+  admitsCopy(position: CopyPosition): boolean {
+    if (this.#role.kind !== "leading") return true;
+    const { leadership, options } = this.#role;
+    const { compaction, config } = this.#log;
+    const { brokerId } = position;
+    if (config.remoteStorageEnable || (compaction.purgedBelow === 0 && !isCompacted(config))) return true;
+    if (leadership.counts(brokerId) || options.eligibleLeaderReplicas?.includes(brokerId) === true) {
+      this.#copying?.forget(brokerId);
+      return true;
+    }
+    const { clock } = options;
+    if (this.#copying === null) {
+      this.#copying = new CopyingFollowers();
+      compaction.purgeLimit = () => this.#copying?.purgeLimit(compaction, clock.monotonicMs()) ?? Infinity;
+    }
+    return this.#copying.admit(position, compaction, clock.monotonicMs());
+  }
+
   /** A follower has read up to where it asks, unless its log parts from this one. */
   fetchedBy(follower: FollowerFetch): void {
     if (this.#role.kind !== "leading") return;
@@ -303,7 +332,7 @@ export class Partition {
     const isNews = leadership.fetched(follower, ends);
     if (leadership.advance(ends)) this.#commitTo(leadership.highWatermark);
     if (isNews) this.#wake();
-    if (leadership.isr.includes(follower.brokerId)) return;
+    if (leadership.isr.includes(follower.brokerId)) return this.#copying?.forget(follower.brokerId);
     if (leadership.isStuck(follower.brokerId)) this.#log.damage.suspect(follower.offset);
     options.onOutsider(this);
   }
@@ -362,6 +391,7 @@ export class Partition {
     assert(log.topicId === this.topicId && log.partition === this.index, "a log of another partition");
     this.#log.producers.orphanGuards();
     this.#log = log;
+    this.#copying = null;
     this.#listenTo(log);
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;

@@ -19,8 +19,6 @@ import { copyAborted, rewriteSegment } from "../cleaner/rewrite_segment.ts";
 export interface RecopyTask {
   readonly environment: LogEnvironment;
   readonly log: Log;
-  /** The damaged segment's log file. */
-  readonly file: DiskFile;
   /** Compaction may have gone over this replica or another. */
   readonly isCompacted: boolean;
   readonly highWatermark: () => Offset;
@@ -32,7 +30,7 @@ export interface RecopyTask {
 }
 
 /** The first offset of each producer's open transaction. */
-type OpenTransactions = Map<number, Offset>;
+export type OpenTransactions = Map<number, Offset>;
 
 /** Indexes hold positions in 31 bits. */
 const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
@@ -48,9 +46,9 @@ const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
  *
  * Rejects with NoGoodCopy, CleaningAborted or a DiskFault; the log is whole then, and as damaged as before.
  */
-export async function recopySegment(task: RecopyTask): Promise<void> {
-  const { file, isCompacted, log, pace } = task;
-  if (log.readableSegments.at(-1)?.file === file) await log.roll();
+export async function recopySegment(task: RecopyTask, file: DiskFile): Promise<void> {
+  const { isCompacted, log, pace } = task;
+  if (log.readableSegments.at(-1)?.file === file || isActivePurged(log)) await log.roll();
   await pace.during(log.flush());
   await pace.during(log.compaction.resumeSwap());
   const damaged = log.sealedSegments.find((segment) => segment.file === file);
@@ -71,21 +69,38 @@ export async function recopySegment(task: RecopyTask): Promise<void> {
   await replace(task, damaged, openAtDamage);
 }
 
+/** Replaces the committed segments of a compacted log, for the same reason. `open`: as of its first segment. */
+export async function recopyCommitted(task: RecopyTask, open: OpenTransactions): Promise<void> {
+  const { log, pace } = task;
+  if (isActivePurged(log)) await log.roll();
+  await pace.during(log.flush());
+  const upTo = task.highWatermark();
+  for (const segment of log.sealedSegments) if (segment.nextOffset <= upTo) await replace(task, segment, open);
+  await pace.during(log.compaction.notePurge(log.readableSegments[0]!.baseOffset));
+  await pace.during(task.beforeSwap());
+}
+
+/** A follower appends to its active segment what the leader has compacted. */
+function isActivePurged({ activeBaseOffset, compaction }: Log): boolean {
+  return compaction.purgedBelow > activeBaseOffset;
+}
+
 /** `open` null: the batches are the same as before, and so is the transaction index. */
 async function replace(task: RecopyTask, old: SealedSegment, open: OpenTransactions | null): Promise<void> {
   const { environment } = task;
   guard(task, old);
-  await rewriteSegment(task, old, old.readableBytes, async (output) => {
+  const purgedBelow = (task.isCompacted ? old.nextOffset : 0) as Offset;
+  await rewriteSegment({ ...task, purgedBelow }, old, old.readableBytes, async (output) => {
     if (open === null) copyAborted(old, output);
     for await (const run of batchesOf(task, old)) {
       if (environment.gate.isExhausted) throw new DiskFault("repair", old.file.path, "ENOSPC");
-      for (const copied of run) add(output, copied, open);
+      for (const copied of run) addCopied(output, copied, open);
       if (output.isFull) await output.flush();
     }
   });
 }
 
-function add(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {
+export function addCopied(output: CleanedOutput, copied: CopiedBatch, open: OpenTransactions | null): void {
   const { bytes, head } = copied;
   if (output.sizeBytes + bytes.length > SEGMENT_BYTES_MAX) {
     throw new NoGoodCopy("the other replica's copy fits into one segment only once it is compacted further");

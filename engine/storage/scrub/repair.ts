@@ -11,18 +11,22 @@ import type { Copy, CopyRequest, CopySource } from "./copy_stream.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { patchRange } from "./patch.ts";
 import { recopySegment } from "./recopy.ts";
+import type { RecopyTask } from "./recopy.ts";
 
-export interface RepairTask {
+export interface LogRepair {
   readonly environment: LogEnvironment;
   readonly checkpoints: DirectoryCheckpoints;
   readonly log: Log;
-  readonly file: DiskFile;
-  readonly range: DamagedRange;
   /** The other replicas. */
   readonly sources: readonly CopySource[];
   readonly highWatermark: () => Offset;
   readonly persistLogStarts: () => Promise<void>;
   readonly pace: CleaningPace;
+}
+
+export interface RepairTask extends LogRepair {
+  readonly file: DiskFile;
+  readonly range: DamagedRange;
 }
 
 /** "patched": the range alone. "recopied": its whole segment, which is another file now. */
@@ -43,7 +47,6 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
     pace,
   } = task;
   const isCompacted = mayHaveGaps(task);
-  const sources = task.sources.map((source) => paced(source, pace));
   const guard = (): void => {
     pace.check();
     if (log.isOpen && log.readableSegments.some((segment) => segment.file === file)) return;
@@ -58,8 +61,7 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
     });
   const bytesMax = task.environment.thresholds.patchBytesMax;
   const differing: Origin[] = [];
-  for (const primary of sources) {
-    const origin = { primary, fallbacks: sources.filter((each) => each !== primary) };
+  for (const origin of originsOf(task)) {
     const isPatched = await attempt(patchRange({ ...task, ...origin, disk, guard, isCompacted, bytesMax }));
     if (isPatched === true) probe("repair patches in place");
     if (isPatched === true) return "patched";
@@ -72,23 +74,34 @@ export async function repairRange(task: RepairTask): Promise<Repair> {
   throw failure;
 }
 
+/** Each other replica in turn as the primary source. */
+export function originsOf({ pace, sources }: LogRepair): Origin[] {
+  const all = sources.map((source) => paced(source, pace));
+  return all.map((primary) => ({ primary, fallbacks: all.filter((each) => each !== primary) }));
+}
+
 async function recopy(task: RepairTask, origin: Origin): Promise<boolean> {
+  await recopySegment(recopyTaskOf(task, origin), task.file);
+  probe("repair copies whole segments");
+  return true;
+}
+
+export function recopyTaskOf(task: LogRepair, origin: Origin): RecopyTask {
   const { checkpoints, log } = task;
   const { partition, topic } = log;
   const isCompacted = mayHaveGaps(task);
   const beforeSwap = async (): Promise<void> => {
     await task.persistLogStarts(); // the new segment lacks what lies below the log start
     if (!isCompacted || !log.isOpen) return;
+    await log.compaction.notePurge(log.compaction.purgedBelow); // without an entry it follows the cleaner's checkpoint
     // The other replica may be less compacted, so the cleaner has to go over everything again.
     checkpoints.setCleanedUpTo(topic, partition, log.logStartOffset);
     await checkpoints.persistCleaned();
   };
-  await recopySegment({ ...task, ...origin, beforeSwap, isCompacted });
-  probe("repair copies whole segments");
-  return true;
+  return { ...task, ...origin, beforeSwap, isCompacted };
 }
 
-function mayHaveGaps({ checkpoints, log }: RepairTask): boolean {
+function mayHaveGaps({ checkpoints, log }: LogRepair): boolean {
   const { config, partition, topic } = log;
   return config.cleanupPolicy.includes("compact") || checkpoints.cleanedUpTo(topic, partition) !== null;
 }

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Disk, DiskFile } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
@@ -215,8 +215,8 @@ export class SealedSegment implements ReadableSegment {
    * Gives the files of a cleaning the next ending on their way: `.cleaned`, `.swap`, none. Goes on where a
    * DiskFault ended it.
    */
-  *moveOn(disk: Disk, from: SegmentFileState, to: SegmentFileState): Steps {
-    for (const file of this.files) {
+  *moveOn(disk: Disk, from: SegmentFileState, to: SegmentFileState, files: Iterable<DiskFile> = this.files): Steps {
+    for (const file of files) {
       if (!file.path.endsWith(from)) continue;
       yield* this.#rename(disk, file, file.path.slice(0, file.path.length - from.length) + to);
     }

@@ -20,6 +20,7 @@ import {
   LOG_START_FILE,
   OFFSET_CHECKPOINT_FILES,
   OffsetCheckpoint,
+  PURGED_FILE,
   RECOVERY_POINT_FILE,
   REPLICATION_FILE,
   formatOffsetCheckpoint,
@@ -369,6 +370,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   CRASH_NOTE_FILE,
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
+  PURGED_FILE,
   ...OFFSET_CHECKPOINT_FILES,
 ]);
 

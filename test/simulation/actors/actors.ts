@@ -5,6 +5,7 @@ import type { BatchSpan } from "../../../engine/core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../../engine/core/model/error_code.ts";
 import * as batch from "../../../engine/core/model/record_batch.ts";
 import { readRecords } from "../../../engine/core/model/records.ts";
+import type { RecordInput } from "../../../engine/core/model/records.ts";
 import { produceRequest, produceResponse } from "../../../engine/core/wire/api/00_produce.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/core/wire/api/08_offset_commit.ts";
@@ -79,6 +80,10 @@ abstract class Sender {
     if (!isSame) this.#sequences.clear();
   }
 
+  protected recordOf(value: string): string | RecordInput {
+    return this.keyBytes === 0 ? value : { key: Buffer.alloc(this.keyBytes, "k"), value: Buffer.from(value) };
+  }
+
   /** Retries until the record is acknowledged. Resolves to its offset, or -1 for DUPLICATE_SEQUENCE_NUMBER. */
   protected async send(
     partition: number,
@@ -88,8 +93,7 @@ abstract class Sender {
   ): Promise<number> {
     const baseSequence = this.#sequences.get(partition) ?? 0;
     const attributes = transactionalId === null ? 0 : batch.TRANSACTIONAL_BIT;
-    const record = this.keyBytes === 0 ? value : { key: Buffer.alloc(this.keyBytes, "k"), value: Buffer.from(value) };
-    const records = [makeBatch([record], { ...this.identity!, baseSequence, attributes })];
+    const records = [makeBatch([this.recordOf(value)], { ...this.identity!, baseSequence, attributes })];
     const body = {
       transactionalId,
       acks: -1,

@@ -5,6 +5,7 @@ import type { Machine } from "../machine.ts";
 import { DiskFiller } from "./disk_filler.ts";
 import { Housekeeper } from "./housekeeper.ts";
 import { Mover } from "./mover.ts";
+import { Purger } from "./purger.ts";
 import { Renewer } from "./renewer.ts";
 import { ShareReader } from "./share_reader.ts";
 
@@ -29,10 +30,11 @@ export interface MoreClientsOptions {
   readonly replicasMin: number;
   readonly hasShareGroups: boolean;
   readonly restart: (brokerId: number) => void;
+  readonly keepAway: (brokerId: number, ms: number) => void;
 }
 
 export function moreClients(options: MoreClientsOptions): StoryClient[] {
-  const { caller, filled, hasShareGroups, isOver, nodes, replicasMin, restart } = options;
+  const { caller, filled, hasShareGroups, isOver, keepAway, nodes, replicasMin, restart } = options;
   const housekeepers = (["delete", "compact"] as const).map((policy) => {
     const name = `${policy} keeper`;
     const keeper = new Housekeeper({ caller: caller(name), policy, brokers: nodes.length, replicasMin, restart });
@@ -41,6 +43,7 @@ export function moreClients(options: MoreClientsOptions): StoryClient[] {
   const filler = new DiskFiller(caller("filler"), filled, isOver);
   const mover = new Mover(caller("mover"), nodes.length, replicasMin);
   const renewer = new Renewer(caller("renewer"));
+  const purger = new Purger({ caller: caller("purger"), nodes, keepAway });
   const shares = new ShareReader(caller("shares"));
   return [
     ...(filled.length === 0 ? [] : [{ name: "filler", act: (chance: Chance) => filler.act(chance) }]),
@@ -48,5 +51,6 @@ export function moreClients(options: MoreClientsOptions): StoryClient[] {
     { name: "renewer", act: (chance) => renewer.act(chance) },
     ...(hasShareGroups ? [{ name: "shares", act: (chance: Chance) => shares.act(chance, chance.below(3)) }] : []),
     ...housekeepers,
+    { name: "purger", act: (chance) => purger.act(chance), check: () => purger.check() },
   ];
 }

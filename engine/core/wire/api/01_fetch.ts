@@ -133,6 +133,8 @@ export const fetchResponse = message({
         abortedTransactions: nullableArray({ producerId: int64(), firstOffset: int64() }),
         preferredReadReplica: int32({ versions: "11+", default: -1 }),
         records: nullableRecords(),
+        /** Beside a `divergingEpoch` at the log start: the follower has missed a tombstone or a transaction marker. */
+        mustStartOver: bool({ versions: "12+", default: false, tag: OWN_TAGS_FROM, ignorable: true }),
       }),
     }),
     nodeEndpoints: array(

@@ -12,6 +12,10 @@
  */
 import { array, int16, int32, int64, int8, message, string } from "../schema.ts";
 
+export const LATEST = -1;
+export const EARLIEST = -2;
+export const EARLIEST_LOCAL = -4;
+
 export const listOffsetsRequest = message({
   name: "ListOffsetsRequest",
   apiKey: 2,

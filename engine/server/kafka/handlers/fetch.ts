@@ -32,6 +32,7 @@ import { COLD_LOOKS_MAX, type PendingRead } from "../../../storage/segment/pendi
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";
+import { Impairment } from "../../../core/model/impairment.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
 import { ANSWER_NOW, parkFetch } from "../../../storage/partition/fetch_wait.ts";
@@ -94,6 +95,7 @@ interface Planned {
   readonly plan: FetchPlan | null;
   readonly partition: Partition | null;
   readonly diverging: EpochEnd | null;
+  readonly mustStartOver?: boolean;
   /** The broker to read from instead; null: this one. */
   readonly preferred: number | null;
 }
@@ -349,6 +351,7 @@ class FetchCall implements Reply {
     }
     const end = endOfLastFetched(partition, asked);
     if (end === "unknown") return failed(fetched, ErrorCode.OFFSET_OUT_OF_RANGE, partition);
+    if (end === "same" && this.#hasMissedPurge(partition, asked)) return this.#startOver(fetched, partition);
     const limit = Math.max(0, Math.min(asked.partitionMaxBytes, maxBytes));
     const preferred = this.#rack === "" || end !== "same"
       ? null
@@ -375,6 +378,23 @@ class FetchCall implements Reply {
     const { image } = this.#call.services.store;
     const name = partition?.topic ?? (this.#byId ? image.topicById(topicId)?.name : topic);
     return name === undefined || rights.allow(READ_TOPIC, name);
+  }
+
+  #hasMissedPurge(partition: Partition, { fetchOffset, lastFetchedEpoch }: AskedPartition): boolean {
+    if (this.#replicaId < 0) return false;
+    const isEmpty = lastFetchedEpoch === NO_EPOCH || fetchOffset <= partition.log.logStartOffset;
+    const offset = fetchOffset as Offset;
+    return !partition.admitsCopy({ brokerId: this.#replicaId, brokerEpoch: this.#brokerEpoch, offset, isEmpty });
+  }
+
+  /** Apache Kafka and earlier releases truncate to the log start, which has the same effect. */
+  #startOver(fetched: FetchPartition, partition: Partition): Planned {
+    const { impairment, logStartOffset: endOffset } = partition.log;
+    // The follower may have the last good copy of what is damaged here.
+    if (impairment === Impairment.DAMAGED) return failed(fetched, ErrorCode.KAFKA_STORAGE_ERROR, partition);
+    const diverging = { epoch: fetched.asked.lastFetchedEpoch as LeaderEpoch, endOffset };
+    const plan = this.#readNothing(partition);
+    return { fetched, errorCode: ErrorCode.NONE, plan, partition, diverging, preferred: null, mustStartOver: true };
   }
 
   #isHeldBack(partition: Partition): boolean {
@@ -508,7 +528,7 @@ class FetchCall implements Reply {
     if (this.#call.version < LEADER_HINT_SINCE) return answer;
     const currentLeader = isMisled(planned) ? this.#leaderOf(fetched) : undefined;
     if (currentLeader === undefined && diverging === null) return answer;
-    return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined };
+    return { ...answer, currentLeader, divergingEpoch: diverging ?? undefined, mustStartOver: planned.mustStartOver };
   }
 }
 

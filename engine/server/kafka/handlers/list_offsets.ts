@@ -15,7 +15,10 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError, describeError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
-import { listOffsetsRequest, listOffsetsResponse } from "../../../core/wire/api/02_list_offsets.ts";
+import { DEBUGGING_REPLICA_ID } from "../../../core/wire/api/01_fetch.ts";
+import {
+  EARLIEST, EARLIEST_LOCAL, LATEST, listOffsetsRequest, listOffsetsResponse,
+} from "../../../core/wire/api/02_list_offsets.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { ACT_IN_CLUSTER } from "../../security/needs.ts";
@@ -29,10 +32,7 @@ type Response = AnswerOf<typeof listOffsetsResponse>;
 type Asked = Request["topics"][number]["partitions"][number];
 type Answer = Response["topics"][number]["partitions"][number];
 
-const LATEST = -1;
-const EARLIEST = -2;
 const MAX_TIMESTAMP = -3;
-const EARLIEST_LOCAL = -4;
 const LATEST_TIERED = -5;
 const EARLIEST_PENDING_UPLOAD = -6;
 
@@ -107,6 +107,8 @@ function answerOne(
     return failed(asked, ErrorCode.UNSUPPORTED_VERSION);
   }
   const epoch = asked.currentLeaderEpoch as LeaderEpoch;
+  const stored = replicaId === DEBUGGING_REPLICA_ID ? storedOffset(topic, asked, call) : null;
+  if (stored !== null) return found(asked, -1, stored, -1, call);
   const partition = findLed(call.services, topic, asked.partitionIndex, epoch);
   if (typeof partition === "number") return failed(asked, partition);
   switch (timestamp) {
@@ -129,6 +131,15 @@ function answerOne(
     default:
       return searchByTime(asked, partition, isCommitted, call);
   }
+}
+
+/** Where the records of this replica begin or end, leader or not, for a broker that repairs its own. */
+function storedOffset(topic: string, { partitionIndex, timestamp }: Asked, call: Call): Offset | null {
+  if (call.services.access?.rightsOf(call).has(ACT_IN_CLUSTER) === false) return null;
+  const log = call.services.store.partitions.find(topic, partitionIndex)?.log;
+  if (log?.isOpen !== true) return null;
+  if (timestamp === EARLIEST_LOCAL) return log.front.missingBelow ?? log.localStartOffset;
+  return timestamp === LATEST ? log.logEndOffset : null;
 }
 
 async function findCopyEnd(asked: Asked, partition: Partition, call: Call): Promise<Answer> {

@@ -1,0 +1,133 @@
+import { probe } from "../../core/base/probes.ts";
+import { ErrorCode } from "../../core/model/error_code.ts";
+import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { scans } from "../../io/scans.ts";
+import { CleanedOutput } from "../cleaner/clean_output.ts";
+import { CleaningAborted } from "../cleaner/clean_pace.ts";
+import { REWRITE_BUFFER_BYTES } from "../cleaner/rewrite_segment.ts";
+import { segmentSettings } from "../log/log_segments.ts";
+import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
+import type { SealedSegment } from "../segment/sealed_segment.ts";
+import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
+import type { CopiedBatch } from "./copy_stream.ts";
+import { addCopied, recopyCommitted } from "./recopy.ts";
+import type { OpenTransactions, RecopyTask } from "./recopy.ts";
+import { originsOf, recopyTaskOf } from "./repair.ts";
+import type { LogRepair } from "./repair.ts";
+
+/**
+ * Copies the records that a log lacks below its first segment from another replica. The caller keeps compaction and
+ * moves away from the log. Rejects with NoGoodCopy, CleaningAborted or KafkaError.
+ */
+export async function restoreFront(repair: LogRepair): Promise<void> {
+  let failure = new NoGoodCopy("no other replica is in service");
+  for (const origin of originsOf(repair)) {
+    const copy = new FrontCopy(recopyTaskOf(repair, origin));
+    try {
+      return await copy.run();
+    } catch (error) {
+      if (!(error instanceof NoGoodCopy)) throw error;
+      failure = error;
+    } finally {
+      await copy.discardUnused();
+    }
+  }
+  throw failure;
+}
+
+interface Part {
+  readonly baseOffset: Offset;
+  readonly output: CleanedOutput;
+  sealed: SealedSegment | null;
+  isInLog: boolean;
+}
+
+/** Writes all missing segments first. They join the log newest first, so that no crash leaves a gap. */
+class FrontCopy {
+  readonly #task: RecopyTask;
+  readonly #to: Offset | null;
+  readonly #parts: Part[] = [];
+  readonly #open: OpenTransactions = new Map();
+
+  constructor(task: RecopyTask) {
+    this.#task = task;
+    this.#to = task.log.front.missingBelow;
+  }
+
+  async run(): Promise<void> {
+    const { environment, isCompacted, log, pace } = this.#task;
+    const [from, to] = [log.logStartOffset, this.#guard()];
+    await this.#requireSpace(from, to);
+    await pace.during(log.compaction.resumeSwap());
+    for await (const run of copyBatches({ ...this.#task, native: scans(), from, to, knowsLength: false })) {
+      this.#guard();
+      if (environment.gate.reason !== null) throw new DiskFault("repair", log.dir, "ENOSPC");
+      for (const copied of run) await this.#add(copied, from);
+      await this.#parts.at(-1)?.output.flush();
+    }
+    if (this.#parts.length === 0) await this.#begin(from);
+    await this.#seal(to);
+    // The other replica's front may have records whose tombstone or marker this one has removed.
+    if (isCompacted) await recopyCommitted(this.#task, this.#open);
+    for (const part of this.#parts.toReversed()) {
+      pace.check();
+      if (log.front.missingBelow === null) return;
+      part.isInLog = await log.front.prepend(part.sealed!);
+      if (!part.isInLog) throw new CleaningAborted("the log changed during its repair");
+    }
+    probe("repair restores the oldest segments");
+  }
+
+  async discardUnused(): Promise<void> {
+    for (const { isInLog, output, sealed } of this.#parts) {
+      if (!isInLog && !this.#task.log.sealedSegments.includes(sealed!)) await output.discard();
+    }
+  }
+
+  /** The segments may have been removed to free space, and each attempt would then fill the disk again. */
+  async #requireSpace(from: Offset, to: Offset): Promise<void> {
+    const { environment, isCompacted, log } = this.#task;
+    const bytes = isCompacted ? 0 : Math.round((log.sizeBytes * (to - from)) / Math.max(1, log.logEndOffset - to));
+    if ((await environment.disk.freeBytesSoon(log.dir)) - environment.gate.neededBytes >= bytes) return;
+    const advice = "free space, lower the topic's retention, or move this replica";
+    throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the disk has no room for about ${bytes} bytes: ${advice}`);
+  }
+
+  #guard(): Offset {
+    const { log, pace } = this.#task;
+    pace.check();
+    if (log.isOpen && this.#to !== null && log.front.missingBelow === this.#to) return this.#to;
+    throw new CleaningAborted("the log changed during its repair");
+  }
+
+  async #add(copied: CopiedBatch, from: Offset): Promise<void> {
+    const { baseOffset, lastOffset, sizeBytes } = copied.head;
+    if (this.#parts.length === 0) await this.#begin(Math.min(from, baseOffset) as Offset);
+    const last = this.#parts.at(-1)!;
+    const isFull = last.output.sizeBytes > 0 && last.output.sizeBytes + sizeBytes > this.#task.log.config.segmentBytes;
+    if (isFull || lastOffset - last.baseOffset > SEGMENT_OFFSET_SPAN_MAX) {
+      const { endOffset } = last.output;
+      const nextBase = lastOffset - endOffset > SEGMENT_OFFSET_SPAN_MAX ? baseOffset : endOffset;
+      await this.#seal(nextBase);
+      await this.#begin(nextBase);
+    }
+    addCopied(this.#parts.at(-1)!.output, copied, this.#open);
+  }
+
+  async #begin(baseOffset: Offset): Promise<void> {
+    const { environment, log } = this.#task;
+    const settings = { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false } as const;
+    const bufferBytes = REWRITE_BUFFER_BYTES;
+    const output = new CleanedOutput({ environment, dir: log.dir, baseOffset, settings, bufferBytes });
+    this.#parts.push({ baseOffset, output, sealed: null, isInLog: false });
+    await output.begin();
+  }
+
+  async #seal(nextOffset: Offset): Promise<void> {
+    const { log, pace } = this.#task;
+    const part = this.#parts.at(-1)!;
+    part.sealed = await part.output.seal(nextOffset, log.readableSegments[0]!.file);
+    for (const file of part.output.writtenFiles) await pace.during(file.sync());
+  }
+}

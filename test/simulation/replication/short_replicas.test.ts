@@ -1,0 +1,201 @@
+/** A replica whose oldest segments were removed fetches them again, and the others keep theirs. */
+import { expect, test } from "bun:test";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
+import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
+import { Chance } from "../../support/chance.ts";
+import { readSeen } from "../../support/clean_harness.ts";
+import { ClusterHarness } from "../cluster_harness.ts";
+import { removeOldestSegments } from "../file_damage.ts";
+import { TierHarness } from "../tier/tier_harness.ts";
+import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
+
+const ALL = [1, 2, 3];
+const VALUES = [..."abcdef"];
+const OFTEN = {
+  "log.initial.task.delay.ms": "100",
+  "log.retention.check.interval.ms": "200",
+  "log.cleaner.backoff.ms": "200",
+};
+/** Each batch has its own segment. */
+const TOPIC = { "internal.segment.bytes": "100", "retention.ms": "-1", "file.delete.delay.ms": "0" };
+
+function filled(configs = {}, replicas = ALL): ClusterHarness {
+  const harness = new ClusterHarness(1, 3, OFTEN);
+  harness.createTopic("t", [replicas], { ...TOPIC, ...configs });
+  for (const value of VALUES) harness.produce("t", value);
+  return harness;
+}
+
+/** `counts` has the number of segments that each broker loses while it is stopped. */
+function shorten(harness: ClusterHarness, counts: Record<number, number>): void {
+  const nodes = Object.keys(counts).map((id) => harness.node(Number(id)));
+  for (const node of nodes) harness.world.wait(node.stop());
+  for (const node of nodes) removeOldestSegments(node.disk, "t-0", counts[node.id]!);
+  harness.world.wait(Promise.all(nodes.map((node) => node.start())));
+}
+
+function problemsAt(harness: ClusterHarness, id: number): string[] {
+  return harness
+    .node(id)
+    .store!.problems.list(10)
+    .problems.flatMap(({ kind, reason }) => (kind === "log_damaged" ? [reason] : []));
+}
+
+function untilWhole(harness: ClusterHarness, ids = ALL): void {
+  harness.until(() => ids.every((id) => problemsAt(harness, id).length === 0));
+  harness.untilIsr("t", ids);
+}
+
+test("a follower restores its oldest segments, and serves them as the leader", () => {
+  const harness = filled();
+  shorten(harness, { 3: 3 });
+  expect(problemsAt(harness, 3)).toEqual([expect.stringContaining("lacks the segments with offsets 0 to 2")]);
+  untilWhole(harness);
+  harness.elect("t", 3);
+  harness.restart(3);
+  for (const id of ALL) expect(harness.valuesAt(id, "t")).toEqual(VALUES);
+  for (const id of ALL) harness.world.wait(harness.node(id).stop());
+  expect(harness.node(3).checkErrors()).toEqual([]);
+});
+
+test("a short leader refuses the missing offsets, and keeps its start until a replica that is down returns", () => {
+  const harness = filled({ "min.insync.replicas": "1" }, [1, 2]);
+  harness.world.wait(harness.node(2).stop());
+  shorten(harness, { 1: 2 });
+  harness.until(() => harness.isLed("t"));
+  harness.world.time.advance(10_000);
+  const partition = harness.node(1).store!.partitions.find("t", 0)!;
+  const errorAt = (offset: number) => partition.planRead(offset as Offset, 1_000, "uncommitted", true).errorCode;
+  expect([0, 1, 2].map(errorAt)).toEqual([ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.KAFKA_STORAGE_ERROR, 0]);
+  const listed = (timestamp: number) => {
+    const topics = [{ name: "t", partitions: [{ partitionIndex: 0, timestamp }] }];
+    const call = { request: listOffsetsRequest, response: listOffsetsResponse };
+    return harness.call(1, call, { replicaId: -1, isolationLevel: 0, topics }).topics[0]!.partitions[0]!;
+  };
+  expect([listed(-2).offset, listed(1).errorCode]).toEqual([0, ErrorCode.KAFKA_STORAGE_ERROR]);
+  const digests = { topic: "t", topicId: partition.topicId, partition: 0, from: 0, to: 6, perRecord: false };
+  const compared = harness.call(1, { request: replicaDigestsRequest, response: replicaDigestsResponse }, digests, 0);
+  expect(compared.errorMessage).toContain("the segments below offset 2 are missing");
+  harness.world.wait(harness.node(2).start());
+  untilWhole(harness, [1, 2]);
+  for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(VALUES);
+});
+
+test("only the records that every replica has lost are given up", () => {
+  const harness = filled();
+  shorten(harness, { 1: 4, 2: 2, 3: 3 });
+  untilWhole(harness);
+  for (const id of ALL) expect(harness.valuesAt(id, "t")).toEqual(VALUES.slice(2));
+});
+
+test("a sole replica starts at its first segment", () => {
+  const harness = filled({}, [1]);
+  shorten(harness, { 1: 2 });
+  harness.until(() => harness.logAt(1, "t").logStartOffset === 2);
+  expect(harness.valuesAt(1, "t")).toEqual(VALUES.slice(2));
+});
+
+test("an aborted transaction in the restored segments stays hidden", () => {
+  const harness = new ClusterHarness(2, 3, OFTEN);
+  harness.createTopic("t", [ALL], TOPIC);
+  harness.createTopic(STATE_TOPIC, [[1]], { "cleanup.policy": "compact" });
+  const producer = new TransactionSteps(harness, "x");
+  for (const value of ["aborted", "committed", "aborted later"]) {
+    producer.write("t", value);
+    producer.end(value === "committed");
+  }
+  harness.until(() => harness.logAt(3, "t").logEndOffset === 6);
+  harness.produce("t", "last");
+  shorten(harness, { 3: 5 });
+  untilWhole(harness);
+  harness.restart(3);
+  harness.elect("t", 3);
+  expect(readSeen(harness.logAt(3, "t"), "committed").map(({ value }) => value)).toEqual(["committed", "last"]);
+});
+
+test("a key does not come back from a replica that has not compacted its tombstone away", () => {
+  const harness = new ClusterHarness(3, 2, OFTEN);
+  const compacted = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "1" };
+  harness.createTopic("t", [[1, 2]], { ...TOPIC, ...compacted });
+  harness.world.wait(harness.node(1).stop());
+  harness.cluster.reconfigure(harness.node(1), { "log.cleaner.threads": "0" });
+  harness.world.wait(harness.node(1).start());
+  const write = (key: string, value: string | null) => {
+    harness.produce("t", { key: Buffer.from(key), value: value === null ? null : Buffer.from(value) });
+    harness.world.time.advance(500);
+  };
+  const keysAt = (id: number) => new Map(readSeen(harness.logAt(id, "t")).map(({ key, value }) => [key, value]));
+  for (const key of ["deleted", "a", "b"]) write(key, "1");
+  write("deleted", null);
+  for (const key of "cdef") write(key, "1");
+  expect([keysAt(1).has("deleted"), keysAt(2).has("deleted")]).toEqual([true, false]);
+  shorten(harness, { 2: 1 });
+  untilWhole(harness, [1, 2]);
+  expect([keysAt(2).get("deleted") ?? null, keysAt(2).get("a")]).toEqual([null, "1"]);
+});
+
+test("a tiered leader that has lost segments before their upload does not move the start past them", () => {
+  const harness = new TierHarness(4, [1, 2], { "local.retention.bytes": "100000", "internal.segment.bytes": "150" });
+  harness.bucket.onStep = () => "fail";
+  harness.write(6);
+  shorten(harness, { 2: 3 });
+  harness.elect("t", 2);
+  harness.bucket.onStep = () => 1;
+  harness.world.time.advance(10_000);
+  expect(harness.problemsAt(2).map(({ kind }) => kind)).toContain("remote_copy_failed");
+  harness.elect("t", 1);
+  harness.until(() => harness.log.tiering.copiedUpTo >= 3);
+  harness.elect("t", 2);
+  expect(harness.read()).toEqual(harness.written);
+});
+
+test("a disk without room for the segments is not filled with them", () => {
+  const harness = filled();
+  harness.node(3).limitDisk(1 << 20);
+  shorten(harness, { 3: 3 });
+  harness.until(() => problemsAt(harness, 3)[0]!.includes("the disk has no room for about"));
+  harness.node(3).limitDisk(Infinity);
+  untilWhole(harness);
+  expect(harness.valuesAt(3, "t")).toEqual(VALUES);
+});
+
+/** Crashes broker 3 before its disk call number `step` from now. False: `isOver` held before that. */
+function crashAt(harness: ClusterHarness, step: number, isOver: () => boolean): boolean {
+  const node = harness.node(3);
+  const { disk } = node;
+  const at = disk.points + step;
+  disk.plan = ({ index }) => {
+    if (index !== at) return "go";
+    if (step % 2 === 0) node.kill();
+    else node.powerOff(new Chance(step));
+    return "go";
+  };
+  harness.until(() => !node.isUp || isOver());
+  if (node.isUp) return false;
+  node.powerOn();
+  harness.world.wait(node.start());
+  return true;
+}
+
+test("a crash at any step of the repair loses nothing", () => {
+  for (let step = 0; ; step++) {
+    const harness = filled();
+    shorten(harness, { 3: 2 });
+    if (!crashAt(harness, step, () => problemsAt(harness, 3).length === 0)) return expect(step).toBeGreaterThan(15);
+    untilWhole(harness);
+    for (const id of ALL) expect(harness.valuesAt(id, "t"), `step ${step}`).toEqual(VALUES);
+  }
+}, 120_000);
+
+test("a crash at any step of retention is not taken for a loss", () => {
+  for (let step = 0; ; step++) {
+    // The other replica is down, so that nothing but the checkpoint explains the start.
+    const harness = filled({ "retention.ms": "7000" }, [3, 1]);
+    harness.world.wait(harness.node(1).stop());
+    harness.until(() => harness.world.time.nowMs > 6_500);
+    if (!crashAt(harness, step, () => harness.logAt(3, "t").sizeBytes === 0)) return expect(step).toBeGreaterThan(15);
+    expect(problemsAt(harness, 3), `step ${step}`).toEqual([]);
+  }
+}, 120_000);
