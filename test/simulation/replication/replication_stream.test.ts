@@ -4,6 +4,7 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import { TRANSACTIONAL_BIT } from "../../../engine/core/model/record_batch.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../engine/core/wire/api/1002_replica_stream.ts";
 import { makeBatch } from "../../support/log_harness.ts";
+import { CONTROLLER } from "../cluster.ts";
 import { PATIENT, PRODUCE, StreamHarness } from "../stream_harness.ts";
 import { END_TXN, STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
 import { decodeStreamFrame } from "../../../engine/core/wire/stream_frame.ts";
@@ -281,4 +282,15 @@ test("a held transactional request is verified again for a partition that has ap
   world.time.advance(50);
   harness.createTopic("new", [[1]]);
   expect(world.wait(written)).toEqual([[0], [0, 0]]);
+});
+
+test("every partition leaves the stream when its follower is removed from many ISRs at once", () => {
+  const harness = new StreamHarness();
+  const topics = [..."abcdefghijkl"];
+  for (const topic of topics) harness.createStreamed(topic);
+  harness.world.network.cut("n2", CONTROLLER);
+  for (const topic of topics) harness.untilIsr(topic, [1, 3]);
+  for (const topic of topics) harness.produce(topic, "missed");
+  harness.world.network.mendAll();
+  for (const topic of topics) harness.untilIsr(topic, [1, 2, 3]);
 });

@@ -158,8 +158,10 @@ export class LeaderStream implements FeedOwner {
     const entries: FrameEntry[] = [];
     let bytes = 0;
     let taken = 0;
-    while (taken < this.#changed.length && bytes < FRAME_BYTES) {
-      const feed = this.#changed[taken++]!;
+    // A detach may replace `#changed` with a shorter list.
+    const changed = this.#changed;
+    while (taken < changed.length && bytes < FRAME_BYTES) {
+      const feed = changed[taken++]!;
       feed.isChanged = false;
       if (!feed.isOpen) continue;
       if (!feed.isValid) {
@@ -177,7 +179,7 @@ export class LeaderStream implements FeedOwner {
       }
       if (feed.hasRecords) this.#backlog.add(feed);
     }
-    this.#changed = this.#changed.slice(taken);
+    this.#changed = changed.slice(taken);
     return entries;
   }
 
