@@ -184,12 +184,6 @@ export class Faults {
     this.#stop(node);
   }
 
-  keepAway(node: Machine, ms: number): void {
-    if (this.#isCalm) return;
-    this.#tell(`${node.name} is away for ${ms} ms`);
-    this.#isolate(node, ms);
-  }
-
   /** Heals all faults and stops injecting new ones. */
   end(): void {
     this.#isCalm = true;

@@ -349,6 +349,24 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     right: 'if (verdict.kind === "damaged")',
     wrong: "if (false)",
   },
+  "short-replica": {
+    what: "a replica without its oldest segments starts after them, and its followers delete theirs",
+    file: "engine/storage/log/recovery.ts",
+    right: "isTiered || isStartKnown ?",
+    wrong: "isTiered ?",
+  },
+  "own-clock": {
+    what: "a broker expires records by its own clock",
+    file: "engine/cluster/member/cluster_member.ts",
+    right: "hear(response.time)",
+    wrong: 'hear({ kind: "uncompared" })',
+  },
+  "missed-purge": {
+    what: "a follower goes on although the leader has purged a tombstone or marker that it lacks",
+    file: "engine/storage/partition/copying_followers.ts",
+    right: "offset < purgedBelow && !isEmpty && !continues",
+    wrong: "false",
+  },
   "second-registry": {
     what: "another registry can write to _schemas",
     file: "engine/storage/partition/partition.ts",

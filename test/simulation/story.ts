@@ -318,6 +318,7 @@ class Story {
     } else if (this.#chance.is(0.6)) {
       this.#hitOneMachine();
     }
+    if (!this.#endsInDamage && !this.#endsInRot) this.#playFinales(actors);
     for (const { check, name } of actors) if (check !== undefined) this.#waitFor(name, check());
     this.#comeToRest();
     this.#checkDirectories();
@@ -382,6 +383,15 @@ class Story {
       this.#play(actors);
     }
     this.#comeToRest();
+  }
+
+  #playFinales(actors: readonly StoryClient[]): void {
+    for (const { finale, name } of actors) {
+      if (finale === undefined) continue;
+      this.#settle();
+      this.#waitFor(name, finale(this.#chance));
+      this.#comeToRest();
+    }
   }
 
   #hitOneMachine(): void {
@@ -532,7 +542,7 @@ class Story {
         replicasMin: this.#replicasMin,
         hasShareGroups: this.#metadataVersion === undefined,
         restart: (id) => this.#faults.restart(nodes[id - 1]!),
-        keepAway: (id, ms) => this.#faults.keepAway(nodes[id - 1]!, ms),
+        tell: (line) => this.#tell(line),
       }).filter(({ name }) => this.#swarm.has(name)),
     ];
   }

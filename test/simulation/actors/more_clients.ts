@@ -2,6 +2,7 @@
 import type { Chance } from "../../support/chance.ts";
 import type { Caller } from "./caller.ts";
 import type { Machine } from "../machine.ts";
+import type { WholeNode } from "../whole_node.ts";
 import { DiskFiller } from "./disk_filler.ts";
 import { Housekeeper } from "./housekeeper.ts";
 import { Mover } from "./mover.ts";
@@ -14,12 +15,14 @@ export interface StoryClient {
   readonly act: (chance: Chance) => Promise<void>;
   /** Whether the client continues after the run has reached its operation count. */
   readonly goesOn?: () => boolean;
+  /** A fault of its own, once the cluster has recovered from the others. */
+  readonly finale?: (chance: Chance) => Promise<void>;
   /** A final check, run after the cluster has recovered. */
   readonly check?: () => Promise<void>;
 }
 
 export interface MoreClientsOptions {
-  readonly nodes: readonly Machine[];
+  readonly nodes: readonly WholeNode[];
   /** Creates a client with this name. */
   readonly caller: (name: string) => Caller;
   /** Whether clients must stop starting new operations. */
@@ -30,11 +33,11 @@ export interface MoreClientsOptions {
   readonly replicasMin: number;
   readonly hasShareGroups: boolean;
   readonly restart: (brokerId: number) => void;
-  readonly keepAway: (brokerId: number, ms: number) => void;
+  readonly tell: (line: string) => void;
 }
 
 export function moreClients(options: MoreClientsOptions): StoryClient[] {
-  const { caller, filled, hasShareGroups, isOver, keepAway, nodes, replicasMin, restart } = options;
+  const { caller, filled, hasShareGroups, isOver, nodes, replicasMin, restart, tell } = options;
   const housekeepers = (["delete", "compact"] as const).map((policy) => {
     const name = `${policy} keeper`;
     const keeper = new Housekeeper({ caller: caller(name), policy, brokers: nodes.length, replicasMin, restart });
@@ -43,7 +46,7 @@ export function moreClients(options: MoreClientsOptions): StoryClient[] {
   const filler = new DiskFiller(caller("filler"), filled, isOver);
   const mover = new Mover(caller("mover"), nodes.length, replicasMin);
   const renewer = new Renewer(caller("renewer"));
-  const purger = new Purger({ caller: caller("purger"), nodes, keepAway });
+  const purger = new Purger({ caller: caller("purger"), nodes, tell });
   const shares = new ShareReader(caller("shares"));
   return [
     ...(filled.length === 0 ? [] : [{ name: "filler", act: (chance: Chance) => filler.act(chance) }]),
@@ -51,6 +54,11 @@ export function moreClients(options: MoreClientsOptions): StoryClient[] {
     { name: "renewer", act: (chance) => renewer.act(chance) },
     ...(hasShareGroups ? [{ name: "shares", act: (chance: Chance) => shares.act(chance, chance.below(3)) }] : []),
     ...housekeepers,
-    { name: "purger", act: (chance) => purger.act(chance), check: () => purger.check() },
+    {
+      name: "purger",
+      act: (chance) => purger.act(chance),
+      finale: (chance) => purger.keepReplicaAway(chance),
+      check: () => purger.check(),
+    },
   ];
 }

@@ -1,25 +1,25 @@
 /**
- * Writes and deletes keys in transactions on a compacted topic whose tombstones and markers are purged within a second,
- * and keeps one replica after another away for longer than that.
+ * Writes and deletes keys in transactions on a compacted topic whose tombstones and markers are purged within a second.
  */
 import type { RecordInput } from "../../../engine/core/model/records.ts";
 import type { Chance } from "../../support/chance.ts";
 import { readSeen } from "../../support/clean_harness.ts";
 import { History, Violation } from "../history.ts";
-import type { Machine } from "../machine.ts";
+import { STATE_TOPIC } from "../transaction_steps.ts";
+import type { WholeNode } from "../whole_node.ts";
 import { TransactionalProducer } from "./actors.ts";
 import { createTopic, reassign, someBrokers } from "./admin.ts";
 import type { Caller } from "./caller.ts";
 
 const TOPIC = "purged";
-const AWAY_MS = 7_000;
-/** Transactions that go on while a replica is away, so that segments roll and the cleaner has work. */
-const ROUNDS = 6;
+/** Transactions go on while a replica is away, so that segments roll and the cleaner has work. */
+const ROUND_MS = 500;
+const ROUNDS_MAX = 12;
 
 export interface PurgerOptions {
   readonly caller: Caller;
-  readonly nodes: readonly Machine[];
-  readonly keepAway: (brokerId: number, ms: number) => void;
+  readonly nodes: readonly WholeNode[];
+  readonly tell: (line: string) => void;
 }
 
 /** The value `KEY` writes that key, and `-KEY` deletes it. */
@@ -46,7 +46,7 @@ export class Purger {
   }
 
   async act(chance: Chance): Promise<void> {
-    const { caller, keepAway, nodes } = this.#options;
+    const { caller, nodes } = this.#options;
     if (this.#replicas.length === 0) {
       this.#replicas = someBrokers(chance, nodes.length, 3);
       await createTopic(caller, TOPIC, [this.#replicas], {
@@ -58,18 +58,51 @@ export class Purger {
         "file.delete.delay.ms": "1000",
       });
     }
+    await this.#transact(chance);
     if (chance.is(0.1)) await reassign(caller, TOPIC, 0, (this.#replicas = someBrokers(chance, nodes.length, 3)));
-    const isAway = chance.is(0.3);
-    // The replica leaves in the middle of a transaction.
+  }
+
+  /** A broker is down from the middle of a transaction until the others have purged what follows. */
+  async keepReplicaAway(chance: Chance): Promise<void> {
+    const { caller, nodes, tell } = this.#options;
+    if (this.#replicas.length === 0) return;
+    const logOn = ({ store }: WholeNode) => store?.partitions.openedAt(TOPIC, 0)?.log;
+    await this.#transact(chance);
+    const replicas = nodes.filter((node) => logOn(node) !== undefined);
+    const states = nodes[0]!.store!.image.topic(STATE_TOPIC)?.partitions ?? [];
+    const isNeeded = ({ id }: WholeNode) =>
+      states.some((state) => state.replicas.length < 3 && state.replicas.includes(id));
+    if (replicas.every(isNeeded)) return;
+    const away = chance.one(replicas.filter((node) => !isNeeded(node)));
+    const left = Promise.withResolvers<number>();
+    let isAway = true;
     const leave = async (): Promise<boolean> => {
-      if (isAway) keepAway(chance.one(this.#replicas), chance.below(AWAY_MS));
+      tell(`${away.name} is away during a purge`);
+      const { logEndOffset } = logOn(away)!;
+      await away.stop();
+      left.resolve(logEndOffset);
       return true;
     };
-    await this.#transact(chance, leave);
-    for (let round = 0; isAway && round < ROUNDS; round++) {
-      await this.#transact(chance);
-      await caller.pause(AWAY_MS / ROUNDS / 2);
-    }
+    const writing = (async () => {
+      await this.#transact(chance, leave);
+      left.resolve(-1); // the transaction has failed before
+      for (;;) {
+        if (!isAway) return;
+        await Promise.all([this.#transact(chance), caller.pause(ROUND_MS)]);
+      }
+    })();
+    const endOffset = await left.promise;
+    const isPurged = () => replicas.some((node) => (logOn(node)?.compaction.purgedBelow ?? 0) > endOffset + 2);
+    // Clocks that are split evenly can delay a purge for longer than a run.
+    for (let round = 0; round < ROUNDS_MAX && !isPurged(); round++) await caller.pause(ROUND_MS);
+    isAway = false;
+    await Promise.all([away.start(), writing]);
+    if (chance.is(0.5)) return;
+    await caller.pause(chance.below(ROUND_MS));
+    const restarted = chance.one(replicas);
+    tell(`restart ${restarted.name}`);
+    await restarted.stop();
+    await restarted.start();
   }
 
   async #transact(chance: Chance, beforeEnd?: () => Promise<boolean>): Promise<void> {

@@ -17,6 +17,7 @@ import { RECOVERY_SEQUENCES } from "./recovery_sequences.ts";
 import { REGISTRY_SEQUENCES } from "./registry_sequences.ts";
 import { WholeHarness } from "../whole_harness.ts";
 import { STREAM_SEQUENCES } from "./stream_sequences.ts";
+import { WRONG_PEER_SEQUENCES } from "./wrong_peer_sequences.ts";
 
 const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 const PRODUCE_BY_NAME = 12;
@@ -332,6 +333,7 @@ export function runSequence(name: string): void {
   if (Object.hasOwn(RECOVERY_SEQUENCES, name)) return RECOVERY_SEQUENCES[name]!();
   if (Object.hasOwn(REGISTRY_SEQUENCES, name)) return REGISTRY_SEQUENCES[name]!();
   if (Object.hasOwn(STREAM_SEQUENCES, name)) return STREAM_SEQUENCES[name]!();
+  if (Object.hasOwn(WRONG_PEER_SEQUENCES, name)) return WRONG_PEER_SEQUENCES[name]!();
   if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
   // These sequences need flush.mode=os, in which a power loss drops acknowledged records from a replica.
   const mode = name === "kip-903" || name === "lost-last-replica" ? "os" : "commit";
