@@ -16,9 +16,6 @@ export type ClockDoubt =
   | { readonly kind: "jumped" | "differs"; readonly aheadMs: number }
   | { readonly kind: "unconfirmed" };
 
-/** After a suspension of all machines, a node's clock is right for a few heartbeats before the median is. */
-const AHEAD_MS_MAX = 10_000;
-
 interface Range {
   earliestMs: number;
   latestMs: number;
@@ -45,9 +42,6 @@ export class ExpiryClock {
   readonly #clock: Clocks;
   readonly #ownGuard: JumpGuard;
   #source: Source;
-  /** When the cluster's time was last heard without this node's clock being ahead of it. */
-  #notAheadAtMs = -Infinity;
-  #isFast = false;
 
   constructor(clock: Clocks, isInCluster = false) {
     this.#clock = clock;
@@ -68,26 +62,17 @@ export class ExpiryClock {
   /** For timestamps. What a slow clock stamps would expire early, and other brokers would reject that of a fast one. */
   stampMs(): TimestampMs {
     const [ownMs, clusterMs] = [this.#clock.wallMs(), this.#clusterLatestMs()];
-    const errorMs = this.#isFast ? Math.abs(clusterMs - ownMs) : clusterMs - ownMs;
-    return errorMs > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
+    return clusterMs > 0 && Math.abs(clusterMs - ownMs) > CORRECTION_MS_MAX ? (clusterMs as TimestampMs) : ownMs;
   }
 
-  /** What this node reports to its controller. */
+  /** The system clock. After a suspension of all machines, it is right for a few heartbeats before the median is. */
   ownMs(): TimestampMs {
     return this.#clock.wallMs();
   }
 
   hear(time: ClusterTime): void {
-    if (time.kind === "unknown") return;
-    if (time.kind === "between") this.#adopt(time);
-    else this.#source = { kind: "own" };
-    const nowMs = this.#clock.monotonicMs();
-    const isAhead = time.kind === "between" && this.#clock.wallMs() - this.#clusterLatestMs() > CORRECTION_MS_MAX;
-    if (!isAhead) this.#notAheadAtMs = nowMs;
-    this.#isFast = nowMs - this.#notAheadAtMs > AHEAD_MS_MAX;
-  }
-
-  #adopt(time: Range): void {
+    if (time.kind === "uncompared") this.#source = { kind: "own" };
+    if (time.kind !== "between") return;
     const clock = this.#clock;
     const nowMs = clock.monotonicMs();
     const offsets = { earliestMs: time.earliestMs - nowMs, latestMs: time.latestMs - nowMs };

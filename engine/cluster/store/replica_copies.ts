@@ -40,8 +40,11 @@ export async function storedElsewhereFrom(
   nodeId: number,
   log: Log,
 ): Promise<number | null> {
-  const others = image.topicById(log.topicId)?.partitions[log.partition]?.replicas.filter((id) => id !== nodeId);
-  if (others === undefined || others.some((id) => image.brokers.get(id)?.fenced !== false)) return null;
+  const state = image.topicById(log.topicId)?.partitions[log.partition];
+  const isDown = (id: number): boolean => image.brokers.get(id)?.fenced !== false;
+  // The replacement of a dead broker would otherwise wait for records that only this broker may have.
+  const others = state?.replicas.filter((id) => id !== nodeId && !(isDown(id) && state.removingReplicas.includes(id)));
+  if (others === undefined || others.some(isDown)) return null;
   let lowest = Infinity;
   for (const id of others) {
     const [start, end] = await Promise.all([EARLIEST_LOCAL, LATEST].map((which) => offsetOn(peers, id, log, which)));

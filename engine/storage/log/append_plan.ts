@@ -10,6 +10,7 @@ import { INT64_MAX } from "../../core/base/int64.ts";
 import { codecName } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
+import type { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { TimestampMs } from "../../core/model/offsets.ts";
@@ -53,6 +54,8 @@ export interface AppendRules {
   readonly config: LogConfig;
   readonly source: AppendSource;
   readonly nowMs: TimestampMs;
+  /** The system clock, where `nowMs` may be a cluster's time. A timestamp may be as far ahead as either allows. */
+  readonly expiry?: Pick<ExpiryClock, "ownMs">;
 }
 
 /**
@@ -177,9 +180,10 @@ function timestampErrorOf(scan: BatchScan, rules: AppendRules): string | null {
 export function timestampLimitError(
   earliest: number,
   latest: number,
-  { config, nowMs }: AppendRules,
+  { config, expiry, nowMs }: AppendRules,
 ): string | null {
-  if (latest > nowMs + config.messageTimestampAfterMaxMs) {
+  const aheadMs = latest - config.messageTimestampAfterMaxMs;
+  if (aheadMs > nowMs && aheadMs > (expiry?.ownMs() ?? nowMs)) {
     return `timestamp ${latest} is more than message.timestamp.after.max.ms ahead of ${nowMs}`;
   }
   const limit = config.messageTimestampBeforeMaxMs;

@@ -430,7 +430,8 @@ export class Log {
   }
 
   #clientRules(): AppendRules {
-    return { config: this.#config, source: "client", nowMs: this.#environment.clock.wallMs() };
+    const { clock, expiry } = this.#environment;
+    return { config: this.#config, source: "client", nowMs: clock.wallMs(), expiry };
   }
 
   /**
@@ -482,7 +483,7 @@ export class Log {
     const { clock, scan } = this.#environment;
     const head = records[0]!;
     const batchBytes = totalBytes(records);
-    const rules = { config: this.#config, source, nowMs: clock.wallMs() };
+    const rules = { config: this.#config, source, nowMs: clock.wallMs(), expiry: this.#environment.expiry };
     const early = refuseByHeader(head, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
     const reason = scanned?.readInto(scan) ?? scans().scanBatch(records, scan);

@@ -306,7 +306,10 @@ export class LogSegments {
         const isLoaded = segment === this.#active || (segment as SealedSegment).knowsLargest;
         const timestamp = isLoaded ? segment.largestTimestamp().timestamp : -1;
         // The store keeps the records, so a timestamp in the future need not keep them on this disk.
-        const isAhead = timestamp > bounds.nowMs && isOffloaded(bounds.config);
+        const isStored = timestamp > bounds.nowMs && isOffloaded(bounds.config);
+        // Nor need the stamp of a broker whose clock was wrong, which would keep all later segments too.
+        const isStamped = bounds.config.messageTimestampType === "LogAppendTime";
+        const isAhead = isStored || (isStamped && timestamp > bounds.nowMs + STAMP_AHEAD_MS_MAX);
         const known = timestamp >= 0 && !isAhead ? timestamp : modifiedMs.get(segment);
         if (known === undefined) unknown.push(segment);
         return (known ?? Infinity) as TimestampMs;
@@ -578,6 +581,9 @@ async function removeFiles(segment: SealedSegment, snapshot: DiskFile | null): P
   await segment.removeLater();
   await snapshot?.removeLater();
 }
+
+/** The clocks of healthy nodes differ by less. */
+const STAMP_AHEAD_MS_MAX = 3_600_000;
 
 /** Segments whose files are renamed before others have a turn: four files each. */
 const RENAMES_AT_ONCE = 32;

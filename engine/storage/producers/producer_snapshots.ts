@@ -1,4 +1,3 @@
-import { assert } from "../../core/base/assert.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
@@ -225,9 +224,10 @@ export class ProducerSnapshots {
   *markDeleted(offset: Offset): Steps<DiskFile | null> {
     if (!this.#offsets.includes(offset)) return null;
     const path = this.#path(offset);
-    assert((yield* step.stat(this.#disk, path)) !== null, "a snapshot file vanished", offset);
     const file = this.#written.get(offset) ?? this.#disk.file(path);
-    yield* step.rename(file, path + DELETED_SUFFIX);
+    // An operator may have removed it with its segment.
+    if ((yield* step.stat(this.#disk, path)) === null) file.moved(path + DELETED_SUFFIX);
+    else yield* step.rename(file, path + DELETED_SUFFIX);
     this.#offsets = this.#offsets.filter((each) => each !== offset);
     if (this.#checkpointed === offset) this.#checkpointed = null;
     this.#written.delete(offset);

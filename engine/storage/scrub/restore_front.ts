@@ -90,7 +90,7 @@ class FrontCopy {
     const { environment, isCompacted, log } = this.#task;
     const bytes = isCompacted ? 0 : Math.round((log.sizeBytes * (to - from)) / Math.max(1, log.logEndOffset - to));
     if ((await environment.disk.freeBytesSoon(log.dir)) - environment.gate.neededBytes >= bytes) return;
-    const advice = "free space, lower the topic's retention, or move this replica";
+    const advice = "free space, lower the topic's retention.bytes, or move this replica";
     throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the disk has no room for about ${bytes} bytes: ${advice}`);
   }
 

@@ -135,6 +135,7 @@ class Backup {
         .filter((log) => isKnown(image, log))
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
         .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
+      this.#refuseShort(image, logs);
       const isOvertaken = (log: SavedLog) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs);
       if (!(await Array.fromAsync(logs, isOvertaken)).includes(true)) {
         const directories = await Array.fromAsync(this.#node.directories, async (one) => ({
@@ -211,6 +212,21 @@ class Backup {
         if (damage !== undefined)
           throw new DataDirectoryError("DAMAGED", `No backup was made: ${damage.message}`, damage);
       }
+    }
+  }
+
+  /** A restored replica would take its first segment for the log's start, and pass that on to the others. */
+  #refuseShort(image: MetadataImage, logs: readonly SavedLog[]): void {
+    // After the copy, because a replica checkpoints its new start before retention deletes a segment.
+    const checkpoints = this.#node.checkpoints();
+    for (const log of logs) {
+      const { directory, partition, startOffset, topic } = log;
+      const start = checkpoints[directory]!.starts.get(topic, partition) ?? startOffset;
+      const replicas = image.topic(topic)!.partitions[partition]?.replicas ?? [];
+      if (start >= startOffset || replicas.length < 2 || isTiered(image, topic)) continue;
+      const loss = `${nameOf(log)} lacks the segments with offsets ${start} to ${startOffset - 1}`;
+      const remedy = "Start the broker if it is stopped, and wait until it has fetched them from another replica";
+      throw new DataDirectoryError("DAMAGED", `No backup was made: ${loss}. ${remedy}`);
     }
   }
 

@@ -315,7 +315,12 @@ class DirectoryChecker {
     });
     this.#eachLine(LOG_START_FILE, checkpoints.logStarts, (where, offset, extent) => {
       const isLocal = this.#options.isTiered?.(where.split(" ")[0]!) !== true;
-      if (offset > extent.logEnd || (this.#isClean && isLocal && offset < extent.firstBase)) {
+      const isShort = this.#isClean && isLocal && offset < extent.firstBase;
+      if (isShort && this.#options.isOfCluster === true) {
+        const loss = `${where} lacks the segments with offsets ${offset} to ${extent.firstBase - 1}`;
+        return `${loss}: keep this file and start the broker, which fetches them from another replica`;
+      }
+      if (offset > extent.logEnd || isShort) {
         return `log start of ${where} is ${offset}, its log spans ${extent.firstBase} to ${extent.logEnd}`;
       }
       return null;

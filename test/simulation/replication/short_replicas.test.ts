@@ -90,6 +90,47 @@ test("only the records that every replica has lost are given up", () => {
   for (const id of ALL) expect(harness.valuesAt(id, "t")).toEqual(VALUES.slice(2));
 });
 
+test("the replacement of a dead broker completes when the other replicas are short", () => {
+  const harness = filled({}, [1, 2]);
+  harness.node(2).kill();
+  harness.untilIsr("t", [1]);
+  shorten(harness, { 1: 2 });
+  harness.reassign("t", [1, 3]);
+  untilWhole(harness, [1, 3]);
+  expect(harness.valuesAt(3, "t")).toEqual(VALUES.slice(2));
+});
+
+test("retention passes segments that were removed from a running broker", () => {
+  const harness = filled({ "retention.ms": "10000" });
+  for (const id of ALL) removeOldestSegments(harness.node(id).disk, "t-0", 3);
+  harness.until(() => ALL.every((id) => harness.logAt(id, "t").sizeBytes === 0));
+  expect(harness.produce("t", "later").errorCode).toBe(0);
+});
+
+test("a coordinator that has handed its short partition over reports no problem with it", () => {
+  const harness = new ClusterHarness(5, 3, OFTEN);
+  harness.createTopic(STATE_TOPIC, [ALL], { "internal.segment.bytes": "200", "cleanup.policy": "compact" });
+  const ids = ["x", "y", "z"].map((id) => new TransactionSteps(harness, id).who.producerId);
+  for (const id of [3, 2, 1]) harness.world.wait(harness.node(id).stop());
+  removeOldestSegments(harness.node(1).disk, `${STATE_TOPIC}-0`, 1);
+  expect(harness.node(1).checkErrors()).toEqual([expect.stringContaining("lacks the segments with offsets 0 to")]);
+  const kinds = () =>
+    harness
+      .node(1)
+      .store!.problems.list(10)
+      .problems.map(({ kind }) => kind);
+  harness.world.wait(harness.node(1).start());
+  harness.until(() => kinds().includes("coordinator_not_loaded"));
+  // The repair is refused meanwhile, so that leadership moves first.
+  harness.node(1).limitDisk(1 << 20);
+  for (const id of [2, 3]) harness.world.wait(harness.node(id).start());
+  harness.until(() => harness.partition(STATE_TOPIC).leader > 1);
+  harness.node(1).limitDisk(Infinity);
+  harness.until(() => kinds().length === 0);
+  harness.elect(STATE_TOPIC, 1);
+  expect(new TransactionSteps(harness, "x").who.producerId).toBe(ids[0]!);
+});
+
 test("a sole replica starts at its first segment", () => {
   const harness = filled({}, [1]);
   shorten(harness, { 1: 2 });

@@ -4,6 +4,7 @@ import { offsetCommitRequest, offsetCommitResponse } from "../../../engine/core/
 import { offsetFetchRequest, offsetFetchResponse } from "../../../engine/core/wire/api/09_offset_fetch.ts";
 import { findCoordinatorRequest, findCoordinatorResponse } from "../../../engine/core/wire/api/10_find_coordinator.ts";
 import { readSeen } from "../../support/clean_harness.ts";
+import { NOW } from "../../support/log_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { TierHarness } from "../tier/tier_harness.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
@@ -19,6 +20,7 @@ const OFTEN = {
   "transaction.remove.expired.transaction.cleanup.interval.ms": "200",
 };
 const SMALL_SEGMENTS = { "internal.segment.bytes": "100" };
+const STAMPED = { ...SMALL_SEGMENTS, "message.timestamp.type": "LogAppendTime" };
 const ALL = [1, 2, 3];
 
 function problemsOf(harness: ClusterHarness, id: number): string[] {
@@ -64,11 +66,11 @@ describe.each(["in a running process", "from its start"])("a clock that is wrong
     harness.until(() => ALL.every((id) => harness.logAt(id, "t").logStartOffset === 3));
   });
 
-  test("stamps no records that expire at once", () => {
+  test.each([WEEKS_MS, -WEEKS_MS])("by %d ms stamps no records", (errorMs) => {
     const harness = new ClusterHarness(3, 3, OFTEN);
-    harness.createTopic("t", [ALL], { ...SMALL_SEGMENTS, "message.timestamp.type": "LogAppendTime" });
-    setClock(harness, 1, -WEEKS_MS);
-    for (const value of "abc") harness.produce("t", value);
+    harness.createTopic("t", [ALL], STAMPED);
+    setClock(harness, 1, errorMs);
+    for (const value of "abc") expect(Math.abs(harness.produce("t", value).logAppendTimeMs - NOW)).toBeLessThan(60_000);
     expectAllRecords(harness);
   });
 
@@ -146,6 +148,26 @@ test("the controller's clock alone deletes nothing", () => {
   harness.restart(1);
   expectAllRecords(harness);
   for (const id of ALL) expect(problemsOf(harness, id)).toEqual([]);
+});
+
+test("a stamp in the future does not stop retention", () => {
+  const harness = new ClusterHarness(9, 1, OFTEN);
+  harness.createTopic("t", [[1]], { ...STAMPED, "retention.ms": "10000" });
+  for (const errorMs of [WEEKS_MS, 0]) {
+    for (const machine of [harness.node(1), ...harness.cluster.controllers]) machine.jumpClock(errorMs);
+    harness.until(() => Math.abs(harness.node(1).store!.clock.wallMs() - NOW - errorMs) < 60_000);
+    expect(harness.produce("t", "a").logAppendTimeMs).toBeGreaterThan(NOW + errorMs);
+    harness.node(1).disk.setModifiedMs(harness.logAt(1, "t").readableSegments[0]!.file.path, NOW);
+  }
+  harness.world.time.advance(1_000);
+  expect<number>(harness.logAt(1, "t").logStartOffset).toBe(0);
+  harness.until(() => harness.logAt(1, "t").logStartOffset === 2);
+});
+
+test("records are accepted right after all machines have resumed from a suspension", () => {
+  const harness = withRecords(10);
+  for (const machine of harness.cluster.machines) machine.jumpClock(WEEKS_MS);
+  expect(harness.produce("t", { value: Buffer.from("d"), timestamp: NOW + WEEKS_MS }).errorCode).toBe(0);
 });
 
 test("a jump of all clocks delays deletion", () => {

@@ -1,6 +1,6 @@
 /** Copies of a node that an operator starts beside the original. test/simulation/nodes/copies.test.ts has more kinds. */
 import { expect, test } from "bun:test";
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { command } from "../../support/backup/world.ts";
 import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS, machines } from "../../support/node/machines.ts";
@@ -36,6 +36,30 @@ test(
     expect((await millrace([...advice!.split(" "), backups, inspected!.dir])).code).toBe(0);
     await inspected!.start();
     expect(await inspected!.says(ALL)).toBe("before\n");
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "no backup is made of a replica without its oldest segment until the broker has fetched it again",
+  async () => {
+    const [first, second, third] = [machine(), machine(), machine()];
+    await first.start();
+    for (const node of [second, third]) await node.start(...first.join);
+    await first.untilVoters(1, 2, 3);
+    await first.says("topics --create --topic orders --replica-assignment 1:2 --config segment.ms=1");
+    for (const value of "abc") await first.says("produce --topic orders", `${value}\n`);
+    await second.program!.stop();
+    const folder = `${second.dir}/orders-0`;
+    for (const name of readdirSync(folder)) if (name.startsWith("0".repeat(20))) rmSync(`${folder}/${name}`);
+    const backup = () => millrace(["backup", second.dir, `${second.dir}-backups`]);
+    const refused = await backup();
+    expect(refused.code).toBe(1);
+    expect(refused.error).toContain("No backup was made: orders-0 lacks the segments with offsets 0 to 0");
+
+    await second.start();
+    await first.until("cluster compare", /1 equal, 0 different, 0 not fully compared/);
+    expect((await backup()).code).toBe(0);
   },
   TIMEOUT_MS,
 );

@@ -33,13 +33,6 @@ test("a wrong clock among three is outvoted for good", () => {
   for (const ms of [0, 3 * JUMP_HOLD_MS]) expect(after(ms)).toEqual({ ...RIGHT, doubt: "differs" });
 });
 
-test("a clock that jumps ahead stamps until the others have had time to jump too", () => {
-  const { after, errors } = cluster([1, 2, 3], { 1: 0, 2: 0, 3: 0 });
-  after(0);
-  errors[1] = WEEK_MS;
-  expect([2_000, 20_000].map((ms) => after(ms).stamp)).toEqual([WEEK_MS, 0]);
-});
-
 test("of two clocks that never agreed, each decision takes the one that deletes less", () => {
   const { after, errors } = cluster([1, 2], { 1: -WEEK_MS, 2: 0 });
   expect(after(2 * JUMP_HOLD_MS)).toEqual({ earliest: -WEEK_MS, latest: 0, stamp: 0, doubt: "differs" });

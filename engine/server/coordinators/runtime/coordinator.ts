@@ -323,6 +323,7 @@ export class Coordinator<S extends StateMachine> {
     if (this.#keptCount !== null) yield { kind: "config_not_in_force", reason: this.#growthReason, topic };
     for (const partition of new Set([...this.#failures.keys(), ...this.#retries.keys()])) {
       if (this.#slots.get(partition)?.shard.isLoaded === true) continue;
+      if (this.#options.store.partitions.openedAt(topic, partition)?.isFollowing === true) continue;
       const reason = this.#failures.get(partition)?.error.message ?? "it is about to be loaded again";
       yield { kind: "coordinator_not_loaded", reason, topic, partition };
     }
