@@ -3,11 +3,13 @@
  * the Nth system call of each kind that changes the disk.
  */
 import { afterAll, afterEach, describe, expect, test } from "bun:test";
-import { closeSync, mkdtempSync, openSync, rmSync, statfsSync, unlinkSync, writeSync } from "node:fs";
+import { mkdtempSync, rmSync, unlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LoopFileSystem, whyNoLoopDevices } from "../../support/programs/block_device.ts";
-import { Load, type LoadOptions } from "../../support/programs/load.ts";
+import { faultLoad } from "../../support/programs/fault_load.ts";
+import { fillDisk, resumesAfterFullDisk } from "../../support/programs/full_disk.ts";
+import { Load } from "../../support/programs/load.ts";
 import { Millrace, problemsIn } from "../../support/programs/millrace.ts";
 import { EndedEarly, hasProgram, Program } from "../../support/programs/process.ts";
 import { SeededRandom, seedFromEnvironment } from "../../support/programs/seeded_random.ts";
@@ -33,72 +35,12 @@ afterAll(() => {
   for (const root of roots) rmSync(root, { recursive: true, force: true });
 });
 
-function options(random: SeededRandom, onStorageError: "retry" | "end"): LoadOptions {
-  return {
-    topics: [
-      { name: "plain", partitions: 2, configs: {} },
-      { name: "rolled-often", partitions: 1, configs: { "segment.ms": "50" } },
-      // Reserved whole and cut at each roll, also where a slow device lets the journal take the other logs' syncs.
-      { name: "reserved", partitions: 1, configs: { "segment.ms": "50", "segment.bytes": "1048576", "preallocate": "true" } },
-    ],
-    idempotentProducers: 2,
-    plainProducers: 1,
-    inFlightMax: 5,
-    recordsPerBatchMax: 10,
-    valueBytesMax: 2_000,
-    random,
-    pauseMs: 1,
-    onStorageError,
-  };
-}
-
-function freeBytes(dir: string): number {
-  const { bavail, bsize } = statfsSync(dir);
-  return bavail * bsize;
-}
-
-/** Leaves about `bytes` free on the file system of `dir`; 0: not a block. */
-function fillDisk(dir: string, bytes: number): string {
-  const filler = join(dir, "filler");
-  const descriptor = openSync(filler, "w");
-  const chunk = new Uint8Array(1 << 20);
-  try {
-    while (freeBytes(dir) > bytes) writeSync(descriptor, chunk);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
-  } finally {
-    closeSync(descriptor);
-  }
-  return filler;
-}
-
 describe.skipIf(WHY_NO_LOOP !== null)("a full disk", () => {
   for (const [name, leftBytes] of [["nearly full", 100 << 20], ["full to the last block", 0]] as const) {
     test(`${name}: produce is refused, reading goes on, and it resumes by itself`, async () => {
       const fileSystem = LoopFileSystem.make("600M");
       try {
-        const dataDir = join(fileSystem.mountPoint, "data");
-        const load = new Load(options(new SeededRandom(SEED), "retry"));
-        const broker = await Millrace.start({ dataDir });
-        await load.createTopics(broker.port);
-        const running = load.run(broker.port);
-        await until("some records", () => load.acknowledgedRecords > 500);
-        const filler = fillDisk(fileSystem.mountPoint, leftBytes);
-        await until("a refusal", () => load.storageErrors > 0);
-        expect(broker.hasExited).toBe(false);
-        const refusedAt = load.acknowledgedRecords;
-        expect(await countReadable(broker.port, load)).toBeGreaterThan(0);
-        unlinkSync(filler);
-        await until("produce to resume", () => load.acknowledgedRecords > refusedAt + 500);
-        load.stop();
-        await running;
-        await load.settle(broker.port);
-        expect(await load.verify(broker.port, true), `seed ${SEED}`).toEqual([]);
-        await broker.stop();
-        expect(await problemsIn(dataDir)).toBe("");
-        const again = await Millrace.start({ dataDir });
-        expect(await load.verify(again.port, true), `seed ${SEED}`).toEqual([]);
-        await again.stop();
+        await resumesAfterFullDisk(fileSystem.mountPoint, leftBytes, faultLoad(new SeededRandom(SEED), "retry"));
       } finally {
         await Program.killAll();
         fileSystem.remove();
@@ -110,7 +52,7 @@ describe.skipIf(WHY_NO_LOOP !== null)("a full disk", () => {
     const fileSystem = LoopFileSystem.make("600M");
     try {
       const dataDir = join(fileSystem.mountPoint, "data");
-      const load = new Load(options(new SeededRandom(SEED), "end"));
+      const load = new Load(faultLoad(new SeededRandom(SEED), "end"));
       const broker = await Millrace.start({ dataDir });
       await load.createTopics(broker.port);
       const running = load.run(broker.port);
@@ -131,12 +73,6 @@ describe.skipIf(WHY_NO_LOOP !== null)("a full disk", () => {
   }, TIMEOUT_MS);
 });
 
-/** How many partitions answer a reader. */
-async function countReadable(port: number, load: Load): Promise<number> {
-  const ends = await load.endOffsets(port);
-  return ends.filter((end) => end > 0).length;
-}
-
 /**
  * `strace -D` stays out of the way: the broker is our child, and signals reach it. Not with --seccomp-bpf,
  * under which strace 6.1 injects errors but no signals.
@@ -150,7 +86,7 @@ describe.skipIf(WHY_NO_STRACE !== null)("a disk that fails", () => {
   for (const rule of ["fdatasync:error=EIO:when=15+", "fdatasync:error=EIO:when=9", "pwrite64,pwritev:error=EIO:when=30"]) {
     test(`${rule}: no false answer, the rest can be read, and a restart has all`, async () => {
       const dataDir = newDir();
-      const load = new Load(options(new SeededRandom(SEED), "end"));
+      const load = new Load(faultLoad(new SeededRandom(SEED), "end"));
       const first = await Millrace.start({ dataDir });
       await load.createTopics(first.port);
       await first.stop();
@@ -201,7 +137,7 @@ describe.skipIf(WHY_NO_STRACE !== null)("death at the Nth call", () => {
     test(`${call}: nothing acknowledged is lost, whichever N`, async () => {
       const dataDir = newDir();
       const random = new SeededRandom(SEED);
-      const load = new Load(options(random, "end"));
+      const load = new Load(faultLoad(random, "end"));
       const topics = new TopicHistory({ areWritten: true });
       const first = await Millrace.start({ dataDir });
       await load.createTopics(first.port);
