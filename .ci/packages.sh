@@ -2,7 +2,7 @@
 
 # Installs the Debian packages that the tier needs. Without root, the checks say what is missing.
 install_packages() {
-  local missing=()
+  local missing=() needs_lists=false
   command -v kcat >/dev/null || missing+=(kcat)
   command -v strace >/dev/null || missing+=(strace)
   command -v mkfs.xfs >/dev/null || missing+=(xfsprogs)
@@ -14,6 +14,10 @@ install_packages() {
     command -v chromium >/dev/null || missing+=(chromium)
     command -v aarch64-linux-gnu-gcc >/dev/null || missing+=(gcc-aarch64-linux-gnu)
     command -v qemu-aarch64 >/dev/null || missing+=(qemu-user)
+    command -v qemu-system-x86_64 >/dev/null || missing+=(qemu-system-x86)
+    command -v dmsetup >/dev/null || missing+=(dmsetup)
+    # The guest's kernel is not installed: the check unpacks the newest 6.12 in apt's lists into its cache.
+    is_selected "$guest_step" && needs_lists=true
     # The image is built with podman, and the chart runs in a Kubernetes on containerd.
     command -v podman >/dev/null || missing+=(podman netavark aardvark-dns)
     command -v runc >/dev/null || missing+=(runc)
@@ -30,9 +34,9 @@ install_packages() {
     [ -e /usr/include/openssl/ssl.h ] || missing+=(libssl-dev)
     [ -e /usr/include/rapidjson/document.h ] || missing+=(rapidjson-dev)
   fi
-  [ ${#missing[@]} -eq 0 ] && return
+  [ ${#missing[@]} -eq 0 ] && ! $needs_lists && return
   if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
-    say "installing ${missing[*]}"
+    [ ${#missing[@]} -eq 0 ] || say "installing ${missing[*]}"
     local patience=(-o Acquire::Retries=5 -o DPkg::Lock::Timeout=120)
     { apt-get "${patience[@]}" update -qq &&
       DEBIAN_FRONTEND=noninteractive apt-get "${patience[@]}" install -y -qq --no-install-recommends "${missing[@]}"; } \
