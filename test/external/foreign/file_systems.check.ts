@@ -67,7 +67,7 @@ test(
     const { code, output } = await runInGuest(command, {
       kernel: await obtainDebianKernel(),
       // The file systems ask for their checksum by name, so it is not among their dependencies.
-      modules: ["crc32c_generic", "loop", "dm-mod", ...Object.keys(FILE_SYSTEMS)],
+      modules: ["crc32c_generic", "loop", "dm-mod", "dm-delay", ...Object.keys(FILE_SYSTEMS)],
       shared: [dirname(process.execPath), dirname(entry), ROOT],
       cwd: ROOT,
       env: { ...Object.fromEntries(jitOptions), MILLRACE_ENTRY: entry, MILLRACE_SEED: String(seedFromEnvironment()) },

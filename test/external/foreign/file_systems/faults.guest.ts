@@ -16,7 +16,7 @@ import { Program } from "../../../support/programs/process.ts";
 import { SeededRandom, seedFromEnvironment } from "../../../support/programs/seeded_random.ts";
 import { until } from "../../../support/programs/until.ts";
 import { Records } from "./records.ts";
-import { FILE_SYSTEMS, Volume } from "./volume.ts";
+import { FILE_SYSTEMS, Volume, unwrittenBytes } from "./volume.ts";
 import type { FileSystemType } from "./volume.ts";
 
 const TOPIC = "jobs";
@@ -96,8 +96,11 @@ describe.each(Object.keys(FILE_SYSTEMS) as FileSystemType[])("%s", (type) => {
 
   test("records that are acknowledged after a failed fsync and a restart reach the device", async () => {
     const broker = await startWithRecord();
+    const preallocatedBytes = await unwrittenBytes(segment);
     await volume.failPreallocated(segment);
     await expectRefusal(broker, `stage=sync path=${segment} code=EIO`);
+    // Otherwise the test would pass even if recovery did not evict the failed pages.
+    if (type === "ext4") expect(await unwrittenBytes(segment)).toBe(preallocatedBytes);
     await volume.repair();
     await expect(broker.stop()).rejects.toThrow("not closed cleanly");
     await writeMoreAndStop(await start());

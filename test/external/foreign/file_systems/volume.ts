@@ -14,12 +14,30 @@ export type FileSystemType = keyof typeof FILE_SYSTEMS;
 const SECTOR_BYTES = 512;
 /** XFS needs 300 MiB. */
 const SECTORS = (400 << 20) / SECTOR_BYTES;
+/**
+ * A real device reports an error some time after the request. If the error comes while the request is still being
+ * submitted, ext4 in Linux 6.12 marks the extent as written all the same, and a plain rewrite of its pages succeeds.
+ */
+const ERROR_DELAY_MS = 200;
 /** A line of `filefrag -v`: number, range in the file, range on the device, length, and flags. */
 const UNWRITTEN_EXTENT = /^ *\d+: *\d+\.\. *\d+: *(\d+)\.\. *\d+: *(\d+):.*\bunwritten\b/gm;
 
 interface Sectors {
   readonly start: number;
   readonly count: number;
+}
+
+async function unwrittenExtents(path: string): Promise<Sectors[]> {
+  const { stdout } = await mustRun(["filefrag", "-v", `-b${SECTOR_BYTES}`, path]);
+  return [...stdout.matchAll(UNWRITTEN_EXTENT)].map(([, start, count]) => ({
+    start: Number(start),
+    count: Number(count),
+  }));
+}
+
+/** How much of a file has blocks that read as zeros, whatever the device holds there. */
+export async function unwrittenBytes(path: string): Promise<number> {
+  return (await unwrittenExtents(path)).reduce((sum, { count }) => sum + count * SECTOR_BYTES, 0);
 }
 
 export class Volume {
@@ -29,6 +47,8 @@ export class Volume {
   readonly #loop: string;
   readonly #name: string;
   readonly #device: string;
+  /** The name of a second device, on which every request fails. */
+  readonly #brokenName: string;
 
   static async make(type: FileSystemType): Promise<Volume> {
     const root = mkdtempSync(join(tmpdir(), "millrace-volume-"));
@@ -38,8 +58,9 @@ export class Volume {
     await mustRun([`mkfs.${type}`, "-q", ...FILE_SYSTEMS[type].mkfsFlags, image]);
     const volume = new Volume(type, root, (await mustRun(["losetup", "--find", "--show", image])).stdout.trim());
     await mustRun(["dmsetup", "create", volume.#name], { input: volume.#table([]) });
+    await mustRun(["dmsetup", "create", volume.#brokenName], { input: `0 ${SECTORS} error\n` });
     // The guest has no udev.
-    await mustRun(["dmsetup", "mknodes", volume.#name]);
+    await mustRun(["dmsetup", "mknodes"]);
     mkdirSync(volume.mountPoint);
     await volume.#mount();
     return volume;
@@ -52,16 +73,16 @@ export class Volume {
     this.#loop = loop;
     this.#name = basename(root);
     this.#device = `/dev/mapper/${this.#name}`;
+    this.#brokenName = `${this.#name}-broken`;
   }
 
   /** Fails the blocks that a file has preallocated. The file system's own metadata is spared, so it stays writable. */
   async failPreallocated(path: string): Promise<void> {
-    const { stdout } = await mustRun(["filefrag", "-v", `-b${SECTOR_BYTES}`, path]);
     const failing: Sectors[] = [];
-    for (const [, start, count] of stdout.matchAll(UNWRITTEN_EXTENT)) {
-      failing.push({ start: await this.#deviceSector(Number(start)), count: Number(count) });
+    for (const { start, count } of await unwrittenExtents(path)) {
+      failing.push({ start: await this.#deviceSector(start), count });
     }
-    if (failing.length === 0) throw new Error(`${path} has no preallocated blocks:\n${stdout}`);
+    if (failing.length === 0) throw new Error(`${path} has no preallocated blocks`);
     await this.#setFailing(failing);
   }
 
@@ -82,7 +103,7 @@ export class Volume {
 
   async remove(): Promise<void> {
     await mustRun(["umount", this.mountPoint]);
-    await mustRun(["dmsetup", "remove", this.#name]);
+    await mustRun(["dmsetup", "remove", this.#name, this.#brokenName]);
     await mustRun(["losetup", "--detach", this.#loop]);
     rmSync(this.#root, { recursive: true });
   }
@@ -114,7 +135,7 @@ export class Volume {
     };
     for (const { start, count } of failing.toSorted((left, right) => left.start - right.start)) {
       passUpTo(start);
-      table += `${start} ${count} error\n`;
+      table += `${start} ${count} delay /dev/mapper/${this.#brokenName} ${start} ${ERROR_DELAY_MS}\n`;
       at = start + count;
     }
     passUpTo(SECTORS);
