@@ -47,7 +47,7 @@ cpu_seconds() { awk -v ticks="$(getconf CLK_TCK)" '{ printf "%d", ($16 + $17) / 
 # Only against hanging: on a busy machine a step takes several times as long as on an idle one.
 STEP_SECONDS_MAX=$(size 3000 43200)
 
-is_selected() { [[ "$1" == *"$only"* ]]; }
+is_selected() { [[ "$1" == *"$only"* && "$1" != "$except" ]]; }
 
 # step NAME COMMAND...: runs it, shows what it said, and notes what `bun test` counted.
 # No step is repeated. Only a download or the start of a third-party server is, by test/support/programs/retry.ts.
@@ -122,6 +122,7 @@ report_and_exit() {
   done <"$results"
   echo
   cat "$logs"/*.txt 2>/dev/null | sed -n '/^skipped: /p' | sort -u
+  [ -z "$except" ] || echo "left out by MILLRACE_EXCEPT: $except"
   (IFS=,; echo "seconds: ${times[*]+"${times[*]}"}; $SECONDS in all")
   while read -r _ fails _ name; do
     [ "$fails" -eq 0 ] || { echo "failed: $name"; reasons "$(log_of "$name")"; }

@@ -18,6 +18,8 @@ jobs:
     timeout-minutes: 150
     env:
       TIER: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--all' || '' }}
+      # Ubuntu's apt has no Debian kernel, so the next job runs this step.
+      MILLRACE_EXCEPT: file systems under debian's kernel
     steps:
       - uses: actions/checkout@v4
         with:
@@ -36,6 +38,16 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       # The fault checks need root for loop devices and network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run "$TIER"
+
+  file-systems:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    # Debian 12. QEMU emulates the machine, so the container needs no privileges.
+    container: node:22-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/run "file systems under debian's kernel"
 
   macos:
     runs-on: macos-15

@@ -58,13 +58,13 @@ describe("npm test", () => {
 
 describe(".ci/run", () => {
   /** Every step succeeds at once, except the one that gives npm the arguments `failing`, which runs `failure`. */
-  async function runSchedule(args: readonly string[], failing = "", failure = "false") {
+  async function runSchedule(args: readonly string[], failing = "", failure = "false", except = "") {
     const cwd = project([".ci"], {
       ".ci/packages.sh": "install_packages() { :; }; install_npm_packages() { :; }",
       "bin/npm": `#!/bin/sh\n[ "$*" != "${failing}" ] || { ${failure}; }`,
       "node_modules/.bin/bun": "#!/bin/sh",
     });
-    const env = { PATH: `${cwd}/bin:${process.env["PATH"]}`, TMPDIR: cwd };
+    const env = { PATH: `${cwd}/bin:${process.env["PATH"]}`, TMPDIR: cwd, MILLRACE_EXCEPT: except };
     const { code, stdout } = await run(["bash", ".ci/run", ...args], { cwd, env });
     const steps = [...stdout.matchAll(/^-- (.*): begins$/gm)].map((match) => match[1]!);
     return { code, steps, stdout };
@@ -102,6 +102,12 @@ describe(".ci/run", () => {
     expect(gate.steps).not.toContain("kubernetes");
     expect(all.steps).toEqual(expect.arrayContaining([...gate.steps, "kubernetes"]));
     expect(new Set(all.steps).size).toBe(all.steps.length);
+  });
+
+  test("MILLRACE_EXCEPT leaves out one step, and the summary says so", async () => {
+    const { code, steps, stdout } = await runSchedule(["disk faults"], "", "false", "disk faults");
+    expect([code, steps]).toEqual([0, ["bundle", "disk faults on network threads", "unlisted skips"]]);
+    expect(stdout).toContain("left out by MILLRACE_EXCEPT: disk faults\n");
   });
 
   test.each(["--al", "no such step"])("refuses %p", async (word) => {
