@@ -228,12 +228,10 @@ export class DirectoryCheckpoints {
   }
 
   async #persist(file: CheckpointFile): Promise<void> {
-    for (;;) {
-      await file.writing;
-      if (!file.isStale) return;
-      await this.#writeLater(file);
-      if (file.failure !== null) throw file.failure;
-    }
+    await file.writing; // it may lack the caller's change
+    // Another caller may have begun the next write by now, and this one then waits for that.
+    await this.#writeLater(file);
+    if (file.failure !== null) throw file.failure;
   }
 
   writeHighWatermarks(): Promise<void> {
