@@ -109,6 +109,7 @@ const SHORT_METADATA_LOG = {
 /** Segments hold only a few batches, so that truncations and power losses coincide with rolls. */
 const SHORT_SEGMENTS = { "internal.segment.bytes": "500" };
 const DAMAGE_MESSAGE = /^(a log is damaged|the journal has corrupt blocks)/;
+const SHORT_LOG = /lacks the segments with offsets/;
 const SETTLE_MS = 3_000;
 /** The number of additional operations after a disk was damaged. */
 const LATER_OPERATIONS = 40;
@@ -159,6 +160,8 @@ class Story {
   readonly #endsInRot: boolean;
   /** The machines that may report damage. On any other, it is a false alarm or the engine's own doing. */
   #damaged: readonly Machine[] = [];
+  /** Retention frees a disk that is too full for the checkpoint, and after a crash that looks like a loss. */
+  readonly #staleStarts = new Set<string>();
   #flipped: readonly Rot[] = [];
   readonly #tier: StoryTier | null;
   readonly #replicasMin: number;
@@ -281,7 +284,10 @@ class Story {
     const warn: Logger["warn"] = (message, fields) => {
       log(message, fields);
       const line = `${message} ${JSON.stringify(fields)}`;
-      const isFalseAlarm = DAMAGE_MESSAGE.test(message) && !this.#damaged.some((each) => each.name === name);
+      if (message === "checkpoint file not written") this.#staleStarts.add(name);
+      const mayBeDamaged =
+        this.#damaged.some((each) => each.name === name) || (this.#staleStarts.has(name) && SHORT_LOG.test(line));
+      const isFalseAlarm = DAMAGE_MESSAGE.test(message) && !mayBeDamaged;
       if (isFalseAlarm || this.#isUnexplained(name, line) || MISTAKE.test(line))
         this.#wrong ??= new Violation(`${name} logs: ${line}`);
     };

@@ -124,6 +124,7 @@ export class Store implements MetadataAccess {
     this.problems.add(() => this.lost?.problems() ?? []);
     directory.start({
       onEmptied: (log) => this.lost?.noteEmptied(log),
+      onReopened: (log) => this.partitions.openedAt(log.topic, log.partition)?.replaceLog(log),
       describe: (topic, partition) => this.#topics.describe(topic, partition),
       highWatermarkOf: (log) => this.#highWatermarkOf(log),
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),

@@ -81,6 +81,8 @@ export interface PartitionSource {
   highWatermarkOf(log: Log): Offset;
   /** The log was opened empty: its directory had records at the start, and has been removed since. */
   onEmptied?(log: Log): void;
+  /** A repair has closed the partition's log, and opened this one in its place. */
+  onReopened?(log: Log): void;
   /** Absent: this node is alone. */
   readonly copiesOf?: ReplicaCopies;
   /** The lowest offset that any other replica stores; null if one of them does not respond. Absent: Infinity. */
@@ -141,20 +143,16 @@ export class DirectoryUpkeep {
     });
     this.#every(settings.highWatermarkIntervalMs, () =>
       this.#once("high watermarks", async () => {
-        let isStartNew = false;
         await this.#forOpenLogs((log) => {
           // Until a replica has an entry, the loss of its first segment cannot be noticed.
-          if (hasPeers && log.isOnDisk && !checkpoints.hasLogStart(log.topic, log.partition)) {
-            this.#noteLogStart(log);
-            isStartNew = true;
-          }
+          if (hasPeers && !checkpoints.hasLogStart(log.topic, log.partition)) this.#noteLogStart(log);
           this.#noteHighWatermark(log);
           // Recovery can tell damage from a torn write only below this point, so it should be recent.
           this.#noteRecoveryPoint(log);
         });
         await checkpoints.writeHighWatermarks();
         await checkpoints.writeRecoveryPoints();
-        if (isStartNew) await checkpoints.writeLogStarts();
+        if (hasPeers) await checkpoints.writeLogStarts();
       }),
     );
     this.#every(settings.recoveryPointIntervalMs, () => void this.checkpointRecoveryPoints());

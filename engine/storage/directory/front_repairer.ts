@@ -5,8 +5,10 @@ import { Lifetime } from "../../io/async/lifetime.ts";
 import { nextBackoffMs } from "../../io/async/wait.ts";
 import { CleaningAborted, CleaningBudget, CleaningPace } from "../cleaner/clean_pace.ts";
 import type { Log } from "../log/log.ts";
+import { LogDamaged } from "../log/verdict.ts";
 import { NoGoodCopy } from "../scrub/copy_stream.ts";
 import { restoreFront } from "../scrub/restore_front.ts";
+import type { RestoredFront } from "../scrub/restore_front.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import { CHECK_MS, RETRY_MS_FIRST, RETRY_MS_MAX } from "./repairer.ts";
 import type { RepairerOptions } from "./repairer.ts";
@@ -14,7 +16,7 @@ import type { RepairerOptions } from "./repairer.ts";
 export type FrontRepairerOptions = Pick<
   RepairerOptions,
   "bytesPerSecond" | "checkpoints" | "cleaner" | "environment" | "logger" | "persistLogStarts"
->;
+> & { readonly addFront: (log: Log, front: RestoredFront) => Promise<void> };
 
 interface ShortLog {
   isLogged: boolean;
@@ -34,6 +36,8 @@ export class FrontRepairer {
   readonly #options: FrontRepairerOptions;
   readonly #lifetime: Lifetime;
   readonly #logs = new Map<Log, ShortLog>();
+  /** The last step of its repair closes it. */
+  #underRepair: Log | null = null;
   #repairs = 0;
 
   constructor(options: FrontRepairerOptions) {
@@ -57,7 +61,7 @@ export class FrontRepairer {
 
   *problems(): Generator<Problem, void, undefined> {
     for (const [log, { obstacle }] of this.#logs) {
-      if (!isShort(log)) continue;
+      if (log.front.missingBelow === null || (!log.isOpen && log !== this.#underRepair)) continue;
       const reason = lossText(log) + (obstacle === null ? "" : `; not repaired: ${obstacle}`);
       yield { kind: "log_damaged", reason, topic: log.topic, partition: log.partition, path: log.dir };
     }
@@ -70,7 +74,8 @@ export class FrontRepairer {
       await this.#lifetime.sleep(this.#logs.size > 0 ? CHECK_MS : Infinity);
       for (const [log, state] of this.#logs) {
         const isDue = !this.#lifetime.isStopped && clock.monotonicMs() >= state.retryAtMs;
-        if (isDue && isShort(log)) await this.#attend(log, state, source);
+        if (isDue && isShort(log)) await this.#attend((this.#underRepair = log), state, source);
+        this.#underRepair = null;
         if (!isShort(log)) this.#logs.delete(log);
       }
     }
@@ -91,7 +96,7 @@ export class FrontRepairer {
       await cleaner.exclusively(log, pace, () => this.#repair(log, pace, source));
     } catch (error) {
       if (error instanceof CleaningAborted) return;
-      if (!(error instanceof NoGoodCopy || error instanceof KafkaError)) throw error;
+      if (!(error instanceof NoGoodCopy || error instanceof KafkaError || error instanceof LogDamaged)) throw error;
       const reason = error.message;
       if (state.obstacle === null) logger.warn("a damaged log cannot be repaired yet", { ...where, reason });
       state.obstacle = reason;
@@ -114,7 +119,8 @@ export class FrontRepairer {
     }
     const fields = { ...where, from: log.logStartOffset, to: log.front.missingBelow! - 1, how: "recopied" };
     const sources = source.copiesOf?.(log) ?? [];
-    await restoreFront({ ...this.#options, log, pace, sources, highWatermark: () => source.highWatermarkOf(log) });
+    const repair = { ...this.#options, log, pace, sources, highWatermark: () => source.highWatermarkOf(log) };
+    await restoreFront(repair, (front) => this.#options.addFront(log, front));
     this.#repairs++;
     logger.info("a damaged log was repaired from another replica", fields);
   }

@@ -37,18 +37,19 @@ import {
 import { ReplicaEntries } from "./replica_entries.ts";
 import { readRunNote, removeRunNote, writeRunNote } from "./run_note.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
+import type { RestoredFront } from "../scrub/restore_front.ts";
 import { Scrubber } from "./scrubber.ts";
 import type { ScrubFigures } from "./scrubber.ts";
 import { SpaceGuard } from "./space_guard.ts";
 import type { Syncer } from "../segment/syncer.ts";
-import { endAfterTruncation, removeSegments, truncateFiles } from "../log/truncate_files.ts";
+import { endAfterTruncation, removeSegments, removeSnapshots, truncateFiles } from "../log/truncate_files.ts";
 import { writeRemoteStart } from "../log/remote_start.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
 import { returningStrays } from "./strays.ts";
 import type { LastRun } from "./run_note.ts";
 import { LogVerdicts } from "./log_verdicts.ts";
 import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
-import { removeDamageNote, replaceDamageNote, withDamageNote } from "../log/damage_note.ts";
+import { removeDamageNote, replaceDamageNote, withDamageNote, writeDamageNote } from "../log/damage_note.ts";
 import { notWritable, takeLock } from "./directory_lock.ts";
 
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
@@ -208,6 +209,7 @@ export class LogDirectory {
       entries: () => this.#entries(),
       find: (topic, partition) => this.#find(topic, partition),
       persistLogStarts: () => this.persistLogStarts(),
+      addFront: (log, front) => this.#whileReplacing(this.#addFront(log, front)),
     }, options.settings.scrub);
     this.#disk.onFault((fault) => {
       this.#logger.error("disk failed: this directory accepts no more writes", {
@@ -442,6 +444,30 @@ export class LogDirectory {
     this.verdicts.forget(partitionDirectoryName(topic, partition));
     markForRecovery(entry, true);
     entry.failure = null;
+  }
+
+  /** Whatever fails, the log is opened again with the segments that it has by then. */
+  async #addFront(log: Log, { addSegments, mustRescan }: RestoredFront): Promise<void> {
+    const { dir, front, partition, topic } = log;
+    const isThere = (): boolean => this.findLog(topic, partition) === log;
+    this.#checkpoints.setLogStart(topic, partition, front.explainedStart);
+    try {
+      await this.closeLog(log);
+      if (isThere()) await this.#checkpoints.persistRecoveryPoint(topic, partition, log.syncedOffset);
+      if (isThere() && mustRescan) {
+        // The note takes over from the recovery point as the evidence of what was durable.
+        writeDamageNote(this.#disk, dir, { durableOffset: log.syncedOffset, isOrdered: true });
+        await this.#checkpoints.persistRecoveryPoint(topic, partition, 0 as Offset);
+        if (isThere()) await removeSnapshots(this.#disk, dir, log.snapshotOffsets);
+      }
+      if (isThere()) await addSegments();
+    } finally {
+      if (isThere()) {
+        markForRecovery(this.#find(topic, partition)!, false);
+        const reopened = this.reopenLog(log);
+        this.#source?.onReopened?.(reopened);
+      }
+    }
   }
 
   /** See Scrubber.truncationNeedsRepair. */

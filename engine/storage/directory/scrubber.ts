@@ -15,6 +15,7 @@ import { Findings, placeOf } from "../scrub/findings.ts";
 import type { PartitionDamage } from "../scrub/findings.ts";
 import { damageInRecovery } from "../scrub/recovery_check.ts";
 import { FrontRepairer } from "./front_repairer.ts";
+import type { FrontRepairerOptions } from "./front_repairer.ts";
 import { Repairer } from "./repairer.ts";
 import { NO_SCRUB_NOTE, readScrubNote, writeScrubNote } from "../segment/scrub_note.ts";
 import type { LogPlace, ScrubNote } from "../segment/scrub_note.ts";
@@ -35,6 +36,7 @@ export interface ScrubberOptions {
   readonly entries: () => Iterable<ScrubEntry>;
   readonly find: (topic: string, partition: number) => ScrubEntry | null;
   readonly persistLogStarts: () => Promise<void>;
+  readonly addFront: FrontRepairerOptions["addFront"];
 }
 
 /** For metrics. */

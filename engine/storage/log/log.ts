@@ -782,7 +782,9 @@ export class Log {
   ): ReadPlan | OutOfRange {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
     const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
-    if (from >= bound) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
+    // A read of nothing, as for a follower that diverges, must not fail on missing or damaged records.
+    const isNothing = from >= bound || (maxBytes === 0 && !minOneBatch);
+    if (isNothing) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
     this.front.requirePresent(from);
     const segments = this.damage.intactFrom(from);
     return planRead(segments, this.#environment.scanner, {

@@ -1,7 +1,6 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
-import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { LogParts } from "./log_parts.ts";
 
 /**
@@ -44,17 +43,5 @@ export class LogFront {
   requirePresent(from: Offset): void {
     if (!this.#wasShort || from >= (this.missingBelow ?? 0)) return;
     throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, `the segments below offset ${this.missingBelow} are missing`);
-  }
-
-  /**
-   * Puts a segment, whose files are durable under their `.cleaned` names, before the first one. Resolves to false if
-   * the log does not lack it any more. Rejects with DiskFault.
-   */
-  async prepend(segment: SealedSegment): Promise<boolean> {
-    const { log, segments } = this.#parts;
-    while (segments.retention !== null) await segments.retention;
-    if (!log.isOpen || this.missingBelow !== segment.nextOffset) return false;
-    this.#parts.changes++;
-    return segments.prepend(segment);
   }
 }

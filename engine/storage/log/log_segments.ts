@@ -507,35 +507,6 @@ export class LogSegments {
     await this.#follow(this.#endSwap(this.#halfSwapped));
   }
 
-  /**
-   * Puts a segment whose files are synced under `.cleaned` names before the first one. Resolves to false if nothing was
-   * changed. Rejects with a DiskFault.
-   */
-  prepend(segment: SealedSegment): Promise<boolean> {
-    assert(segment.nextOffset === this.#all[0]!.baseOffset, "a gap after the new first segment", segment.nextOffset);
-    return this.#isClosed || this.isSwapping ? Promise.resolve(false) : this.#follow(this.#prependNow(segment));
-  }
-
-  /**
-   * Recovery rebuilds a missing offset index, but takes one without its log for a lost segment, and cannot see that a
-   * transaction index is missing. That gives the order of the renames.
-   */
-  async #prependNow(segment: SealedSegment): Promise<boolean> {
-    const { disk, syncer } = this.#environment;
-    // Else a crash could write what a journal has of the lost files into the new ones.
-    await syncer.retire();
-    const { log, offsetIndex, timeIndex, txnIndex } = segment.files;
-    for (const files of [[txnIndex], [log], [timeIndex, offsetIndex]]) {
-      if (this.#isClosed) return false;
-      await step.runSoon(segment.moveOn(disk, CLEANED_SUFFIX, "", files));
-      await disk.syncDirectoryLater(this.#dir);
-    }
-    if (this.#isClosed) return false;
-    this.#sealed = [segment, ...this.#sealed];
-    this.#all = this.#list();
-    return true;
-  }
-
   #follow<Result>(swapping: Promise<Result>): Promise<Result> {
     this.#swap = swapping.catch(ignore).finally(() => {
       this.#swap = null;

@@ -40,8 +40,7 @@ async function truncateSegments(disk: Disk, scanner: HeaderScanner, dir: string,
   const { baseOffset } = holder;
   const position = positionOf(disk, scanner, dir, baseOffset, offset);
   const stale = snapshotOffsets.filter((each) => each > Math.min(offset, position.endOffset));
-  for (const each of stale) disk.remove(segmentPath(dir, each, SNAPSHOT_SUFFIX));
-  if (stale.length > 0) await disk.syncDirectoryLater(dir);
+  if (stale.length > 0) await removeSnapshots(disk, dir, stale);
   for (const later of segments.filter((each) => each.baseOffset > baseOffset).toReversed()) {
     await removeSegment(disk, dir, later.baseOffset);
   }
@@ -70,6 +69,12 @@ export async function removeSegments(disk: Disk, dir: string): Promise<void> {
   // A stale checkpoint would attribute its last epoch to the offset at which the log restarts.
   disk.remove(`${dir}/${EPOCH_CHECKPOINT_FILE}`);
   await disk.syncDirectoryLater(dir);
+}
+
+/** Deletes producer snapshots of a closed log, durably. */
+export function removeSnapshots(disk: Disk, dir: string, offsets: readonly Offset[]): Promise<void> {
+  for (const offset of offsets) disk.remove(segmentPath(dir, offset, SNAPSHOT_SUFFIX));
+  return disk.syncDirectoryLater(dir);
 }
 
 /** The removal is durable when this resolves. */

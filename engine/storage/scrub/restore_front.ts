@@ -1,14 +1,18 @@
 import { probe } from "../../core/base/probes.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { runSoon } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { CleanedOutput } from "../cleaner/clean_output.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import { REWRITE_BUFFER_BYTES } from "../cleaner/rewrite_segment.ts";
 import { segmentSettings } from "../log/log_segments.ts";
+import { parseProducerSnapshot } from "../producers/producer_snapshot.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
+import { CLEANED_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../segment/segment_names.ts";
 import { NoGoodCopy, copyBatches } from "./copy_stream.ts";
 import type { CopiedBatch } from "./copy_stream.ts";
 import { addCopied, recopyCommitted } from "./recopy.ts";
@@ -16,14 +20,24 @@ import type { OpenTransactions, RecopyTask } from "./recopy.ts";
 import { originsOf, recopyTaskOf } from "./repair.ts";
 import type { LogRepair } from "./repair.ts";
 
+export interface RestoredFront {
+  /** The state that recovery derives from the segments has to be derived again from all of them. */
+  readonly mustRescan: boolean;
+  /** Called while the log is closed. */
+  readonly addSegments: () => Promise<void>;
+}
+
+/** Closes the log, and puts the one that it opens afterwards in its place. */
+type Reopen = (front: RestoredFront) => Promise<void>;
+
 /**
  * Copies the records that a log lacks below its first segment from another replica. The caller keeps compaction and
  * moves away from the log. Rejects with NoGoodCopy, CleaningAborted or KafkaError.
  */
-export async function restoreFront(repair: LogRepair): Promise<void> {
+export async function restoreFront(repair: LogRepair, reopen: Reopen): Promise<void> {
   let failure = new NoGoodCopy("no other replica is in service");
   for (const origin of originsOf(repair)) {
-    const copy = new FrontCopy(recopyTaskOf(repair, origin));
+    const copy = new FrontCopy(recopyTaskOf(repair, origin), reopen);
     try {
       return await copy.run();
     } catch (error) {
@@ -40,18 +54,21 @@ interface Part {
   readonly baseOffset: Offset;
   readonly output: CleanedOutput;
   sealed: SealedSegment | null;
-  isInLog: boolean;
+  /** Its files are the log's, or left to its recovery. */
+  isUsed: boolean;
 }
 
 /** Writes all missing segments first. They join the log newest first, so that no crash leaves a gap. */
 class FrontCopy {
   readonly #task: RecopyTask;
+  readonly #reopen: Reopen;
   readonly #to: Offset | null;
   readonly #parts: Part[] = [];
   readonly #open: OpenTransactions = new Map();
 
-  constructor(task: RecopyTask) {
+  constructor(task: RecopyTask, reopen: Reopen) {
     this.#task = task;
+    this.#reopen = reopen;
     this.#to = task.log.front.missingBelow;
   }
 
@@ -68,20 +85,46 @@ class FrontCopy {
     }
     if (this.#parts.length === 0) await this.#begin(from);
     await this.#seal(to);
+    const mustRescan = !this.#isSnapshotRight(to);
     // The other replica's front may have records whose tombstone or marker this one has removed.
     if (isCompacted) await recopyCommitted(this.#task, this.#open);
-    for (const part of this.#parts.toReversed()) {
-      pace.check();
-      if (log.front.missingBelow === null) return;
-      part.isInLog = await log.front.prepend(part.sealed!);
-      if (!part.isInLog) throw new CleaningAborted("the log changed during its repair");
-    }
+    this.#guard();
+    await this.#reopen({ mustRescan, addSegments: () => this.#addSegments() });
     probe("repair restores the oldest segments");
   }
 
   async discardUnused(): Promise<void> {
-    for (const { isInLog, output, sealed } of this.#parts) {
-      if (!isInLog && !this.#task.log.sealedSegments.includes(sealed!)) await output.discard();
+    for (const { isUsed, output, sealed } of this.#parts) {
+      if (isUsed) sealed!.close();
+      else await output.discard();
+    }
+  }
+
+  /** If not, recovery may have derived the producers' state and the transaction indexes without the lost records. */
+  #isSnapshotRight(offset: Offset): boolean {
+    const { dir, disk } = this.#task.log;
+    const bytes = disk.readAll(segmentPath(dir, offset, SNAPSHOT_SUFFIX)) ?? new Uint8Array();
+    const snapshot = parseProducerSnapshot(bytes, scans().crc32c);
+    const known = new Map(snapshot.ok ? snapshot.value.map((each) => [each.producerId, each]) : []);
+    return this.#open.entries().every(([producerId, firstOffset]) => {
+      const knownFirst = known.get(producerId)?.currentTxnFirstOffset ?? NO_OFFSET;
+      return knownFirst !== NO_OFFSET && knownFirst <= firstOffset;
+    });
+  }
+
+  /**
+   * Recovery rebuilds a missing offset index, but takes one without its log for a lost segment, and cannot see that a
+   * transaction index is missing. That gives the order of the renames.
+   */
+  async #addSegments(): Promise<void> {
+    const { dir, disk } = this.#task.log;
+    for (const part of this.#parts.toReversed()) {
+      const { log, offsetIndex, timeIndex, txnIndex } = part.sealed!.files;
+      part.isUsed = true;
+      for (const files of [[txnIndex], [log], [timeIndex, offsetIndex]]) {
+        await runSoon(part.sealed!.moveOn(disk, CLEANED_SUFFIX, "", files));
+        await disk.syncDirectoryLater(dir);
+      }
     }
   }
 
@@ -120,7 +163,7 @@ class FrontCopy {
     const settings = { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false } as const;
     const bufferBytes = REWRITE_BUFFER_BYTES;
     const output = new CleanedOutput({ environment, dir: log.dir, baseOffset, settings, bufferBytes });
-    this.#parts.push({ baseOffset, output, sealed: null, isInLog: false });
+    this.#parts.push({ baseOffset, output, sealed: null, isUsed: false });
     await output.begin();
   }
 

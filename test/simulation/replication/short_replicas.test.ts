@@ -2,10 +2,13 @@
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
 import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
+import { RECOVERY_POINT_FILE, REPLICATION_FILE } from "../../../engine/storage/log/checkpoint_file.ts";
 import { Chance } from "../../support/chance.ts";
 import { readSeen } from "../../support/clean_harness.ts";
+import { DATA_DIR } from "../../support/log_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { removeOldestSegments } from "../file_damage.ts";
 import { TierHarness } from "../tier/tier_harness.ts";
@@ -83,6 +86,20 @@ test("a short leader refuses the missing offsets, and keeps its start until a re
   for (const id of [1, 2]) expect(harness.valuesAt(id, "t")).toEqual(VALUES);
 });
 
+test("a short leader whose high watermark is among the missing offsets tells a follower where it diverges", () => {
+  const harness = filled({ "min.insync.replicas": "2" }, [1, 2]);
+  for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
+  removeOldestSegments(harness.node(1).disk, "t-0", 2);
+  harness.node(1).disk.remove(`${DATA_DIR}/${REPLICATION_FILE}`);
+  harness.world.wait(harness.node(1).start());
+  harness.until(() => harness.isLed("t"));
+  const partitions = [{ partition: 0, fetchOffset: 7, lastFetchedEpoch: 0, partitionMaxBytes: 1_000 }];
+  const request = { replicaId: 2, maxWaitMs: 0, minBytes: 0, topics: [{ topic: "t", partitions }] };
+  const call = { request: fetchRequest, response: fetchResponse };
+  const response = harness.call(1, call, { ...request, forgottenTopicsData: [] }, 12).responses[0]!.partitions[0]!;
+  expect(response).toMatchObject({ errorCode: 0, highWatermark: 0, divergingEpoch: { endOffset: 6 } });
+});
+
 test("only the records that every replica has lost are given up", () => {
   const harness = filled();
   shorten(harness, { 1: 4, 2: 2, 3: 3 });
@@ -155,6 +172,34 @@ test("an aborted transaction in the restored segments stays hidden", () => {
   harness.elect("t", 3);
   expect(readSeen(harness.logAt(3, "t"), "committed").map(({ value }) => value)).toEqual(["committed", "last"]);
 });
+
+test.each(["has been aborted", "is open"])(
+  "a transaction that begins in the lost segments and %s is known again",
+  (state) => {
+    const harness = new ClusterHarness(2, 3, { ...OFTEN, "replica.high.watermark.checkpoint.interval.ms": "100" });
+    harness.createTopic("t", [ALL], TOPIC);
+    harness.createTopic(STATE_TOPIC, [[1]], { "cleanup.policy": "compact" });
+    const producer = new TransactionSteps(harness, "x");
+    producer.write("t", "aborted");
+    harness.produce("t", "a");
+    if (state !== "is open") producer.end(false);
+    harness.produce("t", "b");
+    harness.world.time.advance(1_000);
+    const node = harness.node(3);
+    node.kill();
+    removeOldestSegments(node.disk, "t-0", 1);
+    // Without these, recovery derives the producers' state from the segments that are left.
+    const derived = node.disk.list(`${DATA_DIR}/t-0`).filter((name) => name.endsWith(".snapshot"));
+    for (const name of [...derived.map((each) => `t-0/${each}`), RECOVERY_POINT_FILE])
+      node.disk.remove(`${DATA_DIR}/${name}`);
+    harness.world.wait(node.start());
+    untilWhole(harness);
+    if (state === "is open") producer.end(false);
+    harness.elect("t", 3);
+    harness.until(() => harness.logAt(3, "t").logEndOffset === 4 && harness.logAt(3, "t").firstUnstableOffset === null);
+    expect(readSeen(harness.logAt(3, "t"), "committed").map(({ value }) => value)).toEqual(["a", "b"]);
+  },
+);
 
 test("a key does not come back from a replica that has not compacted its tombstone away", () => {
   const harness = new ClusterHarness(3, 2, OFTEN);

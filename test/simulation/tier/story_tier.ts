@@ -8,6 +8,7 @@
  *  OriginalStays        a copy of a node, or an empty cluster with its ID, displaces no running node
  *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
  */
+import { JOURNAL_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
 import { newPartition } from "../../../engine/cluster/metadata/plans/placement.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
@@ -169,6 +170,7 @@ export class StoryTier {
       for (const name of disk.list(DATA_DIR)) {
         const path = `${DATA_DIR}/${name}`;
         if (/^(recovery-point|replication)-offset|cleanshutdown/.test(name)) disk.remove(path);
+        if (name === JOURNAL_DIRECTORY) disk.removeTree(path); // a stop after a full disk may have left it
         if (!name.startsWith(REMOTE_METADATA_TOPIC)) continue;
         for (const file of disk.list(path).filter((each) => /^\d/.test(each))) {
           const bytes = disk.readAll(`${path}/${file}`)!;
