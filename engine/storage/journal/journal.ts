@@ -218,6 +218,7 @@ export class Journal implements Syncer {
     this.#isClosed = true;
     await this.retire();
     await this.#alone(() => this.#remove());
+    await this.#files.close();
   }
 
   stop(): Soon<void> {

@@ -177,6 +177,8 @@ export class FileSyncer implements Syncer {
   readonly #sharedFrom: number;
   #running = 0;
   #alone = 0;
+  #inFlight = 0;
+  #idle: PromiseWithResolvers<void> | null = null;
   #isStopped = false;
   readonly #queue: (() => void)[] = [];
   /**
@@ -209,7 +211,18 @@ export class FileSyncer implements Syncer {
     const isSmall = first !== undefined && job.files.size === 1 && job.directories.length === 0;
     const isAlone = isSmall && this.#alone < ALONE_MAX;
     const syncing = isAlone ? this.#syncAlone(first) : this.#syncWithOthers(job);
-    syncing.then(() => waiter.synced(), (error: Error) => this.#failed(job, waiter, error));
+    this.#inFlight++;
+    syncing.then(() => {
+      this.#jobEnded();
+      waiter.synced();
+    }, (error: Error) => {
+      this.#jobEnded();
+      this.#failed(job, waiter, error);
+    });
+  }
+
+  #jobEnded(): void {
+    if (--this.#inFlight === 0) this.#idle?.resolve();
   }
 
   /** What could not be opened was not synced in vain: nothing is lost, and a failure would end the log. */
@@ -268,7 +281,10 @@ export class FileSyncer implements Syncer {
 
   release(): void {}
 
-  async close(): Promise<void> {}
+  /** A log that was closed or deleted may have left a job that nobody waits for. */
+  async close(): Promise<void> {
+    if (this.#inFlight > 0) await (this.#idle = Promise.withResolvers()).promise;
+  }
 
   stop(): void {
     this.#isStopped = true;

@@ -33,6 +33,15 @@ function newLog(disk: CountingDisk, name: string) {
 }
 
 describe("FileSyncer", () => {
+  test("closes only when a job that nobody waits for has ended", async () => {
+    const disk = new CountingDisk();
+    const syncer = new FileSyncer(disk as unknown as Disk, clock, 1);
+    let isSynced = false;
+    syncer.sync(newLog(disk, "deleted"), { synced: () => (isSynced = true), syncFailed() {} });
+    await syncer.close();
+    expect(isSynced).toBe(true);
+  });
+
   test("waits for all new logs of a request that makes them in turns, few as they become", async () => {
     const disk = new CountingDisk();
     const syncer = new FileSyncer(disk as unknown as Disk, clock);
