@@ -11,7 +11,7 @@ import { TransactionalProducer } from "./actors.ts";
 import { createTopic, reassign, someBrokers } from "./admin.ts";
 import type { Caller } from "./caller.ts";
 
-const TOPIC = "purged";
+export const PURGED_TOPIC = "purged";
 /** Transactions go on while a replica is away, so that segments roll and the cleaner has work. */
 const ROUND_MS = 500;
 const ROUNDS_MAX = 12;
@@ -24,7 +24,7 @@ export interface PurgerOptions {
 
 /** The value `KEY` writes that key, and `-KEY` deletes it. */
 class KeyProducer extends TransactionalProducer {
-  override topic = TOPIC;
+  override topic = PURGED_TOPIC;
 
   protected override recordOf(value: string): RecordInput {
     const isDelete = value.startsWith("-");
@@ -49,7 +49,7 @@ export class Purger {
     const { caller, nodes } = this.#options;
     if (this.#replicas.length === 0) {
       this.#replicas = someBrokers(chance, nodes.length, 3);
-      await createTopic(caller, TOPIC, [this.#replicas], {
+      await createTopic(caller, PURGED_TOPIC, [this.#replicas], {
         "cleanup.policy": "compact",
         "min.insync.replicas": "2",
         "internal.segment.bytes": "200",
@@ -59,14 +59,15 @@ export class Purger {
       });
     }
     await this.#transact(chance);
-    if (chance.is(0.1)) await reassign(caller, TOPIC, 0, (this.#replicas = someBrokers(chance, nodes.length, 3)));
+    if (chance.is(0.1))
+      await reassign(caller, PURGED_TOPIC, 0, (this.#replicas = someBrokers(chance, nodes.length, 3)));
   }
 
   /** A broker is down from the middle of a transaction until the others have purged what follows. */
   async keepReplicaAway(chance: Chance): Promise<void> {
     const { caller, nodes, tell } = this.#options;
     if (this.#replicas.length === 0) return;
-    const logOn = ({ store }: WholeNode) => store?.partitions.openedAt(TOPIC, 0)?.log;
+    const logOn = ({ store }: WholeNode) => store?.partitions.openedAt(PURGED_TOPIC, 0)?.log;
     await this.#transact(chance);
     const replicas = nodes.filter((node) => logOn(node) !== undefined);
     const states = nodes[0]!.store!.image.topic(STATE_TOPIC)?.partitions ?? [];
@@ -117,7 +118,7 @@ export class Purger {
   async check(): Promise<void> {
     const { caller, nodes } = this.#options;
     if (this.#replicas.length === 0) return;
-    const logs = () => nodes.flatMap(({ store }) => store?.partitions.openedAt(TOPIC, 0) ?? []);
+    const logs = () => nodes.flatMap(({ store }) => store?.partitions.openedAt(PURGED_TOPIC, 0) ?? []);
     const isSettled = () => logs().every(({ lastStableOffset, log }) => lastStableOffset === log.logEndOffset);
     while (!isSettled()) await caller.pause();
     const views = logs().map(({ log }) => {
@@ -125,7 +126,8 @@ export class Purger {
       return [...values].flatMap(([key, value]) => (value === null ? [] : [key]));
     });
     const other = views.find((view) => view.join() !== views[0]!.join());
-    if (other !== undefined) throw new Violation(`replicas of ${TOPIC} have ${views[0]!.join()}, and ${other.join()}`);
+    if (other !== undefined)
+      throw new Violation(`replicas of ${PURGED_TOPIC} have ${views[0]!.join()}, and ${other.join()}`);
     const outcomes = new Map(
       this.#history.transactions.flatMap(({ outcome, values }) => values.map((v) => [v, outcome])),
     );
@@ -133,7 +135,9 @@ export class Purger {
       const [written, deleted] = [outcomes.get(`k${index}`) ?? "aborted", outcomes.get(`-k${index}`) ?? "aborted"];
       const isThere = views[0]!.includes(`k${index}`);
       if (isThere ? written === "aborted" || deleted === "committed" : written === "committed" && deleted === "aborted")
-        throw new Violation(`${TOPIC} ${isThere ? "has" : "lacks"} k${index}: write ${written}, delete ${deleted}`);
+        throw new Violation(
+          `${PURGED_TOPIC} ${isThere ? "has" : "lacks"} k${index}: write ${written}, delete ${deleted}`,
+        );
     }
   }
 }
