@@ -10,7 +10,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
-import type { EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
+import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { recordsDirectories } from "../metadata/record_versions.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -106,6 +106,8 @@ export class ClusterMember {
   #leaderlessLogs = (): readonly LogReport[] => [];
   /** As the controller's last response said. */
   #controllerHandsOver = true;
+  /** The last response of a Millrace controller had no time. */
+  #lacksClusterTime = false;
   #cancelChecks: Cancel = () => {};
   #wantsShutdown = false;
   #isFenced = true;
@@ -216,6 +218,13 @@ export class ClusterMember {
     });
   }
 
+  /** Another broker brings a second clock, and this one may lead before its next heartbeat is due. */
+  followBrokers(before: MetadataImage, now: MetadataImage): void {
+    const hasEntered = ({ fenced, id }: BrokerImage): boolean =>
+      id !== this.#options.nodeId && !fenced && before.brokers.get(id)?.fenced !== false;
+    if (this.#lacksClusterTime && now.brokers.values().some(hasEntered)) void this.#beat();
+  }
+
   /** Called once the logs are open. Resolves when the controller has unfenced the broker. */
   ready(): Promise<void> {
     this.#wantsFence = false;
@@ -312,6 +321,7 @@ export class ClusterMember {
         wallMs: this.#expiry!.ownMs(),
       });
       this.#controllerHandsOver = response.handsOver;
+      this.#lacksClusterTime = response.handsOver && response.time.kind !== "between";
       this.#heardMs = clock.monotonicMs();
       if (this.#heardMs - sentMs <= TIME_DELAY_MS_MAX) this.#expiry!.hear(response.time);
       this.#isFenced = response.isFenced;

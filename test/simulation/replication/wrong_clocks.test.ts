@@ -8,6 +8,7 @@ import { NOW } from "../../support/log_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
 import { TierHarness } from "../tier/tier_harness.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
+import { WholeHarness } from "../whole_harness.ts";
 
 const WEEKS_MS = 21 * 86_400_000;
 const OFTEN = {
@@ -168,6 +169,18 @@ test("records are accepted right after all machines have resumed from a suspensi
   const harness = withRecords(10);
   for (const machine of harness.cluster.machines) machine.jumpClock(WEEKS_MS);
   expect(harness.produce("t", { value: Buffer.from("d"), timestamp: NOW + WEEKS_MS }).errorCode).toBe(0);
+});
+
+test("the first broker learns the cluster's time as soon as a second one is in service", () => {
+  const properties = { "broker.heartbeat.interval.ms": "5000", "broker.session.timeout.ms": "20000" };
+  const harness = new WholeHarness({ brokers: 2, controllers: 1, properties });
+  const [first, second] = harness.cluster.nodes;
+  for (const node of [second!, first!]) node.kill();
+  first!.jumpClock(-WEEKS_MS);
+  harness.world.wait(first!.start());
+  expect(first!.store!.clock.wallMs()).toBeLessThan(NOW);
+  harness.world.wait(second!.start());
+  harness.until(() => first!.store!.clock.wallMs() > NOW, 100);
 });
 
 test("a jump of all clocks delays deletion", () => {
