@@ -357,8 +357,13 @@ export class Log {
     const { gate, stall } = this.#environment;
     if (stall.isStalled) return Impairment.DISK_STALLED;
     if (gate.reason !== null) return Impairment.DISK_FULL;
-    const isDamaged = this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
-    return isDamaged || this.front.missingBelow !== null ? Impairment.DAMAGED : Impairment.NONE;
+    return this.isDamaged ? Impairment.DAMAGED : Impairment.NONE;
+  }
+
+  /** Records above the log start are known to be corrupt or missing. */
+  get isDamaged(): boolean {
+    if (this.front.missingBelow !== null) return true;
+    return this.damage.known.some(({ ranges }) => ranges.some(({ to }) => to > this.#logStartOffset));
   }
 
   /** The disk keeps it from storing records that it was given. */

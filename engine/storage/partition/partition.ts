@@ -304,13 +304,18 @@ export class Partition {
     this.#commits.committed(highWatermark);
   }
 
-  /** Whether a follower may continue its log. If not, it has to start over: see CopyingFollowers. */
+  /** Compaction has removed tombstones or transaction markers, or will. */
+  get mayPurge(): boolean {
+    const { compaction, config } = this.#log;
+    return !config.remoteStorageEnable && (compaction.purgedBelow > 0 || isCompacted(config));
+  }
+
+  /** Whether a follower may continue a log that `mayPurge`. If not, it has to start over: see CopyingFollowers. */
   admitsCopy(position: CopyPosition): boolean {
     if (this.#role.kind !== "leading") return true;
     const { leadership, options } = this.#role;
-    const { compaction, config } = this.#log;
+    const { compaction } = this.#log;
     const { brokerId } = position;
-    if (config.remoteStorageEnable || (compaction.purgedBelow === 0 && !isCompacted(config))) return true;
     if (leadership.counts(brokerId) || options.eligibleLeaderReplicas?.includes(brokerId) === true) {
       this.#copying?.forget(brokerId);
       return true;

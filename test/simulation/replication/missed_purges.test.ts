@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { watchProbes } from "../../../engine/core/base/probes.ts";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import { Impairment } from "../../../engine/core/model/impairment.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { PURGED_FILE } from "../../../engine/storage/log/checkpoint_file.ts";
 import { CopyingFollowers, STALLED_MS_MAX } from "../../../engine/storage/partition/copying_followers.ts";
@@ -9,6 +10,7 @@ import type { MonotonicMs, Offset } from "../../../engine/core/model/offsets.ts"
 import { readSeen } from "../../support/clean_harness.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
 import { ClusterHarness } from "../cluster_harness.ts";
+import { removeOldestSegments } from "../file_damage.ts";
 import { STATE_TOPIC, TransactionSteps } from "../transaction_steps.ts";
 
 const COMPACTED = {
@@ -146,6 +148,19 @@ test("a follower of Apache Kafka is told to truncate to the log start", () => {
   const call = { request: fetchRequest, response: fetchResponse };
   const response = harness.call(1, call, { ...request, forgottenTopicsData: [] }, 12).responses[0]!.partitions[0]!;
   expect(response).toMatchObject({ errorCode: ErrorCode.NONE, divergingEpoch: { epoch: 0, endOffset: 0 } });
+});
+
+test("a short leader on a full disk does not empty the follower that has its missing records", () => {
+  using harness = new PurgeHarness(3, { "min.insync.replicas": "1" });
+  harness.missTombstone();
+  for (const id of [2, 1]) harness.world.wait(harness.node(id).stop());
+  removeOldestSegments(harness.node(1).disk, "t-0", 1);
+  harness.node(1).limitDisk(1 << 20);
+  harness.world.wait(harness.node(1).start());
+  harness.until(() => harness.isLed("t") && harness.logAt(1, "t").impairment === Impairment.DISK_FULL);
+  harness.world.wait(harness.node(3).start());
+  harness.world.time.advance(10_000);
+  expect([harness.keysAt(3), harness.startsOver]).toEqual([["deleted", "kept"], 0]);
 });
 
 test("a follower that fetches without progress holds purges back for a limited time", () => {

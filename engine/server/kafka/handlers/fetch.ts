@@ -32,7 +32,6 @@ import { COLD_LOOKS_MAX, type PendingRead } from "../../../storage/segment/pendi
 import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { TOPIC_NAME_LENGTH_MAX } from "../../../core/model/limits.ts";
-import { Impairment } from "../../../core/model/impairment.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
 import { ANSWER_NOW, parkFetch } from "../../../storage/partition/fetch_wait.ts";
@@ -381,7 +380,7 @@ class FetchCall implements Reply {
   }
 
   #hasMissedPurge(partition: Partition, { fetchOffset, lastFetchedEpoch }: AskedPartition): boolean {
-    if (this.#replicaId < 0) return false;
+    if (this.#replicaId < 0 || !partition.mayPurge) return false;
     const isEmpty = lastFetchedEpoch === NO_EPOCH || fetchOffset <= partition.log.logStartOffset;
     const offset = fetchOffset as Offset;
     return !partition.admitsCopy({ brokerId: this.#replicaId, brokerEpoch: this.#brokerEpoch, offset, isEmpty });
@@ -389,9 +388,9 @@ class FetchCall implements Reply {
 
   /** Apache Kafka and earlier releases truncate to the log start, which has the same effect. */
   #startOver(fetched: FetchPartition, partition: Partition): Planned {
-    const { impairment, logStartOffset: endOffset } = partition.log;
+    const { isDamaged, logStartOffset: endOffset } = partition.log;
     // The follower may have the last good copy of what is damaged here.
-    if (impairment === Impairment.DAMAGED) return failed(fetched, ErrorCode.KAFKA_STORAGE_ERROR, partition);
+    if (isDamaged) return failed(fetched, ErrorCode.KAFKA_STORAGE_ERROR, partition);
     const diverging = { epoch: fetched.asked.lastFetchedEpoch as LeaderEpoch, endOffset };
     const plan = this.#readNothing(partition);
     return { fetched, errorCode: ErrorCode.NONE, plan, partition, diverging, preferred: null, mustStartOver: true };
