@@ -15,7 +15,6 @@ import type { Chance } from "../support/chance.ts";
 import type { SimulatedDisk } from "../support/simulated/disk_simulated.ts";
 import { TOPIC } from "./actors/actors.ts";
 import { TIERED_TOPIC } from "./actors/housekeeper.ts";
-import { PURGED_TOPIC } from "./actors/purger.ts";
 import { findingsIn, giveUpReplica, isBelowRecoveryScan } from "./damage.ts";
 import { damageFile, foldersWithOldSegments, removeOldestSegments, segmentBases } from "./file_damage.ts";
 import type { FileDamage } from "./file_damage.ts";
@@ -151,7 +150,7 @@ export class DamagingOutage {
     if (kind !== "journal" || how !== "kill" || !isReceipted(intact, damage)) watch.crashing(null);
     tell(`${name}: ${harm} at ${position} of ${path}`);
     // Damage that the check does not report stays, and must be harmless.
-    if (escapesRecovery(intact, damage, how) && (isUnchecked(damage) || isReported(intact, disk, dirname(path)))) {
+    if (escapesRecovery(intact, damage, how) && isReported(intact, disk, dirname(path))) {
       tell("the replica is removed");
       giveUpReplica(disk, dirname(path));
       return true;
@@ -190,11 +189,6 @@ function escapesRecovery(intact: SimulatedDisk, { harm, kind, path, position }: 
 function hasRecovered(intact: SimulatedDisk): boolean {
   const disk = intact.kill();
   return readRunNote(disk, DATA_DIR, disk.lock(`${DATA_DIR}/probe.lock`)!).isInPageCache;
-}
-
-/** Nothing verifies the transaction indexes of a compacted log. */
-function isUnchecked({ path }: FileDamage): boolean {
-  return path.endsWith(".txnindex") && path.includes(`/${PURGED_TOPIC}-`);
 }
 
 function isReceipted(intact: SimulatedDisk, { path, position }: FileDamage): boolean {

@@ -149,13 +149,18 @@ export class TxnIndexCheck {
     }
     const entry = this.#entry();
     const version = readInt16(this.#file.bytes, this.#at);
+    const { earliestOffset, firstBase } = aborted;
+    // Compaction keeps an entry as it is while it removes the first records of transactions.
     const differs = (stored: Offset, seen: Offset | null): boolean =>
-      seen !== null && stored !== seen && (stored < 0 || stored >= aborted.firstBase);
+      seen !== null &&
+      (stored < 0 || stored > seen || (earliestOffset === null && stored !== seen && stored >= firstBase));
+    const hidesEarlier = earliestOffset !== null && entry.firstOffset < earliestOffset;
     if (version !== 0) this.#complain(`entry is of unknown version ${version}`);
     else if (entry.producerId !== aborted.producerId) {
       this.#complain(`entry names producer ${entry.producerId}, its marker ${aborted.producerId}`);
-    } else if (differs(entry.firstOffset, aborted.firstOffset)) {
-      this.#complain(`entry begins at ${entry.firstOffset}, its transaction at ${aborted.firstOffset}`);
+    } else if (hidesEarlier || differs(entry.firstOffset, aborted.firstOffset)) {
+      const firstOffset = aborted.firstOffset ?? aborted.lastOffset;
+      this.#complain(`entry begins at ${entry.firstOffset}, its transaction at ${firstOffset}`);
     } else if (differs(entry.lastStableOffset, aborted.lastStableOffset)) {
       this.#complain(
         `entry has last stable offset ${entry.lastStableOffset}, not ${aborted.lastStableOffset}`,

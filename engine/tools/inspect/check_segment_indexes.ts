@@ -20,7 +20,6 @@ export interface SegmentSource {
   readonly disk: Disk;
   readonly dir: string;
   readonly report: CheckReport;
-  readonly mayHaveGaps: boolean;
 }
 
 /** A compaction renames its segment first, and the indexes after it. */
@@ -70,8 +69,7 @@ export class SegmentIndexes {
     this.#txnPath = segmentPath(check.dir, base, TXN_INDEX_SUFFIX);
     this.#offsets = offsets === null ? null : new OffsetIndexCheck(offsets, check.report);
     this.#times = times === null ? null : new TimeIndexCheck(times, !mayHaveTail, check.report);
-    // What compaction leaves of aborted transactions is its own affair.
-    this.#aborted = aborted === null || check.mayHaveGaps ? null : new TxnIndexCheck(aborted, check.report);
+    this.#aborted = aborted === null ? null : new TxnIndexCheck(aborted, check.report);
   }
 
   /** Damage in the log: entries for what lies there, and behind it, say nothing any more. */
@@ -88,7 +86,7 @@ export class SegmentIndexes {
   seeAborted(aborted: SeenAbort): void {
     if (this.#isStopped) return;
     if (this.#aborted !== null) this.#aborted.see(aborted);
-    else if (!this.#check.mayHaveGaps && aborted.firstOffset !== null) {
+    else if (aborted.firstOffset !== null) {
       this.#check.report.error(this.#txnPath, `no entry for the marker at ${aborted.lastOffset}`);
     }
   }

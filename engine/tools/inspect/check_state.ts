@@ -30,6 +30,8 @@ export interface SeenAbort {
   readonly mayLackEntry: boolean;
   /** An offset below this is of a transaction that began in a deleted segment. */
   readonly firstBase: Offset;
+  /** In a compacted log, where records may be gone: the transaction began no earlier than this. Otherwise null. */
+  readonly earliestOffset: Offset | null;
 }
 
 /**
@@ -47,6 +49,8 @@ export class LogContinuity {
   readonly #mayHaveGaps: boolean;
   #logStart: Offset;
   readonly #producers = new Map<number, SeenProducer>();
+  /** By producer id: the offset after its last marker. */
+  readonly #afterMarker = new Map<number, Offset>();
   #lastEpoch = -1;
   /** If only the offset of the batch before was damaged, the next one starts here. */
   #otherExpected: number | null = null;
@@ -178,11 +182,12 @@ export class LogContinuity {
     const seen = this.#producers.get(scan.producerId);
     const lastSequence = hasSequence ? (first + scan.lastOffsetDelta) % SEQUENCES : batch.NO_SEQUENCE;
     const txnFirst = seen?.txnFirstOffset ?? null;
+    const opensTxn = isTxn && txnFirst === null && (scan.recordsCount > 0 || !this.#mayHaveGaps);
     this.#producers.set(scan.producerId, {
       epoch: scan.producerEpoch,
       lastSequence,
       lastOffset: scan.baseOffset + scan.lastOffsetDelta,
-      txnFirstOffset: isTxn && txnFirst === null ? (scan.baseOffset as Offset) : txnFirst,
+      txnFirstOffset: opensTxn ? (scan.baseOffset as Offset) : txnFirst,
     });
     if (seen === undefined || this.#mayHaveGaps) return null;
     if (scan.producerEpoch < seen.epoch) return `producer epoch goes back to ${scan.producerEpoch}`;
@@ -195,7 +200,7 @@ export class LogContinuity {
     return first === expected ? null : `sequence ${first} after ${seen.lastSequence}`;
   }
 
-  /** Takes a transaction's end down. Not null: it was aborted, and had something to abort. */
+  /** Takes a transaction's end down. Not null: it was aborted, and may have had something to abort. */
   endTransaction(scan: BatchScan, isAbort: boolean): SeenAbort | null {
     const seen = this.#producers.get(scan.producerId);
     const first = seen?.txnFirstOffset ?? null;
@@ -208,7 +213,9 @@ export class LogContinuity {
       lastOffset: isNewEpoch ? -1 : seen.lastOffset,
       txnFirstOffset: null,
     });
-    if (!isAbort || !hadData) return null;
+    const earliestOffset = this.#mayHaveGaps ? (this.#afterMarker.get(scan.producerId) ?? (0 as Offset)) : null;
+    if (this.#mayHaveGaps) this.#afterMarker.set(scan.producerId, (scan.baseOffset + 1) as Offset);
+    if (!isAbort || (!hadData && !this.#mayHaveGaps)) return null;
     let stable = scan.baseOffset + 1;
     for (const { txnFirstOffset } of this.#producers.values()) {
       if (txnFirstOffset !== null && txnFirstOffset < stable) stable = txnFirstOffset;
@@ -218,8 +225,9 @@ export class LogContinuity {
       firstOffset: first !== null && this.#mayBeForgotten(first) ? null : first,
       lastOffset: scan.baseOffset as Offset,
       lastStableOffset: this.#mayBeForgotten(stable) ? null : stable as Offset,
-      mayLackEntry: seen === undefined || this.#mayBeForgotten(seen.lastOffset),
+      mayLackEntry: first === null || this.#mayBeForgotten(seen!.lastOffset),
       firstBase: this.#firstBase,
+      earliestOffset,
     };
   }
 

@@ -11,7 +11,7 @@ import { TransactionalProducer } from "./actors.ts";
 import { createTopic, reassign, someBrokers } from "./admin.ts";
 import type { Caller } from "./caller.ts";
 
-export const PURGED_TOPIC = "purged";
+const PURGED_TOPIC = "purged";
 /** Transactions go on while a replica is away, so that segments roll and the cleaner has work. */
 const ROUND_MS = 500;
 const ROUNDS_MAX = 12;

@@ -7,6 +7,7 @@ import { formatEpochCheckpoint } from "../../../../engine/storage/log/epoch_chec
 import { formatPartitionMetadata } from "../../../../engine/storage/log/partition_metadata.ts";
 import { encodeProducerSnapshot } from "../../../../engine/storage/producers/producer_snapshot.ts";
 import type { ProducerSnapshotEntry } from "../../../../engine/storage/producers/producer_snapshot.ts";
+import { encodeTxnEntry } from "../../../../engine/storage/segment/txn_index.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../../../engine/core/model/offsets.ts";
 import * as batch from "../../../../engine/core/model/record_batch.ts";
@@ -171,6 +172,40 @@ describe("producers are followed through the log", () => {
     expect(check(directoryOf([open, marker(7, 0, true)]))).toEqual([
       `error ${NAME}.txnindex: no entry for the marker at 1`,
     ]);
+  });
+});
+
+describe("the transaction index of a compacted log", () => {
+  const data = (baseSequence: number) =>
+    makeBatch(["a"], { producerId: 7, baseSequence, attributes: batch.TRANSACTIONAL_BIT });
+  const plain = () => makeBatch(["b"]);
+  const ENTRY = { producerId: 7, firstOffset: 3, lastOffset: 4, lastStableOffset: 5 };
+
+  /** Offsets 0 and 1 are a committed transaction, and 3 and 4 an aborted one, unless its record is gone. */
+  function findings(changes: object | null, hasRecord = true) {
+    const batches = [data(0), marker(7, 0, false), plain(), hasRecord ? data(1) : plain(), marker(7, 0, true)];
+    const disk = directoryOf(batches, {
+      [`${DATA}/cleaner-offset-checkpoint`]: new TextEncoder().encode("0\n1\nt 0 5\n"),
+      ...(changes !== null && { [`${LOG}.txnindex`]: encodeTxnEntry({ ...ENTRY, ...changes } as never) }),
+    });
+    return check(disk).map((line) => line.replace(/^.*txnindex: /, ""));
+  }
+
+  test.each([
+    [{}, []],
+    [{ firstOffset: 2, lastStableOffset: 2 }, []],
+    [null, ["no entry for the marker at 4"]],
+    [{ producerId: 8 }, ["entry names producer 8, its marker 7"]],
+    [{ firstOffset: 0 }, ["entry begins at 0, its transaction at 3"]],
+    [{ firstOffset: 4 }, ["entry begins at 4, its transaction at 3"]],
+    [{ lastStableOffset: 6 }, ["entry has last stable offset 6, not 5"]],
+  ])("with the entry %j", (changes, reasons) => {
+    expect(findings(changes)).toEqual(reasons);
+  });
+
+  test("needs no entry for a transaction without records, and none may hide a committed one", () => {
+    expect([findings(null, false), findings({}, false)]).toEqual([[], []]);
+    expect(findings({ firstOffset: 0 }, false)).toEqual(["entry begins at 0, its transaction at 4"]);
   });
 });
 
