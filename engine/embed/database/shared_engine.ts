@@ -1,5 +1,6 @@
 import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
 import type { Store } from "../../cluster/store/store.ts";
+import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -97,7 +98,17 @@ export class SharedEngine implements Engine {
       if (this.#users > 1) await pending;
       if (--this.#users === 0) await (this.#closing = this.#close(pending));
     } finally {
-      await this.store.close();
+      await this.#closeStore();
+    }
+  }
+
+  /** With `flush: "os"`, no other call can tell the program that its acknowledged records are not on the disk. */
+  async #closeStore(): Promise<void> {
+    const logs = Array.from(this.store.partitions.opened(), ({ log }) => log);
+    const unsynced = logs.filter(({ config }) => !durabilityOf(config).syncsBeforeAck);
+    await this.store.close();
+    for (const { disk, stableOffset, syncedOffset } of unsynced) {
+      if (disk.fault !== null && syncedOffset < stableOffset) throw disk.fault;
     }
   }
 
