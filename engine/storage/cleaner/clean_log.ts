@@ -21,7 +21,6 @@ import { CleanedTransactions } from "./clean_transactions.ts";
 import type { Log } from "../log/log.ts";
 import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
-import { segmentSettings } from "../log/log_segments.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 
@@ -298,7 +297,7 @@ class LogCleaning {
       environment,
       dir: log.dir,
       baseOffset: first.baseOffset,
-      settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
+      config: log.config,
       bufferBytes: this.#bufferBytes,
     });
     this.#output = output;

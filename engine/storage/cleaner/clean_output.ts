@@ -5,8 +5,9 @@ import type { Steps } from "../../io/file_steps.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { LogConfig } from "../../core/config/log_config.ts";
+import { segmentSettings } from "../log/log_segments.ts";
 import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
-import type { SegmentSettings } from "../segment/active_segment.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
@@ -17,7 +18,7 @@ export interface CleanedOutputOptions {
   readonly environment: LogEnvironment;
   readonly dir: string;
   readonly baseOffset: Offset;
-  readonly settings: SegmentSettings;
+  readonly config: LogConfig;
   /** Collected before they are written. */
   readonly bufferBytes: number;
 }
@@ -38,7 +39,8 @@ export class CleanedOutput {
   readonly #beyond: Uint8Array[] = [];
 
   constructor(options: CleanedOutputOptions) {
-    const { baseOffset, dir, environment, settings } = options;
+    const { baseOffset, config, dir, environment } = options;
+    const settings = { ...segmentSettings(config), reserve: "nothing", syncsBeforeAck: false } as const;
     this.#environment = environment;
     const files = new SegmentFiles(environment.disk, dir, baseOffset, CLEANED_SUFFIX);
     const nowMs = environment.clock.wallMs();

@@ -1,7 +1,6 @@
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Log } from "../log/log.ts";
-import { segmentSettings } from "../log/log_segments.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { TXN_ENTRY_BYTES, decodeTxnEntry } from "../segment/txn_index.ts";
@@ -34,7 +33,7 @@ export async function rewriteSegment(
     environment,
     dir: log.dir,
     baseOffset: old.baseOffset,
-    settings: { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false },
+    config: log.config,
     bufferBytes: REWRITE_BUFFER_BYTES,
   });
   let sealed: SealedSegment | null = null;

@@ -8,7 +8,6 @@ import { scans } from "../../io/scans.ts";
 import { CleanedOutput } from "../cleaner/clean_output.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import { REWRITE_BUFFER_BYTES } from "../cleaner/rewrite_segment.ts";
-import { segmentSettings } from "../log/log_segments.ts";
 import { parseProducerSnapshot } from "../producers/producer_snapshot.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
@@ -160,9 +159,8 @@ class FrontCopy {
 
   async #begin(baseOffset: Offset): Promise<void> {
     const { environment, log } = this.#task;
-    const settings = { ...segmentSettings(log.config), reserve: "nothing", syncsBeforeAck: false } as const;
-    const bufferBytes = REWRITE_BUFFER_BYTES;
-    const output = new CleanedOutput({ environment, dir: log.dir, baseOffset, settings, bufferBytes });
+    const { config, dir } = log;
+    const output = new CleanedOutput({ environment, dir, baseOffset, config, bufferBytes: REWRITE_BUFFER_BYTES });
     this.#parts.push({ baseOffset, output, sealed: null, isUsed: false });
     await output.begin();
   }

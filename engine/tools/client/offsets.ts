@@ -6,9 +6,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../core/wire/api/02_list_offsets.ts";
 
-/** Kafka's words for "the end" and "the oldest record" in place of a timestamp. */
-export const LATEST = -1;
-export const EARLIEST = -2;
+export { EARLIEST, LATEST } from "../../core/wire/api/02_list_offsets.ts";
 
 /** First offset at or after `timestamp` (ms), or one of the two words; -1 when no record is that new. */
 export async function listOffset(
