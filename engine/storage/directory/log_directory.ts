@@ -52,6 +52,8 @@ import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import { removeDamageNote, replaceDamageNote, withDamageNote, writeDamageNote } from "../log/damage_note.ts";
 import { notWritable, takeLock } from "./directory_lock.ts";
 
+const REOPEN_MS = 1_000;
+
 /** For metrics: the work that goes on in one data directory beside appends and reads. */
 export interface DirectoryFigures {
   readonly dir: string;
@@ -463,10 +465,23 @@ export class LogDirectory {
       if (isThere()) await addSegments();
     } finally {
       if (isThere()) {
-        markForRecovery(this.#find(topic, partition)!, false);
-        const reopened = this.reopenLog(log);
-        this.#source?.onReopened?.(reopened);
+        const entry = this.#find(topic, partition)!;
+        markForRecovery(entry, false);
+        this.#reopenRepaired(entry, log);
       }
+    }
+  }
+
+  /** The partition keeps the closed log until this succeeds. Meanwhile `problems` has the entry's failure. */
+  #reopenRepaired(entry: PartitionEntry, closed: Log): void {
+    if (this.#isClosed || this.#find(entry.topic, entry.partition) !== entry) return;
+    try {
+      const reopened = this.reopenLog(closed);
+      this.#source?.onReopened?.(reopened);
+    } catch (error) {
+      if (error instanceof LogDamaged) return; // the next start sets it aside
+      if (!(error instanceof DiskFault)) throw error;
+      this.#environment.clock.after(REOPEN_MS, () => this.#reopenRepaired(entry, closed));
     }
   }
 
