@@ -162,7 +162,7 @@ export class ControllerNode {
       role,
       store: new ControllerMetadata({ clusterId, nodeId }, role, quorum, { dir, disk: environment.disk }),
       apis: [
-        ...quorumApis(quorum, options.hasOtherQuorums === true ? this.otherQuorums : null),
+        ...quorumApis(quorum, role, options.hasOtherQuorums === true ? this.otherQuorums : null),
         ...controllerApis({
           role,
           watch,

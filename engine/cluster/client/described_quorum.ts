@@ -70,6 +70,7 @@ export async function describeVoters(cluster: Pick<Cluster, "any">) {
     voters: partition.currentVoters.map(viewOf),
     observers: partition.observers.map(viewOf),
     ...(response.znodeVoters.length > 0 && { znodeVoters: response.znodeVoters }),
+    ...(response.impairedBrokers.length > 0 && { impairedBrokers: response.impairedBrokers }),
   };
 }
 

@@ -17,6 +17,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { impairmentText } from "../../core/model/impairment.ts";
+import type { ImpairedBroker } from "../../core/model/impairment.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import { planIsr } from "./alter_partition.ts";
@@ -127,6 +128,11 @@ export class Controller {
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);
     this.#checkDueMs = options.clock.monotonicMs();
+  }
+
+  /** The report of a fenced broker may be outdated. */
+  get impairedBrokers(): ImpairedBroker[] {
+    return this.#impaired.counts().filter(({ brokerId }) => !this.#sessions.isFenced(brokerId));
   }
 
   /** D2. A broker that is fenced has no session that a new process would have to wait for. */

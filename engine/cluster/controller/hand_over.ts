@@ -2,7 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { Impairment } from "../../core/model/impairment.ts";
-import type { ImpairedReplica } from "../../core/model/impairment.ts";
+import type { ImpairedBroker, ImpairedReplica } from "../../core/model/impairment.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
 
@@ -21,6 +21,13 @@ export class ImpairedReplicas {
 
   of(brokerId: number): Iterable<ImpairedReplica> {
     return this.#byBroker.get(brokerId)?.values() ?? [];
+  }
+
+  counts(): ImpairedBroker[] {
+    return [...this.#byBroker].flatMap(([brokerId, all]) => {
+      const groups = Map.groupBy(all.values(), ({ impairment }) => impairment);
+      return Array.from(groups, ([impairment, { length }]) => ({ brokerId, impairment, replicas: length }));
+    });
   }
 
   find(brokerId: number, topicId: Uuid, index: number): ImpairedReplica | undefined {

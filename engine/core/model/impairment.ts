@@ -14,7 +14,14 @@ export interface ImpairedReplica {
   readonly isBlocked: boolean;
 }
 
-/** For log lines. */
+/** How many replicas of one broker have one impairment. */
+export interface ImpairedBroker {
+  readonly brokerId: number;
+  readonly impairment: number;
+  readonly replicas: number;
+}
+
+/** For log lines and risks. */
 export function impairmentText(impairment: number): string {
   switch (impairment) {
     case Impairment.DAMAGED:

@@ -1,3 +1,4 @@
+import type { ControllerRole } from "../../cluster/member/controller_role.ts";
 import { znodeVotersOf } from "../../cluster/metadata/configs/znode_configs.ts";
 import type { MetadataQuorum } from "../../cluster/quorum/metadata_quorum.ts";
 import { FORWARDED_WRITE_API, RAFT_APIS, VOTER_CHANGE_APIS } from "../../cluster/raft/voters/quorum_table.ts";
@@ -10,7 +11,11 @@ import type { AnswerOf, NodeServices, ServedApi } from "./call.ts";
 import { kraftVersionApis } from "./kraft_version.ts";
 
 /** The requests of voters and observers on a controller's listener. `others`: its further quorums, if any. */
-export function quorumApis(metadata: MetadataQuorum, others: QuorumTable | null): ServedApi<NodeServices>[] {
+export function quorumApis(
+  metadata: MetadataQuorum,
+  role: ControllerRole,
+  others: QuorumTable | null,
+): ServedApi<NodeServices>[] {
   const find: FindQuorum = (clusterId) => others?.get(clusterId ?? "") ?? metadata;
   const describe: QuorumApi = {
     request: describeQuorumRequest,
@@ -18,6 +23,7 @@ export function quorumApis(metadata: MetadataQuorum, others: QuorumTable | null)
     respond: async (_, request, version) => ({
       ...(await metadata.requests.describeQuorum(request, version)),
       znodeVoters: znodeVotersOf(metadata.image),
+      impairedBrokers: role.active?.impairedBrokers ?? [],
     }),
   };
   const apis = [...RAFT_APIS, ...VOTER_CHANGE_APIS, describe, ...(others === null ? [] : [FORWARDED_WRITE_API])];

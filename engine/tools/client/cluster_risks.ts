@@ -1,3 +1,5 @@
+import { impairmentText } from "../../core/model/impairment.ts";
+import type { ImpairedBroker } from "../../core/model/impairment.ts";
 import { HostSharing } from "./host_sharing.ts";
 import type { HostedBroker } from "./host_sharing.ts";
 
@@ -36,6 +38,8 @@ export interface QuorumState {
   readonly isFixed?: boolean;
   /** The quorum was set up in properties files, so it does not make voters of nodes that join. Defaults to false. */
   readonly isConfigured?: boolean;
+  /** As reported to the active controller. Absent: none, or the controller does not tell. */
+  readonly impairedBrokers?: readonly ImpairedBroker[];
 }
 
 export interface VoterState {
@@ -56,9 +60,9 @@ const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [...quorumRisks(state), ...addressRisks(state), ...partitionRisks(state), ...hostRisks(state)].sort(
-    (one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"),
-  );
+  return [quorumRisks, addressRisks, partitionRisks, replicaRisks, hostRisks]
+    .flatMap((check) => [...check(state)])
+    .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
 
 function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Generator<Risk> {
@@ -142,6 +146,15 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
   if (tight.length > 0) {
     const what = `${counted(tight)} no more replicas than min.insync.replicas: all must run for acks=all`;
     yield { kind: "at risk", what, advice: "give them more replicas, or lower min.insync.replicas" };
+  }
+}
+
+/** An impaired replica can be in the ISR, so the metadata does not show it. */
+function* replicaRisks({ quorum }: ClusterState): Generator<Risk> {
+  for (const { brokerId, impairment, replicas } of quorum?.impairedBrokers ?? []) {
+    const which = replicas === 1 ? "a replica" : `${replicas} replicas`;
+    const what = `node ${brokerId} has ${which} that should not lead: ${impairmentText(impairment)}`;
+    yield { kind: "at risk", what, advice: `see the log or /health of node ${brokerId}` };
   }
 }
 

@@ -4,8 +4,10 @@ import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { Offset } from "../../../engine/core/model/offsets.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { listOffsetsRequest, listOffsetsResponse } from "../../../engine/core/wire/api/02_list_offsets.ts";
+import { describeQuorumRequest, describeQuorumResponse } from "../../../engine/core/wire/api/55_describe_quorum.ts";
 import { replicaDigestsRequest, replicaDigestsResponse } from "../../../engine/core/wire/api/1001_replica_digests.ts";
 import { RECOVERY_POINT_FILE, REPLICATION_FILE } from "../../../engine/storage/log/checkpoint_file.ts";
+import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
 import { Chance } from "../../support/chance.ts";
 import { readSeen } from "../../support/clean_harness.ts";
 import { DATA_DIR } from "../../support/log_harness.ts";
@@ -244,6 +246,39 @@ test("a disk without room for the segments is not filled with them", () => {
   harness.until(() => problemsAt(harness, 3)[0]!.includes("the disk has no room for about"));
   harness.node(3).limitDisk(Infinity);
   untilWhole(harness);
+  expect(harness.valuesAt(3, "t")).toEqual(VALUES);
+});
+
+test("a log that cannot be opened right after its repair is opened later", () => {
+  const harness = filled();
+  shorten(harness, { 3: 2 });
+  const { disk } = harness.node(3);
+  const short = harness.logAt(3, "t");
+  disk.lacksDescriptors = () => !short.isOpen && disk.exists(`${DATA_DIR}/t-0/${"0".repeat(20)}.log`);
+  const { problems } = harness.node(3).store!;
+  harness.until(() => problems.list(10).problems.some(({ kind }) => kind === "partition_unreadable"));
+  disk.lacksDescriptors = null;
+  expect(harness.produce("t", "later").errorCode).toBe(0);
+  untilWhole(harness);
+  expect(harness.valuesAt(3, "t")).toEqual([...VALUES, "later"]);
+});
+
+test("the risks of the cluster name a short replica until it is whole", () => {
+  const harness = filled({ "min.insync.replicas": "1" }, [3, 2]);
+  const risks = () => {
+    const topics = [{ topicName: "__cluster_metadata", partitions: [{ partitionIndex: 0 }] }];
+    const call = { request: describeQuorumRequest, response: describeQuorumResponse };
+    const { impairedBrokers } = harness.call(1, call, { topics });
+    const quorum = { leaderId: 1, voters: ALL.map((id) => ({ id, isFollowing: true })), impairedBrokers };
+    return risksOf({ brokers: [], partitions: [], quorum }).map(({ what }) => what);
+  };
+  harness.world.wait(harness.node(2).stop());
+  shorten(harness, { 3: 2 });
+  harness.until(() => harness.isLed("t"));
+  harness.until(() => risks().includes("node 3 has a replica that should not lead: its log is damaged"));
+  harness.world.wait(harness.node(2).start());
+  untilWhole(harness, [2, 3]);
+  harness.until(() => risks().length === 0);
   expect(harness.valuesAt(3, "t")).toEqual(VALUES);
 });
 

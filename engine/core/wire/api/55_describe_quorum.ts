@@ -10,6 +10,7 @@ import {
   int16,
   int32,
   int64,
+  int8,
   message,
   nullableString,
   string,
@@ -70,5 +71,6 @@ export const describeQuorumResponse = message({
       { versions: "2+" },
     ),
     znodeVoters: array(int32(), { tag: OWN_TAGS_FROM }),
+    impairedBrokers: array({ brokerId: int32(), impairment: int8(), replicas: int32() }, { tag: OWN_TAGS_FROM + 1 }),
   }),
 });
