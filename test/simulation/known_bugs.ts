@@ -64,7 +64,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
     file: "engine/storage/partition/leadership.ts",
-    right: "const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
+    right: "const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
     wrong: "const counts = this.#state.isr.includes(id);",
   },
   "kip-903": {
@@ -87,8 +87,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
       "await this.#lifetime.sleep(RETRY_MS); return;",
     also: {
       file: "engine/storage/partition/leadership.ts",
-      right: "const counts = this.#counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
-      wrong: "const counts = this.#counts(id);",
+      right: "const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
+      wrong: "const counts = this.counts(id);",
     },
   },
   "leader-alone": {
