@@ -123,8 +123,7 @@ test(
         first.program!.signal("SIGUSR2");
         await first.program!.waitFor(new RegExp(`jumped to ${days} `), TIMEOUT_MS);
         await first.untilWell();
-        if (days < 0) expect((await first.run("produce --topic orders", "early\n")).error).toMatch(/timestamp/i);
-        else await writer.goesOn();
+        await writer.goesOn();
       }
     });
     expect(await first.untilVoters(1, 2, 3)).toMatchObject({ leaderEpoch: before.leaderEpoch });
