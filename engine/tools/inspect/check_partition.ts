@@ -82,6 +82,7 @@ class PartitionChecker {
   #nextSnapshot = 0;
   /** The next start ends the log before its last segments: what they hold does not matter. */
   #isCut = false;
+  #isSwapping = false;
 
   constructor(check: PartitionCheck) {
     this.#check = check;
@@ -132,6 +133,7 @@ class PartitionChecker {
           this.#report.warning(path, "no file of this name belongs here");
         }
       } else if (file.state !== "") {
+        this.#isSwapping ||= file.state === ".swap";
         this.#checkLeftover(path, file);
       } else {
         this.#names.push(file);
@@ -246,6 +248,7 @@ class PartitionChecker {
       // Retention may delete a segment under the eyes of a check.
       const isGone = error.systemCode === "ENOENT" && !this.#check.disk.exists(error.path);
       if (!isGone) this.#report.error(error.path, `cannot be read: ${error.systemCode}`);
+      this.#continuity.skipDamage();
       return null;
     }
   }
@@ -260,7 +263,8 @@ class PartitionChecker {
     this.#continuity.begin(base);
     const mayHaveTail = isLast && !this.#check.isClean;
     const isRebuilt = !this.#check.isClean && (isLast || this.#baseAfter(base) > this.#check.recoveryPoint);
-    const indexes = new SegmentIndexes(this.#check, base, mayHaveTail, isRebuilt);
+    const source = { ...this.#check, isSwapping: this.#isSwapping };
+    const indexes = new SegmentIndexes(source, base, mayHaveTail, isRebuilt);
     const file = disk.file(path);
     let end = base;
     let isEndKnown = true;

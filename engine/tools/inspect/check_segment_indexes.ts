@@ -20,6 +20,8 @@ export interface SegmentSource {
   readonly disk: Disk;
   readonly dir: string;
   readonly report: CheckReport;
+  /** A compaction is replacing segments, so markers may be missing from those that are listed. */
+  readonly isSwapping: boolean;
 }
 
 /** A compaction renames its segment first, and the indexes after it. */
@@ -69,7 +71,7 @@ export class SegmentIndexes {
     this.#txnPath = segmentPath(check.dir, base, TXN_INDEX_SUFFIX);
     this.#offsets = offsets === null ? null : new OffsetIndexCheck(offsets, check.report);
     this.#times = times === null ? null : new TimeIndexCheck(times, !mayHaveTail, check.report);
-    this.#aborted = aborted === null ? null : new TxnIndexCheck(aborted, check.report);
+    this.#aborted = aborted === null || check.isSwapping ? null : new TxnIndexCheck(aborted, check.report);
   }
 
   /** Damage in the log: entries for what lies there, and behind it, say nothing any more. */
@@ -86,7 +88,7 @@ export class SegmentIndexes {
   seeAborted(aborted: SeenAbort): void {
     if (this.#isStopped) return;
     if (this.#aborted !== null) this.#aborted.see(aborted);
-    else if (aborted.firstOffset !== null) {
+    else if (!this.#check.isSwapping && aborted.firstOffset !== null) {
       this.#check.report.error(this.#txnPath, `no entry for the marker at ${aborted.lastOffset}`);
     }
   }

@@ -126,8 +126,9 @@ export class LogContinuity {
     return `batch starts at offset ${baseOffset}, ${expected} was expected`;
   }
 
-  /** After a stretch of damage any offset from here on may follow. */
+  /** After a stretch of damage any offset from here on may follow, and it may have ended any transaction. */
   skipDamage(): void {
+    if (this.#mayHaveGaps) this.#producers.clear();
     this.#expected = null;
     this.#otherExpected = null;
   }

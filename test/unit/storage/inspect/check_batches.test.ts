@@ -179,13 +179,14 @@ describe("the transaction index of a compacted log", () => {
   const data = (baseSequence: number) =>
     makeBatch(["a"], { producerId: 7, baseSequence, attributes: batch.TRANSACTIONAL_BIT });
   const plain = () => makeBatch(["b"]);
+  const CLEANED = new TextEncoder().encode("0\n1\nt 0 5\n");
   const ENTRY = { producerId: 7, firstOffset: 3, lastOffset: 4, lastStableOffset: 5 };
 
   /** Offsets 0 and 1 are a committed transaction, and 3 and 4 an aborted one, unless its record is gone. */
   function findings(changes: object | null, hasRecord = true) {
     const batches = [data(0), marker(7, 0, false), plain(), hasRecord ? data(1) : plain(), marker(7, 0, true)];
     const disk = directoryOf(batches, {
-      [`${DATA}/cleaner-offset-checkpoint`]: new TextEncoder().encode("0\n1\nt 0 5\n"),
+      [`${DATA}/cleaner-offset-checkpoint`]: CLEANED,
       ...(changes !== null && { [`${LOG}.txnindex`]: encodeTxnEntry({ ...ENTRY, ...changes } as never) }),
     });
     return check(disk).map((line) => line.replace(/^.*txnindex: /, ""));
@@ -201,6 +202,27 @@ describe("the transaction index of a compacted log", () => {
     [{ lastStableOffset: 6 }, ["entry has last stable offset 6, not 5"]],
   ])("with the entry %j", (changes, reasons) => {
     expect(findings(changes)).toEqual(reasons);
+  });
+
+  /** The commit marker at 1 has a segment of its own, which the check does not get to see. */
+  function errorsWithoutMarker(hide: (disk: SimulatedDisk, path: string) => void) {
+    const batches = [data(0), marker(7, 0, false), plain(), data(1), marker(7, 0, true)];
+    const disk = directoryOf(batches, { [`${DATA}/cleaner-offset-checkpoint`]: CLEANED });
+    const named = (base: number) => `${LOG.slice(0, -1)}${base}`;
+    for (const [base, end] of [[0, 1], [1, 2], [2, 5]] as const) {
+      disk.remove(`${named(base)}.log`);
+      disk.install(`${named(base)}.log`, new Uint8Array(Buffer.concat(batches.slice(base, end))));
+    }
+    disk.install(`${named(2)}.txnindex`, encodeTxnEntry(ENTRY as never));
+    hide(disk, `${named(1)}.log`);
+    return check(disk).filter((line) => line.includes(".txnindex"));
+  }
+
+  test("is not judged by half of a compaction, or across an unreadable segment", () => {
+    expect(errorsWithoutMarker((disk, path) => disk.remove(path))).toHaveLength(1);
+    expect(errorsWithoutMarker((disk, path) => disk.rename(path, `${path}.swap`))).toEqual([]);
+    const refuseReads = (disk: SimulatedDisk, path: string) => (disk.planRead = (at) => (at === path ? "EIO" : null));
+    expect(errorsWithoutMarker(refuseReads)).toEqual([]);
   });
 
   test("needs no entry for a transaction without records, and none may hide a committed one", () => {
