@@ -59,6 +59,8 @@ export class Housekeeper {
   #count = 0;
   /** Records below this offset may be deleted. It is Infinity once a short retention has been set. */
   #deletableBelow = 0;
+  /** The highest offset of a DeleteRecords that has failed. */
+  #unconfirmedBelow = 0;
 
   constructor(options: HousekeeperOptions) {
     this.#options = options;
@@ -143,12 +145,22 @@ export class Housekeeper {
     const end = (this.#acknowledged.at(-1)?.offset ?? -1) + 1;
     const offset = Math.max(0, end - chance.one(this.#options.isTiered === true ? [0, 5, 12, 20] : [0, 0, 1, 2, 5]));
     this.#deletableBelow = Math.max(this.#deletableBelow, offset);
+    if (!(await this.#deleteBefore(offset))) this.#unconfirmedBelow = Math.max(this.#unconfirmedBelow, offset);
+  }
+
+  /** A leader whose disk was too full for the checkpoint may have deleted the segments, and lost the new start. */
+  async repeatFailedDeletion(): Promise<void> {
+    if (this.#unconfirmedBelow > 0) await this.#deleteBefore(this.#unconfirmedBelow);
+  }
+
+  async #deleteBefore(offset: number): Promise<boolean> {
     const topics = [{ name: this.#topic, partitions: [{ partitionIndex: 0, offset }] }];
-    await this.#ask(
+    const response = await this.#ask(
       async (host) =>
         (await this.#caller.ask(host, DELETE_RECORDS, { topics, timeoutMs: 1_500 })).topics[0]!.partitions[0]!,
       ErrorCode.OFFSET_OUT_OF_RANGE,
     );
+    return response !== null;
   }
 
   /** Reassigns the partition and then idles, because a write would mask state that new replicas have not persisted. */

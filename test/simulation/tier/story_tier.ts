@@ -74,6 +74,8 @@ export class StoryTier {
     this.#isCalm = true;
     if (this.#cluster.image.topic(TIERED_TOPIC) === undefined)
       this.#wait("a tiered topic", this.#keeper.act(this.#chance));
+    this.#until("rest", this.#options.isAtRest);
+    this.#wait("a deletion", this.#keeper.repeatFailedDeletion());
     if (this.#options.endsInDamage) this.#takeOverIfOwnerIsLost();
     this.#offload();
     const [name, make] = this.#chance.one(
