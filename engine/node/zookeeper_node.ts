@@ -71,7 +71,8 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
     });
     stops.push(() => service.stop());
     if (peerPort !== null) {
-      const peers = new PeerServer({ net, logger, clock: platform.clock, quorum: service.voter });
+      const self = { clusterId: ENSEMBLE_ID, nodeId: zoo.id };
+      const peers = new PeerServer({ net, logger, self, clock: platform.clock, quorum: service.voter });
       stops.push(() => peers.stop());
       peers.listen(peerPort);
     }
@@ -108,7 +109,7 @@ function peerConnector(platform: Platform, { id, quorumTls }: ZooConfig, lifetim
       ? platform.dialerOf("controller")
       : tlsDialer(openTlsIdentity(quorumTls.settings), quorumTls.verifiesHostname);
   const peer = { clientId: `znodes-${id}`, clock: platform.clock, dialer, lifetime, answerMsMax: SILENCE_MS_MAX };
-  return (address) => connectPeer({ ...address, ...peer }, {});
+  return (address) => connectPeer({ ...address, ...peer, clusterId: ENSEMBLE_ID }, {});
 }
 
 /** It is a data directory with default settings, so that `check`, `backup` and `restore` work on it. */

@@ -8,6 +8,8 @@ import {
   saslAuthenticateRequest, saslAuthenticateResponse,
 } from "../../core/wire/api/36_sasl_authenticate.ts";
 import { decodeFrom, encodeInto } from "../../core/wire/codec.ts";
+import { OTHER_CLUSTER, OTHER_NODE } from "../../core/wire/expected_node.ts";
+import type { NodeIdentity } from "../../core/wire/expected_node.ts";
 import { FrameSplitter, copyFrame, joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
@@ -23,6 +25,7 @@ import {
   HostUnknown,
   LookupTimedOut,
   NoKafkaAnswer,
+  WrongNode,
 } from "./connection_lost.ts";
 import { RESPONSE_HEAP_BYTES_MAX } from "./client_limits.ts";
 import { logIn } from "./sasl_login.ts";
@@ -59,6 +62,8 @@ export interface ClientOptions {
   readonly login?: Credentials;
   /** Absent: ordinary requests. */
   readonly traffic?: Traffic | undefined;
+  /** Any other node refuses the connection, unless it is Apache Kafka or an earlier release. Absent: any will do. */
+  readonly expected?: NodeIdentity | undefined;
 }
 
 /** How a follower receives records. "stream": it will `subscribe`, so frames may stay in the socket's buffers. */
@@ -157,7 +162,7 @@ export class Client {
       late.reject(stopping());
     });
     try {
-      await Promise.race([client.#greet(options.traffic), late.promise]);
+      await Promise.race([client.#greet(options), late.promise]);
       return client;
     } catch (error) {
       client.#leaveLifetime?.();
@@ -168,7 +173,7 @@ export class Client {
     }
   }
 
-  async #greet(traffic: Traffic | undefined): Promise<void> {
+  async #greet({ expected, traffic }: ClientOptions): Promise<void> {
     const address = `${this.host}:${this.port}`;
     try {
       this.#stream = await this.#dialer.connect(this.host, this.port, {
@@ -190,9 +195,19 @@ export class Client {
     if (this.#lost !== null) this.#stream.reset(); // given up meanwhile
     const versions = await this.call(
       { request: apiVersionsRequest, response: apiVersionsResponse },
-      { clientSoftwareName: "millrace", clientSoftwareVersion: "0" },
+      {
+        clientSoftwareName: "millrace",
+        clientSoftwareVersion: "0",
+        expectedClusterId: expected?.clusterId ?? null,
+        expectedNodeId: expected?.nodeId ?? -1,
+      },
       3,
     );
+    if (expected !== undefined && (versions.errorCode === OTHER_NODE || versions.errorCode === OTHER_CLUSTER)) {
+      const who = versions.errorCode === OTHER_NODE ? "another node of this cluster" : "a node of another cluster";
+      const advice = `check where ${this.host} leads, and the address that node ${expected.nodeId} advertises`;
+      throw new WrongNode(`${address} is not node ${expected.nodeId}, but ${who}: ${advice}`);
+    }
     for (const key of versions.apiKeys) {
       this.#serverVersions.set(key.apiKey, { first: key.minVersion, last: key.maxVersion });
     }

@@ -16,5 +16,8 @@ export class HandshakeFailed extends ConnectionLost {}
 /** It never came to be, because nothing answered in time. */
 export class NoKafkaAnswer extends ConnectionLost {}
 
+/** It never came to be, because another node than the expected one responded. */
+export class WrongNode extends ConnectionLost {}
+
 /** It was there, and has ended. */
 export class ConnectionClosed extends ConnectionLost {}

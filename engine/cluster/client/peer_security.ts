@@ -6,7 +6,7 @@ import { Client } from "./client.ts";
 import type { ClientOptions } from "./client.ts";
 import { readClientSecurity } from "./client_security.ts";
 import type { ClientSecurity } from "./client_security.ts";
-import { ConnectionClosed, ConnectionLost, HostUnknown, LookupTimedOut } from "./connection_lost.ts";
+import { ConnectionClosed, ConnectionLost, HostUnknown, LookupTimedOut, WrongNode } from "./connection_lost.ts";
 
 /**
  * The security for connections to other brokers. It uses the key and the `sasl.jaas.config` of this node's inter-broker
@@ -65,14 +65,22 @@ function securityTowards(config: ConfigTexts, listener: string, mechanismSetting
   }
 }
 
+export interface PeerOptions extends Omit<ClientOptions, "expected"> {
+  readonly clusterId: string;
+  /** Absent: the caller asks whoever is at this address, and compares the cluster ID in its own request. */
+  readonly nodeId?: number;
+}
+
 /** Rejects with ConnectionLost even if authentication fails, because the peer's settings may change. */
-export async function connectPeer(options: ClientOptions, security: ClientSecurity): Promise<Client> {
+export async function connectPeer(options: PeerOptions, security: ClientSecurity): Promise<Client> {
+  const { clusterId, nodeId } = options;
+  const expected = nodeId === undefined ? undefined : { clusterId, nodeId };
   try {
-    return await Client.connect({ ...options, ...security });
+    return await Client.connect({ ...options, ...security, expected });
   } catch (error) {
     const isRefused = error instanceof KafkaError || error instanceof UsageError || isRefusedByTls(error);
-    const isOfName = error instanceof HostUnknown || error instanceof LookupTimedOut;
-    if (isOfName || !(isRefused || error instanceof ConnectionLost)) throw error;
+    const isExplained = error instanceof HostUnknown || error instanceof LookupTimedOut || error instanceof WrongNode;
+    if (isExplained || !(isRefused || error instanceof ConnectionLost)) throw error;
     const address = formatHostAndPort(options.host, options.port);
     // In TLS 1.3, a server rejects a certificate only after the client has finished its handshake.
     if (error instanceof ConnectionClosed && security.dialer !== undefined) {

@@ -27,6 +27,7 @@ export interface AutoRebalancerOptions {
   readonly clock: Clock;
   readonly config: BrokerConfig;
   readonly dialer: Dialer;
+  readonly clusterId: string;
   readonly logger: Logger;
   readonly role: ControllerRole;
   readonly image: () => MetadataImage;
@@ -153,7 +154,7 @@ export class AutoRebalancer {
   }
 
   #connect(id: number): Promise<Client> {
-    const { clock, config, dialer, image } = this.#options;
+    const { clock, clusterId, config, dialer, image } = this.#options;
     const listener = quorumPlace(config).interBrokerListener;
     const broker = image().brokers.get(id);
     if (broker === undefined) throw new UsageError(`broker ${id} was removed`);
@@ -162,10 +163,10 @@ export class AutoRebalancer {
       throw new UsageError(
         `broker ${id} has no listener ${listener}: set inter.broker.listener.name on the controllers`,
       );
-    const { host, port } = endpoint;
+    const peer = { host: endpoint.host, port: endpoint.port, clusterId, nodeId: id };
     const clientId = `rebalancer-${config.nodeId}`;
     return connectPeer(
-      { host, port, clientId, clock, dialer, answerMsMax: RESPONSE_MS_MAX, lifetime: this.#lifetime },
+      { ...peer, clientId, clock, dialer, answerMsMax: RESPONSE_MS_MAX, lifetime: this.#lifetime },
       this.#security(),
     );
   }

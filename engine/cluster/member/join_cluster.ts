@@ -21,13 +21,13 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
-import type { HostAndPort } from "../../core/config/member_config.ts";
 import { scans } from "../../io/scans.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
 import { QuorumLeader } from "../quorum/quorum_leader.ts";
 import { QuorumObserver } from "../quorum/quorum_observer.ts";
 import { rebuildImage } from "../quorum/rebuild_image.ts";
+import type { ServerAddress } from "../raft/peers.ts";
 import { ClusterMember } from "./cluster_member.ts";
 import type { MemberSettings } from "./cluster_member.ts";
 import { DirectoryAssignments } from "../store/directory_assignments.ts";
@@ -305,19 +305,21 @@ class ClusterConnection {
       return Promise.reject(new ConnectionLost(text));
     }
     const responseMsMax = memberNumber(config, "replica.socket.timeout.ms");
-    return this.#connect(endpoint, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers, traffic);
+    const address = { host: endpoint.host, port: endpoint.port, nodeId: brokerId };
+    return this.#connect(address, `broker-${config.nodeId}`, responseMsMax, this.#towardsBrokers, traffic);
   }
 
   #connect(
-    { host, port }: HostAndPort,
+    address: ServerAddress,
     clientId: string,
     responseMsMax: number,
     security = this.#towardsControllers,
     traffic?: Traffic,
   ): Promise<Client> {
     const { clock, dialer } = this.#options;
+    const [clusterId, lifetime] = [this.#clusterId, this.#lifetime];
     return connectPeer(
-      { host, port, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime: this.#lifetime, traffic },
+      { ...address, clusterId, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime, traffic },
       security(),
     );
   }

@@ -165,7 +165,7 @@ export class ControllerChannel {
 }
 
 function isSame(one: ServerAddress, other: ServerAddress): boolean {
-  return one.host === other.host && one.port === other.port;
+  return one.host === other.host && one.port === other.port && one.nodeId === other.nodeId;
 }
 
 function codeOf(response: object): unknown {

@@ -9,6 +9,8 @@ import { WireError } from "../../core/wire/wire_error.ts";
 export interface ServerAddress {
   readonly host: string;
   readonly port: number;
+  /** The node that is expected there. A connection to another one fails. */
+  readonly nodeId?: number;
 }
 
 /** The purpose of a connection. Responses come in order, and a vote must not queue behind a parked fetch. */
@@ -55,7 +57,8 @@ export class Peers {
 
   addressOf(id: number): ServerAddress | null {
     const [known, reported = null] = [this.#knownAddress(id), this.#reportedAddresses.get(id)];
-    return this.#mayHaveMoved(id) ? (reported ?? known) : (known ?? reported);
+    const address = this.#mayHaveMoved(id) ? (reported ?? known) : (known ?? reported);
+    return address && { host: address.host, port: address.port, nodeId: id };
   }
 
   /** Records endpoints from responses and leader announcements. */

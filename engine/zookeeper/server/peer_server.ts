@@ -7,10 +7,13 @@ import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_
 import { describeClusterRequest, describeClusterResponse } from "../../core/wire/api/60_describe_cluster.ts";
 import { findApi, isSupported, requestHeaderVersion, responseHeaderVersion } from "../../core/wire/apis.ts";
 import { decode, decodeFrom, encodeInto } from "../../core/wire/codec.ts";
+import { checkExpectedNode } from "../../core/wire/expected_node.ts";
+import type { NodeIdentity } from "../../core/wire/expected_node.ts";
 import { joinFrame } from "../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../core/wire/frame_splitter.ts";
 import { requestHeader, responseHeader } from "../../core/wire/headers.ts";
 import { Reader } from "../../core/wire/reader.ts";
+import type { ValueOf } from "../../core/wire/schema.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import type { Writer } from "../../core/wire/writer.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -29,30 +32,36 @@ const LIMITS = { requestBytesMax: REQUEST_BYTES_MAX, connectionsMax: 0, connecti
 const IDLE_MS_MAX = 600_000;
 const STOP_RESPONSES_MS_MAX = 1_000;
 
-const API_VERSIONS: QuorumApi = {
-  request: apiVersionsRequest,
-  response: apiVersionsResponse,
-  respond: () => ({
-    errorCode: ErrorCode.NONE,
-    apiKeys: APIS.map(({ request: { apiKey, versions } }) => ({
-      apiKey,
-      minVersion: versions.first,
-      maxVersion: versions.last,
-    })),
-  }),
-};
 /** A server of release 651d1347 sends this request, and leaks a connection each second until it gets a response. */
 const DESCRIBE_CLUSTER: QuorumApi = {
   request: describeClusterRequest,
   response: describeClusterResponse,
   respond: () => ({ errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE, clusterId: "", brokers: [] }),
 };
-const APIS: readonly QuorumApi[] = [FORWARDED_WRITE_API, API_VERSIONS, DESCRIBE_CLUSTER, ...RAFT_APIS];
+
+function apisOf(self: NodeIdentity): readonly QuorumApi[] {
+  const apiVersions: QuorumApi = {
+    request: apiVersionsRequest,
+    response: apiVersionsResponse,
+    respond(_, request: ValueOf<typeof apiVersionsRequest>) {
+      const errorCode = checkExpectedNode(request, self);
+      const apiKeys = (errorCode === ErrorCode.NONE ? apis : []).map(({ request: { apiKey, versions } }) => ({
+        apiKey,
+        minVersion: versions.first,
+        maxVersion: versions.last,
+      }));
+      return { errorCode, apiKeys };
+    },
+  };
+  const apis: readonly QuorumApi[] = [FORWARDED_WRITE_API, apiVersions, DESCRIBE_CLUSTER, ...RAFT_APIS];
+  return apis;
+}
 
 export interface PeerServerOptions {
   readonly net: Net;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly self: NodeIdentity;
   readonly quorum: ServedQuorum;
 }
 
@@ -62,11 +71,12 @@ export class PeerServer {
 
   constructor(options: PeerServerOptions) {
     const limits = connectionLimits(LIMITS, IDLE_MS_MAX);
+    const apis = apisOf(options.self);
     this.#server = new Server({
       ...options,
       listeners: [LISTENER],
       config: () => limits,
-      connect: (host, socket) => new PeerConnection(host, socket, options.quorum),
+      connect: (host, socket) => new PeerConnection(host, socket, apis, options.quorum),
       onSweep() {},
     });
   }
@@ -82,11 +92,13 @@ export class PeerServer {
 
 class PeerConnection extends Connection {
   readonly #host: ConnectionHost;
+  readonly #apis: readonly QuorumApi[];
   readonly #find: FindQuorum;
 
-  constructor(host: ConnectionHost, socket: Socket, quorum: ServedQuorum) {
+  constructor(host: ConnectionHost, socket: Socket, apis: readonly QuorumApi[], quorum: ServedQuorum) {
     super(host, socket);
     this.#host = host;
+    this.#apis = apis;
     this.#find = () => quorum;
   }
 
@@ -100,7 +112,7 @@ class PeerConnection extends Connection {
     const own = new Uint8Array(bytes.subarray(start, end));
     const reader = new Reader(own, 0, own.length, REQUEST_BYTES_MAX);
     const { correlationId, requestApiKey, requestApiVersion: version } = decode(requestHeader, 1, own);
-    const [api, served] = [findApi(requestApiKey), APIS.find(({ request }) => request.apiKey === requestApiKey)];
+    const [api, served] = [findApi(requestApiKey), this.#apis.find(({ request }) => request.apiKey === requestApiKey)];
     if (api === undefined || served === undefined || !isSupported(api, version)) {
       throw new WireError("UNKNOWN_API", `API key ${requestApiKey} in version ${version} is not served here`);
     }

@@ -12,7 +12,7 @@ import { CLIENT_PORT, Findings, SERVERS, ZooActor } from "./zoo_actor.ts";
 const CLIENTS = 4;
 const FAULTS = 25;
 
-class ZooMachine extends Machine {
+export class ZooMachine extends Machine {
   node: Node | null = null;
 
   async start(): Promise<void> {

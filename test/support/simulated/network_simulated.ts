@@ -64,6 +64,7 @@ function isCut(from: HostState, to: HostState): boolean {
  *  - `freeze(host)`: the kernel accepts connections, but the process reads nothing
  *  - `refuse(host)`: a firewall rejects new connections, as if the port were closed
  *  - `dropSyns(host)`: new connections get no response, while existing ones work
+ *  - `misdirect(name, host)`: new connections to that name reach another host, as with stale DNS
  *  - `holdConnections`: old connections go silent, as when a NAT has lost them, while new ones work
  */
 export class SimulatedNetwork {
@@ -73,6 +74,8 @@ export class SimulatedNetwork {
   readonly #listeners = new Map<string, { readonly options: ListenOptions; readonly host: string }>();
   readonly #hosts = new Map<string, HostState>();
   readonly #connections = new Set<Connection>();
+  /** The names that resolve to another host: for every client, or for those in `clients`. */
+  readonly #wrongNames = new Map<string, { readonly host: string; readonly clients: readonly string[] | undefined }>();
   #nextPort = 40_000;
   /** The number of messages sent, regardless of how they were delivered. */
   messages = 0;
@@ -95,9 +98,10 @@ export class SimulatedNetwork {
   host(name: string, timers: Timers = this.time): Net & Dialer {
     return {
       connectionsMax: Infinity,
-      resolve: (host) => Promise.resolve([host]),
+      resolve: (host) => Promise.resolve([this.#resolve(host, name)]),
       listen: (options) => this.#listen(name, options),
-      connect: (host, port, events) => this.#connect({ client: name, server: host, port, events }, timers),
+      connect: (host, port, events) =>
+        this.#connect({ client: name, server: this.#resolve(host, name), port, events }, timers),
     };
   }
 
@@ -149,6 +153,16 @@ export class SimulatedNetwork {
     this.stateOf(host).dropsSynsUntilMs = this.time.nowMs + ms;
   }
 
+  /** Until `correctName`, `name` resolves to `host`: on the hosts in `clients`, or else on all. */
+  misdirect(name: string, host: string, clients?: readonly string[]): void {
+    this.#wrongNames.set(name, { host, clients });
+  }
+
+  /** Connections that were made to the wrong host stay open. */
+  correctName(name: string): void {
+    this.#wrongNames.delete(name);
+  }
+
   /** Holds back new data on the existing connections between these hosts for `ms`. */
   holdConnections(one: string, other: string, ms: number): void {
     for (const connection of this.#connections) if (connection.isBetween(one, other)) connection.hold(ms);
@@ -184,6 +198,11 @@ export class SimulatedNetwork {
 
   closed(connection: Connection): void {
     this.#connections.delete(connection);
+  }
+
+  #resolve(name: string, client: string): string {
+    const wrong = this.#wrongNames.get(name);
+    return wrong === undefined || wrong.clients?.includes(client) === false ? name : wrong.host;
   }
 
   #forgetListeners(host: string): void {

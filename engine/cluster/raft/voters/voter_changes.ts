@@ -46,7 +46,7 @@ export class VoterChanges {
   async add(key: ReplicaKey, listeners: Voter["listeners"]): Promise<{ readonly committed: Promise<void> }> {
     this.#requireLead(true);
     this.#requireNew(key);
-    const versions = await this.#versionsOf(listeners);
+    const versions = await this.#versionsOf(key.id, listeners);
     // Everything may have changed meanwhile.
     const leading = this.#requireLead(true);
     this.#requireNew(key);
@@ -126,10 +126,10 @@ export class VoterChanges {
     throw new KafkaError(ErrorCode.DUPLICATE_VOTER, `node ${id} is a voter already`);
   }
 
-  async #versionsOf([address]: Voter["listeners"]): Promise<Voter["versions"]> {
+  async #versionsOf(nodeId: number, [address]: Voter["listeners"]): Promise<Voter["versions"]> {
     if (address === undefined) throw new KafkaError(ErrorCode.INVALID_REQUEST, "a voter without a listener");
     try {
-      const client = await this.#options.connect(address);
+      const client = await this.#options.connect({ ...address, nodeId });
       const self = { clientSoftwareName: "millrace", clientSoftwareVersion: "0" };
       const response = await client.call(API_VERSIONS, self).finally(() => client.close());
       const feature = response.supportedFeatures.find(({ name }) => name === KRAFT_VERSION);

@@ -6,7 +6,8 @@
  * be told. A version that is unknown is answered in version 0, with UNSUPPORTED_VERSION and this
  * API's own range alone.
  */
-import { array, bool, int16, int32, int64, message, string } from "../schema.ts";
+import { OWN_TAGS_FROM } from "../own_tags.ts";
+import { array, bool, int16, int32, int64, message, nullableString, string } from "../schema.ts";
 
 export const apiVersionsRequest = message({
   name: "ApiVersionsRequest",
@@ -18,6 +19,9 @@ export const apiVersionsRequest = message({
   fields: () => ({
     clientSoftwareName: string({ versions: "3+", ignorable: true }),
     clientSoftwareVersion: string({ versions: "3+", ignorable: true }),
+    /** The node that another node means to reach. See expected_node.ts. */
+    expectedClusterId: nullableString({ versions: "3+", default: null, tag: OWN_TAGS_FROM, ignorable: true }),
+    expectedNodeId: int32({ versions: "3+", default: -1, tag: OWN_TAGS_FROM + 1, ignorable: true }),
   }),
 });
 

@@ -7,6 +7,7 @@
  *   alone; the request body is not looked at.
  * - From version 3 the client names its software; a name or version that is not a plain word gets
  *   INVALID_REQUEST and no keys.
+ * - A request that is meant for another node or cluster gets an error and no keys.
  * - A forwarded request reaches the controller as it is, so only versions that it serves are offered.
  * - Supported features whose lowest level is 0 are left out below version 4 (old clients refuse them);
  *   finalized features of level 0 are left out always. So are those that a Kafka finalized in this
@@ -17,6 +18,7 @@ import { SERVED_FEATURES } from "../../../cluster/metadata/record_versions.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import { findApi } from "../../../core/wire/apis.ts";
+import { checkExpectedNode } from "../../../core/wire/expected_node.ts";
 import type { ValueOf } from "../../../core/wire/schema.ts";
 import { MessageReply, sharedApi } from "../call.ts";
 import type { AnswerOf, NodeCall } from "../call.ts";
@@ -48,6 +50,8 @@ export function answerVersions(
   if (call.version >= SOFTWARE_SINCE_VERSION && !isNamed) {
     return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] };
   }
+  const errorCode = checkExpectedNode(request, call.services.store);
+  if (errorCode !== ErrorCode.NONE) return { errorCode, apiKeys: [] };
   const { controller } = call.services.store;
   const apiKeys = call.services.apis
     .filter(({ isAdvertised }) => isAdvertised !== false)

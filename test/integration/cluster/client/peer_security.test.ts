@@ -12,7 +12,7 @@ test("a peer that closes the connection after the TLS handshake points to the ce
       reset() {},
     }),
   };
-  await expect(connectPeer({ host: "127.0.0.1", port: 1, clientId: "node" }, { dialer })).rejects.toThrow(
-    "check that it trusts this node's certificate",
-  );
+  await expect(
+    connectPeer({ host: "127.0.0.1", port: 1, clientId: "node", clusterId: "c" }, { dialer }),
+  ).rejects.toThrow("check that it trusts this node's certificate");
 });
