@@ -272,12 +272,15 @@ function openQuorum(options: ControllerNodeOptions, connect: ConnectController, 
 type ConnectController = (address: HostAndPort) => Promise<Client>;
 
 function connectController(
-  { clock, config, dialer }: ControllerNodeOptions,
+  { clock, clusterId, config, dialer }: ControllerNodeOptions,
   lifetime: Lifetime,
   security: ClientSecurity,
   address: HostAndPort,
 ): Promise<Client> {
   const responseMsMax = memberNumber(config, "controller.quorum.request.timeout.ms");
   const clientId = `raft-client-${config.nodeId}`;
-  return connectPeer({ ...address, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime }, security);
+  return connectPeer(
+    { ...address, clusterId, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime },
+    security,
+  );
 }

@@ -268,7 +268,8 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   get leaderAddress(): ServerAddress | null {
     const { leaderId } = this.#election;
-    if (leaderId === this.#options.nodeId) return this.#listeners[0] ?? null;
+    const [own] = this.#listeners;
+    if (leaderId === this.#options.nodeId) return own === undefined ? null : { ...own, nodeId: leaderId };
     return leaderId === NOBODY ? null : this.#peers.addressOf(leaderId);
   }
 
