@@ -26,13 +26,16 @@ export class ReplicationThrottle {
 
   /** Whether the leader must currently omit this partition's records for this follower. */
   holdsBack(partition: Partition, brokerId: number): boolean {
-    const isInSync = partition.leadership?.isr.includes(brokerId) === true;
-    return !isInSync && this.#rate.msAhead(partition) > AHEAD_MS_MAX;
+    return !isInSync(partition, brokerId) && this.#rate.msAhead(partition) > AHEAD_MS_MAX;
   }
 
-  /** Records bytes sent to any follower, throttled or not. */
-  sent(partition: Partition, byteCount: number): void {
+  /** Records bytes sent to any follower, throttled or not. `brokerId` is absent for a stream, which is in sync. */
+  sent(partition: Partition, byteCount: number, brokerId?: number): void {
     partition.traffic.replicationBytesOut += byteCount;
-    this.#rate.copied(partition, byteCount);
+    this.#rate.copied(partition, byteCount, brokerId === undefined || isInSync(partition, brokerId));
   }
+}
+
+function isInSync(partition: Partition, brokerId: number): boolean {
+  return partition.leadership?.isr.includes(brokerId) === true;
 }

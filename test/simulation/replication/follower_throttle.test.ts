@@ -42,3 +42,36 @@ test("a throttled follower takes its time, the others do not", () => {
   expect(free).toBeLessThan(leastMs / 2);
   for (const ms of copy("0:1,1:1")) expect(ms).toBeLessThan(leastMs / 2);
 });
+
+/** One record is 25 seconds' worth. */
+const LOW_RATE = 2_000;
+
+function throttledOn(side: string, replicas: readonly number[]): ClusterHarness {
+  const properties = { [`${side}.replication.throttled.rate`]: String(LOW_RATE), "replica.fetch.max.bytes": "1000" };
+  const harness = new ClusterHarness(31, 2, properties);
+  harness.createTopic("t", [replicas], { [`${side}.replication.throttled.replicas`]: "*" });
+  return harness;
+}
+
+test.each(["leader", "follower"])("a %s's throttle forgets what a replica copied while it was in sync", (side) => {
+  const harness = throttledOn(side, [1, 2]);
+  const { network, time } = harness.world;
+  for (let at = 0; at < 10; at++) expect(harness.produce("t", VALUE).errorCode).toBe(0);
+  network.cut("n2", "n1");
+  network.cut("n1", "n2");
+  network.resetConnections("n1", "n2");
+  for (let at = 0; at < 3; at++) expect(harness.produce("t", "x".repeat(600), 0, 1).errorCode).toBe(0);
+  harness.untilIsr("t", [1]);
+  time.advance(11_000);
+  network.mendAll();
+  harness.untilIsr("t", [1, 2], 5_000);
+});
+
+test.each(["leader", "follower"])("a %s's throttle keeps its rate with batches of 25 seconds' worth", (side) => {
+  const harness = throttledOn(side, [1]);
+  for (let at = 0; at < 3; at++) expect(harness.produce("t", VALUE).errorCode).toBe(0);
+  const beganMs = harness.world.time.nowMs;
+  harness.reassign("t", [1, 2]);
+  harness.untilIsr("t", [1, 2]);
+  expect(harness.world.time.nowMs - beganMs).toBeWithin(48_000, 55_000);
+});

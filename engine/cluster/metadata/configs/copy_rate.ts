@@ -8,7 +8,7 @@ import type { MonotonicMs } from "../../../core/model/offsets.ts";
 export interface ThrottledNode {
   readonly nodeId: number;
   readonly config: Pick<BrokerConfig, "effectiveText">;
-  readonly image: Pick<MetadataImage, "configs">;
+  readonly image: Pick<MetadataImage, "configs" | "topic">;
 }
 
 interface Replica {
@@ -16,10 +16,16 @@ interface Replica {
   readonly index: number;
 }
 
+/** Kafka forgets traffic after this time: 11 windows of one second. */
+const MEMORY_MS = 11_000;
+
 /**
  * CopyRate: tracks a leader's or follower's throttled replication traffic against its quota:
  *
  *   rate 5 MB/s    copied 2 MB |=======> 400 ms ahead
+ *
+ * In-sync replicas are never held back, so their traffic puts it at most MEMORY_MS ahead. What other replicas copy
+ * counts in full, so that a move keeps its rate with batches of any size, but only while some replica waits for it.
  *
  * `SIDE.replication.throttled.rate` is a broker config; `SIDE.replication.throttled.replicas` of a topic names the
  * replicas. Owner: the replicating side. Concurrency: none. Errors: none.
@@ -34,6 +40,9 @@ export class CopyRate {
   #rate = 0;
   /** When all that was copied would have been copied at the rate. */
   #paidUntilMs = 0;
+  #copiedMs = 0;
+  /** When a replica outside the ISR last copied or waited. */
+  #wantedMs = 0;
 
   constructor(side: "leader" | "follower", node: ThrottledNode, clock: Clock) {
     this.#side = side;
@@ -42,16 +51,38 @@ export class CopyRate {
     this.#clock = clock;
   }
 
-  copied(replica: Replica, byteCount: number): void {
+  /** `isInSync` describes the follower. Absent: it is this node, and the metadata tells. */
+  copied(replica: Replica, byteCount: number, isInSync?: boolean): void {
     if (byteCount === 0 || !this.#isThrottled(replica)) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + (byteCount * 1_000) / this.#rate;
+    this.#expireDebt(nowMs);
+    const paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + (byteCount * 1_000) / this.#rate;
+    if (isInSync ?? this.#isInSync(replica)) {
+      this.#paidUntilMs = Math.max(this.#paidUntilMs, Math.min(paidUntilMs, nowMs + MEMORY_MS));
+    } else {
+      this.#paidUntilMs = paidUntilMs;
+      this.#wantedMs = nowMs;
+    }
+    this.#copiedMs = nowMs;
   }
 
-  /** How long replication must pause to meet the rate; 0 for an unthrottled replica. */
+  /** How long replication must pause to meet the rate; 0 for an unthrottled replica. A waiting one keeps asking. */
   msAhead(replica: Replica): number {
     if (!this.#isThrottled(replica)) return 0;
-    return Math.max(0, this.#paidUntilMs - this.#clock.monotonicMs());
+    const nowMs = this.#clock.monotonicMs();
+    this.#expireDebt(nowMs);
+    this.#wantedMs = nowMs;
+    return Math.max(0, this.#paidUntilMs - nowMs);
+  }
+
+  #expireDebt(nowMs: MonotonicMs): void {
+    if (nowMs - this.#wantedMs <= MEMORY_MS) return;
+    this.#paidUntilMs = Math.min(this.#paidUntilMs, this.#copiedMs + MEMORY_MS);
+  }
+
+  #isInSync({ index, topic }: Replica): boolean {
+    const { image, nodeId } = this.#node;
+    return image.topic(topic)?.partitions[index]?.isr.includes(nodeId) === true;
   }
 
   #isThrottled({ index, topic }: Replica): boolean {

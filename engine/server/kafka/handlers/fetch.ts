@@ -513,7 +513,7 @@ class FetchCall implements Reply {
       traffic.fetches++;
       traffic.bytesOut += plan?.byteCount ?? 0;
       if (errorCode !== ErrorCode.NONE) traffic.failedFetches++;
-    } else if (plan !== null) replicationThrottle.sent(partition!, plan.byteCount);
+    } else if (plan !== null) replicationThrottle.sent(partition!, plan.byteCount, this.#replicaId);
     const answer: PartitionAnswer = {
       partitionIndex: fetched.index,
       errorCode,

@@ -24,6 +24,29 @@ test("a follower that is not in sync waits when more was sent than the rate allo
   expect(throttle.holdsBack(partition(0), 3)).toBe(false);
 });
 
+test("a burst to in-sync followers delays the others by at most 11 seconds", () => {
+  const { partition, throttle, world } = throttled("*");
+  for (let count = 0; count < 100; count++) throttle.sent(partition(0), 1_000, 2);
+  throttle.sent(partition(0), 100_000);
+  for (; world.nowMs < 10_000; world.nowMs += 500) expect(throttle.holdsBack(partition(0), 3)).toBe(true);
+  expect(throttle.holdsBack(partition(0), 3)).toBe(false);
+});
+
+test("a move pays in full for a batch that is larger than 11 seconds' worth, also with its other partitions", () => {
+  const { partition, throttle, world } = throttled("*");
+  throttle.sent(partition(0), 100_000, 3);
+  throttle.sent(partition(0), 1, 2);
+  for (; world.nowMs < 99_000; world.nowMs += 500) expect(throttle.holdsBack(partition(1), 3)).toBe(true);
+  expect(throttle.holdsBack(partition(1), 3)).toBe(false);
+});
+
+test.each([0, 1])("the debt of a move expires when nobody waits, with %d bytes a second in sync", (byteCount) => {
+  const { partition, throttle, world } = throttled("*");
+  throttle.sent(partition(0), 1_000_000, 3);
+  for (; world.nowMs < 23_000; world.nowMs += 1_000) throttle.sent(partition(0), byteCount, 2);
+  expect(throttle.holdsBack(partition(0), 4)).toBe(false);
+});
+
 test("another rate is in force at once, and none holds nobody back", () => {
   const { partition, throttle, world } = throttled("*", "0");
   expect(throttle.holdsBack(partition(5), 3)).toBe(false);
