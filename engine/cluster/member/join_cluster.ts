@@ -20,7 +20,7 @@ import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
-import { memberNumber, quorumPlace } from "../../core/config/member_config.ts";
+import { controllerListener, memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import { scans } from "../../io/scans.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { MetadataSource } from "../quorum/metadata_source.ts";
@@ -203,6 +203,7 @@ class ClusterConnection {
       cleanStop: directory.wasCleanlyClosed,
       settings: metadataLogSettings(config),
       leader: this.#leader,
+      listenerName: controllerListener(config),
       clusterId: this.#clusterId,
       nodeId: config.nodeId,
       observer: {

@@ -41,15 +41,15 @@ export class FollowedLog extends RaftLog {
     return this.#state.replay.isInTransaction;
   }
 
-  /** A controller's latest registration, committed or not. At a start, the image has only the snapshot. */
-  registrationOf(id: number): ControllerImage["endpoints"] {
-    let endpoints = this.image.controllers.get(id)?.endpoints ?? [];
+  /** Each controller's latest endpoints, committed or not. At a start, the image has only the snapshot. */
+  registrations(): Map<number, ControllerImage["endpoints"]> {
+    const byId = new Map(Array.from(this.image.controllers, ([id, { endpoints }]) => [id, endpoints]));
     for (const { records } of readRaftBatches(this.read(this.appliedOffset, Infinity), scans().crc32c)) {
       for (const { kind, value } of records) {
-        if (kind === "registerController" && value.controllerId === id) endpoints = value.endPoints;
+        if (kind === "registerController") byId.set(value.controllerId, value.endPoints);
       }
     }
-    return endpoints;
+    return byId;
   }
 
   /** Corrects the image, and writes a snapshot so that the correction survives a restart. */

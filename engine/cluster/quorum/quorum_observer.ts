@@ -17,6 +17,7 @@ import { Peers } from "../raft/peers.ts";
 import type { ServerAddress } from "../raft/peers.ts";
 import { Searching } from "../raft/election/searching.ts";
 import { FollowedLog } from "./followed_log.ts";
+import { loggedControllers, withoutAddresses } from "./logged_controllers.ts";
 import type { RaftLogOptions } from "../raft/log/raft_log.ts";
 import type { MetadataSource } from "./metadata_source.ts";
 import type { QuorumLeader } from "./quorum_leader.ts";
@@ -37,6 +38,8 @@ export interface ObserverOptions extends RaftLogOptions {
   /** The controllers to query, and the voters among them if those are static. */
   readonly servers: readonly ServerAddress[];
   readonly voters: ReadonlyMap<number, ServerAddress>;
+  /** The name of the controller listener. */
+  readonly listenerName: string;
   readonly clusterId: string;
   readonly nodeId: number;
   readonly directoryId: Uuid;
@@ -63,7 +66,7 @@ const LEADER_ELSEWHERE: ReadonlySet<number> = new Set([
 
 /**
  * QuorumObserver: a broker's replica of the metadata log, which has no vote (KIP-595, KIP-630). It follows the latest
- * known leader, and queries all controllers for as long as that one does not respond.
+ * known leader, and queries the configured controllers and those in its log for as long as that one does not respond.
  *
  * Owner: a broker that joins a cluster, from `start` to `close`. Errors: `failed`; transient errors are retried.
  */
@@ -75,8 +78,10 @@ export class QuorumObserver implements MetadataSource {
   #searching: Searching | null = null;
   #following: Following | null = null;
   #logWork: Promise<void> = Promise.resolve();
-  /** The configured address at which this epoch's leader has responded. It may advertise another. */
+  /** The queried address at which this epoch's leader has responded. It may advertise another. */
   #reachedAt: ServerAddress | null = null;
+  /** A leader has accepted this log since the start. */
+  #wasServed = false;
   #hasWarned = false;
   #listener: (image: MetadataImage, delta: ImageDelta) => void = () => {};
   #waiting: Waiting[] = [];
@@ -155,6 +160,7 @@ export class QuorumObserver implements MetadataSource {
     this.#searching = new Searching({
       ...this.#options,
       ...observer,
+      possibleServers: this.#serversInLog(),
       epoch: () => leader.epoch,
       peers: this.#peers,
       guard: this.#guard,
@@ -164,12 +170,22 @@ export class QuorumObserver implements MetadataSource {
     this.#searching.run().catch((error: Error) => this.#fail(error));
   }
 
+  /** A copied directory that is configured for other controllers must not find its way back to the original cluster. */
+  #serversInLog(): readonly ServerAddress[] {
+    const { listenerName, servers } = this.#options;
+    const logged = loggedControllers(this.#log, listenerName);
+    const further = withoutAddresses(logged, servers);
+    return this.#wasServed || further.length < logged.length ? further : [];
+  }
+
   #onProbeResult(server: ServerAddress, outcome: ErrorCode | Error): void {
-    const { clusterId, leader, logger } = this.#options;
+    const { clusterId, leader, logger, servers } = this.#options;
     if (outcome === ErrorCode.NONE) this.#reachedAt = server;
     if (typeof outcome === "number" && (outcome === ErrorCode.NONE || LEADER_ELSEWHERE.has(outcome))) return;
     const reason = typeof outcome === "number" ? refusalText(server, outcome, clusterId) : outcome.message;
-    if (outcome === ErrorCode.INCONSISTENT_CLUSTER_ID) return this.#fail(new KafkaError(outcome, reason));
+    // Once its own cluster has served this directory, a stranger at a controller's address is only a wrong name.
+    const isMisconfigured = outcome === ErrorCode.INCONSISTENT_CLUSTER_ID && !this.#wasServed;
+    if (isMisconfigured && servers.includes(server)) return this.#fail(new KafkaError(outcome, reason));
     if (!this.#hasWarned) logger.warn("no controller to fetch metadata from: trying the others", { reason });
     this.#hasWarned = true;
     leader.lose(reason);
@@ -231,6 +247,7 @@ export class QuorumObserver implements MetadataSource {
     this.#searching?.end();
     this.#searching = null;
     this.#hasWarned = false;
+    this.#wasServed = true;
     this.#options.leader.confirm(this.#peers.addressOf(leaderId)!);
   }
 

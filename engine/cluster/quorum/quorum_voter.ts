@@ -43,7 +43,7 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
   }
 
   protected override formerAddress(): ServerAddress | null {
-    return this.log.registrationOf(this.#options.nodeId)[0] ?? null;
+    return this.log.registrations().get(this.#options.nodeId)?.[0] ?? null;
   }
 
   protected override lead(epoch: LeaderEpoch, write: WriteBatch): Leader {

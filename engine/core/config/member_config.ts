@@ -117,6 +117,11 @@ export function isPeerListener(config: Pick<ConfigTexts, "effectiveText">, name:
   return isMember(config) && (name === interBrokerListener(config) || controllers.includes(name));
 }
 
+/** The listener on which this node reaches the controllers. */
+export function controllerListener(config: Pick<ConfigTexts, "effectiveText">): string {
+  return listOf(config.effectiveText("controller.listener.names"))[0]?.toUpperCase() ?? "";
+}
+
 export function interBrokerListener(config: Pick<ConfigTexts, "effectiveText">): string {
   const name = config.effectiveText("inter.broker.listener.name");
   return (name ?? config.effectiveText("security.inter.broker.protocol") ?? "PLAINTEXT").toUpperCase();

@@ -14,6 +14,8 @@ export interface SearchingOptions {
   readonly epoch: () => number;
   /** The controllers to query. */
   readonly servers: readonly ServerAddress[];
+  /** Further ones, whose addresses may have passed to another cluster. So their rejections do not count. */
+  readonly possibleServers?: readonly ServerAddress[];
   readonly peers: Peers;
   readonly guard: HistoryGuard;
   readonly retryMs: number;
@@ -42,7 +44,8 @@ export class Searching {
 
   /** Each server has a loop of its own, so that a silent one does not delay the others. */
   async run(): Promise<void> {
-    await Promise.all(this.#options.servers.map((server) => this.#keepConnecting(server)));
+    const { possibleServers = [], servers } = this.#options;
+    await Promise.all([...servers, ...possibleServers].map((server) => this.#keepConnecting(server)));
   }
 
   end(): void {
@@ -77,7 +80,7 @@ export class Searching {
   }
 
   async #probe(server: ServerAddress, client: Client): Promise<void> {
-    const { asked, clusterId, epoch, guard, heard, peers } = this.#options;
+    const { asked, clusterId, epoch, guard, heard, peers, servers } = this.#options;
     const response = await fetchLog(client, {
       clusterId,
       replica: NO_REPLICA,
@@ -88,7 +91,7 @@ export class Searching {
       history: guard.encoded(),
     });
     if (this.#lifetime.isStopped) return;
-    guard.responded(server, response.errorCode);
+    if (servers.includes(server)) guard.responded(server, response.errorCode);
     guard.compare(decodeHistory(response.history));
     peers.learn(response.nodeEndpoints);
     const leader = partitionOf(response)?.currentLeader;
