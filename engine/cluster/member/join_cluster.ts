@@ -19,6 +19,7 @@ import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { controllerListener, memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import { scans } from "../../io/scans.ts";
@@ -76,6 +77,7 @@ export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
   const mayEnd = keepProcessAlive(); // even while no controller responds
   try {
     const store = await openMember({ ...options, clusterId }, (joining) => connection.join(joining));
+    store.problems.add(() => connection.problems());
     return { store, member: connection.member!, failed: connection.failed };
   } catch (error) {
     await connection.abandon();
@@ -129,6 +131,11 @@ class ClusterConnection {
 
   get failed(): Promise<never> {
     return Promise.race([this.#source!.failed, this.#replaced.promise]);
+  }
+
+  /** A controller in this process reports its own. */
+  problems(): Problem[] {
+    return this.#source instanceof QuorumObserver ? this.#source.problems() : [];
   }
 
   /** openMember unlocks the directory if this rejects, so all writers must have stopped by then. */

@@ -2,6 +2,7 @@ import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import type { ReplicaKey } from "../raft/election/election.ts";
 import type { HolderCheck } from "../raft/history/holder_check.ts";
 import type { ServerAddress } from "../raft/peers.ts";
@@ -58,6 +59,7 @@ export interface MetadataQuorum {
   makeVotersChangeable(): Promise<void>;
   /** See MetadataSource. No effect on the leader, whose epochs are the reference. */
   raiseEpochs(lags: readonly EpochLag[]): void;
+  problems(): readonly Problem[];
   onImage(listener: ImageListener): void;
   onLeadership(listener: LeadershipListener): void;
   /** Called after each change of `leaderId` or `epoch`. */

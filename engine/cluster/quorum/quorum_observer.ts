@@ -9,12 +9,14 @@ import { hasChangeableVoters } from "../metadata/log/metadata_log.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { NOBODY } from "../raft/election/election.ts";
 import { Following } from "../raft/following.ts";
 import { FOREIGN_HISTORY, HistoryGuard } from "../raft/history/history_guard.ts";
 import { Peers } from "../raft/peers.ts";
 import type { ServerAddress } from "../raft/peers.ts";
+import { ProgressWatch } from "../raft/progress_watch.ts";
 import { Searching } from "../raft/election/searching.ts";
 import { FollowedLog } from "./followed_log.ts";
 import { loggedControllers, withoutAddresses } from "./logged_controllers.ts";
@@ -75,6 +77,7 @@ export class QuorumObserver implements MetadataSource {
   readonly #log: FollowedLog;
   readonly #peers: Peers;
   readonly #guard: HistoryGuard;
+  readonly #progress: ProgressWatch;
   #searching: Searching | null = null;
   #following: Following | null = null;
   #logWork: Promise<void> = Promise.resolve();
@@ -96,6 +99,7 @@ export class QuorumObserver implements MetadataSource {
     this.#peers = new Peers(connect, (id) => this.#reachedAt ?? voters.get(id) ?? null);
     const failed = (error: Error): void => this.#fail(error);
     this.#guard = new HistoryGuard({ ...options, log, failed, voterCount: () => servers.length });
+    this.#progress = new ProgressWatch(options);
     options.leader.heard(log.lastEpoch, NOBODY);
     this.failed.catch(() => {}); // the failure is logged even if no caller awaits it
   }
@@ -115,6 +119,11 @@ export class QuorumObserver implements MetadataSource {
   /** Rejects when this node cannot follow that cluster. */
   get failed(): Promise<never> {
     return this.#failure.promise;
+  }
+
+  problems(): Problem[] {
+    const { environment, leader } = this.#options;
+    return this.#progress.problems(environment.stall.reason ?? `no active controller is known: ${leader.whyUnknown}`);
   }
 
   start(): void {
@@ -225,6 +234,7 @@ export class QuorumObserver implements MetadataSource {
       peers: this.#peers,
       guard: this.#guard,
       stall: environment.stall,
+      progress: this.#progress,
       epochStored: null,
       exclusively: (work) => {
         const done = work();

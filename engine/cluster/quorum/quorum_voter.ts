@@ -1,4 +1,5 @@
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
 import { scans } from "../../io/scans.ts";
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -32,6 +33,12 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
 
   raiseEpochs(lags: readonly EpochLag[]): void {
     if (this.isRunning && !this.isLeader) this.log.raiseEpochs(lags);
+  }
+
+  problems(): readonly Problem[] {
+    if (this.isLeader || !this.isRunning) return [];
+    const cause = this.#options.environment.stall.reason ?? this.peers.failures;
+    return this.progress.problems(cause === "" ? "no active controller is known" : cause);
   }
 
   onImage(listener: ImageListener): void {

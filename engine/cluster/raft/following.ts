@@ -20,6 +20,7 @@ import type { ReplicaKey } from "./election/election.ts";
 import type { RaftLog } from "./log/raft_log.ts";
 import { isPeerError, isRefused } from "./peers.ts";
 import type { Peers } from "./peers.ts";
+import type { ProgressWatch } from "./progress_watch.ts";
 import type { SnapshotId } from "./snapshots/snapshot_file.ts";
 import type { VoterStatus } from "./voters/voter_status.ts";
 import { sendHeartbeat, takeSnapshot } from "./snapshots/take_snapshot.ts";
@@ -38,6 +39,7 @@ export interface FollowingOptions {
   readonly peers: Peers;
   readonly guard: HistoryGuard;
   readonly stall: StallWatch;
+  readonly progress: ProgressWatch;
   /** Resolves when this voter's knowledge of `epoch` is durable. Null for a broker, which awaits no fsync. */
   readonly epochStored: Promise<void> | null;
   readonly fetchBytesMax: number;
@@ -85,6 +87,8 @@ export class Following {
   readonly #cancelProgress: Cancel;
   #client: Client | null = null;
   #seenBytes = 0;
+  /** What the connection had received before the current fetch. */
+  #bytesBeforeFetch = 0;
   /** The connection on which the leader has accepted this replica's history. */
   #verified: Client | null = null;
   readonly #lifetime: Lifetime;
@@ -100,7 +104,7 @@ export class Following {
   }
 
   async run(): Promise<void> {
-    const { failed, interrupted, retryMs } = this.#options;
+    const { failed, interrupted, leaderId, progress, retryMs } = this.#options;
     let refusals = 0;
     while (!this.#lifetime.isStopped) {
       try {
@@ -110,6 +114,7 @@ export class Following {
         if (this.#lifetime.isStopped) return;
         if (!isPeerError(error) && !(error instanceof RaftBatchError)) return failed(error as Error);
         refusals = isRefused(error) ? refusals + 1 : 0;
+        progress.hindered(`cannot fetch from node ${leaderId}: ${error.message}`);
         interrupted(error, refusals === REFUSALS_MIN);
         if (error instanceof RaftBatchError) this.#warn(error);
         await this.#lifetime.sleep(retryMs);
@@ -136,6 +141,7 @@ export class Following {
     if (this.#lifetime.isStopped) return;
     const client = await this.#connected();
     if (this.#lifetime.isStopped) return;
+    this.#bytesBeforeFetch = client.receivedBytes;
     const mayAcknowledge = this.#storing === null && this.#options.isHolder?.() !== false; // F1
     const response = await fetchLog(client, {
       clusterId,
@@ -165,7 +171,17 @@ export class Following {
     if (snapshotId.endOffset >= 0) return this.#takeSnapshot(snapshotId, theirs);
     if (theirs !== null && partition.divergingEpoch.endOffset < 0) log.history.complete(theirs);
     this.#verified = client;
+    const { endOffset } = log;
     await this.#take(partition);
+    this.#noteProgress(log.endOffset !== endOffset, partition);
+  }
+
+  #noteProgress(hasChanged: boolean, { divergingEpoch, highWatermark }: FetchedPartition): void {
+    const { leaderId, log, progress, stall } = this.#options;
+    const hasAll = divergingEpoch.endOffset < 0 && log.endOffset >= highWatermark;
+    if (this.#storing !== null && stall.reason !== null) progress.hindered(stall.reason);
+    else if (hasAll || hasChanged) progress.advanced();
+    else progress.hindered(`node ${leaderId} sends nothing that follows offset ${log.endOffset}`);
   }
 
   async #connected(): Promise<Client> {
@@ -177,11 +193,12 @@ export class Following {
 
   /** On a slow link one response can outlast the timeouts of both sides, although neither is silent. */
   #reportProgress(): void {
-    const { clusterId, epoch, leaderId, peers, self, served } = this.#options;
+    const { clusterId, epoch, leaderId, peers, progress, self, served } = this.#options;
     const receivedBytes = this.#client?.receivedBytes ?? 0;
     if (receivedBytes === this.#seenBytes) return;
     this.#seenBytes = receivedBytes;
     served();
+    progress.receiving(receivedBytes - this.#bytesBeforeFetch);
     const connected = (): Promise<Client> => peers.connected(leaderId, "elections");
     void sendHeartbeat({ connected, clusterId, replica: self, leaderEpoch: () => epoch });
   }
@@ -261,7 +278,9 @@ export class Following {
       bytesMax: this.#options.snapshotBytesMax,
       progressed: () => this.#lifetime.isStopped || served(),
     });
-    if (!this.#lifetime.isStopped) await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
+    if (this.#lifetime.isStopped) return;
+    await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
+    this.#options.progress.advanced();
   }
 }
 

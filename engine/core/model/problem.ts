@@ -27,6 +27,7 @@ export const PROBLEM_LEVELS = {
   checkpoint_not_written: "warn",
   folder_not_used: "warn",
   config_not_in_force: "warn",
+  metadata_stalled: "warn",
   connections_wait: "warn",
   replica_fetch_failed: "warn",
 } as const;
