@@ -199,7 +199,7 @@ export class ControllerNode {
   }
 
   problems(): Iterable<Problem> {
-    return this.#listener.problems();
+    return [...this.#listener.problems(), ...this.quorum.problems()];
   }
 
   /** Rejects with ConnectionLost. */

@@ -25,6 +25,7 @@ import { Leading } from "./leading.ts";
 import type { Leader, WriteBatch } from "./leading.ts";
 import { Peers } from "./peers.ts";
 import type { ServerAddress } from "./peers.ts";
+import { ProgressWatch } from "./progress_watch.ts";
 import type { QuorumRequests } from "./quorum_requests.ts";
 import type { RaftLog, RaftLogOptions } from "./log/raft_log.ts";
 import { Searching } from "./election/searching.ts";
@@ -118,6 +119,7 @@ const RESIGNATION_MS_MAX = 1000;
  */
 export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   readonly requests: QuorumRequests;
+  protected readonly progress: ProgressWatch;
   readonly #options: VoterOptions;
   readonly #crc32c: Crc32c;
   readonly #log: Log;
@@ -166,6 +168,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       voters,
     } = options;
     this.#options = options;
+    this.progress = new ProgressWatch(options);
     this.#crc32c = scans().crc32c;
     this.#failure.promise.catch(() => {}); // the failure is logged even if no caller awaits it
     this.#self = { id: nodeId, directoryId };
@@ -529,6 +532,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const leading = this.#leading;
     this.#leading = null;
     leading?.end();
+    if (leading !== null) this.progress.advanced();
   }
 
   #timeoutMs(): number {
@@ -632,6 +636,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       epochStored,
       ...quorum,
       stall: this.#options.environment.stall,
+      progress: this.progress,
       crc32c: this.#crc32c,
       self: this.#self,
       isHolder: () => this.#holder.isHolder, // V5
