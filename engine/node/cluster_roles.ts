@@ -54,6 +54,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   });
   store.problems.add(() => (member.isWithoutController ? [QUORUM_MISSING] : []));
   store.problems.add(() => controller?.problems() ?? []);
+  store.problems.add(() => member.problems());
   store.onImage((image, { base }) => member.followBrokers(base, image));
   let isExcluded = false;
   const excluded = failed.catch((error: Error): NodeEnd => {

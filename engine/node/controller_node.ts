@@ -111,6 +111,7 @@ export class ControllerNode {
         uncleanMs: memberNumber(config, "unclean.leader.election.interval.ms"),
         // No-op records are opt-in, so that an idle cluster does not wake every disk twice a second.
         idleMs: config.isSet(IDLE_INTERVAL) ? memberNumber(config, IDLE_INTERVAL) : 0,
+        sickness: sicknessPolicy(config),
       },
       firstRecords: () => firstRecords(environment.disk, dir),
     }));
@@ -228,6 +229,11 @@ export class ControllerNode {
     this.#lifetime.stop();
     return isWhole;
   }
+}
+
+function sicknessPolicy(config: BrokerConfig): "ignore" | "avoid" | "fence" {
+  if (!config.flag("sick.broker.avoidance.enable")) return "ignore";
+  return config.flag("fast.failover.enable") ? "fence" : "avoid";
 }
 
 /** The other voters, or the bootstrap controllers if no voters are known yet. */

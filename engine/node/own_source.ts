@@ -3,6 +3,7 @@ import type { MetadataImage } from "../cluster/metadata/image.ts";
 import type { ImageDelta } from "../cluster/metadata/image_delta.ts";
 import type { MetadataSource } from "../cluster/quorum/metadata_source.ts";
 import type { QuorumLeader } from "../cluster/quorum/quorum_leader.ts";
+import type { Suspicions } from "../cluster/raft/election/challenger.ts";
 import type { ControllerNode } from "./controller_node.ts";
 
 const NOBODY_LEADS = "a majority of the controllers must run to elect the active one";
@@ -73,6 +74,10 @@ export class OwnSource implements MetadataSource {
 
   raiseEpochs(lags: readonly EpochLag[]): void {
     this.#node.quorum.raiseEpochs(lags);
+  }
+
+  consider(suspicions: Suspicions): void {
+    this.#node.quorum.consider(suspicions);
   }
 
   close(): Promise<boolean> {

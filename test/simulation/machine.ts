@@ -68,6 +68,8 @@ export abstract class Machine {
   #stalledUntilMs = 0;
   #hungUntilMs = 0;
   #exhaustedUntilMs = 0;
+  #slowSyncMs = 0;
+  #syncsEndMs = 0;
 
   constructor(world: World, id: number, hosts: readonly string[], options: MachineOptions) {
     this.world = world;
@@ -128,6 +130,11 @@ export abstract class Machine {
   stallDisk(ms: number, what: "syncs" | "everything" = "syncs"): void {
     this.#stalledUntilMs = this.world.time.nowMs + ms;
     if (what === "everything") this.#hungUntilMs = this.#stalledUntilMs;
+  }
+
+  /** Each fsync takes `ms`, one after another, as on a volume that has used up its IOPS. 0 lifts the limit. */
+  slowDisk(ms: number): void {
+    this.#slowSyncMs = ms;
   }
 
   /** The limit outlasts restarts. Infinity lifts it. */
@@ -248,7 +255,9 @@ export abstract class Machine {
 
   #syncing(): Promise<void> | null {
     const usualMs = ((this.#options.syncMsMax ?? 0) * (1 + this.#device.below(100))) / 100;
-    const ms = Math.max(usualMs, this.#stalledUntilMs - this.world.time.nowMs);
+    const { nowMs } = this.world.time;
+    if (this.#slowSyncMs > 0) this.#syncsEndMs = Math.max(this.#syncsEndMs, nowMs) + this.#slowSyncMs;
+    const ms = Math.max(usualMs, this.#stalledUntilMs - nowMs, this.#syncsEndMs - nowMs);
     return ms === 0 ? null : this.#diskCall("an fsync", ms);
   }
 

@@ -41,6 +41,9 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "partition enters the far lane": SHORT,
   "Raft snapshot fetched in pieces": SHORT,
   "Raft log truncated or replaced": SHORT,
+  "a replica delays acks": SHORT,
+  "a peer is silent": SHORT,
+  "a sick quorum leader is challenged": FULL,
 };
 
 export class ProbeCounts {

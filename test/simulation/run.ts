@@ -19,6 +19,8 @@ or more also fails if it misses a code probe.
                    (default: in turns)
   --operations N   what clients do in a story (default 200)
   --damage         end every run with disk damage
+  --liveness       one fault stays for good, and the other nodes must commit without delay or further changes
+  --ailment NAME   with --liveness: that fault (default: in turns)
   --story SEED     one story, told as it happens
   --verbose        with --story: what the nodes log, too
   --keep-going     do not end at a seed that goes wrong
@@ -41,6 +43,8 @@ const { values } = parseArgs({
     json: { type: "boolean" },
     probes: { type: "boolean" },
     damage: { type: "boolean" },
+    liveness: { type: "boolean" },
+    ailment: { type: "string" },
     help: { type: "boolean" },
     controllers: { type: "string" },
     verbose: { type: "boolean" },
@@ -148,6 +152,46 @@ async function runSeeds(): Promise<boolean> {
   return values.bug === undefined ? failure === null && missedProbes.length === 0 : failure !== null;
 }
 
+/** Like `runSeeds`, and also tells one story. */
+async function runLivenessSeeds(): Promise<boolean> {
+  const { runLiveness } = await import("./liveness/liveness_story.ts");
+  const { AILMENTS } = await import("./liveness/ailments.ts");
+  const { ailment, story } = values;
+  if (ailment !== undefined && !Object.hasOwn(AILMENTS, ailment)) {
+    refuse(`--ailment ${ailment}: there are ${Object.keys(AILMENTS).join(", ")}`);
+  }
+  const chosen = { ailment, brokers: values.nodes === undefined ? undefined : storyOf(1).nodes };
+  if (story !== undefined) {
+    runLiveness({ ...chosen, seed: count("story", 1), tell: say, isVerbose: values.verbose === true });
+    return true;
+  }
+  const first = count("first", 1);
+  const untilMs = performance.now() + count("minutes", Infinity) * 60_000;
+  const last = first + count("seeds", values.minutes === undefined ? 100 : Infinity) - 1;
+  const failures: Failure[] = [];
+  let [seeds, toldMs] = [0, performance.now()];
+  for (let seed = first; seed <= last && performance.now() < untilMs; seed++) {
+    seeds++;
+    try {
+      runLiveness({ ...chosen, seed });
+    } catch (error) {
+      failures.push({ seed, reason: String(error) });
+      if (values.json !== true) say(`seed ${seed} went wrong: ${error}\nagain: the same options and --story ${seed}`);
+      if (values["keep-going"] !== true) break;
+    }
+    if (performance.now() - toldMs < PROGRESS_MS) continue;
+    toldMs = performance.now();
+    process.stderr.write(`${seeds} seeds, ${usedSeconds()} s of processor time\n`);
+  }
+  const [failure = null, cpuSeconds] = [failures[0], usedSeconds()];
+  say(
+    values.json === true
+      ? JSON.stringify({ seeds, failures: failures.length, cpuSeconds, failure })
+      : `${seeds} seeds, ${failures.length} wrong, in ${cpuSeconds} s of processor time`,
+  );
+  return (failure === null) === (values.bug === undefined);
+}
+
 function usedSeconds(): number {
   const { system, user } = process.cpuUsage();
   return Math.round((system + user) / 1e5) / 10;
@@ -187,6 +231,8 @@ async function main(): Promise<number> {
   if (bug !== undefined && !Object.hasOwn(KNOWN_BUGS, bug))
     refuse(`--bug ${bug}: there are ${Object.keys(KNOWN_BUGS).join(", ")}`);
   if (bug !== undefined) plant(bug);
+  if (values.liveness === true) return (await runLivenessSeeds()) ? 0 : 1;
+  if (values.ailment !== undefined) refuse("--ailment needs --liveness");
   if (values.story === undefined) return (await runSeeds()) ? 0 : 1;
   const { runStory } = await import("./story.ts");
   Error.stackTraceLimit = 30;

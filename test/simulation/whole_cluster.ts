@@ -21,6 +21,8 @@ export interface WholeClusterOptions extends ClusterOptions, Pick<WholeNodeOptio
   readonly sparesController?: boolean;
   /** The log defines the voter set (KIP-853), and removed voters rejoin automatically. */
   readonly hasChangeableVoters?: boolean;
+  /** Otherwise they are short. */
+  readonly hasDefaultTimeouts?: boolean;
   /** Called when a quorum invariant is violated. */
   readonly failed: (error: Error) => void;
 }
@@ -185,7 +187,9 @@ function propertiesOf(seat: Seat, voting: readonly Seat[], options: WholeCluster
     ...(seat.controllerHost !== null && { controller: `${LISTENER}://${addressOf(seat)}` }),
   };
   return {
-    ...Object.fromEntries(Object.entries(TIMES).map(([name, value]) => [name, String(value)])),
+    ...Object.fromEntries(
+      Object.entries(options.hasDefaultTimeouts === true ? {} : TIMES).map(([name, value]) => [name, String(value)]),
+    ),
     "node.id": String(seat.id),
     "process.roles": Object.keys(listeners).join(),
     listeners: Object.values(listeners).join(),

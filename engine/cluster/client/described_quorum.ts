@@ -71,6 +71,7 @@ export async function describeVoters(cluster: Pick<Cluster, "any">) {
     observers: partition.observers.map(viewOf),
     ...(response.znodeVoters.length > 0 && { znodeVoters: response.znodeVoters }),
     ...(response.impairedBrokers.length > 0 && { impairedBrokers: response.impairedBrokers }),
+    ...(response.sickBrokers.length > 0 && { sickBrokers: response.sickBrokers }),
   };
 }
 

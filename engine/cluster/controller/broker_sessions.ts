@@ -4,6 +4,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
 
 export interface Heartbeat {
   readonly brokerId: number;
@@ -19,6 +20,8 @@ export interface Heartbeat {
   readonly impairedReplicas?: readonly ImpairedReplica[];
   /** Absent, null: this broker never sends any. */
   readonly leaderlessLogs?: readonly LogReport[] | null;
+  /** The brokers that it finds sick, perhaps itself. Absent: none. */
+  readonly suspects?: readonly SickBroker[];
   /** The broker's wall clock. Absent, null: this broker never reports it. */
   readonly wallMs?: number | null;
 }

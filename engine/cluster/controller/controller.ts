@@ -20,13 +20,16 @@ import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import { symptomText } from "../../core/model/sickness.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
 import { planIsr } from "./alter_partition.ts";
 import type { IsrResponse, IsrProposal } from "./alter_partition.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
 import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
-import { ImpairedReplicas, planHandOvers } from "./hand_over.ts";
+import { ImpairedReplicas, planHandOvers, planSickHandOvers } from "./hand_over.ts";
+import type { ReplicaHealth } from "./hand_over.ts";
 import {
   beginShutdown,
   changes,
@@ -44,6 +47,7 @@ import { registerBroker } from "./registration.ts";
 import type { BrokerRegistration } from "./registration.ts";
 import { ClockReports } from "./clock_reports.ts";
 import { LogReports } from "./log_reports.ts";
+import { SickBrokers } from "./sick_brokers.ts";
 import type { ElectionKind } from "./election.ts";
 
 /** The quorum leader's view of the metadata log. */
@@ -66,6 +70,8 @@ export interface ControllerSettings {
   readonly uncleanMs: number;
   /** metadata.max.idle.interval.ms: the interval between no-op records. Absent or 0: none are written. */
   readonly idleMs?: number;
+  /** What happens to a broker that its peers find sick. "fence" also fences one that is silent. Absent: "ignore". */
+  readonly sickness?: "ignore" | "avoid" | "fence";
 }
 
 export interface ControllerOptions {
@@ -90,12 +96,15 @@ export interface HeartbeatResponse {
   /** It acts on `impairedReplicas`. Apache Kafka's controllers and those of earlier releases do not. */
   readonly handsOver: boolean;
   readonly time: ClusterTime;
+  readonly sickBrokers: readonly SickBroker[];
 }
 
 /** The number of expiry checks per session timeout. */
 const CHECKS_PER_SESSION = 8;
 /** Timers count whole milliseconds. */
 const TIMER_EARLY_MS_MAX = 2;
+/** A heartbeat within this time shows that a broker lives, although its peers cannot reach it. */
+const SILENCE_MS = 750;
 const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
@@ -106,7 +115,8 @@ const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
  * Invariants:
  *  D1  responses reflect only committed state; later plans already see uncommitted records
  *  D2  a broker is fenced after a session timeout without heartbeats, and only once this controller has been active
- *      for a full timeout, or half of one if the silence is known to have begun earlier
+ *      for a full timeout, or half of one if the silence is known to have begun earlier. Only evidence from the
+ *      broker's host or its peers fences it sooner
  *
  * Owner: the leader of the metadata log, from `start` to `stop`. Concurrency: plans are made in call order, each in one
  * turn. Errors: KafkaError and Refusal, with the error code for the response.
@@ -115,6 +125,11 @@ export class Controller {
   readonly #options: ControllerOptions;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
+  readonly #sick = new SickBrokers();
+  /** The metadata in which no sick broker had anything left to hand over. */
+  #handedOverIn: MetadataImage | null = null;
+  /** Where the metadata of earlier controllers ends. */
+  readonly #inheritedOffset: Offset;
   readonly #logs: LogReports;
   readonly #clocks: ClockReports;
   readonly #timers: Cancel[] = [];
@@ -125,6 +140,7 @@ export class Controller {
   constructor(options: ControllerOptions) {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
+    this.#inheritedOffset = options.metadata.latest.position.offset;
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);
     this.#checkDueMs = options.clock.monotonicMs();
@@ -133,6 +149,10 @@ export class Controller {
   /** The report of a fenced broker may be outdated. */
   get impairedBrokers(): ImpairedBroker[] {
     return this.#impaired.counts().filter(({ brokerId }) => !this.#sessions.isFenced(brokerId));
+  }
+
+  get sickBrokers(): SickBroker[] {
+    return this.#sick.verdicts;
   }
 
   /** D2. A broker that is fenced has no session that a new process would have to wait for. */
@@ -251,6 +271,10 @@ export class Controller {
       const version = metadata.latest.metadataVersion;
       this.#logFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
     }
+    // A leader that has missed its replacement accuses the followers that have moved on.
+    const isInformed = metadataOffset >= this.#inheritedOffset;
+    this.#sick.report(brokerId, registeredAt, isInformed ? (heartbeat.suspects ?? []) : []);
+    this.#reviewSickness();
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;
     switch (step) {
@@ -274,6 +298,7 @@ export class Controller {
       shouldShutDown: step === "go",
       handsOver: true,
       time: this.#clocks.clusterTime(metadata.latest.brokers),
+      sickBrokers: this.sickBrokers,
     };
   }
 
@@ -423,7 +448,7 @@ export class Controller {
 
   /** The heartbeat does not wait for the commit: the next one repeats its report. */
   #handOver(view: ClusterView, brokerId: number): void {
-    const handOvers = planHandOvers(view, this.#impaired, brokerId);
+    const handOvers = planHandOvers(view, this.#health, brokerId);
     if (handOvers.length === 0) return;
     const reasons = new Set(handOvers.map(({ replica }) => impairmentText(replica.impairment)));
     const fields = { brokerId, partitions: handOvers.length, reason: [...reasons].join(", ") };
@@ -431,11 +456,43 @@ export class Controller {
     this.#logFailure(this.#append(handOvers.map(({ record }) => record)));
   }
 
+  get #health(): ReplicaHealth {
+    return { impaired: this.#impaired, isSick: (id) => this.#sick.has(id) };
+  }
+
+  #reviewSickness(): void {
+    const { clock, logger, metadata, settings } = this.#options;
+    if ((settings.sickness ?? "ignore") === "ignore") return;
+    const nowMs = clock.monotonicMs();
+    const { recovered, sickened, unreachable } = this.#sick.review(metadata.latest.brokers, nowMs);
+    for (const brokerId of recovered) logger.info("a broker no longer counts as sick", { brokerId });
+    for (const { brokerId, symptom } of sickened) {
+      logger.warn("a broker is sick: others take over its partitions", { brokerId, reason: symptomText(symptom) });
+    }
+    if (settings.sickness === "fence") for (const id of unreachable) this.#fenceSilent(id, nowMs);
+    if (this.sickBrokers.length === 0 || (sickened.length === 0 && this.#handedOverIn === metadata.latest)) return;
+    const records = planSickHandOvers(this.#view(), this.#health);
+    this.#handedOverIn = records.length === 0 ? metadata.latest : null;
+    if (records.length > 0) this.#logFailure(this.#append(records));
+  }
+
+  /** As in `declareDead`, the last ISR member of a partition keeps it until its session expires. */
+  #fenceSilent(brokerId: number, nowMs: MonotonicMs): void {
+    if (this.#sessions.wasHeardSince(brokerId, (nowMs - SILENCE_MS) as MonotonicMs)) return;
+    this.#sick.fenced(brokerId);
+    const view = this.#view();
+    if (isLastInSync(view, brokerId)) return;
+    this.#sessions.fenced(brokerId);
+    this.#options.logger.warn("a broker is fenced: it responds to none of its peers", { brokerId });
+    this.#logFailure(this.#append(fenceBroker(view, brokerId)));
+  }
+
   #balanceLeaders(): void {
     const view = this.#view();
     const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
       leader !== NO_LEADER &&
       leader !== replicas[0] &&
+      !this.#sick.has(replicas[0]!) &&
       this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
     this.#logFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
   }

@@ -1,8 +1,9 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { PartitionImage, TopicImage } from "../metadata/image.ts";
+import type { TopicImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedBroker, ImpairedReplica } from "../../core/model/impairment.ts";
+import { quickIsrMin } from "../../core/model/sickness.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
 
@@ -41,54 +42,82 @@ export interface HandOver {
   readonly record: MetadataRecord;
 }
 
-/**
- * What the impaired replicas of one broker give up, partition by partition:
- *
- *  - leadership goes to the least impaired other replica in the ISR, if that one is better off, so it never
- *    moves in a circle
- *  - a blocked replica leaves the ISR if `min.insync.replicas` others remain that are not blocked
- *
- * So no partition loses its leader, or falls below its minimum, however many brokers report at once.
- */
-export function planHandOvers(view: ClusterView, impaired: ImpairedReplicas, brokerId: number): HandOver[] {
-  const { image } = view;
+/** What the controller knows about replicas beyond the metadata. */
+export interface ReplicaHealth {
+  readonly impaired: ImpairedReplicas;
+  readonly isSick: (brokerId: number) => boolean;
+}
+
+/** A sick broker serves everything, only slowly, so it is a better leader than any impaired replica. */
+const SICK_SEVERITY = 0.5;
+/** Bounds a metadata batch. The next heartbeat continues. */
+const SICK_HAND_OVERS_MAX = 10_000;
+
+/** What the impaired replicas of one broker give up. */
+export function planHandOvers(view: ClusterView, health: ReplicaHealth, brokerId: number): HandOver[] {
   const handOvers: HandOver[] = [];
-  for (const replica of impaired.of(brokerId)) {
+  for (const replica of health.impaired.of(brokerId)) {
     const { isBlocked, partitionIndex, topicId } = replica;
-    const topic = image.topicById(topicId);
+    const topic = view.image.topicById(topicId);
     const before = topic?.partitions[partitionIndex];
     if (topic === undefined || before === undefined || !before.isr.includes(brokerId)) continue;
     if (before.leader !== brokerId && !isBlocked) continue;
-    const reportOf = (id: number): ImpairedReplica | undefined => impaired.find(id, topicId, partitionIndex);
-    const after = handedOver(view, topic, before, brokerId, reportOf);
-    const record = partitionChange(topicId, partitionIndex, before, after, image.metadataVersion);
+    const record = handOver(view, health, topic, partitionIndex, brokerId);
     if (record !== null) handOvers.push({ replica, record });
   }
   return handOvers;
 }
 
-function handedOver(
+/** What sick brokers give up as leaders. Where they follow, the leader removes them once they delay it. */
+export function planSickHandOvers(view: ClusterView, health: ReplicaHealth): MetadataRecord[] {
+  const records: MetadataRecord[] = [];
+  for (const topic of view.image.topics()) {
+    for (const [index, { leader }] of topic.partitions.entries()) {
+      const record = health.isSick(leader) ? handOver(view, health, topic, index, leader) : null;
+      if (record !== null && records.push(record) === SICK_HAND_OVERS_MAX) return records;
+    }
+  }
+  return records;
+}
+
+/**
+ * What one replica gives up:
+ *
+ *  - leadership goes to the healthiest other replica in the ISR, if that one is better off, so it never moves in a circle
+ *  - a blocked replica leaves the ISR if `min.insync.replicas` others remain that are not blocked
+ *  - a sick broker's replica leaves it if those others are also a majority of the replicas
+ *
+ * So no partition loses its leader, or falls below its minimum, however many brokers report at once.
+ */
+function handOver(
   view: ClusterView,
+  { impaired, isSick }: ReplicaHealth,
   topic: TopicImage,
-  partition: PartitionImage,
+  index: number,
   brokerId: number,
-  reportOf: (brokerId: number) => ImpairedReplica | undefined,
-): PartitionImage {
+): MetadataRecord | null {
+  const partition = topic.partitions[index]!;
   const rules = view.rulesOf(topic, partition, "online");
   const { isr, replicas } = partition;
-  const impairmentOf = (id: number): number => reportOf(id)?.impairment ?? Impairment.NONE;
+  const reportOf = (id: number): ImpairedReplica | undefined => impaired.find(id, topic.id, index);
+  const severityOf = (id: number): number => reportOf(id)?.impairment ?? (isSick(id) ? SICK_SEVERITY : Impairment.NONE);
   const others = replicas.filter((id) => id !== brokerId && isr.includes(id) && rules.canLead(id));
-  const [best] = others.toSorted((one, other) => impairmentOf(one) - impairmentOf(other));
-  const hasBetter = best !== undefined && impairmentOf(best) < impairmentOf(brokerId);
+  const [best] = others.toSorted((one, other) => severityOf(one) - severityOf(other));
+  const hasBetter = best !== undefined && severityOf(best) < severityOf(brokerId);
   const moves = partition.leader === brokerId && hasBetter;
   const leader = moves ? best : partition.leader;
-  const storing = others.filter((id) => reportOf(id)?.isBlocked !== true);
-  const leaves = leader !== brokerId && reportOf(brokerId)!.isBlocked && storing.length >= rules.minIsr;
-  if (!moves && !leaves) return partition;
+  const storing = others.filter((id) => reportOf(id)?.isBlocked !== true).length;
+  const isDispensable =
+    reportOf(brokerId)?.isBlocked === true
+      ? storing >= rules.minIsr
+      : isSick(brokerId) && storing >= quickIsrMin(replicas.length, rules.minIsr);
+  const leaves = leader !== brokerId && isDispensable;
+  if (!moves && !leaves) return null;
   // In a new epoch the leader forgets how far the replica had fetched, and so stops waiting for it.
   const edit = leaves ? { isr: isr.filter((id) => id !== brokerId), beginsEpoch: true } : {};
   const after = nextPartition(partition, edit, { ...rules, canLead: (id) => id === leader });
-  return after.leader === leader ? after : partition;
+  if (after.leader !== leader) return null;
+  return partitionChange(topic.id, index, partition, after, view.image.metadataVersion);
 }
 
 function keyOf(topicId: Uuid, index: number): string {

@@ -17,6 +17,11 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
+import type { Problem } from "../../core/model/problem.ts";
+import { SICKNESS_ADVICE, symptomText } from "../../core/model/sickness.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
+import type { Suspicions } from "../raft/election/challenger.ts";
+import type { SickPeers } from "../replication/sick_peers/sick_peers.ts";
 import { LostLeaders } from "../replication/lost_leaders.ts";
 import type { FetcherSettings } from "../replication/replica_fetcher.ts";
 import { Replication } from "../replication/replication.ts";
@@ -90,7 +95,7 @@ const IMPAIRMENT_CHECK_MS = 250;
  *
  * Owner: the node. Errors: `join` rejects if the cluster refuses this broker; later controller requests are retried.
  */
-export class ClusterMember {
+export class ClusterMember implements Suspicions {
   readonly #options: MemberOptions;
   readonly #peers: Peers;
   #epoch = -1;
@@ -104,6 +109,8 @@ export class ClusterMember {
   #mustSelfFence = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): readonly LogReport[] => [];
+  #sickPeers: SickPeers | null = null;
+  #onSickness = (): void => {};
   /** As the controller's last response said. */
   #controllerHandsOver = true;
   /** The last response of a Millrace controller had no time. */
@@ -140,6 +147,34 @@ export class ClusterMember {
     const { clock, settings } = this.#options;
     if (this.#heardMs === null || this.#lifetime.isStopped) return false;
     return clock.monotonicMs() - this.#heardMs > (settings.sessionMs ?? Infinity);
+  }
+
+  /** The controller's verdicts, and what this broker has observed beyond them. */
+  get sickBrokers(): readonly SickBroker[] {
+    const { reports = [], verdicts = [] } = this.#sickPeers ?? {};
+    return [...verdicts, ...reports.filter(({ brokerId }) => !this.isSick(brokerId))];
+  }
+
+  isSuspect(nodeId: number): boolean {
+    return this.#sickPeers?.reports.some(({ brokerId }) => brokerId === nodeId) === true;
+  }
+
+  isSick(nodeId: number): boolean {
+    return this.#sickPeers?.verdicts.some(({ brokerId }) => brokerId === nodeId) === true;
+  }
+
+  /** The one listener is called now, and whenever `sickBrokers` may have changed. */
+  onSickness(listener: () => void): void {
+    this.#onSickness = listener;
+    listener();
+  }
+
+  problems(): Problem[] {
+    const own = this.sickBrokers.filter(({ brokerId }) => brokerId === this.#options.nodeId);
+    return own.map(({ symptom }) => ({
+      kind: "broker_sick",
+      reason: `this broker counts as sick, because ${symptomText(symptom)}: ${SICKNESS_ADVICE}`,
+    }));
   }
 
   /** For openMember. */
@@ -191,7 +226,10 @@ export class ClusterMember {
         lostLeaders: this.#peers.lostLeaders,
         brokerEpoch: () => this.#epoch,
         alterPartitions: (proposals) => controller.alterPartitions(nodeId, this.#epoch, proposals),
+        isInService: (id) => node.image.brokers.get(id)?.fenced === false,
+        onSickness: node.config.flag("sick.broker.avoidance.enable") ? () => this.#sicknessChanged() : null,
       });
+      this.#sickPeers = replication.sickPeers;
       const image = () => node.image;
       return new ReplicaRoles({ nodeId, clock, lagMsMax, replication, image, checkpointedHighWatermark });
     };
@@ -213,9 +251,17 @@ export class ClusterMember {
     if (this.#lifetime.isStopped) return;
     let known: Impairment = Impairment.NONE;
     this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
-      if (directory.impairment > known) void this.#beat();
+      this.#sickPeers?.check();
+      // A new controller knows no earlier report.
+      const isUnheeded = this.#sickPeers?.reports.some(({ brokerId }) => !this.isSick(brokerId)) === true;
+      if (directory.impairment > known || (isUnheeded && this.#controllerHandsOver)) void this.#beat();
       known = directory.impairment;
     });
+  }
+
+  #sicknessChanged(): void {
+    void this.#beat();
+    this.#onSickness();
   }
 
   /** Another broker brings a second clock, and this one may lead before its next heartbeat is due. */
@@ -223,6 +269,12 @@ export class ClusterMember {
     const hasEntered = ({ fenced, id }: BrokerImage): boolean =>
       id !== this.#options.nodeId && !fenced && before.brokers.get(id)?.fenced !== false;
     if (this.#lacksClusterTime && now.brokers.values().some(hasEntered)) void this.#beat();
+    if (now.brokers !== before.brokers) this.#hangUpOnFenced(now);
+  }
+
+  /** A frozen broker closes nothing, and transactions would wait for it long after others have taken over. */
+  #hangUpOnFenced({ brokers }: MetadataImage): void {
+    this.#peers.hangUp((id) => brokers.get(id)?.fenced !== false);
   }
 
   /** Called once the logs are open. Resolves when the controller has unfenced the broker. */
@@ -297,8 +349,7 @@ export class ClusterMember {
     assert(this.#metadata !== null, "a heartbeat before the member has joined");
     this.#cancelBeat();
     const { clock, controller, nodeId, settings } = this.#options;
-    // A frozen broker closes nothing, and transactions would wait for it long after others have taken over.
-    this.#peers.hangUp((id) => this.#metadata!.image.brokers.get(id)?.fenced !== false);
+    this.#hangUpOnFenced(this.#metadata.image);
     const sentMs = clock.monotonicMs();
     this.#heardMs ??= sentMs;
     try {
@@ -318,9 +369,11 @@ export class ClusterMember {
         wantsShutdown: this.#wantsShutdown,
         impairedReplicas: this.#impairedReplicas(),
         leaderlessLogs: this.#leaderlessLogs(),
+        suspects: this.#sickPeers?.reports ?? [],
         wallMs: this.#expiry!.ownMs(),
       });
       this.#controllerHandsOver = response.handsOver;
+      this.#sickPeers?.takeVerdicts(response.sickBrokers);
       this.#lacksClusterTime = response.handsOver && response.time.kind !== "between";
       this.#heardMs = clock.monotonicMs();
       if (this.#heardMs - sentMs <= TIME_DELAY_MS_MAX) this.#expiry!.hear(response.time);

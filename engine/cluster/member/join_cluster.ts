@@ -170,6 +170,7 @@ class ClusterConnection {
       followMetadata: () => this.#follow(source, controller, joining.directories),
       connect: (brokerId, traffic) => this.#connectBroker(source.image, brokerId, traffic),
     }));
+    member.onSickness(() => source.consider(member));
     source.start();
     const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
     const replicaMoved = (topicId: Uuid) => this.#assignments?.follow(source.image, [topicId]);

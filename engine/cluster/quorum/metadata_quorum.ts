@@ -3,6 +3,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import type { Suspicions } from "../raft/election/challenger.ts";
 import type { ReplicaKey } from "../raft/election/election.ts";
 import type { HolderCheck } from "../raft/history/holder_check.ts";
 import type { ServerAddress } from "../raft/peers.ts";
@@ -60,6 +61,8 @@ export interface MetadataQuorum {
   /** See MetadataSource. No effect on the leader, whose epochs are the reference. */
   raiseEpochs(lags: readonly EpochLag[]): void;
   problems(): readonly Problem[];
+  /** Challenges the leader if this process's broker finds it sick. */
+  consider(suspicions: Suspicions): void;
   onImage(listener: ImageListener): void;
   onLeadership(listener: LeadershipListener): void;
   /** Called after each change of `leaderId` or `epoch`. */

@@ -1,6 +1,7 @@
 import type { EpochLag } from "../metadata/epoch_lag.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
+import type { Suspicions } from "../raft/election/challenger.ts";
 
 /** A broker's source of cluster metadata: a QuorumObserver, or a controller in the same process. */
 export interface MetadataSource {
@@ -19,6 +20,8 @@ export interface MetadataSource {
   until(isWanted: (image: MetadataImage) => boolean): Promise<void>;
   /** Corrects partition epochs that are lower here than at the active controller. */
   raiseEpochs(lags: readonly EpochLag[]): void;
+  /** Reacts if the broker finds the active controller's node sick. */
+  consider(suspicions: Suspicions): void;
   /** Resolves to false if a write failed. */
   close(): Promise<boolean>;
 }

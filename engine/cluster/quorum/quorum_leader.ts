@@ -19,6 +19,11 @@ export class QuorumLeader {
     return this.#epoch;
   }
 
+  /** -1 if that epoch has no known leader. */
+  get leaderId(): number {
+    return this.#leaderId;
+  }
+
   /** Explains in error messages why no leader is known. */
   get whyUnknown(): string {
     return this.#whyUnknown;

@@ -11,6 +11,7 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
+import type { Suspicions } from "../raft/election/challenger.ts";
 import { NOBODY } from "../raft/election/election.ts";
 import { Following } from "../raft/following.ts";
 import { FOREIGN_HISTORY, HistoryGuard } from "../raft/history/history_guard.ts";
@@ -144,6 +145,11 @@ export class QuorumObserver implements MetadataSource {
 
   raiseEpochs(lags: readonly EpochLag[]): void {
     if (!this.#isStopped) this.#log.raiseEpochs(lags);
+  }
+
+  /** The voters may be replacing a sick leader, which then cannot name its successor. */
+  consider(suspicions: Suspicions): void {
+    if (suspicions.isSuspect(this.#options.leader.leaderId)) this.#search();
   }
 
   /** Resolves to false if a write failed. */

@@ -16,6 +16,9 @@ import type { Crc32c } from "../../core/model/records.ts";
 import { scans } from "../../io/scans.ts";
 import { BallotBox } from "./election/ballot_box.ts";
 import { Campaign } from "./election/campaign.ts";
+import type { CampaignOptions } from "./election/campaign.ts";
+import { Challenger } from "./election/challenger.ts";
+import type { Suspicions } from "./election/challenger.ts";
 import { isUpToDate } from "./log/log_agreement.ts";
 import { NOBODY, decideVote, assertLegalStep, hasVote, restored, step } from "./election/election.ts";
 import type { Ballot, Election, ElectionEvent, Electorate, ReplicaKey, VoteRequest } from "./election/election.ts";
@@ -128,6 +131,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   readonly #guard: HistoryGuard;
   readonly #holder: HolderCheck;
   readonly #leaderless: LeaderlessWatch;
+  readonly #challenger: Challenger;
   readonly #self: ReplicaKey;
   readonly #fixed: VoterSet;
   readonly #changes: VoterChanges;
@@ -204,6 +208,23 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
       peers,
       rescueCommand: log.rescueCommand,
       voterIds: () => this.voters.map(({ id }) => id),
+    });
+    this.#challenger = new Challenger({
+      ...options,
+      voters: () => this.voters,
+      leaderId: () => {
+        const mayReplace = this.isRunning && this.#election.role === "follower" && this.hasVote;
+        return mayReplace && this.#electorate.mayStand ? this.leaderId : null;
+      },
+      poll: (take) => {
+        const campaign = this.#requestVotes({ isPreVote: true, isPoll: true, take });
+        return () => campaign.end();
+      },
+      stand: () => {
+        options.logger.warn("the quorum's leader is sick or cut off: this node campaigns", { leaderId: this.leaderId });
+        this.#hasten();
+        this.#take({ kind: "timeout" });
+      },
     });
     this.#fixed = this.#voterSet = fixedVoters(voters, options.listenerName);
     this.#changes = new VoterChanges({
@@ -324,6 +345,10 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
 
   onLeader(listener: LeaderListener): void {
     this.#leaderListeners.push(listener);
+  }
+
+  consider(suspicions: Suspicions): void {
+    if (this.#options.waitsForSilence !== true) this.#challenger.consider(suspicions);
   }
 
   start(): void {
@@ -471,6 +496,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
   }
 
   #vote(request: VoteRequest): boolean {
+    if (request.isPreVote && this.#challenger.hearPreVote(request.candidate.id)) return request.isUpToDate;
     const { isGranted, next } = decideVote(this.#election, request);
     this.#become(next);
     return isGranted;
@@ -525,6 +551,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     const goesOn = before?.role === "unattached" || before?.role === "candidate";
     if (role !== "unattached" || !goesOn) this.#waitFor(this.#timeoutMs());
     if (role === "resigned" && successors.length > 0) this.#announceResignation(epoch, successors);
+    this.#challenger.restart();
     this.#begun = this.#begin(this.#election).catch((error: Error) => this.#fail(error));
   }
 
@@ -576,29 +603,34 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     else if (role === "unattached" && !this.#electorate.mayStand && !this.#awaitsOnlyHolder) this.#search();
   }
 
-  #campaign({ epoch, role }: Election): void {
+  #campaign({ role }: Election): void {
     this.#waitFor(this.#timeoutMs()); // restart the timeout: the ballot's fsync may have been slow
+    const take = (event: ElectionEvent): void => this.#take(event);
+    this.#part = this.#requestVotes({ isPreVote: role === "prospective", isPoll: false, take });
+  }
+
+  #requestVotes(how: Pick<CampaignOptions, "isPoll" | "isPreVote" | "take">): Campaign {
     const {
       clock,
       clusterId,
       quorum: { retryMs },
     } = this.#options;
     const { endOffset, lastEpoch } = this.#log;
-    const campaign = (this.#part = new Campaign({
+    const campaign = new Campaign({
+      ...how,
       clock,
       clusterId,
-      epoch,
+      epoch: this.epoch,
       endOffset,
       lastEpoch,
       retryMs,
       self: this.#self,
-      isPreVote: role === "prospective",
       others: this.#electorate.voters.filter(({ id }) => id !== this.#options.nodeId),
       peers: this.#peers,
       guard: this.#guard,
-      take: (event) => this.#take(event),
-    }));
+    });
     campaign.run().catch((error: Error) => this.#fail(error));
+    return campaign;
   }
 
   get #otherServers(): ServerAddress[] {
@@ -761,6 +793,7 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     this.#cancelStallWatch();
     this.#cancelAsking();
     this.#leaderless.stop();
+    this.#challenger.stop();
     this.#holder.stop();
     this.#timer();
     this.#part?.end();

@@ -18,6 +18,8 @@ export interface IsrKeeperOptions {
 
 /** The backoff after a failed request to the controller. */
 const RETRY_MS = 500;
+/** One sick broker can change every ISR, and the first of them should not wait for the last. */
+const PROPOSALS_MAX = 1_000;
 
 /** These mean that the partition has changed on the controller. A retry would fail until the new metadata arrives. */
 const OVERTAKEN: ReadonlySet<ErrorCode> = new Set([
@@ -49,8 +51,10 @@ export class IsrKeeper {
     this.#cancelChecks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
 
+  /** Called for each change of a led partition. The change ends a proposal, during which no other could be made. */
   lead(partition: Partition): void {
     this.#led.add(partition);
+    this.look(partition);
   }
 
   forget(partition: Partition): void {
@@ -84,10 +88,10 @@ export class IsrKeeper {
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const asked: PendingProposal[] = [];
       for (const partition of this.#due) {
+        this.#due.delete(partition);
         const proposal = proposalOf(partition);
-        if (proposal !== null) asked.push({ partition, proposal });
+        if (proposal !== null && asked.push({ partition, proposal }) === PROPOSALS_MAX) break;
       }
-      this.#due.clear();
       if (asked.length > 0) await this.#alter(asked);
     }
     this.#isSending = false;
@@ -122,7 +126,10 @@ export class IsrKeeper {
     const fields = { topic, partition: index, code: errorName(errorCode) };
     this.#options.logger.debug("an ISR change was refused", fields);
     // Keep the proposal until the metadata arrives: this may be the response to a retry of an accepted request.
-    if (!OVERTAKEN.has(errorCode)) leadership.refused();
+    if (OVERTAKEN.has(errorCode)) return;
+    leadership.refused();
+    // An idle follower does not fetch this partition again, so nothing else would repeat the proposal soon.
+    this.#lifetime.after(RETRY_MS, () => this.#led.has(partition) && this.look(partition));
   }
 }
 

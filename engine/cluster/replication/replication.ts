@@ -13,6 +13,7 @@ import { IsrKeeper } from "./isr_keeper.ts";
 import { FetchLanes } from "./fetch_lanes.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 import type { FetcherSettings } from "./replica_fetcher.ts";
+import { SickPeers } from "./sick_peers/sick_peers.ts";
 
 export interface ReplicationOptions {
   /** Its configs may change. */
@@ -27,6 +28,9 @@ export interface ReplicationOptions {
   readonly connect: (brokerId: number, traffic?: Traffic) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
   readonly alterPartitions: (proposals: readonly IsrProposal[]) => Promise<readonly IsrResponse[]>;
+  readonly isInService: (brokerId: number) => boolean;
+  /** Called when what `sickPeers` knows has changed. Null: sick brokers are not avoided. */
+  readonly onSickness: (() => void) | null;
 }
 
 /**
@@ -35,6 +39,7 @@ export interface ReplicationOptions {
  * Owner: the store, which notifies it of each change of a partition's role. Errors: none.
  */
 export class Replication {
+  readonly sickPeers: SickPeers | null;
   readonly #options: ReplicationOptions;
   readonly #isrs: IsrKeeper;
   readonly #rate: CopyRate;
@@ -55,6 +60,21 @@ export class Replication {
     } = options;
     this.#isrs = new IsrKeeper({ alter, clock, logger, lagMsMax });
     this.#rate = new CopyRate("follower", node, clock);
+    this.sickPeers = options.onSickness === null ? null : this.#watchPeers(options.onSickness);
+  }
+
+  #watchPeers(onChange: () => void): SickPeers {
+    return new SickPeers({
+      ...this.#options,
+      lifetime: this.#lifetime,
+      nodeId: this.#options.node.nodeId,
+      leaderIds: () => this.#fetchers.keys(),
+      reviewIsrs: (partitions) => {
+        if (partitions === null) this.lookAtAll();
+        else for (const partition of partitions) this.look(partition);
+      },
+      onChange,
+    });
   }
 
   lead(partition: Partition): void {
@@ -76,6 +96,7 @@ export class Replication {
     if (before?.leaderId === leaderId && before.leaderEpoch === partition.leaderEpoch) return;
     this.#unfollow(partition);
     this.#isrs.forget(partition);
+    this.sickPeers?.deposed(partition);
     const {
       clock,
       truncator,
@@ -116,6 +137,7 @@ export class Replication {
     if (fetcher?.isIdle !== true) return;
     fetcher.stop();
     this.#fetchers.delete(follower.leaderId);
+    this.sickPeers?.traffic.forget(follower.leaderId);
   }
 
   #fetcherOf(leaderId: number): FetchLanes {
@@ -138,7 +160,11 @@ export class Replication {
       nodeId,
       settings,
       leaderId,
-      connect: (traffic) => connect(leaderId, traffic),
+      connect: async (traffic) => {
+        const client = await connect(leaderId, traffic);
+        this.sickPeers?.traffic.connected(leaderId, client);
+        return client;
+      },
     });
     this.#fetchers.set(leaderId, fetcher);
     return fetcher;

@@ -203,6 +203,7 @@ export class RemoteController {
       wantShutDown: heartbeat.wantsShutdown,
       impairedReplicas: heartbeat.impairedReplicas ?? [],
       leaderlessLogs: heartbeat.leaderlessLogs ?? null,
+      suspects: heartbeat.suspects ?? [],
       wallMs: heartbeat.wallMs ?? -1,
       offlineLogDirs: this.#options.offlineDirectories(),
       cordonedLogDirs: this.#options.cordonedDirectories?.() ?? null,

@@ -44,6 +44,7 @@ export class ReplicaRoles {
 
   /** Rechecks the ISRs: a broker fetches before it is unfenced, and its later fetches omit idle partitions. */
   followBrokers(before: MetadataImage, now: MetadataImage): void {
+    this.#options.replication.sickPeers?.followBrokers(before, now);
     const isBack = ({ fenced, id }: BrokerImage) => !fenced && before.brokers.get(id)?.fenced !== false;
     const hasLeft = (old: BrokerImage): boolean =>
       !old.fenced && !old.inControlledShutdown && !this.#isEligible(old.id, old.epoch);
@@ -65,7 +66,7 @@ export class ReplicaRoles {
   }
 
   #lead(partition: Partition, state: PartitionImage): void {
-    const { eligibleLeaderReplicas, isr, leaderEpoch, partitionEpoch, replicas } = state;
+    const { addingReplicas, eligibleLeaderReplicas, isr, leaderEpoch, partitionEpoch, replicas } = state;
     const { clock, lagMsMax, nodeId, replication } = this.#options;
     if (replicas.length === 1) {
       replication.forget(partition);
@@ -81,6 +82,8 @@ export class ReplicaRoles {
       eligibleLeaderReplicas,
       partitionEpoch,
       replicas,
+      addingReplicas,
+      watch: replication.sickPeers ?? undefined,
       minIsr: Math.min(partition.log.config.minInsyncReplicas, replicas.length),
       isEligible: (id, epoch) => this.#isEligible(id, epoch),
       highWatermark: this.#recalledHighWatermark(partition),

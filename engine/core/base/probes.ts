@@ -32,7 +32,10 @@ export type Probe =
   | "stream window is full"
   | "partition enters the far lane"
   | "Raft snapshot fetched in pieces"
-  | "Raft log truncated or replaced";
+  | "Raft log truncated or replaced"
+  | "a replica delays acks"
+  | "a peer is silent"
+  | "a sick quorum leader is challenged";
 
 let listener: ((name: Probe) => void) | null = null;
 

@@ -57,6 +57,7 @@ const DEFINITIONS = [
   define("default.replication.factor", "int", "1", "The default replication factor of new topics."),
   define("delete.topic.enable", "boolean", "true", "Allow topics to be deleted."),
   define("fast.failover.enable", "boolean", "true", "Millrace only: treat a node as failed as soon as its port refuses connections, without waiting for a timeout."),
+  define("sick.broker.avoidance.enable", "boolean", "true", "Millrace only: take a broker that is much slower than its peers out of ISRs and leadership until it keeps pace."),
   define("fetch.max.bytes", "int", "57671680", "The maximum size of a fetch response, in bytes.", { check: atLeast(1024) }),
   topicDefault("flush.mode", "string", "flush.mode"),
   define("listener.security.protocol.map", "string", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL", "Maps each listener name to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.", { update: "per-broker" }),

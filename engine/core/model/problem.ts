@@ -20,6 +20,7 @@ export const PROBLEM_LEVELS = {
   remote_copy_failed: "warn",
   remote_read_only: "warn",
   remote_data_unused: "warn",
+  broker_sick: "warn",
   clock_jumped: "warn",
   clock_differs: "warn",
   clock_unconfirmed: "warn",

@@ -163,6 +163,7 @@ async function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHea
       cordonedDirectories: request.cordonedLogDirs,
       impairedReplicas: request.impairedReplicas,
       leaderlessLogs: request.leaderlessLogs,
+      suspects: request.suspects,
       wallMs: request.wallMs < 0 ? null : request.wallMs,
     });
   return { ...response, ...clusterTimeFields(time) };

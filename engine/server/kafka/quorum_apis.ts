@@ -24,6 +24,7 @@ export function quorumApis(
       ...(await metadata.requests.describeQuorum(request, version)),
       znodeVoters: znodeVotersOf(metadata.image),
       impairedBrokers: role.active?.impairedBrokers ?? [],
+      sickBrokers: role.active?.sickBrokers ?? [],
     }),
   };
   const apis = [...RAFT_APIS, ...VOTER_CHANGE_APIS, describe, ...(others === null ? [] : [FORWARDED_WRITE_API])];

@@ -1,13 +1,32 @@
 import { assert } from "../../core/base/assert.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
+import { quickIsrMin } from "../../core/model/sickness.ts";
 
 const NEVER = -Infinity as MonotonicMs;
 const STUCK_REPEATS_MIN = 5;
 /** A backlogged follower's lag is tracked with a resolution of replica.lag.time.max.ms / MARKS_MAX. */
 const MARKS_MAX = 16;
 
+/** How much a leader wants to commit without a broker. A higher number leaves the ISR first. */
+export const Avoidance = { NONE: 0, PROBATION: 1, LATE: 2 } as const;
+export type Avoidance = (typeof Avoidance)[keyof typeof Avoidance];
+
+/** When a broker last stored more of any partition that this node leads. */
+export interface Progress {
+  advancedMs: MonotonicMs;
+}
+
+/** Compares brokers across all partitions that this node leads. */
+export interface BrokerWatch {
+  progressOf(brokerId: number): Progress;
+  avoidanceOf(brokerId: number): Avoidance;
+}
+
+const UNWATCHED: BrokerWatch = { progressOf: () => ({ advancedMs: NEVER }), avoidanceOf: () => Avoidance.NONE };
+
 /** A follower's state, derived from its fetches. */
 interface Follower {
+  readonly progress: Progress;
   /** The fetch offset: one past the follower's last record. */
   offset: Offset;
   logStartOffset: Offset;
@@ -44,6 +63,8 @@ export interface FollowerFetch {
 /** The partition as the metadata has it. */
 export interface ReplicaState {
   readonly replicas: readonly number[];
+  /** Absent: none. */
+  readonly addingReplicas?: readonly number[];
   readonly isr: readonly number[];
   readonly partitionEpoch: number;
   /** min.insync.replicas, capped at the number of replicas. */
@@ -68,6 +89,8 @@ export interface LeadershipOptions extends ReplicaState {
   readonly lagMsMax: number;
   /** Whether this broker incarnation is live. The controller admits no other to the ISR (KIP-903). */
   readonly isEligible: (brokerId: number, brokerEpoch: number) => boolean;
+  /** Absent: only replica.lag.time.max.ms removes a follower. */
+  readonly watch?: BrokerWatch | undefined;
 }
 
 /** An ISR change to request from the controller. */
@@ -92,24 +115,30 @@ export interface ProposedIsr {
  *      controller refuses or the metadata has the change
  *  E3  a follower joins only after reaching the high watermark and the beginning of this epoch
  *  E4  a follower that has stopped fetching, or makes no progress, does not join
+ *  E5  avoiding a broker never leaves fewer than a majority of the replicas, or than `minIsr`, in the ISR
  *
  * Owner: one Partition while it leads. Concurrency: none; callers pass the time. Errors: none.
  */
 export class Leadership {
   readonly #options: LeadershipOptions;
+  readonly #watch: BrokerWatch;
+  readonly #ownProgress: Progress;
   readonly #followers = new Map<number, Follower>();
   #state: ReplicaState;
   #proposed: readonly number[] | null = null;
   #highWatermark: Offset;
   /** The last observed log end offset. */
   #written: Offset;
+  #durable: Offset;
 
   constructor(options: LeadershipOptions) {
     assert(options.highWatermark <= options.epochStart, "a high watermark beyond the log", options.nodeId);
     this.#options = options;
     this.#state = options;
     this.#highWatermark = options.highWatermark;
-    this.#written = options.epochStart;
+    this.#written = this.#durable = options.epochStart;
+    this.#watch = options.watch ?? UNWATCHED;
+    this.#ownProgress = this.#watch.progressOf(options.nodeId);
     this.#followReplicas(options.nowMs);
   }
 
@@ -119,6 +148,10 @@ export class Leadership {
 
   get isr(): readonly number[] {
     return this.#state.isr;
+  }
+
+  get replicas(): readonly number[] {
+    return this.#state.replicas;
   }
 
   get hasEnoughInSync(): boolean {
@@ -139,6 +172,26 @@ export class Leadership {
 
   hasFollower(brokerId: number): boolean {
     return this.#followers.has(brokerId);
+  }
+
+  /** How far a replica, this one included, has stored the log. */
+  offsetOf(brokerId: number, { durable }: LogEnds): Offset {
+    return this.#followers.get(brokerId)?.offset ?? durable;
+  }
+
+  /** Whether the replica has fetched in this epoch, or is this one. */
+  hasFetched(brokerId: number): boolean {
+    return this.#followers.get(brokerId)?.brokerEpoch !== null;
+  }
+
+  /** Whether commits wait for this replica, or would if it were not avoided. One that is being copied may lag. */
+  isDueToKeepPace(brokerId: number, ends: LogEnds): boolean {
+    const follower = this.#followers.get(brokerId);
+    if (follower === undefined) return true;
+    if (!this.#options.isEligible(brokerId, follower.brokerEpoch ?? -1)) return false;
+    if (this.counts(brokerId) || this.#isNear(follower, ends)) return true;
+    const isAvoided = this.#watch.avoidanceOf(brokerId) !== Avoidance.NONE;
+    return isAvoided && this.#state.addingReplicas?.includes(brokerId) !== true;
   }
 
   /**
@@ -166,6 +219,7 @@ export class Leadership {
     const hasDeleted = logStartOffset > follower.logStartOffset;
     const isOtherSource = source !== follower.source && (follower.source?.askedAtMs ?? NEVER) > NEVER;
     follower.hasAdvanced = offset > follower.offset;
+    if (follower.hasAdvanced) follower.progress.advancedMs = nowMs;
     const isRepeat = offset === follower.offset && offset < follower.endAtLastFetch;
     follower.repeats = isRepeat ? follower.repeats + 1 : 0;
     follower.source = source;
@@ -190,12 +244,13 @@ export class Leadership {
   /** Moves the high watermark as far as it may go. True: it moved. Called after every write. */
   advance(ends: LogEnds): boolean {
     this.#noteWrite(ends);
+    if (ends.durable > this.#durable) this.#ownProgress.advancedMs = ends.nowMs;
+    this.#durable = ends.durable;
     if (!this.hasEnoughInSync) return false; // E1
     let least = ends.durable;
     for (const [id, follower] of this.#followers) {
       if (follower.offset >= least) continue;
-      const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));
-      if (counts) least = follower.offset;
+      if (this.counts(id) || this.#isAboutToJoin(id, follower, ends)) least = follower.offset;
     }
     if (least <= this.#highWatermark) return false;
     this.#highWatermark = least;
@@ -213,11 +268,12 @@ export class Leadership {
     const join = [...this.#followers].filter(
       ([id, follower]) => !isr.includes(id) && this.#hasReached(id, follower, ends),
     );
-    if (stay.length === isr.length && join.length === 0) return null;
+    const wanted = this.#withoutAvoided([...stay, ...join.map(([id]) => id)], ends);
+    if (wanted.length === isr.length && wanted.every((id) => isr.includes(id))) return null;
     for (const [id, follower] of this.#followers) {
-      if (isr.includes(id) && !stay.includes(id)) follower.hasAdvanced = false;
+      if (isr.includes(id) && !wanted.includes(id)) follower.hasAdvanced = false;
     }
-    this.#proposed = [...stay, ...join.map(([id]) => id)];
+    this.#proposed = wanted;
     assert(new Set(this.#proposed).size === this.#proposed.length, "a replica twice in the ISR", isr);
     return { isr: this.#proposed, partitionEpoch, brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1 };
   }
@@ -278,6 +334,30 @@ export class Leadership {
     return offset === written || nowMs - caughtUpMs <= this.#options.lagMsMax;
   }
 
+  #isAboutToJoin(id: number, follower: Follower, ends: LogEnds): boolean {
+    const isWanted = this.#watch.avoidanceOf(id) === Avoidance.NONE || this.#state.isr.length < this.#quickIsrMin;
+    return isWanted && this.#isNear(follower, ends) && this.#mayJoin(id, follower);
+  }
+
+  /** E5. A member that has the whole log delays nobody, so an idle partition keeps its ISR. */
+  #withoutAvoided(fit: number[], { written }: LogEnds): number[] {
+    const isMember = (id: number): boolean => this.#state.isr.includes(id);
+    const avoidanceOf = (id: number): Avoidance => {
+      const follower = this.#followers.get(id);
+      const isHarmless = follower === undefined || (isMember(id) && follower.offset >= written);
+      return isHarmless ? Avoidance.NONE : this.#watch.avoidanceOf(id);
+    };
+    const dropped = fit
+      .filter((id) => avoidanceOf(id) !== Avoidance.NONE)
+      .sort((one, other) => avoidanceOf(other) - avoidanceOf(one) || Number(isMember(one)) - Number(isMember(other)))
+      .slice(0, Math.max(0, fit.length - this.#quickIsrMin));
+    return fit.filter((id) => !dropped.includes(id));
+  }
+
+  get #quickIsrMin(): number {
+    return quickIsrMin(this.#state.replicas.length, this.#state.minIsr);
+  }
+
   /** E3, E4 */
   #hasReached(id: number, follower: Follower, ends: LogEnds): boolean {
     const { epochStart, lagMsMax } = this.#options;
@@ -304,6 +384,7 @@ export class Leadership {
       if (id === this.#options.nodeId || this.#followers.has(id)) continue;
       const isInSync = this.#state.isr.includes(id);
       this.#followers.set(id, {
+        progress: this.#watch.progressOf(id),
         offset: 0 as Offset,
         logStartOffset: 0 as Offset,
         brokerEpoch: null,

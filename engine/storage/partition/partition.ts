@@ -25,7 +25,7 @@ import type { OnCommitted } from "./commit_waiters.ts";
 import { CopyingFollowers } from "./copying_followers.ts";
 import type { CopyPosition } from "./copying_followers.ts";
 import { Leadership } from "./leadership.ts";
-import type { FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
+import type { BrokerWatch, FollowerFetch, LeadershipOptions, LogEnds, ReplicaState } from "./leadership.ts";
 import type { RemotePart, RemoteRead } from "./remote_part.ts";
 import { Traffic } from "./traffic.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
@@ -40,12 +40,18 @@ const REGISTRY_WRITES_ONLY: BatchRefusal = {
 /** What readers see: "written" is for followers, who need what is not committed yet. */
 export type Isolation = "uncommitted" | "committed" | "written";
 
+export interface ReplicaWatch extends BrokerWatch {
+  /** Somebody waits for the records below `endOffset` to be committed. */
+  awaited(partition: Partition, endOffset: Offset): void;
+}
+
 /** How a partition with several replicas is led. */
 export interface LeadingOptions extends ReplicaState {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly lagMsMax: number;
   readonly isEligible: LeadershipOptions["isEligible"];
+  readonly watch?: ReplicaWatch | undefined;
   /** They have all committed records, like the ISR. Absent: none. */
   readonly eligibleLeaderReplicas?: readonly number[];
   /** As this node last knew it, for a partition that it has not served since its start. */
@@ -352,14 +358,20 @@ export class Partition {
   committed(appended: Appended): Promise<void> {
     if (this.leadership === null) return appended.settled;
     if (appended.lastOffset < this.#sharedHighWatermark!) return SETTLED;
+    this.#noteAwaited(appended);
     return this.#commits.wait(appended);
   }
 
   /** Like `committed`, for a leader that has followers. The callback may run before this returns. */
   whenCommitted(appended: Appended, onCommitted: OnCommitted): void {
     assert(this.leadership !== null, "only a leader waits for followers", this.topic, this.index);
-    if (appended.lastOffset < this.#sharedHighWatermark!) onCommitted(null);
-    else this.#commits.add(appended, onCommitted);
+    if (appended.lastOffset < this.#sharedHighWatermark!) return onCommitted(null);
+    this.#noteAwaited(appended);
+    this.#commits.add(appended, onCommitted);
+  }
+
+  #noteAwaited({ lastOffset }: Appended): void {
+    if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, (lastOffset + 1) as Offset);
   }
 
   /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */

@@ -1,5 +1,7 @@
 import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
+import { SICKNESS_ADVICE, symptomText } from "../../core/model/sickness.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
 import { HostSharing } from "./host_sharing.ts";
 import type { HostedBroker } from "./host_sharing.ts";
 
@@ -40,6 +42,8 @@ export interface QuorumState {
   readonly isConfigured?: boolean;
   /** As reported to the active controller. Absent: none, or the controller does not tell. */
   readonly impairedBrokers?: readonly ImpairedBroker[];
+  /** The active controller's verdicts. Absent: the same. */
+  readonly sickBrokers?: readonly SickBroker[];
 }
 
 export interface VoterState {
@@ -60,7 +64,7 @@ const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [quorumRisks, addressRisks, partitionRisks, replicaRisks, hostRisks]
+  return [quorumRisks, addressRisks, sicknessRisks, partitionRisks, replicaRisks, hostRisks]
     .flatMap((check) => [...check(state)])
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
@@ -109,6 +113,13 @@ function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
     const what = `node ${id} is in service, but cannot be reached from here at ${unreachableAt}`;
     const check = "check its --host or advertised.listeners, its TLS certificate, and the network";
     yield { kind: "at risk", what, advice: `start it if it has stopped; else ${check}` };
+  }
+}
+
+function* sicknessRisks({ quorum }: ClusterState): Generator<Risk> {
+  for (const { brokerId, symptom } of quorum?.sickBrokers ?? []) {
+    const what = `node ${brokerId} is sick, and the others work without it: ${symptomText(symptom)}`;
+    yield { kind: "at risk", what, advice: SICKNESS_ADVICE };
   }
 }
 
@@ -207,6 +218,8 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
     );
   }
   const behind = distinct(partitions.flatMap(({ isr, replicas }) => replicas.filter((id) => !isr.includes(id))));
+  const isSick = (id: number): boolean => quorum?.sickBrokers?.some(({ brokerId }) => brokerId === id) === true;
+  if (behind.length > 0 && behind.every(isSick)) return `that ends with the sickness of ${nodesText(behind)}`;
   return (
     `${nodesText(behind)} ${behind.length === 1 ? "is" : "are"} in service, but behind. That passes ` +
     "after a start or a reassignment; if it lasts, see the log or /health there, and replication throttles"

@@ -31,8 +31,12 @@ export async function queryQuorum(cluster: Cluster): Promise<Pick<ClusterState, 
     const voters = quorum.voters.map((voter) => ({ id: voter.id, isFollowing: isFollowing(quorum, voter) }));
     const mayNeedVoters = voters.length < 3 && voters.length + quorum.observers.length > 1;
     const isConfigured = mayNeedVoters && (await lacksAutoGrow(cluster, leader.id));
-    const { impairedBrokers } = quorum;
-    const optional = { ...(isConfigured && { isConfigured }), ...(impairedBrokers && { impairedBrokers }) };
+    const { impairedBrokers, sickBrokers } = quorum;
+    const optional = {
+      ...(isConfigured && { isConfigured }),
+      ...(impairedBrokers && { impairedBrokers }),
+      ...(sickBrokers && { sickBrokers }),
+    };
     return { quorum: { leaderId: leader.id, voters, isFixed: hasFixedVoters(quorum), ...optional } };
   } catch (error) {
     const isUnavailable = [ConnectionLost, KafkaError, UsageError].some((kind) => error instanceof kind);

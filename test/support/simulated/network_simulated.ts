@@ -32,6 +32,9 @@ type Item = Uint8Array | "end" | "reset";
 
 type Timers = Pick<Clock, "after">;
 
+/** Linux's minimum retransmission timeout. It doubles with each further loss. */
+const RETRANSMIT_MS = 200;
+
 const TRICKLE_BYTES = 16 * 1024;
 
 /** The faults that are active on one host. */
@@ -42,6 +45,10 @@ interface HostState {
   dropsSynsUntilMs: number;
   /** The bandwidth of each of its connections. Absent: unlimited. */
   bytesPerMs?: number;
+  /** The share of its messages, in either direction, that have to be sent again. */
+  lossPercent?: number;
+  /** Added to the one-way latency between this host and others. */
+  extraLatencyMs?: number;
   /** The hosts that this host cannot reach. */
   readonly cuts: Set<HostState>;
 }
@@ -347,8 +354,17 @@ class Lane {
   #plan(): void {
     const { time } = this.#network;
     // Arrival times never decrease, so that the lane delivers in order.
-    this.#lastMs = Math.max(this.#lastMs, time.nowMs + this.#network.latencyMs());
+    this.#lastMs = Math.max(this.#lastMs, time.nowMs + this.#network.latencyMs() + this.#extraMs());
     time.after(this.#lastMs - time.nowMs, () => this.#arrive());
+  }
+
+  #extraMs(): number {
+    const lossPercent = this.#from.lossPercent ?? this.#to.lossPercent ?? 0;
+    let ms = this.#from.extraLatencyMs ?? this.#to.extraLatencyMs ?? 0;
+    for (let losses = 0; lossPercent > 0 && this.#network.random.below(100) < lossPercent; losses++) {
+      ms += RETRANSMIT_MS * 2 ** losses;
+    }
+    return ms;
   }
 
   #arrive(): void {

@@ -14,6 +14,8 @@ export interface CampaignOptions {
   readonly self: ReplicaKey;
   readonly epoch: number;
   readonly isPreVote: boolean;
+  /** A follower only asks, so a voter that knows no pre-vote does not count as granting. */
+  readonly isPoll: boolean;
   /** The last epoch and end offset of this node's log. */
   readonly lastEpoch: number;
   readonly endOffset: number;
@@ -70,7 +72,7 @@ export class Campaign {
     const { clusterId, endOffset, epoch, guard, isPreVote, lastEpoch, peers, self, take } = this.#options;
     const client = await peers.connected(voter.id, "elections");
     if (this.#lifetime.isStopped) return null;
-    if (isPreVote && client.versionOf(voteRequest) < PRE_VOTE_SINCE) return true;
+    if (isPreVote && client.versionOf(voteRequest) < PRE_VOTE_SINCE) return !this.#options.isPoll;
     const partition = {
       partitionIndex: 0,
       replicaEpoch: epoch,

@@ -72,5 +72,6 @@ export const describeQuorumResponse = message({
     ),
     znodeVoters: array(int32(), { tag: OWN_TAGS_FROM }),
     impairedBrokers: array({ brokerId: int32(), impairment: int8(), replicas: int32() }, { tag: OWN_TAGS_FROM + 1 }),
+    sickBrokers: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 2 }),
   }),
 });

@@ -4,8 +4,9 @@
  * Versions 0-2, flexible always; failed log directories from 1 (KIP-858), cordoned ones from 2.
  * Controller listeners only.
  *
- * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts) and the times
- * (clock_reports.ts) are Millrace's. Apache Kafka skips tags that it does not know.
+ * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts), the times
+ * (clock_reports.ts), `suspects` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips tags that it
+ * does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
@@ -42,6 +43,7 @@ export const brokerHeartbeatRequest = message({
       { default: null, tag: OWN_TAGS_FROM + 1 },
     ),
     wallMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
+    suspects: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
   }),
 });
 
@@ -60,5 +62,6 @@ export const brokerHeartbeatResponse = message({
     handsOver: bool({ default: false, tag: OWN_TAGS_FROM }),
     earliestMs: int64({ default: -1, tag: OWN_TAGS_FROM + 1 }),
     latestMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
+    sickBrokers: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
   }),
 });

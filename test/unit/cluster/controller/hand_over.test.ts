@@ -42,6 +42,6 @@ test.each(CASES)("%s", (_, before, reports, leader, isr) => {
   for (const [id, [impairment, isBlocked]] of Object.entries(reports)) {
     impaired.report(Number(id), [{ topicId, partitionIndex: 0, impairment, isBlocked }]);
   }
-  const records = planHandOvers(view, impaired, 1).map(({ record }) => record);
+  const records = planHandOvers(view, { impaired, isSick: () => false }, 1).map(({ record }) => record);
   expect(partitionsAfter(view, records)[0]).toMatchObject({ leader, isr });
 });

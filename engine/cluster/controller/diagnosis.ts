@@ -1,0 +1,49 @@
+import { Symptom } from "../../core/model/sickness.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
+
+/** What one broker reports about another, or about itself. */
+export interface Accusation extends SickBroker {
+  readonly accuserId: number;
+}
+
+export interface Finding extends SickBroker {
+  /** So many peers get no response from it that the fault is not theirs. */
+  readonly isUnreachable: boolean;
+}
+
+/** One broker that cannot reach another may itself be at fault. */
+const SILENCE_WITNESSES_MIN = 2;
+
+/**
+ * Finds the few brokers whose sickness explains the accusations, the best explanation first.
+ *
+ * A sick broker also accuses healthy ones, and after a cut between two brokers each accuses the other. So a finding
+ * explains the accusations in both directions, and a broker that is already `known` to be sick wins a tie.
+ */
+export function diagnose(accusations: readonly Accusation[], known: ReadonlySet<number>): Finding[] {
+  const findings: Finding[] = [];
+  for (let open = accusations; ;) {
+    const ids = new Set(open.flatMap(({ accuserId, brokerId }) => [brokerId, accuserId]));
+    const weighed = Array.from(ids, (id) => ({ id, weight: weightOf(id, open, known.has(id)) }));
+    const [best] = weighed.toSorted((one, other) => other.weight - one.weight || one.id - other.id);
+    if (best === undefined || best.weight === 0) return findings;
+    const against = open.filter(({ brokerId }) => brokerId === best.id);
+    const symptom = Math.max(Symptom.DELAYS_ACKS, ...against.map((each) => each.symptom));
+    findings.push({ brokerId: best.id, symptom, isUnreachable: isUnreachable(against) });
+    open = open.filter(({ accuserId, brokerId }) => brokerId !== best.id && accuserId !== best.id);
+  }
+}
+
+function weightOf(id: number, accusations: readonly Accusation[], isKnown: boolean): number {
+  const against = accusations.filter(({ brokerId }) => brokerId === id);
+  const accusers = against.map(({ accuserId }) => accuserId);
+  if (!isKnown) {
+    return isUnreachable(against) || against.some(({ symptom }) => symptom !== Symptom.SILENT) ? accusers.length : 0;
+  }
+  const accused = accusations.filter(({ accuserId }) => accuserId === id).map(({ brokerId }) => brokerId);
+  return new Set([...accusers, ...accused]).size + 0.5;
+}
+
+function isUnreachable(against: readonly Accusation[]): boolean {
+  return against.filter(({ symptom }) => symptom === Symptom.SILENT).length >= SILENCE_WITNESSES_MIN;
+}

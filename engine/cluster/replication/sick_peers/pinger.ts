@@ -1,0 +1,133 @@
+import { probe } from "../../../core/base/probes.ts";
+import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
+import type { Lifetime } from "../../../io/async/lifetime.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Client } from "../../client/client.ts";
+import { ConnectionLost } from "../../client/connection_lost.ts";
+
+export interface PingerOptions {
+  readonly clock: Clock;
+  readonly lifetime: Lifetime;
+  /** Rejects with ConnectionLost. */
+  readonly connect: () => Promise<Client>;
+  readonly onSilent: () => void;
+}
+
+/** A peer is silent when nothing has come from it for this long, and a ping has had its time. */
+const SILENCE_MS = 1_000;
+const PING_MS_MIN = 350;
+/** A connection that is still to be made, with TLS and SASL, takes this many round trips to a first response. */
+export const SETUP_ROUND_TRIPS = 8;
+/** A ping that takes longer is repeated on a new connection. */
+const PING_MS_MAX = 3_000;
+/** Halfway around the world. */
+const ROUND_TRIP_MS_UNKNOWN = 250;
+/** The pause between measurements grows by this much with each one that is kept. */
+const MEASURE_MS = 1_000;
+const ROUND_TRIPS_KEPT = 64;
+/** A deadline that fires later than this has found this node paused, with the response perhaps unread. */
+const PAUSE_MS = 50;
+const PING = { request: apiVersionsRequest, response: apiVersionsResponse };
+const PING_VERSION = 0;
+
+/**
+ * Pinger: measures the distance to one broker, and tells a silent one from one that is only quiet or slow. It sends
+ * ApiVersions, which every Kafka broker answers without touching its disk, and only when it is asked to.
+ *
+ *   responsive -- doubt --> in doubt -- deadline --> silent -- any response --> responsive
+ *
+ * Owner: SickPeers, until `close`. Errors: none.
+ */
+export class Pinger {
+  readonly #options: PingerOptions;
+  #state: "responsive" | "in doubt" | "silent" | "closed" = "responsive";
+  #client: Client | null = null;
+  #isPinging = false;
+  #pingedMs = -Infinity;
+  #roundTrips: number[] = [];
+  #roundTripMs = ROUND_TRIP_MS_UNKNOWN;
+  #cancelDeadline: Cancel = () => {};
+
+  constructor(options: PingerOptions) {
+    this.#options = options;
+  }
+
+  get isResponsive(): boolean {
+    return this.#state === "responsive";
+  }
+
+  get isSilent(): boolean {
+    return this.#state === "silent";
+  }
+
+  /** The shortest recent one, which leaves out queueing. */
+  get roundTripMs(): number {
+    return this.#roundTripMs;
+  }
+
+  /** Keeps `roundTripMs` current. */
+  measure(): void {
+    const pauseMs = (1 + this.#roundTrips.length) * MEASURE_MS;
+    if (this.#options.clock.monotonicMs() - this.#pingedMs >= pauseMs) void this.#ping();
+  }
+
+  /** Nothing has come from the peer for `quietMs`. */
+  doubt(quietMs: number): void {
+    if (this.#state === "responsive") {
+      this.#state = "in doubt";
+      this.#setDeadline(Math.max(SILENCE_MS - quietMs, PING_MS_MIN + SETUP_ROUND_TRIPS * this.#roundTripMs));
+    }
+    void this.#ping();
+  }
+
+  /** The peer has responded, here or on another connection. */
+  heard(): void {
+    if (this.#state === "closed") return;
+    this.#cancelDeadline();
+    this.#state = "responsive";
+  }
+
+  close(): void {
+    this.#state = "closed";
+    this.#cancelDeadline();
+    this.#client?.close();
+  }
+
+  #setDeadline(ms: number): void {
+    const { clock, lifetime, onSilent } = this.#options;
+    const dueMs = clock.monotonicMs() + ms;
+    this.#cancelDeadline = lifetime.after(ms, () => {
+      if (clock.monotonicMs() - dueMs > PAUSE_MS) return this.#setDeadline(PING_MS_MIN);
+      probe("a peer is silent");
+      this.#state = "silent";
+      onSilent();
+    });
+  }
+
+  async #ping(): Promise<void> {
+    if (this.#isPinging) return;
+    this.#isPinging = true;
+    this.#pingedMs = this.#options.clock.monotonicMs();
+    try {
+      if (this.#client?.isLost !== false) this.#client = await this.#options.connect();
+      if (this.#state === "closed") return this.#client.close();
+      await this.#exchange(this.#client);
+      // A process that gets the CPU only now and then is running at this moment, so this one measures the network.
+      await this.#exchange(this.#client);
+    } catch (error) {
+      if (!(error instanceof ConnectionLost)) throw error;
+    } finally {
+      this.#isPinging = false;
+    }
+  }
+
+  async #exchange(client: Client): Promise<void> {
+    const { clock, lifetime } = this.#options;
+    const sentMs = clock.monotonicMs();
+    const cancel = lifetime.after(PING_MS_MAX, () => client.close());
+    await client.call(PING, {}, PING_VERSION).finally(cancel);
+    this.#roundTrips = [...this.#roundTrips, clock.monotonicMs() - sentMs].slice(-ROUND_TRIPS_KEPT);
+    this.#roundTripMs = Math.min(...this.#roundTrips);
+    this.heard();
+  }
+}

@@ -1,0 +1,177 @@
+import { isSameData } from "../../../core/base/same_data.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import { Symptom, symptomText } from "../../../core/model/sickness.ts";
+import type { SickBroker } from "../../../core/model/sickness.ts";
+import type { Lifetime } from "../../../io/async/lifetime.ts";
+import type { Clock } from "../../../io/clock.ts";
+import type { Logger } from "../../../io/logger.ts";
+import { Avoidance } from "../../../storage/partition/leadership.ts";
+import type { Progress } from "../../../storage/partition/leadership.ts";
+import type { Partition, ReplicaWatch } from "../../../storage/partition/partition.ts";
+import type { Client } from "../../client/client.ts";
+import type { MetadataImage } from "../../metadata/image.ts";
+import { AckWatch } from "./ack_watch.ts";
+import { LeaderTraffic } from "./leader_traffic.ts";
+import { Pinger, SETUP_ROUND_TRIPS } from "./pinger.ts";
+
+export interface SickPeersOptions {
+  readonly clock: Clock;
+  readonly lifetime: Lifetime;
+  readonly logger: Logger;
+  readonly nodeId: number;
+  /** replica.fetch.wait.max.ms and replica.fetch.min.bytes, which peers are assumed to share. */
+  readonly settings: { readonly waitMsMax: number; readonly minBytes: number };
+  /** Rejects with ConnectionLost. */
+  readonly connect: (brokerId: number) => Promise<Client>;
+  readonly isInService: (brokerId: number) => boolean;
+  /** The brokers from which this node replicates. */
+  readonly leaderIds: () => Iterable<number>;
+  /** The ISRs of these partitions may have to change. Null: those of all partitions. */
+  readonly reviewIsrs: (partitions: Iterable<Partition> | null) => void;
+  /** `reports` or `verdicts` has changed. */
+  readonly onChange: () => void;
+}
+
+/** A leader is pinged when the response to a parked fetch is overdue by this much. */
+const FETCH_OVERDUE_MS = 200;
+/** A late follower has been quiet for about this long. */
+const LATE_QUIET_MS = 250;
+
+/**
+ * SickPeers: what one broker knows about sick brokers, from its own observations and the controller's verdicts.
+ *
+ *   AckWatch: late ----------------------------------> this leader commits without the follower
+ *             lasting --+--> reports -> controller -> verdicts: probation, and leadership moves
+ *   Pinger:   silent ---'
+ *
+ * Owner: Replication. Errors: none.
+ */
+export class SickPeers implements ReplicaWatch {
+  readonly traffic = new LeaderTraffic();
+  readonly #options: SickPeersOptions;
+  readonly #acks: AckWatch;
+  readonly #pingers = new Map<number, Pinger>();
+  #reports: readonly SickBroker[] = [];
+  #verdicts: readonly SickBroker[] = [];
+  #avoided: ReadonlyMap<number, Avoidance> = new Map();
+  /** Partitions with a new append while a broker is avoided. Idle ones keep their ISRs. */
+  readonly #busy = new Set<Partition>();
+
+  constructor(options: SickPeersOptions) {
+    this.#options = options;
+    this.#acks = new AckWatch({ ...options, allowanceMs: (id) => this.#allowanceMs(id), onTick: () => this.#ticked() });
+    options.lifetime.onStop(() => this.#pingers.forEach((pinger) => pinger.close()));
+  }
+
+  /** What this broker has observed, for its heartbeats. */
+  get reports(): readonly SickBroker[] {
+    return this.#reports;
+  }
+
+  /** As of the last heartbeat response. Apache Kafka's controllers and those of earlier releases give none. */
+  get verdicts(): readonly SickBroker[] {
+    return this.#verdicts;
+  }
+
+  takeVerdicts(verdicts: readonly SickBroker[]): void {
+    if (isSameData(verdicts, this.#verdicts)) return;
+    this.#verdicts = verdicts;
+    this.#update();
+    this.#options.onChange();
+  }
+
+  progressOf(brokerId: number): Progress {
+    return this.#acks.paceOf(brokerId);
+  }
+
+  avoidanceOf(brokerId: number): Avoidance {
+    return this.#avoided.get(brokerId) ?? Avoidance.NONE;
+  }
+
+  awaited(partition: Partition, endOffset: Offset): void {
+    if (this.#avoided.size > 0) this.#busy.add(partition);
+    this.#acks.awaited(partition, endOffset);
+  }
+
+  deposed(partition: Partition): void {
+    if (this.#acks.deposed(partition)) this.#update();
+  }
+
+  /** What was observed of a broker ends with its time in service. */
+  followBrokers(before: MetadataImage, now: MetadataImage): void {
+    for (const { epoch, fenced, id } of before.brokers.values()) {
+      const broker = now.brokers.get(id);
+      if (broker?.epoch === epoch && (fenced || !broker.fenced)) continue;
+      this.#acks.paces.get(id)?.reset();
+      this.#pingers.get(id)?.close();
+      this.#pingers.delete(id);
+    }
+    this.#update();
+  }
+
+  /** Called a few times a second. */
+  check(): void {
+    const { clock, isInService, leaderIds, nodeId, settings } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const id of this.#acks.paces.keys()) if (id !== nodeId && isInService(id)) this.#pingerOf(id);
+    for (const id of leaderIds()) {
+      if (!isInService(id)) continue;
+      const quietMs = this.traffic.quietMs(id, nowMs);
+      const pinger = this.#pingerOf(id);
+      if (quietMs === 0) pinger.heard();
+      else if (quietMs !== null && quietMs >= settings.waitMsMax + FETCH_OVERDUE_MS) pinger.doubt(quietMs);
+    }
+    for (const [id, pinger] of this.#pingers) {
+      if (this.avoidanceOf(id) === Avoidance.LATE || !pinger.isResponsive) pinger.doubt(LATE_QUIET_MS);
+      else pinger.measure();
+    }
+    this.#ticked();
+  }
+
+  #ticked(): void {
+    this.#update();
+    if (this.#busy.size === 0) return;
+    this.#options.reviewIsrs(this.#busy);
+    this.#busy.clear();
+  }
+
+  #allowanceMs(brokerId: number): number {
+    const { nodeId, settings } = this.#options;
+    if (brokerId === nodeId) return 0;
+    return SETUP_ROUND_TRIPS * this.#pingerOf(brokerId).roundTripMs + (settings.minBytes > 1 ? settings.waitMsMax : 0);
+  }
+
+  #pingerOf(brokerId: number): Pinger {
+    const known = this.#pingers.get(brokerId);
+    if (known !== undefined) return known;
+    const { clock, connect, lifetime } = this.#options;
+    const pinger = new Pinger({ clock, lifetime, connect: () => connect(brokerId), onSilent: () => this.#update() });
+    this.#pingers.set(brokerId, pinger);
+    return pinger;
+  }
+
+  #update(): void {
+    const { clock, logger, nodeId, onChange, reviewIsrs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const avoided = new Map<number, Avoidance>(this.#verdicts.map(({ brokerId }) => [brokerId, Avoidance.PROBATION]));
+    const symptoms = new Map<number, number>();
+    for (const [id, pace] of this.#acks.paces) {
+      const lateness = pace.lateness(nowMs);
+      if (lateness !== "none") avoided.set(id, Avoidance.LATE);
+      if (lateness === "lasting") symptoms.set(id, id === nodeId ? Symptom.SLOW_DISK : Symptom.DELAYS_ACKS);
+    }
+    for (const [id, { isSilent }] of this.#pingers) if (isSilent) symptoms.set(id, Symptom.SILENT);
+    if (avoided.size !== this.#avoided.size || [...avoided].some(([id, each]) => each !== this.#avoided.get(id))) {
+      this.#avoided = avoided;
+      reviewIsrs(null);
+    }
+    const reports = Array.from(symptoms, ([brokerId, symptom]) => ({ brokerId, symptom }));
+    if (isSameData(reports, this.#reports)) return;
+    for (const { brokerId, symptom } of reports) {
+      const isNews = !this.#reports.some((known) => known.brokerId === brokerId);
+      if (isNews) logger.warn("a broker seems sick", { brokerId, reason: symptomText(symptom) });
+    }
+    this.#reports = reports;
+    onChange();
+  }
+}

@@ -1,0 +1,127 @@
+/** A cluster with the default timeouts under a steady load, which records what its controllers change. */
+import { planCreateTopics } from "../../../engine/cluster/metadata/plans/plan_topics.ts";
+import type { PartitionImage } from "../../../engine/cluster/metadata/image.ts";
+import { Chance } from "../../support/chance.ts";
+import { readValues } from "../../support/log_harness.ts";
+import { WholeCluster } from "../whole_cluster.ts";
+import type { WholeClusterOptions } from "../whole_cluster.ts";
+import type { WholeNode } from "../whole_node.ts";
+import { World } from "../world.ts";
+import { SteadyLoad } from "./steady_load.ts";
+
+export const TOPIC = "steady";
+const WARM_MS = 3_000;
+const WAIT_MS_MAX = 60_000;
+
+/** A change of an ISR, a leader, a broker's fencing or the quorum's leader. */
+export interface Change {
+  readonly atMs: number;
+  readonly what: string;
+}
+
+export type WardOptions = Partial<WholeClusterOptions> & { readonly seed: number };
+
+export class Ward {
+  readonly world: World;
+  readonly cluster: WholeCluster;
+  readonly chance: Chance;
+  readonly load: SteadyLoad;
+  readonly changes: Change[] = [];
+  readonly #wrong: Error[] = [];
+
+  constructor({ seed, ...options }: WardOptions) {
+    const { brokers = 3 } = options;
+    const failed = (error: Error) => void this.#wrong.push(error);
+    this.world = new World(seed);
+    this.chance = new Chance(seed);
+    this.cluster = new WholeCluster(this.world, {
+      brokers,
+      controllers: 3,
+      syncMsMax: 3,
+      hasDefaultTimeouts: true,
+      failed,
+      gaveUp: (_, error) => failed(error),
+      ...options,
+    });
+    this.cluster.startAll();
+    this.#createTopic(brokers);
+    const hosts = this.cluster.nodes.map(({ name }) => name);
+    this.load = new SteadyLoad(this.world, hosts, TOPIC, this.partitions.length);
+    this.advance(WARM_MS);
+    this.#recordChanges();
+  }
+
+  get nowMs(): number {
+    return this.world.time.nowMs;
+  }
+
+  get partitions(): readonly PartitionImage[] {
+    return this.cluster.image.topic(TOPIC)!.partitions;
+  }
+
+  get sickIds(): number[] {
+    return this.cluster.active?.controller!.role.active?.sickBrokers.map(({ brokerId }) => brokerId) ?? [];
+  }
+
+  node(id: number): WholeNode {
+    return this.cluster.nodes[id - 1]!;
+  }
+
+  advance(ms: number): void {
+    this.world.time.advance(ms);
+    if (this.#wrong.length > 0) throw this.#wrong[0];
+  }
+
+  until(isSo: () => boolean, msMax = WAIT_MS_MAX): void {
+    const endMs = this.nowMs + msMax;
+    while (!isSo()) {
+      if (this.#wrong.length > 0) throw this.#wrong[0];
+      if (!this.world.time.step(endMs)) throw new Error(`not within ${msMax} simulated ms: ${isSo.toString()}`);
+    }
+  }
+
+  /** The longest wait for an ack among the writes that were sent or still waiting at `sinceMs`. */
+  longestWaitMs(sinceMs: number, counts: (partition: number) => boolean = () => true): number {
+    const waits = this.load.writes
+      .filter(({ partition, sentMs, waitedMs }) => counts(partition) && sentMs + waitedMs >= sinceMs)
+      .map(({ sentMs, waitedMs }) => Math.min(waitedMs, this.nowMs - sentMs));
+    return Math.round(Math.max(0, ...waits));
+  }
+
+  /** Ends the load, and lists the acknowledged records that the leaders lack. */
+  lostValues(): string[] {
+    this.world.wait(this.load.stop(), WAIT_MS_MAX);
+    return this.partitions.flatMap(({ leader }, index) => {
+      const stored = new Set(readValues(this.node(leader).store!.partitions.find(TOPIC, index)!.log));
+      const written = this.load.writes.filter(({ partition }) => partition === index);
+      return written.map(({ value }) => value).filter((value) => !stored.has(value));
+    });
+  }
+
+  /** Each broker leads two partitions. */
+  #createTopic(brokers: number): void {
+    const assignments = Array.from({ length: 2 * brokers }, (_, partitionIndex) => ({
+      partitionIndex,
+      brokerIds: (partitionIndex < brokers ? [0, 1, 2] : [0, 2, 1]).map((at) => ((partitionIndex + at) % brokers) + 1),
+    }));
+    const configs = [{ name: "min.insync.replicas", value: "2" }];
+    const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs, assignments };
+    this.until(() => this.cluster.whatIsMissing() === "");
+    const controller = this.cluster.active!.controller!.role.require();
+    this.world.wait(controller.change((context) => planCreateTopics(context, [topic])));
+  }
+
+  #recordChanges(): void {
+    const note = (what: string) => this.changes.push({ atMs: this.nowMs, what });
+    this.cluster.onElection = (node, leaderId) => node.id === leaderId && note(`node ${leaderId} leads the quorum`);
+    this.cluster.onCommit = (image, { base }) => {
+      for (const { fenced, id } of image.brokers.values()) {
+        if (base.brokers.get(id)?.fenced !== fenced) note(`broker ${id} is ${fenced ? "fenced" : "in service"}`);
+      }
+      for (const [index, { isr, leader, partitionEpoch }] of image.topic(TOPIC)!.partitions.entries()) {
+        const isChanged = base.topic(TOPIC)!.partitions[index]!.partitionEpoch !== partitionEpoch;
+        if (isChanged) note(`partition ${index} has leader ${leader} and ISR ${isr.join()}`);
+      }
+    };
+  }
+}
