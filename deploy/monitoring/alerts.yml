@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} are under-replicated"
           description: A broker is down or slow. The log shows which one left the ISR.
+      - alert: MillraceSickBroker
+        expr: max by (job, broker, symptom) (millrace_sick_broker{job=~"millrace.*"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "broker {{ $labels.broker }} of {{ $labels.job }} is sick: {{ $labels.symptom }}"
+          description: The other brokers work without it, on fewer replicas. Check its disk, CPU and network.
       - alert: MillraceUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total{job=~"millrace.*"}[15m]) > 0
         labels: { severity: critical }

@@ -128,9 +128,9 @@ export class NodeStatus {
     return started.metrics.page();
   }
 
-  #metricsOf({ broker, controller, nodeId }: Node): Metrics.NodeMetrics {
+  #metricsOf({ broker, controller, member, nodeId }: Node): Metrics.NodeMetrics {
     const { NodeMetrics } = require("../../server/metrics/node_metrics.ts") as typeof Metrics;
-    if (broker !== null) return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.gates);
+    if (broker !== null) return NodeMetrics.ofBroker(broker, controller?.quorum ?? null, controller?.gates, member);
     const { directory, gates, quorum } = controller!;
     return new NodeMetrics({
       clock: this.#clock,

@@ -83,7 +83,8 @@ export function planSickHandOvers(view: ClusterView, health: ReplicaHealth): Met
 /**
  * What one replica gives up:
  *
- *  - leadership goes to the healthiest other replica in the ISR, if that one is better off, so it never moves in a circle
+ *  - leadership goes to the healthiest other replica in the ISR, if that one is better off, so it never
+ *    moves in a circle
  *  - a blocked replica leaves the ISR if `min.insync.replicas` others remain that are not blocked
  *  - a sick broker's replica leaves it if those others are also a majority of the replicas
  *

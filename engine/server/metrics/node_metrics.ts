@@ -7,6 +7,8 @@ import { Exposition } from "./exposition.ts";
 import { addRequests } from "./request_metrics.ts";
 import type { RequestTimes } from "../kafka/request_times.ts";
 import { addDisks } from "./storage_metrics.ts";
+import { symptomLabel } from "../../core/model/sickness.ts";
+import type { SickBroker } from "../../core/model/sickness.ts";
 import type { Clock } from "../../io/clock.ts";
 import { Turn } from "../../io/async/turn.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
@@ -25,6 +27,8 @@ export interface MeasuredNode {
   readonly broker: Broker | null;
   readonly controller: ControllerSource | null;
   readonly gates: readonly ListenerGate[];
+  /** Absent or null: the node is no broker of a cluster. */
+  readonly member?: { readonly sickBrokers: readonly SickBroker[] } | null | undefined;
 }
 
 /** Builds the `GET /metrics` response. It is created at the first scrape and lives as long as the process. */
@@ -45,13 +49,18 @@ export class NodeMetrics {
   }
 
   /** `quorum` is set if the broker is also a controller. */
-  static ofBroker(broker: Broker, quorum: ControllerSource | null, ofQuorum?: Broker["gates"]): NodeMetrics {
+  static ofBroker(
+    broker: Broker,
+    quorum: ControllerSource | null,
+    ofQuorum?: Broker["gates"],
+    member?: MeasuredNode["member"],
+  ): NodeMetrics {
     const { clock, store } = broker;
     const { directories, nodeId } = store;
     const requests = broker.measureRequests();
     const controller = store.peers === null ? ownController(store) : quorum;
     const gates = [...new Map([...broker.gates, ...(ofQuorum ?? [])]).values()];
-    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates });
+    return new NodeMetrics({ clock, nodeId, directories, requests, broker, controller, gates, member });
   }
 
   /** Concurrent scrapes share one result, so a flood causes no extra work. */
@@ -70,6 +79,7 @@ export class NodeMetrics {
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
     addCertificates(page, this.#node.gates);
+    addSickBrokers(page, this.#node.member?.sickBrokers ?? []);
     this.addMore(page);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);
@@ -84,6 +94,12 @@ function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void
     const expiry = tls?.identity.expiry ?? null;
     if (expiry !== null) gauge.add(expiry.expiresAtMs / 1000, { listener, subject: expiry.subject });
   }
+}
+
+function addSickBrokers(page: Exposition, sickBrokers: readonly SickBroker[]): void {
+  const gauge = page.gauge("millrace_sick_broker", "1 for each broker that this node or the controller finds sick");
+  for (const { brokerId, symptom } of sickBrokers)
+    gauge.add(1, { broker: String(brokerId), symptom: symptomLabel(symptom) });
 }
 
 /** A single node is its own controller. */

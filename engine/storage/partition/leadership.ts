@@ -7,7 +7,7 @@ const STUCK_REPEATS_MIN = 5;
 /** A backlogged follower's lag is tracked with a resolution of replica.lag.time.max.ms / MARKS_MAX. */
 const MARKS_MAX = 16;
 
-/** How much a leader wants to commit without a broker. A higher number leaves the ISR first. */
+/** How much a leader wants to commit without a broker. One on probation joins no ISR, and a late one also leaves. */
 export const Avoidance = { NONE: 0, PROBATION: 1, LATE: 2 } as const;
 export type Avoidance = (typeof Avoidance)[keyof typeof Avoidance];
 
@@ -339,13 +339,15 @@ export class Leadership {
     return isWanted && this.#isNear(follower, ends) && this.#mayJoin(id, follower);
   }
 
-  /** E5. A member that has the whole log delays nobody, so an idle partition keeps its ISR. */
+  /** E5. A member leaves only where it delays commits, so an idle partition keeps its ISR. */
   #withoutAvoided(fit: number[], { written }: LogEnds): number[] {
     const isMember = (id: number): boolean => this.#state.isr.includes(id);
     const avoidanceOf = (id: number): Avoidance => {
       const follower = this.#followers.get(id);
-      const isHarmless = follower === undefined || (isMember(id) && follower.offset >= written);
-      return isHarmless ? Avoidance.NONE : this.#watch.avoidanceOf(id);
+      if (follower === undefined) return Avoidance.NONE;
+      const avoidance = this.#watch.avoidanceOf(id);
+      const isDelaying = avoidance === Avoidance.LATE && follower.offset < written;
+      return isMember(id) && !isDelaying ? Avoidance.NONE : avoidance;
     };
     const dropped = fit
       .filter((id) => avoidanceOf(id) !== Avoidance.NONE)

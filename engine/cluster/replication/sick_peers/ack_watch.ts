@@ -14,6 +14,7 @@ export interface AckWatchOptions {
   readonly nodeId: number;
   /** How long a broker may stall for reasons that are no sickness. */
   readonly allowanceMs: (brokerId: number) => number;
+  readonly isOnProbation: (brokerId: number) => boolean;
   /** Called after each round of judgements. */
   readonly onTick: () => void;
 }
@@ -144,8 +145,13 @@ export class AckWatch {
       if (pace.lateness(nowMs) === "none") pace.observe(debts.get(id) ?? NO_DEBT, nowMs);
       else pace.forgetStalls();
     }
+    const { allowanceMs, isOnProbation } = this.#options;
     for (const [id, debt] of debts) {
-      const yardstick = { othersPeakMs: this.#othersPeakMs(id, nowMs), allowanceMs: this.#options.allowanceMs(id) };
+      const yardstick = {
+        othersPeakMs: this.#othersPeakMs(id, nowMs),
+        allowanceMs: allowanceMs(id),
+        isOnProbation: isOnProbation(id),
+      };
       if (this.paceOf(id).judge(debt, yardstick, nowMs)) probe("a replica delays acks");
     }
   }

@@ -32,6 +32,8 @@ export interface Yardstick {
   readonly othersPeakMs: number;
   /** Covers the broker's distance, and fetches that wait for more bytes. */
   readonly allowanceMs: number;
+  /** The controller has found the broker sick, so one short stall is enough. */
+  readonly isOnProbation: boolean;
 }
 
 /**
@@ -82,14 +84,14 @@ export class Pace implements Progress {
   }
 
   /** Returns whether the broker is late at this moment. */
-  judge({ overdueMs }: Debt, { allowanceMs, othersPeakMs }: Yardstick, nowMs: number): boolean {
+  judge({ overdueMs }: Debt, { allowanceMs, isOnProbation, othersPeakMs }: Yardstick, nowMs: number): boolean {
     if (overdueMs === null) return false;
     const sinceMs = Math.max(overdueMs, this.advancedMs);
     const stallMs = nowMs - sinceMs - allowanceMs;
     if (stallMs < Math.max(SHORT_STALL_MS, MARGIN * othersPeakMs)) return false;
     if (this.#shortStalls.at(-1) !== sinceMs) this.#shortStalls = [...this.#shortStalls, sinceMs].slice(-SHORT_STALLS);
     const isFrequent = (this.#shortStalls.at(-SHORT_STALLS) ?? -Infinity) >= nowMs - SHORT_STALLS_WITHIN_MS;
-    if (stallMs < LONG_STALL_MS && !isFrequent) return false;
+    if (stallMs < LONG_STALL_MS && !isFrequent && !isOnProbation) return false;
     if (this.lateness(nowMs) === "none") this.#firstLateMs = nowMs;
     this.#lastLateMs = nowMs;
     return true;

@@ -59,7 +59,12 @@ export class SickPeers implements ReplicaWatch {
 
   constructor(options: SickPeersOptions) {
     this.#options = options;
-    this.#acks = new AckWatch({ ...options, allowanceMs: (id) => this.#allowanceMs(id), onTick: () => this.#ticked() });
+    this.#acks = new AckWatch({
+      ...options,
+      allowanceMs: (id) => this.#allowanceMs(id),
+      isOnProbation: (id) => this.#verdicts.some(({ brokerId }) => brokerId === id),
+      onTick: () => this.#ticked(),
+    });
     options.lifetime.onStop(() => this.#pingers.forEach((pinger) => pinger.close()));
   }
 

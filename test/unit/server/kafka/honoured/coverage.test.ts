@@ -42,6 +42,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "controller.quota.window.num": "integration/server/security/quotas.test.ts",
   "controller.quota.window.size.seconds": "integration/server/security/quotas.test.ts",
   "fast.failover.enable": "external/foreign/disasters.check.ts",
+  "sick.broker.avoidance.enable": "simulation/liveness/sick_brokers.test.ts",
   "replica.stream.enable": "simulation/replication/replication_stream.test.ts",
   "fetch.max.bytes": "integration/server/kafka/fetch.test.ts",
   "group.coordinator.rebalance.protocols": "integration/server/kafka/error_codes/cases_consumers.ts",
