@@ -222,7 +222,10 @@ class HostedZnodes implements ZnodeRole {
 
   #otherControllers(): HostAndPort[] {
     const registered = Array.from(this.#image.controllers, ([id, { endpoints }]) => [id, endpoints[0]] as const);
-    const all = new Map([...registered, ...(this.#node.controller?.quorum.controllers ?? [])]);
+    const all = new Map<number, HostAndPort | undefined>([
+      ...registered,
+      ...(this.#node.controller?.quorum.controllers ?? []),
+    ]);
     return [...all].flatMap(([id, address]) => (id === this.#node.nodeId ? [] : (address ?? [])));
   }
 

@@ -3,6 +3,7 @@ import { connectPeer } from "../cluster/client/peer_security.ts";
 import { formatDirectory } from "../cluster/metadata/log/format.ts";
 import { makeDirectories } from "../cluster/store/held_directories.ts";
 import { parseBrokerConfig } from "../core/config/broker_config.ts";
+import type { PeerDemands } from "../core/config/peer_certificate.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Platform } from "../io/platform.ts";
@@ -97,17 +98,26 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
   }
 }
 
-function peerPortOf({ id, listensEverywhere, quorumTls, servers }: ZooConfig): Port | null {
-  const own = servers.get(id);
-  return own === undefined ? null : { host: listensEverywhere ? "" : own.host, port: own.port, tls: quorumTls };
+function peerPortOf(zoo: ZooConfig): Port | null {
+  const own = zoo.servers.get(zoo.id);
+  if (own === undefined) return null;
+  const host = zoo.listensEverywhere ? "" : own.host;
+  return { host, port: own.port, tls: zoo.quorumTls, peerDemands: peerDemandsIn(zoo) };
+}
+
+function peerDemandsIn({ id, quorumTls, servers }: ZooConfig): PeerDemands {
+  const host = quorumTls?.verifiesHostname === true ? (servers.get(id)?.host ?? null) : null;
+  return { host, isServer: true, isClient: quorumTls?.clientAuth !== "none" };
 }
 
 /** Throws UsageError for key stores that cannot be read. */
-function peerConnector(platform: Platform, { id, quorumTls }: ZooConfig, lifetime: Lifetime): ZnodePlace["connect"] {
+function peerConnector(platform: Platform, zoo: ZooConfig, lifetime: Lifetime): ZnodePlace["connect"] {
+  const { id, quorumTls } = zoo;
+  const peerDemands = (): PeerDemands => peerDemandsIn(zoo);
   const dialer =
     quorumTls === null
       ? platform.dialerOf("controller")
-      : tlsDialer(openTlsIdentity(quorumTls.settings), quorumTls.verifiesHostname);
+      : tlsDialer(openTlsIdentity(quorumTls.settings, { peerDemands }), quorumTls.verifiesHostname);
   const peer = { clientId: `znodes-${id}`, clock: platform.clock, dialer, lifetime, answerMsMax: SILENCE_MS_MAX };
   return (address) => connectPeer({ ...address, ...peer, clusterId: ENSEMBLE_ID }, {});
 }

@@ -2,8 +2,9 @@ import { UsageError } from "../../core/model/errors.ts";
 import { parseJaas } from "../../core/config/jaas.ts";
 import { MECHANISMS, SECURITY_PROTOCOLS, usesSasl, isEncrypted } from "../../core/config/listener_security.ts";
 import { readTlsSettings } from "../../core/config/tls_settings.ts";
-import type { SettingText } from "../../core/config/tls_settings.ts";
+import type { SettingText, TlsSettings } from "../../core/config/tls_settings.ts";
 import { openTlsIdentity, tlsDialer } from "../../io/runtime/tls.ts";
+import type { TlsIdentity } from "../../io/runtime/tls.ts";
 import type { Dialer } from "../../io/tcp_stream.ts";
 import type { Credentials } from "./sasl_login.ts";
 import { tokenSource } from "./token_source.ts";
@@ -14,28 +15,31 @@ export interface ClientSecurity {
   readonly login?: Credentials;
 }
 
+/** Returns the identity for these settings. Throws UsageError. */
+export type IdentityOf = (settings: TlsSettings) => TlsIdentity;
+
 /**
  * Reads `security.protocol`, `sasl.*` and `ssl.*` from a Kafka client.properties and ignores other keys. Throws a
  * one-line UsageError that contains no password.
  */
-export function readClientSecurity(textOf: SettingText): ClientSecurity {
+export function readClientSecurity(textOf: SettingText, identityOf: IdentityOf = openTlsIdentity): ClientSecurity {
   const named = (textOf("security.protocol") ?? "PLAINTEXT").trim();
   const protocol = SECURITY_PROTOCOLS.find((one) => one === named.toUpperCase());
   if (protocol === undefined) {
     throw new UsageError(`security.protocol=${named}: there are ${SECURITY_PROTOCOLS.join(", ")}`);
   }
   return {
-    ...(isEncrypted(protocol) && { dialer: encryptedDialer(textOf) }),
+    ...(isEncrypted(protocol) && { dialer: encryptedDialer(textOf, identityOf) }),
     ...(usesSasl(protocol) && { login: readCredentials(textOf) }),
   };
 }
 
-function encryptedDialer(textOf: SettingText): Dialer {
+function encryptedDialer(textOf: SettingText, identityOf: IdentityOf): Dialer {
   const problems: string[] = [];
   const settings = readTlsSettings(textOf, problems);
   if (problems.length > 0) throw new UsageError(problems.join("; "));
   const checksHost = (textOf("ssl.endpoint.identification.algorithm") ?? "https").trim() !== "";
-  return tlsDialer(openTlsIdentity(settings), checksHost);
+  return tlsDialer(identityOf(settings), checksHost);
 }
 
 function readCredentials(textOf: SettingText): Credentials {

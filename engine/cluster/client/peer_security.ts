@@ -1,50 +1,37 @@
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort, protocolOf } from "../../core/config/listener.ts";
-import { quorumPlace } from "../../core/config/member_config.ts";
+import { controllerListener, interBrokerListener } from "../../core/config/member_config.ts";
 import type { ConfigTexts } from "../../core/config/member_config.ts";
 import { Client } from "./client.ts";
 import type { ClientOptions } from "./client.ts";
 import { readClientSecurity } from "./client_security.ts";
-import type { ClientSecurity } from "./client_security.ts";
+import type { ClientSecurity, IdentityOf } from "./client_security.ts";
 import { ConnectionClosed, ConnectionLost, HostUnknown, LookupTimedOut, WrongNode } from "./connection_lost.ts";
+
+/** The two kinds of nodes that a node connects to. */
+export type PeerKind = "brokers" | "controllers";
 
 /**
  * The security for connections to other brokers. It uses the key and the `sasl.jaas.config` of this node's inter-broker
  * listener. Throws UsageError.
  */
 export function securityTowardsBrokers(config: ConfigTexts): ClientSecurity {
-  const { interBrokerListener } = quorumPlace(config);
-  return securityTowards(config, interBrokerListener, "sasl.mechanism.inter.broker.protocol");
+  return securityTowards("brokers", config);
 }
 
 /** The same for the controllers. */
 export function securityTowardsControllers(config: ConfigTexts): ClientSecurity {
-  const name = (config.effectiveText("controller.listener.names") ?? "").split(",")[0]!.trim().toUpperCase();
-  return securityTowards(config, name, "sasl.mechanism.controller.protocol");
+  return securityTowards("controllers", config);
 }
 
-/**
- * Returns a getter for the security under the current configuration. If dynamic values are invalid, the previous ones
- * stay in effect. Throws UsageError if the startup values are invalid.
- */
-export function followSecurity(
-  towards: (config: ConfigTexts) => ClientSecurity,
-  started: ConfigTexts,
-  configNow: () => ConfigTexts,
-): () => ClientSecurity {
-  let [config, security] = [started, towards(started)];
-  return () => {
-    const now = configNow();
-    try {
-      if (now !== config) [config, security] = [now, towards(now)];
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error; // the listener's log and /health name the cause
-    }
-    return security;
-  };
+export function listenerTowards(kind: PeerKind, config: ConfigTexts): string {
+  return kind === "brokers" ? interBrokerListener(config) : controllerListener(config);
 }
 
-function securityTowards(config: ConfigTexts, listener: string, mechanismSetting: string): ClientSecurity {
+/** Throws UsageError. */
+export function securityTowards(kind: PeerKind, config: ConfigTexts, identityOf?: IdentityOf): ClientSecurity {
+  const listener = listenerTowards(kind, config);
+  const mechanismSetting = `sasl.mechanism.${kind === "brokers" ? "inter.broker" : "controller"}.protocol`;
   const prefix = `listener.name.${listener.toLowerCase()}.`;
   const mechanism = config.effectiveText(mechanismSetting) ?? "GSSAPI";
   // As in Kafka, a controller listener that is missing from the map is PLAINTEXT.
@@ -55,8 +42,9 @@ function securityTowards(config: ConfigTexts, listener: string, mechanismSetting
     ["sasl.jaas.config", config.effectiveText(`${prefix}${mechanism.toLowerCase()}.sasl.jaas.config`)],
   ]);
   try {
-    return readClientSecurity((name) =>
-      own.has(name) ? own.get(name)! : (config.effectiveText(prefix + name) ?? config.effectiveText(name)),
+    return readClientSecurity(
+      (name) => (own.has(name) ? own.get(name)! : (config.effectiveText(prefix + name) ?? config.effectiveText(name))),
+      identityOf,
     );
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;

@@ -6,8 +6,8 @@ import { survey } from "../balance/survey.ts";
 import { foreignMoves } from "../balance/throttles.ts";
 import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import { connectPeer, followSecurity, securityTowardsBrokers } from "../client/peer_security.ts";
-import type { ClientSecurity } from "../client/client_security.ts";
+import { FollowedSecurity } from "../client/followed_security.ts";
+import { connectPeer } from "../client/peer_security.ts";
 import type { Controller } from "../controller/controller.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
@@ -50,13 +50,13 @@ const PROGRESS_MS = 10_000;
 export class AutoRebalancer {
   readonly #options: AutoRebalancerOptions;
   readonly #lifetime: Lifetime;
-  readonly #security: () => ClientSecurity;
+  readonly #security: FollowedSecurity;
 
   constructor(options: AutoRebalancerOptions) {
-    const { clock, config, image, role } = options;
+    const { clock, image, role } = options;
     this.#options = options;
     this.#lifetime = new Lifetime(clock);
-    this.#security = followSecurity(securityTowardsBrokers, config, () => role.configOf(image()));
+    this.#security = new FollowedSecurity("brokers", options, () => role.configOf(image()));
   }
 
   start(): void {
@@ -167,7 +167,7 @@ export class AutoRebalancer {
     const clientId = `rebalancer-${config.nodeId}`;
     return connectPeer(
       { ...peer, clientId, clock, dialer, answerMsMax: RESPONSE_MS_MAX, lifetime: this.#lifetime },
-      this.#security(),
+      this.#security.current,
     );
   }
 }

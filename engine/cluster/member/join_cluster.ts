@@ -1,13 +1,8 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Client, Traffic } from "../client/client.ts";
-import type { ClientSecurity } from "../client/client_security.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import {
-  connectPeer,
-  followSecurity,
-  securityTowardsBrokers,
-  securityTowardsControllers,
-} from "../client/peer_security.ts";
+import { FollowedSecurity } from "../client/followed_security.ts";
+import { connectPeer } from "../client/peer_security.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Disk } from "../../io/disk.ts";
@@ -107,8 +102,8 @@ class ClusterConnection {
   member: ClusterMember | null = null;
   readonly #options: JoinOptions;
   readonly #clusterId: string;
-  readonly #towardsControllers: () => ClientSecurity;
-  readonly #towardsBrokers: () => ClientSecurity;
+  readonly #towardsControllers: FollowedSecurity;
+  readonly #towardsBrokers: FollowedSecurity;
   readonly #leader = new QuorumLeader();
   /** Ends every connection of this broker to another node. */
   readonly #lifetime: Lifetime;
@@ -125,17 +120,18 @@ class ClusterConnection {
     this.#replaced.promise.catch(ignore); // `failed` may not have been read yet
     const { config } = options;
     const configNow = () => (this.#source === null ? config : withDynamicConfigs(config, this.#source.image));
-    this.#towardsControllers = followSecurity(securityTowardsControllers, config, configNow);
-    this.#towardsBrokers = followSecurity(securityTowardsBrokers, config, configNow);
+    this.#towardsControllers = new FollowedSecurity("controllers", options, configNow);
+    this.#towardsBrokers = new FollowedSecurity("brokers", options, configNow);
   }
 
   get failed(): Promise<never> {
     return Promise.race([this.#source!.failed, this.#replaced.promise]);
   }
 
-  /** A controller in this process reports its own. */
   problems(): Problem[] {
-    return this.#source instanceof QuorumObserver ? this.#source.problems() : [];
+    // A controller in this process reports on its own log.
+    const ofLog = this.#source instanceof QuorumObserver ? this.#source.problems() : [];
+    return [...ofLog, ...this.#towardsControllers.problems(), ...this.#towardsBrokers.problems()];
   }
 
   /** openMember unlocks the directory if this rejects, so all writers must have stopped by then. */
@@ -329,7 +325,7 @@ class ClusterConnection {
     const [clusterId, lifetime] = [this.#clusterId, this.#lifetime];
     return connectPeer(
       { ...address, clusterId, clientId, clock, dialer, answerMsMax: responseMsMax, lifetime, traffic },
-      security(),
+      security.current,
     );
   }
 }

@@ -1,6 +1,7 @@
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { isSecurityConfig } from "../../core/config/broker_config_security.ts";
 import { listenerSettingHint } from "../../core/config/ineffective_security.ts";
+import { peerDemandsOf } from "../../core/config/peer_certificate.ts";
 import { effectiveSecurity } from "../../core/config/stored_security.ts";
 import type { PlanContext } from "./plans/plan.ts";
 
@@ -9,7 +10,7 @@ type Changes = ReadonlyMap<string, string | null>;
 
 /**
  * Why this node rejects these security changes, or null. `then` is the resulting configuration. Key stores and trust
- * stores are validated by loading them.
+ * stores are validated by loading them, and by what other nodes would make of them.
  */
 export function securityChangesRefusal(
   { config, tryTls }: PlanContext,
@@ -37,6 +38,10 @@ export function securityChangesRefusal(
       (touches(/^ssl\.key/) ? tryTls({ ...tls.settings, truststore: null }) : null) ??
       (touches(/^ssl\.truststore/) ? tryTls({ ...tls.settings, keystore: null }) : null);
     if (problem !== null) return `Listener ${listener} cannot use this: ${problem}`;
+    const [before, demands] = [effectiveSecurity(listener, started, config).tls, peerDemandsOf(then, listener)];
+    if (before === null || demands === null || !touches(/^ssl\.(key|truststore)/)) continue;
+    const fault = tryTls(tls.settings, { listener, demands, before: before.settings });
+    if (fault !== null) return `Listener ${listener} cannot use this: ${fault}`;
   }
   return null;
 }

@@ -101,9 +101,7 @@ function readTls(protocol: SecurityProtocol, prefix: string, textOf: SettingText
     const text = "a file with its key and certificate, and ssl.keystore.type=PEM";
     problems.push(`set ssl.keystore.location to ${text}`);
   }
-  // A SASL_SSL listener requests client certificates only if its per-listener setting says so.
-  const brokerWide = protocol === "SSL" ? textOf("ssl.client.auth") : null;
-  const clientAuth = (textOf(`${prefix}ssl.client.auth`) ?? brokerWide ?? "none") as ListenerTls["clientAuth"];
+  const clientAuth = clientAuthOf(protocol, prefix, textOf);
   if (clientAuth !== "none" && settings.truststore === null) {
     const text = "name the authorities of your clients in ssl.truststore.location";
     problems.push(`ssl.client.auth=${clientAuth}: ${text}`);
@@ -112,6 +110,12 @@ function readTls(protocol: SecurityProtocol, prefix: string, textOf: SettingText
   if (typeof mapping !== "string") return { settings, clientAuth, mapping };
   problems.push(`ssl.principal.mapping.rules: ${mapping}`);
   return { settings, clientAuth, mapping: () => null };
+}
+
+/** A SASL_SSL listener requests client certificates only if its per-listener setting says so. */
+export function clientAuthOf(protocol: string, prefix: string, textOf: SettingText): ListenerTls["clientAuth"] {
+  const brokerWide = protocol === "SSL" ? textOf("ssl.client.auth") : null;
+  return (textOf(`${prefix}ssl.client.auth`) ?? brokerWide ?? "none") as ListenerTls["clientAuth"];
 }
 
 function readSasl(prefix: string, textOf: SettingText, problems: string[]): ListenerSasl {

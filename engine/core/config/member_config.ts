@@ -100,7 +100,7 @@ function valueOf(config: Pick<ConfigTexts, "effectiveText">, name: string): Conf
   return parsed?.ok === true ? parsed.value : null;
 }
 
-export function quorumPlace(config: ConfigTexts): QuorumEndpoints {
+export function quorumPlace(config: Pick<ConfigTexts, "effectiveText">): QuorumEndpoints {
   const voters = new Map<number, HostAndPort>();
   for (const text of listOf(config.effectiveText("controller.quorum.voters"))) {
     const [id, address] = [text.slice(0, text.indexOf("@")), parseAddress(text.slice(text.indexOf("@") + 1))];

@@ -52,10 +52,10 @@ export class ClientVerifier {
     return null;
   }
 
-  /** Checks only the signatures, because the policy is for clients. The first certificate is the server's own. */
-  trustsServer(chain: readonly string[]): boolean {
+  /** The path from the first certificate to a trust anchor, or null. Checks only the signatures. */
+  pathOf(chain: readonly string[]): readonly Certificate[] | null {
     const [own, ...issuers] = readCertificates(chain);
-    return own !== undefined && this.#search(own, new Set(issuers)) !== null;
+    return own === undefined ? null : this.#search(own, new Set(issuers));
   }
 
   #chainOf(peer: PeerChain): Certificate[] | null {

@@ -1,4 +1,5 @@
 /** The runtime's TLS. A node without TLS never loads it. */
+import type { PeerChange } from "../../core/config/peer_certificate.ts";
 import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type * as TlsContexts from "./tls_context.ts";
@@ -23,13 +24,23 @@ export function ownTlsDialer(identity: TlsIdentity): Dialer {
   return dialers().ownTlsDialer(identity);
 }
 
-/** Why a listener could not use these settings now, or null. */
-export function tryTls(settings: TlsSettings): string | null {
+/** Why a listener could not use these settings now, or null. With `change`: why other nodes could not. */
+export function tryTls(settings: TlsSettings, change?: PeerChange): string | null {
+  if (change !== undefined) return faultOfChange(settings, change);
   try {
     return openTlsIdentity(settings, { checksPeers: false }).problem;
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     return error.message;
+  }
+}
+
+function faultOfChange(settings: TlsSettings, { before, demands }: PeerChange): string | null {
+  try {
+    return openTlsIdentity(before, { checksPeers: false }).faultOfChange(settings, demands);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return null; // a broken store must not block its replacement
   }
 }
 

@@ -5,9 +5,11 @@ import type { TlsMaterial } from "../../../native/tls.ts";
 import { expiryOf } from "../pki/pem.ts";
 import type { CertificateExpiry } from "../pki/pem.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import type { PeerDemands } from "../../core/config/peer_certificate.ts";
 import type { TlsSettings, TlsStore } from "../../core/config/tls_settings.ts";
 import { secureContextOf } from "../bun/secure_context.ts";
 import type * as Verifiers from "../pki/client_verifier.ts";
+import type * as PeerFitness from "../pki/peer_fitness.ts";
 import { ownKeyOf, readStore, tlsReason, trustedCertificatesOf } from "../pki/tls_stores.ts";
 import type { OwnKey } from "../pki/tls_stores.ts";
 import { readCertificates } from "../pki/x509.ts";
@@ -18,6 +20,8 @@ export interface TlsIdentityOptions {
   readonly checksPeers?: boolean;
   /** Supplies a replacement for each configured store that fails to load initially. */
   readonly fallback?: TlsSettings;
+  /** With them, a changed certificate that other nodes would reject is not used. */
+  readonly peerDemands?: () => PeerDemands | null;
 }
 
 /** The trust anchors for peers. "system" means the well-known CAs. */
@@ -35,6 +39,12 @@ interface Loaded {
   readonly problem: string | null;
 }
 
+/** A certificate in the key store that is not in use, and why other nodes would reject it. */
+interface Refused {
+  readonly own: OwnKey;
+  readonly fault: string;
+}
+
 /** The shortest time between two reads of the files. */
 const RELOAD_MS_MIN = 1_000;
 
@@ -42,7 +52,8 @@ const RELOAD_MS_MIN = 1_000;
  * TlsIdentity: the TLS context for new connections, rebuilt when the settings or their files change.
  *
  * The key store and the trust store are loaded independently: while one is unusable, its last good content
- * stays in use and the other one still takes effect.
+ * stays in use and the other one still takes effect. The same holds for a certificate that other nodes would reject:
+ * their open connections would hide that until they reconnect.
  *
  * Owner: a listener, or whoever connects. Errors: the constructor throws UsageError with one line that holds
  * no secret. Later ones go to `onChanged`.
@@ -52,12 +63,15 @@ export class TlsIdentity {
   onChanged: (problem: string | null) => void = () => {};
   #settings: TlsSettings;
   #checksPeers: boolean;
+  readonly #peerDemands: () => PeerDemands | null;
   #loaded: Loaded;
+  #refused: Refused | null = null;
   #fingerprint: string;
   #checkedAt = performance.now();
   #certificate: Crypto.X509Certificate | null = null;
 
-  constructor(settings: TlsSettings, { checksPeers = true, fallback }: TlsIdentityOptions = {}) {
+  constructor(settings: TlsSettings, { checksPeers = true, fallback, peerDemands }: TlsIdentityOptions = {}) {
+    this.#peerDemands = peerDemands ?? (() => null);
     this.#settings = settings;
     this.#checksPeers = checksPeers;
     this.#fingerprint = fingerprintOf(settings, checksPeers);
@@ -99,11 +113,34 @@ export class TlsIdentity {
   /** Whether the chain in the key store leads to the trust store. */
   get trustsItself(): boolean {
     const { own, trust } = this.#loaded;
-    return own !== null && verifierOf(anchorsOf(trust)).trustsServer(own.chain);
+    return own !== null && verifierOf(anchorsOf(trust)).pathOf(own.chain) !== null;
   }
 
   get problem(): string | null {
     return this.#current.problem;
+  }
+
+  /** Why other nodes would reject the certificate in the key store, if that keeps it from being used. */
+  get refusal(): string | null {
+    this.#reloadIfDue();
+    return this.#refused?.fault ?? null;
+  }
+
+  /**
+   * Why other nodes would reject this node after a change to these settings, or null. The trust store in use stands
+   * for theirs, and the new one must accept the certificate too. A store that cannot be loaded is not judged.
+   */
+  faultOfChange(settings: TlsSettings, demands: PeerDemands): string | null {
+    this.#reloadIfChanged(); // the trust store's file may just have got a new CA
+    const { own, trust } = this.#loaded;
+    const next = load(settings, false, { own: () => own, trust: () => trust });
+    if (own === null || next.own === null) return null;
+    const { newFault } = fitness();
+    const current = storesOf(own, trust);
+    const fault = newFault(current, storesOf(next.own, trust), demands);
+    if (fault !== null) return `other nodes would reject this certificate, because ${fault}`;
+    if (newFault(current, storesOf(next.own, next.trust), demands) === null) return null;
+    return "this truststore rejects the node's own certificate: keep its CA until every node has a new certificate";
   }
 
   /** The expiry of the certificate presented to peers. */
@@ -120,12 +157,7 @@ export class TlsIdentity {
   /** Whether a peer that verifies host names accepts the certificate for this name or address. */
   isValidFor(host: string): boolean {
     const certificate = this.#parsed;
-    if (certificate === null || !/^[\w:][\w.:-]*$/.test(host)) return false;
-    try {
-      return certificate.checkIP(host) !== undefined;
-    } catch {
-      return certificate.checkHost(host) !== undefined; // not an IP address
-    }
+    return certificate !== null && fitness().isValidFor(certificate, host);
   }
 
   /** Takes effect at once. */
@@ -142,19 +174,40 @@ export class TlsIdentity {
   }
 
   get #current(): Loaded {
-    if (performance.now() - this.#checkedAt >= RELOAD_MS_MIN) this.#reloadIfChanged();
+    this.#reloadIfDue();
     return this.#loaded;
+  }
+
+  #reloadIfDue(): void {
+    if (performance.now() - this.#checkedAt >= RELOAD_MS_MIN) this.#reloadIfChanged();
+  }
+
+  /** Null also if the certificate in use has expired, because nothing is gained by keeping it. */
+  #faultOf(next: OwnKey | null, trust: Trust): string | null {
+    const [{ own }, demands] = [this.#loaded, this.#peerDemands()];
+    if (own === null || next === null || demands === null) return null;
+    if (expiryOf(own.chain[0]!).expiresAtMs < Date.now()) return null;
+    return fitness().newFault(storesOf(own, trust), storesOf(next, trust), demands);
   }
 
   #reloadIfChanged(): void {
     this.#checkedAt = performance.now();
     const fingerprint = fingerprintOf(this.#settings, this.#checksPeers);
-    if (fingerprint === this.#fingerprint) return;
+    const [before, refused] = [this.#loaded, this.#refused];
+    // A refused certificate can become fit as time passes.
+    const hasRipened = refused !== null && this.#faultOf(refused.own, before.trust) === null;
+    if (fingerprint === this.#fingerprint && !hasRipened) return;
     this.#fingerprint = fingerprint;
-    const before = this.#loaded;
+    this.#refused = null;
+    const choose = (own: OwnKey | null, newTrust: Trust): OwnKey | null => {
+      const fault = this.#faultOf(own, newTrust);
+      if (fault === null) return own;
+      this.#refused = { own: own!, fault };
+      return before.own;
+    };
     const trust = before.trust === "system" ? "nobody" : before.trust;
     try {
-      this.#loaded = load(this.#settings, this.#checksPeers, { own: () => before.own, trust: () => trust });
+      this.#loaded = load(this.#settings, this.#checksPeers, { own: () => before.own, trust: () => trust, choose });
     } catch (error) {
       if (!(error instanceof UsageError)) throw error;
       // The old context may have been built not to check peers.
@@ -183,6 +236,8 @@ function fingerprintOf(settings: TlsSettings, checksPeers: boolean): string {
 interface Substitutes {
   own(error: UsageError): OwnKey | null;
   trust(error: UsageError): Trust;
+  /** Returns the key to use in place of one that has loaded. Absent: that one. */
+  choose?(own: OwnKey | null, trust: Trust): OwnKey | null;
 }
 
 function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitutes): Loaded {
@@ -202,7 +257,10 @@ function load(settings: TlsSettings, checksPeers: boolean, substitutes: Substitu
   );
   const withKey = (own: OwnKey | null) => ({ own, context: makeContext(settings, own, trust, checksPeers) });
   const made = attempt(
-    () => withKey(ownKeyFor(settings)),
+    () => {
+      const own = ownKeyFor(settings);
+      return withKey(substitutes.choose === undefined ? own : substitutes.choose(own, trust));
+    },
     (error) => withKey(substitutes.own(error)),
   );
   let material: TlsMaterial | null = null;
@@ -233,6 +291,14 @@ function materialOf({ ciphers, versions }: TlsSettings, own: OwnKey, trust: Trus
 function anchorsOf(trust: Trust): readonly string[] {
   if (trust === "system") return (require("node:tls") as typeof Tls).getCACertificates("default");
   return trust === "nobody" ? [] : trust;
+}
+
+function storesOf({ chain }: OwnKey, trust: Trust): PeerFitness.Stores {
+  return { chain, anchors: anchorsOf(trust) };
+}
+
+function fitness(): typeof PeerFitness {
+  return require("../pki/peer_fitness.ts") as typeof PeerFitness;
 }
 
 function verifierOf(anchors: readonly string[]): Verifiers.ClientVerifier {

@@ -6,6 +6,8 @@ import {
   planIncrementalAlterConfigs,
 } from "../../cluster/metadata/plans/plan_configs.ts";
 import type { AlteredResource } from "../../cluster/metadata/plans/plan_configs.ts";
+import type { PeerChange } from "../../core/config/peer_certificate.ts";
+import type { TlsSettings } from "../../core/config/tls_settings.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { decode, encode } from "../../core/wire/codec.ts";
 import { alterConfigsRequest } from "../../core/wire/api/33_alter_configs.ts";
@@ -45,7 +47,7 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     config: store.config,
     newId: () => random.uuid(),
     below: (bound: number) => random.below(bound),
-    tryTls,
+    tryTls: (settings: TlsSettings, change?: PeerChange) => tryOnListener(call, settings, change),
   };
   const isValidatedLocally = ({ resourceName, resourceType }: Resource) =>
     resourceType === ConfigResourceType.BROKER && ["", String(store.nodeId)].includes(resourceName);
@@ -85,6 +87,12 @@ export function configRequest(call: NodeCall, frame: Frame, bodyAt: number): Con
     );
   }
   return null;
+}
+
+/** The listener knows the certificate in use, which its file may no longer hold. */
+function tryOnListener({ services }: NodeCall, settings: TlsSettings, change?: PeerChange): string | null {
+  const tls = change && services.gates?.get(change.listener)?.tls;
+  return tls == null ? tryTls(settings, change) : tls.identity.faultOfChange(settings, change!.demands);
 }
 
 function isLogger({ resourceType }: Resource): boolean {

@@ -28,6 +28,7 @@ import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
 import { refusalIn } from "./refusal_lines.ts";
 import type { RegistryService } from "./registry_service.ts";
+import type { ListenerTls } from "../security/listener_tls.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
 import type { Settlements } from "./settlements.ts";
 import type { WriteQueues } from "./write_queues.ts";
@@ -52,6 +53,8 @@ export interface NodeServices {
   readonly requestMeter: RequestMeter | null;
   /** Absent on a controller, which creates no topics on demand. */
   readonly deletedTopics?: Pick<DeletedTopics, "add">;
+  /** By listener. Absent on a controller. */
+  readonly gates?: ReadonlyMap<string, { readonly tls: ListenerTls | null }>;
   /** By the start of a request. Absent on a controller, which has one lane. */
   laneOf?(head: Uint8Array): LaneKey;
 }

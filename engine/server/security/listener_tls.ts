@@ -4,6 +4,8 @@ import type { TlsListening } from "../../io/net.ts";
 import { openTlsIdentity } from "../../io/runtime/tls.ts";
 import type { TlsIdentity } from "../../io/runtime/tls.ts";
 import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
+import { peerDemandsOf, unfitCertificateText } from "../../core/config/peer_certificate.ts";
+import type { PeerDemands } from "../../core/config/peer_certificate.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { ConfigTexts } from "../../core/config/member_config.ts";
 import { PeerAcceptance } from "./peer_acceptance.ts";
@@ -22,6 +24,8 @@ export interface ListenerTlsOptions {
   readonly rulesNow: () => TlsRules;
   /** Tells whether other nodes connect to this listener, and at which host. Absent: none does. */
   readonly configNow?: () => Pick<ConfigTexts, "effectiveText">;
+  /** For a listener that has no `configNow`. */
+  readonly peerDemands?: PeerDemands | undefined;
 }
 
 /**
@@ -39,14 +43,18 @@ export class ListenerTls implements TlsListening {
   #logged: { readonly reason: string; readonly atMs: number } | null = null;
 
   constructor(options: ListenerTlsOptions) {
-    const { listener, logger, rulesNow, started } = options;
+    const { configNow, listener, logger, rulesNow, started } = options;
     this.#options = options;
     const { clientAuth, settings } = (this.#rules = rulesNow());
     const checksPeers = clientAuth !== "none";
-    this.#identity = openTlsIdentity(settings, { checksPeers, fallback: started.settings });
+    const peerDemands = (): PeerDemands | null =>
+      configNow === undefined ? (options.peerDemands ?? null) : peerDemandsOf(configNow(), listener);
+    this.#identity = openTlsIdentity(settings, { checksPeers, peerDemands, fallback: started.settings });
     this.#identity.onChanged = (problem) => {
-      if (problem === null) logger.info("new connections use the changed certificate", { listener });
-      else logger.warn(`the changed certificate is not used: ${problem}`, { listener });
+      const { refusal } = this.#identity;
+      if (refusal !== null) logger.warn(unfitCertificateText(listener, refusal));
+      if (problem !== null) logger.warn(`the changed certificate is not used: ${problem}`, { listener });
+      else if (refusal === null) logger.info("new connections use the changed certificate", { listener });
       this.#reviewForPeers();
     };
     this.#peers = new PeerAcceptance(listener);
@@ -77,9 +85,10 @@ export class ListenerTls implements TlsListening {
   }
 
   *problems(): Generator<Problem, void, undefined> {
-    const [{ problem }, { listener }] = [this.identity, this.#options];
+    const [{ problem, refusal }, { listener }] = [this.identity, this.#options];
     if (problem !== null) yield { kind: "config_not_in_force", reason: `listener ${listener}: ${problem}` };
-    if (this.#peerWarning !== null) yield { kind: "certificate_unfit_for_peers", reason: this.#peerWarning };
+    const unfit = refusal === null ? this.#peerWarning : unfitCertificateText(listener, refusal);
+    if (unfit !== null) yield { kind: "certificate_unfit_for_peers", reason: unfit };
     const expiry = this.#expiryProblem();
     if (expiry !== null) yield expiry;
   }

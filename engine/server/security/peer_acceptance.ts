@@ -1,13 +1,10 @@
-import { advertisedListener } from "../../core/config/listener.ts";
-import { isPeerListener } from "../../core/config/member_config.ts";
 import type { ConfigTexts } from "../../core/config/member_config.ts";
+import { peerDemandsOf } from "../../core/config/peer_certificate.ts";
 import type { TlsIdentity } from "../../io/runtime/tls.ts";
 
-const HOST_CHECK = "ssl.endpoint.identification.algorithm";
-
 /**
- * PeerAcceptance: predicts whether other nodes accept a listener's certificate, as if they had this node's settings.
- * Open connections would hide a bad rotation until a peer reconnects.
+ * PeerAcceptance: predicts whether other nodes accept the certificate that a listener has in use, as if they had this
+ * node's settings. It covers the changes that are never refused: of the truststore, and from an expired certificate.
  *
  * The peers' settings may differ. So the result is only a warning, and a check counts only if it has passed before.
  */
@@ -23,11 +20,10 @@ export class PeerAcceptance {
   /** Call it at startup and after each change of a store. Returns the warning, or null. */
   review(identity: TlsIdentity, config: Pick<ConfigTexts, "effectiveText">): string | null {
     const listener = this.#listener;
-    if (!isPeerListener(config, listener)) return null;
-    const prefix = `listener.name.${listener.toLowerCase()}.`;
-    const checksHost = (config.effectiveText(prefix + HOST_CHECK) ?? config.effectiveText(HOST_CHECK))?.trim() !== "";
-    const host = checksHost ? advertisedListener(config, listener)?.host : undefined;
-    const hasHost = host === undefined || identity.isValidFor(host);
+    const demands = peerDemandsOf(config, listener);
+    if (demands === null) return null;
+    const { host } = demands;
+    const hasHost = host === null || identity.isValidFor(host);
     const { trustsItself } = identity;
     this.#hadHost ||= hasHost;
     this.#wasTrusted ||= trustsItself;

@@ -3,6 +3,7 @@ import { parseBrokerConfig } from "../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import type { ListenerTls as TlsRules } from "../../core/config/listener_security.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
+import type { PeerDemands } from "../../core/config/peer_certificate.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { NetError, SYSTEM_BUFFERS } from "../../io/net.ts";
 import type { Listener, Net, TlsListening } from "../../io/net.ts";
@@ -13,6 +14,8 @@ import type * as ListenerTlses from "../../server/security/listener_tls.ts";
 
 export interface Port extends HostAndPort {
   readonly tls: TlsRules | null;
+  /** Absent: no other server connects to it. */
+  readonly peerDemands?: PeerDemands;
 }
 
 export interface PortLimits {
@@ -40,9 +43,9 @@ export function connectionLimits(limits: PortLimits, idleMsMax: number): Connect
 type Listening = Pick<Server<Connection>, "clock" | "listen" | "logger">;
 
 /** Returns the bound address. Throws UsageError. */
-export function listenOn(server: Listening, listener: string, { host, port, tls }: Port): HostAndPort {
+export function listenOn(server: Listening, listener: string, { host, peerDemands, port, tls }: Port): HostAndPort {
   const place = { host, port, withIpv6: true, buffers: SYSTEM_BUFFERS, backlog: BACKLOG };
-  const options = tls === null ? place : { ...place, tls: openTls(server, listener, tls) };
+  const options = tls === null ? place : { ...place, tls: openTls(server, listener, tls, peerDemands) };
   return { host, port: explained(place, () => server.listen(listener, options)).port };
 }
 
@@ -65,7 +68,12 @@ function explained({ host, port }: HostAndPort, listen: () => Listener): Listene
   }
 }
 
-function openTls({ clock, logger }: Listening, listener: string, started: TlsRules): TlsListening {
+function openTls(
+  { clock, logger }: Listening,
+  listener: string,
+  started: TlsRules,
+  peerDemands?: PeerDemands,
+): TlsListening {
   const { ListenerTls } = require("../../server/security/listener_tls.ts") as typeof ListenerTlses;
-  return new ListenerTls({ clock, logger, listener, started, rulesNow: () => started });
+  return new ListenerTls({ clock, logger, listener, started, peerDemands, rulesNow: () => started });
 }

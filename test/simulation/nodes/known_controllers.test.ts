@@ -1,5 +1,5 @@
 /** A broker whose configuration names only one of the controllers. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { WholeHarness } from "../whole_harness.ts";
 import type { WholeNode } from "../whole_node.ts";
 
@@ -69,11 +69,11 @@ test("a running broker outlasts another cluster's controller at its configured a
   const fetch = requests.fetch.bind(requests);
   let refusals = 0;
   // Only the broker's probes come without a replica ID and a question.
-  requests.fetch = (request, version) => {
+  spyOn(requests, "fetch").mockImplementation((request, version) => {
     const isProbe = request.replicaState.replicaId < 0 && request.askedId < 0 && refusals < 2;
     if (isProbe) refusals++;
     return fetch(isProbe ? { ...request, clusterId: "other" } : request, version);
-  };
+  });
   world.network.misdirect(dead.seat.controllerHost!, stranger.seat.controllerHost!, ["n1"]);
   dead.kill();
   expectFollowing(harness, dead);

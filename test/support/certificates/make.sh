@@ -23,6 +23,8 @@ organizationalUnitName = optional
 basicConstraints = critical,CA:TRUE
 [here]
 subjectAltName = DNS:localhost,IP:127.0.0.1,IP:::1
+[server_only]
+extendedKeyUsage = serverAuth
 [elsewhere]
 subjectAltName = DNS:elsewhere.example
 END
@@ -49,6 +51,8 @@ sign client "/O=Example/OU=People/CN=alice" here "${by_authority[@]}"
 sign elsewhere "/CN=elsewhere" elsewhere "${by_authority[@]}"
 key stranger
 sign stranger "/CN=stranger" here -selfsign -keyfile "$work/stranger.key"
+key server_only
+sign server_only "/CN=node" server_only -selfsign -keyfile "$work/server_only.key"
 cp "$work/authority.crt" authority.pem
 for name in issuing employee expired; do key "$name"; done
 sign issuing "/CN=Millrace test issuing CA" authority "${by_authority[@]}"

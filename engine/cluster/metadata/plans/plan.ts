@@ -2,6 +2,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import type { ErrorCode } from "../../../core/model/error_code.ts";
 import { ErrorCode as Code } from "../../../core/model/error_code.ts";
+import type { PeerChange } from "../../../core/config/peer_certificate.ts";
 import type { TlsSettings } from "../../../core/config/tls_settings.ts";
 import type { MetadataImage } from "../image.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -19,8 +20,8 @@ export interface PlanContext {
   readonly newId: () => Uuid;
   /** Chance, for where replicas go. */
   readonly below: Below;
-  /** Why this node cannot load these stores, or null. Absent: the plan is not for the node that would. */
-  readonly tryTls?: (settings: TlsSettings) => string | null;
+  /** Why this node cannot use these stores, or null. Absent: the plan is not for the node that would. */
+  readonly tryTls?: (settings: TlsSettings, change?: PeerChange) => string | null;
   /** Absent on a single node. */
   readonly logsOf?: LogsOf;
 }
