@@ -5,7 +5,8 @@ import type { RequestMeter } from "../server/kafka/call.ts";
 import type { Client } from "../cluster/client/client.ts";
 import type { ClientSecurity } from "../cluster/client/client_security.ts";
 import { ConnectionLost } from "../cluster/client/connection_lost.ts";
-import { connectPeer, followSecurity, securityTowardsControllers } from "../cluster/client/peer_security.ts";
+import { FollowedSecurity } from "../cluster/client/followed_security.ts";
+import { connectPeer } from "../cluster/client/peer_security.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Logger } from "../io/logger.ts";
 import type { Net } from "../io/net.ts";
@@ -91,8 +92,8 @@ export class ControllerNode {
     this.#options = options;
     const lifetime = (this.#lifetime = new Lifetime(options.clock));
     let configNow = () => config; // until the metadata log is open
-    const security = followSecurity(securityTowardsControllers, config, () => configNow());
-    const connect = (this.connect = (address) => connectController(options, lifetime, security(), address));
+    const security = new FollowedSecurity("controllers", options, () => configNow());
+    const connect = (this.connect = (address) => connectController(options, lifetime, security.current, address));
     const quorum = (this.quorum = openQuorum(options, connect, () => role.forked()));
     configNow = () => withDynamicConfigs(config, quorum.image);
     const ownBrokerId = config.listeners.listeners.length > 0 ? config.nodeId : null;
