@@ -51,7 +51,18 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/stream/follower_stream.ts",
     right: "return partition.isFollowing(partition.leaderEpoch) &&",
     wrong: "return",
-    also: { file: "engine/cluster/replication/fetch_lanes.ts", right: "this.#light.forget(partition);", wrong: "" },
+    also: [
+      {
+        file: "engine/cluster/replication/fetch_lanes.ts",
+        right: "this.#progress.delete(partition);",
+        wrong: 'if (mode === "streaming light") return; this.#progress.delete(partition);',
+      },
+      {
+        file: "engine/cluster/replication/follower.ts",
+        right: "assert(this.isFollowing(this.leaderEpoch),",
+        wrong: "assert(true,",
+      },
+    ],
     isOfSequenceOnly: true,
   },
   "stream-truncation": {
@@ -59,6 +70,13 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/stream/partition_feed.ts",
     right: "if (this.partition.leadership !== leadership || this.partition.isGone) return false;",
     wrong: "",
+    isOfSequenceOnly: true,
+  },
+  "stream-left-early": {
+    what: "a partition leaves a working stream while its fetcher has no connection",
+    file: "engine/cluster/replication/partition_mode.ts",
+    right: 'event === "detached" || lanes[wanted].isWorking',
+    wrong: 'event !== "fetched" || lanes[wanted].isWorking',
     isOfSequenceOnly: true,
   },
   "pending-replica": {
@@ -116,21 +134,21 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     wrong: "return ErrorCode.NONE;",
     also: {
       file: "engine/cluster/replication/follower.ts",
-      right: "if (epochOfCopied(piece, start) > this.leaderEpoch) break;",
+      right: 'if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";',
       wrong: "",
     },
   },
   "kafka-18723": {
     what: "a follower takes batches of a later epoch than it has asked with",
     file: "engine/cluster/replication/follower.ts",
-    right: "if (epochOfCopied(piece, start) > this.leaderEpoch) break;",
+    right: 'if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";',
     wrong: "",
   },
   "kafka-14704": {
     what: "a follower takes over the high watermark with an answer that tells it to cut its log",
     file: "engine/cluster/replication/replica_fetcher.ts",
     right: "const { endOffset, epoch } = divergingEpoch;",
-    wrong: "const { endOffset, epoch } = divergingEpoch; partition.take([], response as never);",
+    wrong: "const { endOffset, epoch } = divergingEpoch; takeFetched(partition, response, scans);",
   },
   "undone-cut": {
     what: "the journal brings back after a power cut what was cut off",

@@ -1,4 +1,6 @@
 /** Three brokers, of which the first streams its partitions to the others. */
+import { spyOn } from "bun:test";
+import { Client } from "../../engine/cluster/client/client.ts";
 import { watchProbes } from "../../engine/core/base/probes.ts";
 import { produceRequest, produceResponse } from "../../engine/core/wire/api/00_produce.ts";
 import { makeBatch } from "../support/log_harness.ts";
@@ -10,6 +12,27 @@ export const PATIENT = {
   "replica.socket.timeout.ms": "60000",
   "broker.session.timeout.ms": "60000",
 };
+
+export interface FetchConnections extends Disposable {
+  /** All that followers have opened, in order. */
+  readonly clients: readonly Client[];
+  /** Streams stay open. */
+  close(): void;
+}
+
+export function watchFetchConnections(): FetchConnections {
+  const clients: Client[] = [];
+  const connect = Client.connect.bind(Client);
+  const spy = spyOn(Client, "connect").mockImplementation(async (options) => {
+    const client = await connect(options);
+    if (options.traffic === "fetches") clients.push(client);
+    return client;
+  });
+  const close = (): void => {
+    for (const client of clients) client.close();
+  };
+  return { clients, close, [Symbol.dispose]: () => spy.mockRestore() };
+}
 
 export class StreamHarness extends ClusterHarness {
   constructor(properties: Record<string, string> = {}, syncMsMax = 0) {

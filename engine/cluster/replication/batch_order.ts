@@ -45,31 +45,31 @@ export function epochOfCopied(bytes: Uint8Array, start: number): LeaderEpoch {
  * compaction gap the next batch continues from this one; after damage it continues from the previous one. If the
  * response has no next batch, this one is fetched again as the first of another response.
  */
-export function isInOrder(bytes: Uint8Array, { end, start }: BatchSpan, log: CopyingLog): boolean {
+export function isInOrder(head: Uint8Array, next: Uint8Array | undefined, isFirst: boolean, log: CopyingLog): boolean {
   const {
     epochs: { latestEpoch },
     leaderEpoch,
     logEndOffset,
     logStartOffset,
   } = log;
-  const epoch = epochOfCopied(bytes, start);
-  const baseOffset = baseOffsetOf(bytes, start);
+  const epoch = epochOfCopied(head, 0);
+  const baseOffset = baseOffsetOf(head, 0);
   const isUsual = epoch === latestEpoch || epoch === NO_EPOCH;
   if (isUsual && baseOffset === logEndOffset) return true;
-  const lastOffset = magicOf(bytes, start) < MAGIC_V2 ? baseOffset : lastOffsetOf(bytes, start);
+  const lastOffset = magicOf(head, 0) < MAGIC_V2 ? baseOffset : lastOffsetOf(head, 0);
   // DeleteRecords can put the start offset inside the first batch.
   const spansStart = logStartOffset === logEndOffset && lastOffset >= logEndOffset;
   if (baseOffset < logEndOffset && !spansStart) return false;
-  const isLast = end + MAGIC_AT >= bytes.length;
-  if (isLast) return start === 0 && (isUsual || epoch > latestEpoch || epoch === leaderEpoch);
-  if (baseOffsetOf(bytes, end) <= lastOffset) return false;
-  const next = epochOfCopied(bytes, end);
-  return isUsual || next === NO_EPOCH || next < latestEpoch || (latestEpoch < epoch && epoch <= next);
+  const isLast = next === undefined || next.length <= MAGIC_AT;
+  if (isLast) return isFirst && (isUsual || epoch > latestEpoch || epoch === leaderEpoch);
+  if (baseOffsetOf(next, 0) <= lastOffset) return false;
+  const nextEpoch = epochOfCopied(next, 0);
+  return isUsual || nextEpoch === NO_EPOCH || nextEpoch < latestEpoch || (latestEpoch < epoch && epoch <= nextEpoch);
 }
 
-/** Whether `head` is the header of a batch of the current epoch that starts at the log's end. */
+/** Whether `head` is the header of a batch that starts at the log's end, in the current epoch, which the log has. */
 export function isNextBatch(head: Uint8Array, log: CopyingLog): boolean {
-  if (head.length < BATCH_HEADER_BYTES) return false;
+  if (head.length < BATCH_HEADER_BYTES || log.epochs.latestEpoch !== log.leaderEpoch) return false;
   return baseOffsetOf(head, 0) === log.logEndOffset && epochOfCopied(head, 0) === log.leaderEpoch;
 }
 

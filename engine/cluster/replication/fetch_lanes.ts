@@ -1,144 +1,122 @@
 import { probe } from "../../core/base/probes.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
+import type { Mode, ModeEvent } from "./partition_mode.ts";
+import { PartitionProgress } from "./partition_progress.ts";
+import type { ProgressContext } from "./partition_progress.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
 import { StreamLane } from "./stream/stream_lane.ts";
 
-/** A partition is heavy if one frame brings it this much, or a quarter of a smaller `replica.fetch.max.bytes`. */
-const HEAVY_BYTES = 256 * 1024;
-/** A change of stream drops the frames in flight, so it should be rare. */
-const HEAVY_MS = 10_000;
+/** One connection to the leader, with the partitions that it serves. */
+interface Lane {
+  /** It is connected, and the leader has responded on it lately. */
+  readonly isWorking: boolean;
+  /** Starts to connect, if necessary. */
+  open(): void;
+  follow(partition: FollowedPartition): void;
+  forget(partition: FollowedPartition): void;
+  stop(): void;
+}
+
+interface Lanes extends Readonly<Record<Mode, Lane>> {
+  readonly fetching: ReplicaFetcher;
+  readonly "catching up": ReplicaFetcher;
+  readonly "streaming light": StreamLane;
+  readonly "streaming heavy": StreamLane;
+}
 
 /**
  * FetchLanes: follows one leader. Partitions that lag far behind, and heavy ones, use separate connections, so that a
- * light partition's record does not wait behind their megabytes.
+ * light partition's record does not wait behind their megabytes. The lanes report events, partition_mode.ts decides,
+ * and this class moves the partitions.
  *
- *   follow -> near -- a response leaves it behind --> far -- it has all that is committed --> near
- *             near -- in sync, has fetched records, and the leader offers it --> stream -- any surprise --> near
- *             stream, light or heavy -- the partition's weight changes --> near
- *
- * Invariant: a partition is in one lane, and leaves a fetcher only when nothing is in flight for it.
+ * Invariant: a partition is in the lane that its mode names, and in no other.
  *
  * Owner: Replication. Errors: none.
  */
 export class FetchLanes {
   readonly #options: FetcherOptions;
-  readonly #near: ReplicaFetcher;
-  /** These connect when they are first needed. */
-  readonly #far: ReplicaFetcher;
-  readonly #light: StreamLane;
-  readonly #heavy: StreamLane;
-  /** Every partition, with the earliest time at which it may enter the stream. */
-  readonly #streamAtMs = new Map<FollowedPartition, number>();
-  readonly #heavyUntilMs = new Map<FollowedPartition, number>();
+  readonly #lanes: Lanes;
+  readonly #context: ProgressContext;
+  readonly #progress = new Map<FollowedPartition, PartitionProgress>();
 
   constructor(options: FetcherOptions) {
-    const took = (partition: FollowedPartition): void => this.#sort(partition);
+    const { clock, settings } = options;
+    const took = (partition: FollowedPartition): void => this.#on(this.#progress.get(partition)!, "fetched");
     this.#options = options;
-    this.#near = new ReplicaFetcher({ ...options, took });
-    this.#far = new ReplicaFetcher({ ...options, took });
-    this.#light = this.#newStreamLane();
-    this.#heavy = this.#newStreamLane();
+    this.#lanes = {
+      fetching: new ReplicaFetcher({ ...options, took }),
+      "catching up": new ReplicaFetcher({ ...options, took }),
+      "streaming light": this.#newStreamLane(),
+      "streaming heavy": this.#newStreamLane(),
+    };
+    this.#context = { clock, settings, lanes: this.#lanes, streamsTo: (disk) => this.#streamsTo(disk) };
   }
 
   get isIdle(): boolean {
-    return this.#streamAtMs.size === 0;
+    return this.#progress.size === 0;
   }
 
   /** A stream that fails hands its partitions to a fetcher. */
   get problem(): Problem | null {
-    return this.#near.problem ?? this.#far.problem;
+    return this.#lanes.fetching.problem ?? this.#lanes["catching up"].problem;
   }
 
   follow(partition: FollowedPartition): void {
-    this.#streamAtMs.set(partition, -Infinity);
-    this.#near.follow(partition);
+    this.#progress.set(partition, new PartitionProgress(partition, this.#context));
+    this.#lanes.fetching.follow(partition);
   }
 
   forget(partition: FollowedPartition): void {
-    this.#streamAtMs.delete(partition);
-    this.#near.forget(partition);
-    this.#far.forget(partition);
-    this.#heavyUntilMs.delete(partition);
-    this.#light.forget(partition);
-    this.#heavy.forget(partition);
+    const mode = this.#progress.get(partition)?.mode;
+    this.#progress.delete(partition);
+    if (mode !== undefined) this.#lanes[mode].forget(partition);
   }
 
   stop(): void {
-    this.#near.stop();
-    this.#far.stop();
-    this.#light.stop();
-    this.#heavy.stop();
+    for (const lane of Object.values<Lane>({ ...this.#lanes })) lane.stop();
   }
 
   #newStreamLane(): StreamLane {
-    const lane: StreamLane = new StreamLane(this.#options, {
-      took: (partition, bytes) => this.#weigh(partition, bytes, lane),
-      handBack: (partition) => this.#takeBack(partition),
+    return new StreamLane(this.#options, {
+      took: (partition, bytes) => {
+        const progress = this.#progress.get(partition)!;
+        progress.weigh(bytes);
+        this.#on(progress, "streamed");
+      },
+      onStalled: (partition) => this.#on(this.#progress.get(partition)!, "stalled"),
+      handBack: (partition) => this.#on(this.#progress.get(partition)!, "detached"),
       onEnd: (error) => this.#streamEnded(error),
     });
-    return lane;
   }
 
-  #sort(partition: FollowedPartition): void {
-    const current = this.#near.has(partition) ? this.#near : this.#far;
-    if (!current.has(partition)) return;
-    const wanted = partition.isBehind ? this.#far : this.#near;
-    if (wanted !== current) {
-      if (wanted === this.#far) probe("partition enters the far lane");
-      current.forget(partition);
-      wanted.follow(partition);
-    } else if (current.isStreamOffered && this.#mayStream(partition)) {
-      // The fetcher keeps the partition until the stream is connected, so that no ack waits for a handshake.
-      const stream = this.#laneOf(partition).open();
-      if (stream === null) return;
-      probe("partition enters a stream");
-      current.forget(partition);
-      stream.attach(partition);
-    }
+  #on(progress: PartitionProgress, event: ModeEvent): void {
+    const { mode, partition } = progress;
+    const next = progress.step(event);
+    if (next === mode) return;
+    if (event === "streamed") probe("partition changes its stream");
+    if (event === "stalled") probe("stalled partition leaves the stream");
+    if (next === "catching up") probe("partition enters the far lane");
+    if (next === "streaming light" || next === "streaming heavy") probe("partition enters a stream");
+    this.#lanes[mode].forget(partition);
+    this.#lanes[next].follow(partition);
   }
 
-  /** A partition without records in this epoch is idle, and cheaper in a fetch session. */
-  #mayStream(partition: FollowedPartition): boolean {
-    const { clock, settings } = this.#options;
-    const { leaderEpoch } = partition;
-    if (settings.streamWindowBytes === null || !partition.isFollowing(leaderEpoch)) return false;
-    if (partition.epochs.latestEpoch !== leaderEpoch || partition.durableOffset < partition.logEndOffset) return false;
-    const isStalled = this.#light.isStalled(partition.disk) || this.#heavy.isStalled(partition.disk);
-    return partition.isStreamable && !isStalled && clock.monotonicMs() >= this.#streamAtMs.get(partition)!;
-  }
-
-  #laneOf(partition: FollowedPartition): StreamLane {
-    const untilMs = this.#heavyUntilMs.get(partition);
-    if (untilMs === undefined) return this.#light;
-    if (this.#options.clock.monotonicMs() < untilMs) return this.#heavy;
-    this.#heavyUntilMs.delete(partition);
-    return this.#light;
-  }
-
-  #weigh(partition: FollowedPartition, bytes: number, current: StreamLane): void {
-    const { clock, settings } = this.#options;
-    const isHeavy = bytes >= Math.min(HEAVY_BYTES, settings.partitionBytesMax / 4);
-    if (isHeavy) this.#heavyUntilMs.set(partition, clock.monotonicMs() + HEAVY_MS);
-    if (this.#laneOf(partition) === current) return;
-    probe("partition changes its stream");
-    current.forget(partition);
-    this.#near.follow(partition);
-  }
-
-  #takeBack(partition: FollowedPartition): void {
-    const { clock, settings } = this.#options;
-    this.#streamAtMs.set(partition, clock.monotonicMs() + settings.backoffMs);
-    this.#near.follow(partition);
+  #streamsTo(disk: Disk): boolean {
+    const lanes = this.#lanes;
+    if (this.#options.settings.streamWindowBytes === null || !lanes.fetching.isStreamOffered) return false;
+    return !lanes["streaming light"].isStalled(disk) && !lanes["streaming heavy"].isStalled(disk);
   }
 
   #streamEnded(error: Error): void {
     const { leaderId, lostLeaders } = this.#options;
+    const { fetching } = this.#lanes;
     // A fetcher with a request in flight notices a lost leader by itself.
-    if (!this.#near.isIdle || !(error instanceof ConnectionLost)) return;
+    if (!fetching.isIdle || !(error instanceof ConnectionLost)) return;
     lostLeaders.add(leaderId);
-    this.#near.disconnect();
+    fetching.verifyConnection();
   }
 }

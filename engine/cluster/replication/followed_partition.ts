@@ -2,17 +2,24 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Disk, ScannedBatches, Soon } from "../../io/disk.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
-import type { FetchedScans } from "./fetched_scans.ts";
 import type { FollowerLog } from "./log_truncation.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { PartitionWaiter } from "../../storage/partition/partition.ts";
-import type { StreamEntry, StreamFrame } from "../../core/wire/stream_frame.ts";
 
-/** The offsets in a leader's fetch response. */
-export interface LeaderOffsets {
+/** Each batch is a list of pieces, of which the first has the whole header. */
+export type Batches = readonly (readonly Uint8Array[])[];
+
+/** One partition's part of a fetch response or a frame. */
+export interface Delivery {
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
+  /** Its records are the batches [firstBatch, endBatch). In a fetch response, a partial batch can follow them. */
+  readonly firstBatch: number;
+  readonly endBatch: number;
+  readonly recordBytes: number;
 }
+
+export type Source = "fetch" | "stream";
 
 /** A fetcher's view of a partition. It can change leader or be deleted across any `await`: check `isFollowing`. */
 export interface FollowedPartition extends FollowerLog {
@@ -28,15 +35,16 @@ export interface FollowedPartition extends FollowerLog {
   readonly disk: Disk;
   /** The replica is outside the ISR and below the leader's high watermark, so no producer waits for it. */
   readonly isBehind: boolean;
+  /** It waits for `follower.replication.throttled.rate`. */
+  readonly isThrottled: boolean;
   /** Whether the partition still follows this leader in this epoch. */
   isFollowing(leaderEpoch: LeaderEpoch): boolean;
   /**
    * Appends whole batches unchanged. The next fetch may acknowledge them when the promise resolves, or at once if the
-   * result is null. Throws KafkaError for invalid records, or DiskFault.
+   * result is null. A stream watches `durableOffset` instead, and always gets null. Throws DiskFault, or KafkaError for
+   * invalid records and for streamed ones that do not continue the log exactly.
    */
-  take(records: readonly Uint8Array[], leader: LeaderOffsets, scans: FetchedScans): Promise<void> | null;
-  /** Appends batches of this epoch that continue the log exactly. False: it could not. Throws as `take` does. */
-  takeStreamed(entry: StreamEntry, batches: StreamFrame["batches"], scanned: ScannedBatches): boolean;
+  take(delivery: Delivery, batches: Batches, scanned: ScannedBatches, source: Source): Promise<void> | null;
   /** Reports every change of the offsets or the role. */
   watch(waiter: PartitionWaiter): Cancel;
   /** Completes when the log no longer needs the arrays passed to `take`. */

@@ -12,9 +12,8 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import type { Partition, PartitionWaiter } from "../../storage/partition/partition.ts";
-import { copiedSpans, damageText, epochOfCopied, isInOrder, isNextBatch } from "./batch_order.ts";
-import type { FetchedScans } from "./fetched_scans.ts";
-import type { FollowedPartition, LeaderOffsets } from "./followed_partition.ts";
+import { damageText, epochOfCopied, isInOrder, isNextBatch } from "./batch_order.ts";
+import type { Batches, Delivery, FollowedPartition, Source } from "./followed_partition.ts";
 import type { RemoteStart } from "../../storage/log/remote_start.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import { MAGIC_V2, baseOffsetOf, lastOffsetOf, magicOf, recordsCountOf } from "../../core/model/record_batch.ts";
@@ -22,7 +21,6 @@ import type { Cancel } from "../../io/clock.ts";
 import { INT64_MAX } from "../../core/base/int64.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
-import type { StreamEntry, StreamFrame } from "../../core/wire/stream_frame.ts";
 
 /** The truncation operations of the data directory. */
 export interface LogTruncator {
@@ -63,6 +61,7 @@ export class Follower implements FollowedPartition {
   /** The high watermark that the leader last reported in this epoch. */
   #leaderHighWatermark = -1 as Offset;
   #repairDeadlineMs: number | null = null;
+  #isThrottled = false;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -121,74 +120,86 @@ export class Follower implements FollowedPartition {
     return this.logEndOffset < this.#leaderHighWatermark && !this.#options.isInSync();
   }
 
+  get isThrottled(): boolean {
+    return this.#isThrottled;
+  }
+
   isFollowing(leaderEpoch: LeaderEpoch): boolean {
     const partition = this.#partition;
     return partition.isFollowing && !partition.isGone && partition.leaderEpoch === leaderEpoch;
+  }
+
+  take(delivery: Delivery, batches: Batches, scanned: ScannedBatches, source: Source): Promise<void> | null {
+    assert(this.isFollowing(this.leaderEpoch), "records of a past leader epoch", this.topic, this.index);
+    const { endBatch, firstBatch, highWatermark, logStartOffset, recordBytes } = delivery;
+    const isStreamed = source === "stream";
+    if (isStreamed && this.#syncsByCount) throw needsFetch();
+    this.#leaderHighWatermark = highWatermark;
+    if (recordBytes > 0) this.#options.rate.copied(this, recordBytes);
+    let settled: Promise<void> | null = null;
+    let at = firstBatch;
+    for (; at < endBatch; at++) {
+      const batch = batches[at]!;
+      const head = batch[0]!;
+      if (!isNextBatch(head, this) || this.#mayHidePurge(head)) {
+        if (isStreamed) throw needsFetch();
+        const verdict = this.#examine(head, batches[at + 1]?.[0], at === firstBatch, delivery);
+        if (verdict === "stop") break;
+        if (verdict !== "append") return verdict;
+      }
+      // A result would cost a stream an object and a promise for each batch.
+      if (isStreamed) {
+        if (this.#partition.replicateStreamed(batch, scanned?.[at])) continue;
+        throw needsFetch();
+      }
+      const appended = this.#partition.replicate(batch, scanned?.[at]);
+      if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
+      if (!appended.ok) {
+        // Retention deletes only below the high watermark, and is what ends a full disk.
+        this.#partition.followOffsets(highWatermark, logStartOffset);
+        throw new KafkaError(appended.errorCode, appended.message);
+      }
+      ({ settled } = appended);
+    }
+    if (at === firstBatch && recordBytes > 0) {
+      throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, damageText(this.logEndOffset));
+    }
+    this.#partition.followOffsets(highWatermark, logStartOffset);
+    return settled === null ? null : this.#beforeNextFetch(settled, delivery);
+  }
+
+  /** Judges a fetched batch that does not simply continue the log. A promise is work after which it is fetched again. */
+  #examine(
+    head: Uint8Array,
+    next: Uint8Array | undefined,
+    isFirst: boolean,
+    leader: Delivery,
+  ): "append" | "stop" | Promise<void> {
+    // A newer leader took over while the response was in flight, and its history may differ (KAFKA-18723).
+    if (epochOfCopied(head, 0) > this.leaderEpoch) return "stop";
+    const baseOffset = baseOffsetOf(head, 0);
+    if (isFirst && this.#endsInside(baseOffset, leader)) return this.beginAnew(leader.logStartOffset);
+    if (isFirst && this.#endsInGap(head)) return this.truncate(baseOffset, leader.logStartOffset);
+    if (!isInOrder(head, next, isFirst, this)) return "stop";
+    if (!this.#mayHidePurge(head)) return "append";
+    if (!isFirst) return "stop";
+    // The high watermark covers the gaps that follow, so that a long copy writes the checkpoint once.
+    const below = Math.max(leader.highWatermark, lastOffsetOf(head, 0) + 1) as Offset;
+    return this.#partition.log.compaction.notePurge(below);
   }
 
   /**
    * The next fetch acknowledges everything below its offset. So a replica in the ISR, or about to join it, fetches only
    * when its records are durable. One that lags waits only until they are written.
    */
-  take(records: readonly Uint8Array[], leader: LeaderOffsets, scans: FetchedScans): Promise<void> | null {
-    assert(this.isFollowing(this.leaderEpoch), "a response of a past leader epoch", this.topic, this.index);
-    this.#leaderHighWatermark = leader.highWatermark;
-    let settled: Promise<void> | null = null;
-    for (const piece of records) {
-      this.#options.rate.copied(this, piece.length);
-      const scanned = scans.get(piece);
-      let taken = 0;
-      for (const span of copiedSpans(piece)) {
-        const { end, start } = span;
-        // A newer leader took over while the response was in flight, and its history may differ (KAFKA-18723).
-        if (epochOfCopied(piece, start) > this.leaderEpoch) break;
-        if (settled === null && this.#endsInside(baseOffsetOf(piece, start), leader)) {
-          return this.beginAnew(leader.logStartOffset);
-        }
-        if (settled === null && this.#endsInGap(piece, start)) {
-          return this.truncate(baseOffsetOf(piece, start), leader.logStartOffset);
-        }
-        if (!isInOrder(piece, span, this)) break;
-        if (this.#mayHidePurge(piece, start)) {
-          if (settled !== null) break;
-          // The high watermark covers the gaps that follow, so that a long copy writes the checkpoint once.
-          const below = Math.max(leader.highWatermark, lastOffsetOf(piece, start) + 1) as Offset;
-          return this.#partition.log.compaction.notePurge(below);
-        }
-        const appended = this.#partition.replicate([piece.subarray(start, end)], scanned?.[taken++]);
-        if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
-        if (!appended.ok) {
-          // Retention deletes only below the high watermark, and is what ends a full disk.
-          this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
-          throw new KafkaError(appended.errorCode, appended.message);
-        }
-        ({ settled } = appended);
-      }
-      if (settled === null && piece.length > 0) {
-        throw new KafkaError(ErrorCode.CORRUPT_MESSAGE, damageText(this.logEndOffset));
-      }
-    }
-    this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset);
-    if (settled === null) return null;
+  #beforeNextFetch(settled: Promise<void>, { highWatermark, logStartOffset }: Delivery): Promise<void> | null {
     const counts = !this.isBehind;
     if (!counts) {
       settled.catch(ignore); // the disk has latched, and the next append says so
       const isAhead = this.#options.rate.msAhead(this) > 0;
       return andThen(this.written(), () => (isAhead ? this.#throttle() : undefined)) ?? null;
     }
-    return settled.then(() => this.#partition.followOffsets(leader.highWatermark, leader.logStartOffset));
-  }
-
-  takeStreamed(entry: StreamEntry, batches: StreamFrame["batches"], scanned: ScannedBatches): boolean {
-    if (this.#syncsByCount) return false;
-    if (entry.recordBytes > 0) this.#options.rate.copied(this, entry.recordBytes);
-    for (let at = entry.firstBatch; at < entry.endBatch; at++) {
-      const batch = batches[at]!;
-      if (!isNextBatch(batch[0]!, this) || !this.#partition.replicateStreamed(batch, scanned?.[at])) return false;
-    }
-    this.#leaderHighWatermark = entry.highWatermark;
-    this.#partition.followOffsets(entry.highWatermark, entry.logStartOffset);
-    return true;
+    return settled.then(() => this.#partition.followOffsets(highWatermark, logStartOffset));
   }
 
   watch(waiter: PartitionWaiter): Cancel {
@@ -208,24 +219,24 @@ export class Follower implements FollowedPartition {
    * This log ends at the leader's start, inside the leader's first batch. It has diverged below that offset, where the
    * leader has deleted all records and cannot detect that.
    */
-  #endsInside(baseOffset: number, leader: LeaderOffsets): boolean {
+  #endsInside(baseOffset: number, leader: Delivery): boolean {
     const { log } = this.#partition;
     return baseOffset < log.logEndOffset && log.logEndOffset === leader.logStartOffset && log.sizeBytes > 0;
   }
 
   /** The leader's compaction has removed records in or before this batch, of which this log has no note yet. */
-  #mayHidePurge(piece: Uint8Array, start: number): boolean {
+  #mayHidePurge(head: Uint8Array): boolean {
     const { compaction, config, logEndOffset } = this.#partition.log;
-    if (!isCompacted(config) || magicOf(piece, start) !== MAGIC_V2) return false;
-    const nextOffset = lastOffsetOf(piece, start) + 1;
-    return nextOffset - logEndOffset > recordsCountOf(piece, start) && nextOffset > compaction.purgedBelow;
+    if (!isCompacted(config) || magicOf(head, 0) !== MAGIC_V2) return false;
+    const nextOffset = lastOffsetOf(head, 0) + 1;
+    return nextOffset - logEndOffset > recordsCountOf(head, 0) && nextOffset > compaction.purgedBelow;
   }
 
   /** This log ends inside an empty batch, with which the leader's salvage has replaced several lost ones. */
-  #endsInGap(piece: Uint8Array, start: number): boolean {
-    if (baseOffsetOf(piece, start) >= this.logEndOffset || magicOf(piece, start) !== MAGIC_V2) return false;
-    const isEmpty = recordsCountOf(piece, start) === 0 && this.#partition.log.sizeBytes > 0;
-    return isEmpty && lastOffsetOf(piece, start) >= this.logEndOffset && !this.#options.isInSync();
+  #endsInGap(head: Uint8Array): boolean {
+    if (baseOffsetOf(head, 0) >= this.logEndOffset || magicOf(head, 0) !== MAGIC_V2) return false;
+    const isEmpty = recordsCountOf(head, 0) === 0 && this.#partition.log.sizeBytes > 0;
+    return isEmpty && lastOffsetOf(head, 0) >= this.logEndOffset && !this.#options.isInSync();
   }
 
   async #throttle(): Promise<void> {
@@ -233,7 +244,9 @@ export class Follower implements FollowedPartition {
     while (this.isFollowing(this.leaderEpoch) && !isInSync() && !lifetime.isStopped) {
       const ms = rate.msAhead(this);
       if (ms === 0) return;
+      this.#isThrottled = true;
       await lifetime.sleep(Math.min(ms, THROTTLE_MS_MAX));
+      this.#isThrottled = false;
     }
   }
 
@@ -318,4 +331,9 @@ export class Follower implements FollowedPartition {
       }
     }
   }
+}
+
+/** The fetcher finds out what is wrong, and reports it. */
+function needsFetch(): KafkaError {
+  return new KafkaError(ErrorCode.INVALID_RECORD, "the frame cannot be appended");
 }

@@ -25,7 +25,8 @@ import {
   offsetForLeaderEpochResponse,
 } from "../../core/wire/api/23_offset_for_leader_epoch.ts";
 import type { ValueOf } from "../../core/wire/schema.ts";
-import { damageText } from "./batch_order.ts";
+import { copiedSpans, damageText } from "./batch_order.ts";
+import { FetchConnection } from "./fetch_connection.ts";
 import { FetchOutage } from "./fetch_outage.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
@@ -60,7 +61,7 @@ export interface FetcherOptions {
   /** Connects to the leader's current address. Rejects if it is unreachable. */
   readonly connect: (traffic?: Traffic) => Promise<Client>;
   readonly lostLeaders: LostLeaders;
-  /** Called when the partition's response is processed, so that another fetcher may take it over. */
+  /** Called when nothing is in flight for the partition, so that another lane may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
 
@@ -97,8 +98,7 @@ const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
 const SWEEP_MS = 1_000;
-/** A firewall may have dropped a connection that was unused for longer, without telling either side. */
-const UNUSED_MS_MAX = 10_000;
+const NO_RECORDS = new Uint8Array(0);
 const FETCH = { request: fetchRequest, response: fetchResponse };
 export const TRUNCATION_MESSAGE = "truncated records that the leader does not have";
 
@@ -113,7 +113,7 @@ export const TRUNCATION_MESSAGE = "truncated records that the leader does not ha
  *  F2  a response counts only for the leader epoch and the offset of its request
  *  F3  a partition that was added, was in a response or has ended its work is examined before the next fetch
  *
- * Owner: Replication, which assigns the partitions. Errors: none; failures are logged and retried.
+ * Owner: FetchLanes, which assigns the partitions. Errors: none; failures are logged and retried.
  */
 export class ReplicaFetcher {
   readonly #options: FetcherOptions;
@@ -126,11 +126,12 @@ export class ReplicaFetcher {
   readonly #postponed = new Set<Followed>();
   #retryAtMs = Infinity;
   #sweepAtMs = -Infinity;
-  #client: Client | null = null;
+  readonly #connection: FetchConnection;
+  /** The connection to which the session belongs. */
+  #sessionClient: Client | null = null;
   #wake: (() => void) | null = null;
   readonly #lifetime: Lifetime;
   #isRunning = false;
-  #unusedSinceMs = Infinity;
   #isStreamOffered = false;
   /** The last backoff; 0 after a successful response. */
   #backoffMs = 0;
@@ -139,10 +140,15 @@ export class ReplicaFetcher {
   constructor(options: FetcherOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
+    this.#connection = new FetchConnection(options);
   }
 
   get isIdle(): boolean {
     return this.#followed.size === 0;
+  }
+
+  get isWorking(): boolean {
+    return this.#connection.isWorking;
   }
 
   /** According to the leader's last response. */
@@ -154,8 +160,8 @@ export class ReplicaFetcher {
     return this.#outage?.problem(this.#options.leaderId) ?? null;
   }
 
-  has(partition: FollowedPartition): boolean {
-    return this.#followed.has(partition);
+  open(): void {
+    this.#connection.open();
   }
 
   follow(partition: FollowedPartition): void {
@@ -194,16 +200,13 @@ export class ReplicaFetcher {
     this.#options.lostLeaders.remove(this.#options.leaderId);
     this.#followed.clear();
     this.#byKey.clear();
-    this.#client?.close();
-    this.#client = null;
+    this.#connection.stop();
     this.#resume();
   }
 
-  /** The next fetch opens a new connection. */
-  disconnect(): void {
-    this.#client?.close();
-    this.#client = null;
-    this.#session.reset();
+  /** Another connection to the leader has failed. */
+  verifyConnection(): void {
+    this.#connection.verify();
   }
 
   #resume(): void {
@@ -214,9 +217,10 @@ export class ReplicaFetcher {
   }
 
   async #run(): Promise<void> {
-    const { clock } = this.#options;
-    if (clock.monotonicMs() - this.#unusedSinceMs > UNUSED_MS_MAX) this.disconnect();
     while (!this.#lifetime.isStopped && this.#followed.size > 0) {
+      const { client } = this.#connection;
+      if (client !== this.#sessionClient) this.#session.reset();
+      this.#sessionClient = client;
       const dueMs = this.#updateSession();
       if (this.#session.isEmpty) {
         await this.#pause(dueMs);
@@ -224,17 +228,18 @@ export class ReplicaFetcher {
       }
       try {
         // Loop again after connecting, because more partitions may be ready by then.
-        if (this.#client?.isLost !== false) await this.#connect();
-        else await this.#fetch(this.#client, dueMs);
+        if (client === null) await this.#connection.connect();
+        else await this.#fetch(client, dueMs);
       } catch (error) {
         if (!(error instanceof ConnectionLost || error instanceof KafkaError)) throw error;
+        const isReplaced = this.#connection.client !== null && this.#connection.client !== client;
+        if (isReplaced) continue;
         this.#lost(error);
         await this.#pause(this.#backoffMs);
       }
     }
     this.#isRunning = false;
     this.#outage = null;
-    this.#unusedSinceMs = clock.monotonicMs();
   }
 
   /** Returns the time until the first postponed partition is due. */
@@ -289,15 +294,7 @@ export class ReplicaFetcher {
       if (isNews) logger.warn("cannot fetch from a leader", { leaderId, reason: error.message });
     }
     this.#backoffMs = this.#longer(this.#backoffMs);
-    this.disconnect();
-  }
-
-  async #connect(): Promise<void> {
-    this.#session.reset();
-    const client = await this.#options.connect("fetches");
-    if (this.#lifetime.isStopped) return client.close();
-    this.#client = client;
-    this.#options.lostLeaders.remove(this.#options.leaderId);
+    this.#connection.close();
   }
 
   async #fetch(client: Client, dueMs: number): Promise<void> {
@@ -343,7 +340,7 @@ export class ReplicaFetcher {
         }
         const sync = this.#take(followed, part, scans);
         if (sync !== null) syncs.push(this.#whileBusy(followed, sync));
-        else if (followed.backoffMs === 0) this.#options.took?.(followed.partition);
+        else if (followed.backoffMs === 0) this.#took(followed);
       }
     }
     if (fetched.length > 0) onceWritten(takers, () => client.giveBack(fetched[0]!));
@@ -377,8 +374,9 @@ export class ReplicaFetcher {
   readonly #nudge = (): void => {
     this.#wake = null;
     const nothing = { maxWaitMs: 0, minBytes: 0, topics: [], forgottenTopicsData: [] };
+    const { client } = this.#connection;
     // If it fails, so does the request before it.
-    this.#client?.call(FETCH, { ...this.#identity(this.#client), ...nothing }).catch(() => {});
+    client?.call(FETCH, { ...this.#identity(client), ...nothing }).catch(() => {});
   };
 
   #position(followed: Followed): FetchPosition {
@@ -431,12 +429,7 @@ export class ReplicaFetcher {
         if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
         return this.#truncate(partition, offset, response.logStartOffset as Offset);
       }
-      const offsets = {
-        highWatermark: response.highWatermark as Offset,
-        logStartOffset: response.logStartOffset as Offset,
-      };
-      const { records } = response;
-      const work = partition.take(records === null ? [] : [records as Uint8Array], offsets, scans);
+      const work = takeFetched(partition, response, scans);
       followed.backoffMs = 0;
       followed.warnAtMs = null;
       return work;
@@ -486,11 +479,12 @@ export class ReplicaFetcher {
   }
 
   async #endOfEpoch({ index, leaderEpoch, topic }: FollowedPartition, epoch: LeaderEpoch): Promise<Offset> {
-    if (this.#client === null) throw new ConnectionLost("the leader is gone");
+    const { client } = this.#connection;
+    if (client === null) throw new ConnectionLost("the leader is gone");
     const partitions = [{ partition: index, currentLeaderEpoch: leaderEpoch, leaderEpoch: epoch }];
     const call = { request: offsetForLeaderEpochRequest, response: offsetForLeaderEpochResponse };
     const request = { replicaId: this.#options.nodeId, topics: [{ topic, partitions }] };
-    const found = (await this.#client.call(call, request)).topics[0]!.partitions[0]!;
+    const found = (await client.call(call, request)).topics[0]!.partitions[0]!;
     if (found.errorCode !== ErrorCode.NONE) {
       throw new KafkaError(found.errorCode as ErrorCode, `the leader returns no epochs of ${topic}-${index}`);
     }
@@ -510,7 +504,7 @@ export class ReplicaFetcher {
     leaderEpoch: LeaderEpoch,
     timestamp: number,
   ): Promise<Offset> {
-    const client = this.#client;
+    const { client } = this.#connection;
     if (client === null) throw new ConnectionLost("the leader is gone");
     const partitions = [{ partitionIndex: index, currentLeaderEpoch: leaderEpoch, timestamp }];
     const response = await client.call(
@@ -528,14 +522,22 @@ export class ReplicaFetcher {
     followed.isBusy = true;
     try {
       await work;
-      this.#options.took?.(followed.partition);
+      this.#took(followed);
     } catch (error) {
       this.#failed(followed, error);
     } finally {
       followed.isBusy = false;
-      if (this.has(followed.partition)) this.#changed.add(followed);
+      if (this.#has(followed)) this.#changed.add(followed);
       this.#wake?.();
     }
+  }
+
+  #has(followed: Followed): boolean {
+    return this.#followed.get(followed.partition) === followed;
+  }
+
+  #took(followed: Followed): void {
+    if (this.#has(followed)) this.#options.took?.(followed.partition);
   }
 
   #failed(followed: Followed, error: unknown): void {
@@ -568,6 +570,30 @@ export class ReplicaFetcher {
   #longer(backoffMs: number): number {
     return Math.max(1, nextBackoffMs(backoffMs, BACKOFF_MS_FIRST, this.#options.settings.backoffMs));
   }
+}
+
+function takeFetched(
+  partition: FollowedPartition,
+  response: PartitionResponse,
+  scans: FetchedScans,
+): Promise<void> | null {
+  const records = (response.records ?? NO_RECORDS) as Uint8Array;
+  const batches: Uint8Array[][] = [];
+  let wholeBytes = 0;
+  for (const { end, start } of copiedSpans(records)) {
+    batches.push([records.subarray(start, end)]);
+    wholeBytes = end;
+  }
+  const delivery = {
+    highWatermark: response.highWatermark as Offset,
+    logStartOffset: response.logStartOffset as Offset,
+    firstBatch: 0,
+    endBatch: batches.length,
+    recordBytes: records.length,
+  };
+  // The header of a partial batch helps to judge the order of the one before it.
+  if (wholeBytes < records.length) batches.push([records.subarray(wholeBytes)]);
+  return partition.take(delivery, batches, scans.get(records) ?? null, "fetch");
 }
 
 function recordsOf(topics: readonly TopicResponse[]): Uint8Array[] {

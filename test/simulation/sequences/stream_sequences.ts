@@ -1,7 +1,7 @@
 /** Reproductions of bugs that a replication stream could have. */
 import { expect } from "bun:test";
 import { CONTROLLER } from "../cluster.ts";
-import { PATIENT, StreamHarness } from "../stream_harness.ts";
+import { PATIENT, StreamHarness, watchFetchConnections } from "../stream_harness.ts";
 
 function started(): StreamHarness {
   const harness = new StreamHarness(PATIENT);
@@ -21,6 +21,17 @@ export const STREAM_SEQUENCES: Readonly<Record<string, () => void>> = {
     harness.node(3).stallDisk(300);
     harness.world.wait(harness.producer("t")(10));
     expect<number>(harness.replicaAt(3).log.syncedOffset).toBe(4);
+  },
+  "stream-left-early": () => {
+    using connections = watchFetchConnections();
+    const harness = started();
+    const send = harness.producer("t");
+    harness.world.wait(send(10));
+    harness.world.network.refuse("n1", 600_000);
+    connections.close();
+    harness.world.time.advance(100);
+    for (const bytes of [400_000, 10]) send(bytes).catch(() => {});
+    harness.until(() => harness.replicaAt(1).highWatermark === 6, 2_000);
   },
   "stream-old-epoch": () => {
     const harness = started();

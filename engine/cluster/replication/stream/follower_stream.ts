@@ -18,6 +18,8 @@ type Request = InputOf<typeof replicaStreamRequest>;
 export interface StreamOwner {
   /** The partition has appended this many bytes of one frame. The owner may take it out of the stream. */
   readonly took: (partition: FollowedPartition, bytes: number) => void;
+  /** The partition's disk makes no progress. Repeated with each heartbeat until the owner takes it out. */
+  readonly onStalled: (partition: FollowedPartition) => void;
   /** The partition has left the stream, and must be fetched again. */
   readonly handBack: (partition: FollowedPartition) => void;
   /** Called once, before all partitions are handed back, but not after `close`. */
@@ -46,6 +48,9 @@ interface Streamed {
   hasMoved: boolean;
 }
 
+/** Where a partition stood at some time. */
+type Position = Readonly<Pick<Streamed, "partition" | "endOffset" | "ackedOffset">>;
+
 const STREAM = { request: replicaStreamRequest, response: replicaStreamResponse };
 const VERSION = 0;
 const HEARTBEAT_MS = 500;
@@ -69,7 +74,7 @@ export class FollowerStream {
   readonly #byPartition = new Map<FollowedPartition, Streamed>();
   #moved: Streamed[] = [];
   /** For each stalled disk, a partition that was waiting for it. */
-  readonly #stalls = new Map<Disk, Streamed>();
+  readonly #stalls = new Map<Disk, Position>();
   readonly #stopHeartbeats: Cancel;
   #attached: Request["attached"][number][] = [];
   #detached: number[] = [];
@@ -77,6 +82,10 @@ export class FollowerStream {
   #nextHandle = 0;
   #isFlushPlanned = false;
   #isBeating = false;
+  /** The client's `receivedBytes` when a heartbeat was last due. */
+  #heardBytes = 0;
+  /** The interval before that passed with a heartbeat in flight and no bytes from the leader. */
+  #isBeatLate = false;
   #isClosed = false;
 
   constructor(client: Client, options: FollowerStreamOptions) {
@@ -86,6 +95,11 @@ export class FollowerStream {
     const frames = new FrameQueue({ diskOf: (frame) => this.#diskOf(frame), take: (frame) => this.#receive(frame) });
     client.subscribe({ onFrame: (frame) => frames.add(frame), onEnd: (error) => this.#end(error) });
     this.#stopHeartbeats = options.clock.every(HEARTBEAT_MS, () => this.#beat());
+  }
+
+  /** A heartbeat's response can wait behind frames, so any bytes count. */
+  get isResponsive(): boolean {
+    return !this.#isBeatLate || this.#client.receivedBytes > this.#heardBytes;
   }
 
   /** The whole log must be durable (R1), and no fetch for it in flight. */
@@ -249,7 +263,10 @@ export class FollowerStream {
   /** While a heartbeat has no response, the client's deadline measures the leader's silence. */
   #beat(): void {
     if (!this.#checkEpoch()) return;
-    this.#handBackStalled();
+    const { receivedBytes } = this.#client;
+    this.#isBeatLate = this.#isBeating && receivedBytes === this.#heardBytes;
+    this.#heardBytes = receivedBytes;
+    this.#reportStalled();
     if (this.#isBeating) return;
     this.#isBeating = true;
     this.#client.call(STREAM, this.#takeRequest(true), VERSION).then(
@@ -263,15 +280,12 @@ export class FollowerStream {
   }
 
   /** The partitions of a stalled or full disk would otherwise fill the window that they share with healthy ones. */
-  #handBackStalled(): void {
+  #reportStalled(): void {
     for (const streamed of this.#byHandle.values()) {
-      if (streamed.isSlow && isCurrent(streamed)) this.#stalls.set(streamed.partition.disk, streamed);
+      if (streamed.isSlow && isCurrent(streamed)) this.#stalls.set(streamed.partition.disk, { ...streamed });
     }
     for (const streamed of this.#byHandle.values()) {
-      if (streamed.isSlow || this.isStalled(streamed.partition.disk)) {
-        probe("stalled partition leaves the stream");
-        this.#handBack(streamed);
-      }
+      if (streamed.isSlow || this.isStalled(streamed.partition.disk)) this.#options.onStalled(streamed.partition);
       streamed.isSlow = streamed.ackedOffset < streamed.endOffset;
     }
   }
@@ -279,7 +293,8 @@ export class FollowerStream {
 
 function tryTake(partition: FollowedPartition, entry: StreamEntry, { frame, scanned }: ArrivedFrame): boolean {
   try {
-    return partition.takeStreamed(entry, frame.batches, scanned ?? null);
+    void partition.take(entry, frame.batches, scanned ?? null, "stream");
+    return true;
   } catch (error) {
     if (error instanceof KafkaError || error instanceof DiskFault) return false;
     throw error;
@@ -287,6 +302,6 @@ function tryTake(partition: FollowedPartition, entry: StreamEntry, { frame, scan
 }
 
 /** A failed write takes the log's end back. */
-function isCurrent({ endOffset, partition }: Streamed): boolean {
+function isCurrent({ endOffset, partition }: Position): boolean {
   return partition.isFollowing(partition.leaderEpoch) && partition.logEndOffset === endOffset;
 }

@@ -20,10 +20,17 @@ export class StreamLane {
     this.#owner = owner;
   }
 
-  /** Null until the lane is connected. The call starts an attempt. */
-  open(): FollowerStream | null {
-    if (this.#stream === null) void this.#connect();
-    return this.#stream;
+  get isWorking(): boolean {
+    return this.#stream?.isResponsive === true;
+  }
+
+  open(): void {
+    if (this.#stream === null && this.#options.clock.monotonicMs() >= this.#connectAtMs) void this.#connect();
+  }
+
+  /** The lane must be working. */
+  follow(partition: FollowedPartition): void {
+    this.#stream!.attach(partition);
   }
 
   isStalled(disk: Disk): boolean {
@@ -41,7 +48,6 @@ export class StreamLane {
 
   async #connect(): Promise<void> {
     const { brokerEpoch, clock, connect, leaderId, logger, nodeId, settings } = this.#options;
-    if (clock.monotonicMs() < this.#connectAtMs) return;
     this.#connectAtMs = Infinity;
     try {
       const client = await connect("stream");
