@@ -1,10 +1,21 @@
 import { KafkaError } from "../../core/model/errors.ts";
 import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
 import { ignore } from "../../io/async/wait.ts";
-import type { Cancel } from "../../io/clock.ts";
-import type { Client } from "../client/client.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Logger } from "../../io/logger.ts";
+import type { Client, Traffic } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
-import type { FetcherOptions } from "./replica_fetcher.ts";
+import type { LostLeaders } from "./lost_leaders.ts";
+
+export interface ConnectionOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly settings: { readonly waitMsMax: number };
+  readonly leaderId: number;
+  /** Connects to the leader's current address. Rejects if it is unreachable. */
+  readonly connect: (traffic?: Traffic) => Promise<Client>;
+  readonly lostLeaders: LostLeaders;
+}
 
 /** An unused connection gets a ping at every second check, long before a firewall or the leader would drop it. */
 const CHECK_MS = 2_000;
@@ -21,7 +32,7 @@ const PING_VERSION = 3;
  * Owner: ReplicaFetcher. Errors: `connect` rejects with ConnectionLost or KafkaError.
  */
 export class FetchConnection {
-  readonly #options: FetcherOptions;
+  readonly #options: ConnectionOptions;
   #client: Client | null = null;
   #attempt: Promise<void> | null = null;
   /** The client that owes the response to a ping. */
@@ -35,7 +46,7 @@ export class FetchConnection {
   #stopChecks: Cancel | null = null;
   #isStopped = false;
 
-  constructor(options: FetcherOptions) {
+  constructor(options: ConnectionOptions) {
     this.#options = options;
   }
 

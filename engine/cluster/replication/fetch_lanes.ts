@@ -1,6 +1,7 @@
 import { probe } from "../../core/base/probes.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import type { Cancel } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import type { Mode, ModeEvent } from "./partition_mode.ts";
@@ -8,7 +9,11 @@ import { PartitionProgress } from "./partition_progress.ts";
 import type { ProgressContext } from "./partition_progress.ts";
 import { ReplicaFetcher } from "./replica_fetcher.ts";
 import type { FetcherOptions } from "./replica_fetcher.ts";
+import { StandstillReport } from "./standstill.ts";
 import { StreamLane } from "./stream/stream_lane.ts";
+
+/** A standstill has no event, so only a timer can log it. */
+const LOG_CHECK_MS = 10_000;
 
 /** One connection to the leader, with the partitions that it serves. */
 interface Lane {
@@ -42,6 +47,8 @@ export class FetchLanes {
   readonly #lanes: Lanes;
   readonly #context: ProgressContext;
   readonly #progress = new Map<FollowedPartition, PartitionProgress>();
+  readonly #stopChecks: Cancel;
+  #loggedCauses: ReadonlySet<string> = new Set();
 
   constructor(options: FetcherOptions) {
     const { clock, settings } = options;
@@ -54,15 +61,18 @@ export class FetchLanes {
       "streaming heavy": this.#newStreamLane(),
     };
     this.#context = { clock, settings, lanes: this.#lanes, streamsTo: (disk) => this.#streamsTo(disk) };
+    this.#stopChecks = clock.every(LOG_CHECK_MS, () => this.#logStandstills());
   }
 
   get isIdle(): boolean {
     return this.#progress.size === 0;
   }
 
-  /** A stream that fails hands its partitions to a fetcher. */
-  get problem(): Problem | null {
-    return this.#lanes.fetching.problem ?? this.#lanes["catching up"].problem;
+  /** A stream that fails hands its partitions to a fetcher, so only the fetchers have problems. */
+  *problems(): Generator<Problem, void, undefined> {
+    const outage = this.#lanes.fetching.problem ?? this.#lanes["catching up"].problem;
+    if (outage !== null) yield outage;
+    yield* this.#standstills().values();
   }
 
   follow(partition: FollowedPartition): void {
@@ -77,6 +87,7 @@ export class FetchLanes {
   }
 
   stop(): void {
+    this.#stopChecks();
     for (const lane of Object.values<Lane>({ ...this.#lanes })) lane.stop();
   }
 
@@ -109,6 +120,24 @@ export class FetchLanes {
     const lanes = this.#lanes;
     if (this.#options.settings.streamWindowBytes === null || !lanes.fetching.isStreamOffered) return false;
     return !lanes["streaming light"].isStalled(disk) && !lanes["streaming heavy"].isStalled(disk);
+  }
+
+  #standstills(): Map<string, Problem> {
+    const { clock, leaderId } = this.#options;
+    const report = new StandstillReport(leaderId, clock.monotonicMs());
+    for (const fetcher of [this.#lanes.fetching, this.#lanes["catching up"]]) {
+      // What the leader said before an outage is no longer the cause.
+      if (fetcher.problem === null) fetcher.reportStandstills(report);
+    }
+    return report.problems();
+  }
+
+  #logStandstills(): void {
+    const problems = this.#standstills();
+    for (const [cause, { reason }] of problems) {
+      if (!this.#loggedCauses.has(cause)) this.#options.logger.warn("replicas do not advance", { reason });
+    }
+    this.#loggedCauses = new Set(problems.keys());
   }
 
   #streamEnded(error: Error): void {

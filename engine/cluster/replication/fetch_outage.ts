@@ -2,7 +2,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Problem } from "../../core/model/problem.ts";
 
 /** The controller replaces a dead leader sooner, so a longer outage needs the operator. */
-const PROBLEM_AFTER_MS = 30_000;
+export const PROBLEM_AFTER_MS = 30_000;
 /** A peer chooses some of the texts. */
 const REASONS_MAX = 8;
 

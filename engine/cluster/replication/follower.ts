@@ -168,7 +168,7 @@ export class Follower implements FollowedPartition {
     return settled === null ? null : this.#beforeNextFetch(settled, delivery);
   }
 
-  /** Judges a fetched batch that does not simply continue the log. A promise is work after which it is fetched again. */
+  /** Judges a fetched batch that does not simply continue the log. After a promise, the batch is fetched again. */
   #examine(
     head: Uint8Array,
     next: Uint8Array | undefined,

@@ -32,7 +32,7 @@ export type LaneStates = Readonly<Record<Mode, { readonly isWorking: boolean }>>
 
 type Exits = Readonly<Partial<Record<ModeEvent, readonly Mode[]>>>;
 
-/** Attaching acknowledges the whole log, so the way to the other stream leads through the fetcher's wait for an fsync. */
+/** Attaching acknowledges the whole log, so a change of stream goes through the fetcher's wait for an fsync. */
 const STREAM_EXITS: Exits = { streamed: ["fetching"], stalled: ["fetching"], detached: ["fetching"] };
 
 /** For each mode, the events that can occur in it, and the other modes to which they can lead. */

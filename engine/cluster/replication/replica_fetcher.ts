@@ -1,12 +1,10 @@
 import { assert } from "../../core/base/assert.ts";
 import { probe } from "../../core/base/probes.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Client, Traffic } from "../client/client.ts";
+import type { Client } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
 import { nextBackoffMs, within } from "../../io/async/wait.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
-import type { Clock } from "../../io/clock.ts";
-import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
@@ -27,6 +25,7 @@ import {
 import type { ValueOf } from "../../core/wire/schema.ts";
 import { copiedSpans, damageText } from "./batch_order.ts";
 import { FetchConnection } from "./fetch_connection.ts";
+import type { ConnectionOptions } from "./fetch_connection.ts";
 import { FetchOutage } from "./fetch_outage.ts";
 import { FetchSessionClient } from "./fetch_session_client.ts";
 import type { FetchPosition } from "./fetch_session_client.ts";
@@ -35,7 +34,8 @@ import type { FetchedScans } from "./fetched_scans.ts";
 import { onceWritten } from "./followed_partition.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import { truncationOffset, rangeStep } from "./log_truncation.ts";
-import type { LostLeaders } from "./lost_leaders.ts";
+import { standstillOf } from "./standstill.ts";
+import type { Cause, Standstill, StandstillReport, WatchedReplica } from "./standstill.ts";
 
 /** replica.fetch.* and related configs. */
 export interface FetcherSettings {
@@ -50,17 +50,11 @@ export interface FetcherSettings {
   readonly syncWaitMsMax?: number;
 }
 
-export interface FetcherOptions {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface FetcherOptions extends ConnectionOptions {
   readonly settings: FetcherSettings;
   readonly nodeId: number;
   /** The epoch of this broker's registration. A replica that fetches with a stale one cannot join the ISR. */
   readonly brokerEpoch: () => number;
-  readonly leaderId: number;
-  /** Connects to the leader's current address. Rejects if it is unreachable. */
-  readonly connect: (traffic?: Traffic) => Promise<Client>;
-  readonly lostLeaders: LostLeaders;
   /** Called when nothing is in flight for the partition, so that another lane may take it over. */
   readonly took?: (partition: FollowedPartition) => void;
 }
@@ -68,8 +62,7 @@ export interface FetcherOptions {
 type TopicResponse = ValueOf<typeof fetchResponse>["responses"][number];
 type PartitionResponse = TopicResponse["partitions"][number];
 
-interface Followed {
-  readonly partition: FollowedPartition;
+interface Followed extends WatchedReplica {
   readonly leaderEpoch: LeaderEpoch;
   readonly key: string;
   /** The last requested position. The object is reused while the position is unchanged. */
@@ -80,8 +73,8 @@ interface Followed {
   backoffMs: number;
   /** When to log the next warning about rejected fetches; null after a successful response. */
   warnAtMs: MonotonicMs | null;
-  /** A truncation or an fsync is in progress. */
-  isBusy: boolean;
+  standstill: Standstill | null;
+  busySinceMs: number | null;
 }
 
 /** The first version of Fetch that carries the broker epoch. */
@@ -98,6 +91,14 @@ const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
 const SWEEP_MS = 1_000;
+/** A leader learns of its election sooner, so a peer that denies it for this long may be another broker. */
+const WRONG_PEER_MS = 5_000;
+const WRONG_PEER_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.UNKNOWN_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+]);
 const NO_RECORDS = new Uint8Array(0);
 const FETCH = { request: fetchRequest, response: fetchResponse };
 export const TRUNCATION_MESSAGE = "truncated records that the leader does not have";
@@ -133,6 +134,8 @@ export class ReplicaFetcher {
   readonly #lifetime: Lifetime;
   #isRunning = false;
   #isStreamOffered = false;
+  /** When the peer last served a partition, or an attempt to replace it began. */
+  #trustedAtMs = -Infinity;
   /** The last backoff; 0 after a successful response. */
   #backoffMs = 0;
   #outage: FetchOutage | null = null;
@@ -160,6 +163,10 @@ export class ReplicaFetcher {
     return this.#outage?.problem(this.#options.leaderId) ?? null;
   }
 
+  reportStandstills(report: StandstillReport): void {
+    for (const followed of this.#followed.values()) report.add(followed);
+  }
+
   open(): void {
     this.#connection.open();
   }
@@ -176,7 +183,8 @@ export class ReplicaFetcher {
       notBeforeMs,
       backoffMs: 0,
       warnAtMs: null,
-      isBusy: false,
+      standstill: null,
+      busySinceMs: null,
     };
     this.#followed.set(partition, followed);
     this.#byKey.set(key, followed);
@@ -264,7 +272,7 @@ export class ReplicaFetcher {
 
   /** Whether the partition may be fetched now. If not, arranges for it to be examined again. */
   #prepare(followed: Followed, nowMs: MonotonicMs): boolean {
-    if (followed.isBusy) return false;
+    if (followed.busySinceMs !== null) return false;
     const { leaderEpoch, notBeforeMs, partition } = followed;
     // A truncation, even one for the previous leader, closes the log only temporarily, so retry later.
     if (notBeforeMs <= nowMs && !partition.isFollowing(leaderEpoch)) this.#postpone(followed);
@@ -274,10 +282,16 @@ export class ReplicaFetcher {
       return false;
     }
     const unsettled = partition.unsettled(); // F1
-    if (unsettled !== null) void this.#whileBusy(followed, unsettled);
+    if (unsettled !== null) {
+      void this.#whileBusy(followed, unsettled);
+      return false;
+    }
+    if (!partition.isBehind) return true;
     // A lagging replica skips fsyncs only until the metadata puts it in the ISR, which no response announces.
-    else if (partition.isBehind) this.#changed.add(followed);
-    return unsettled === null;
+    this.#changed.add(followed);
+    // A session's response omits a partition for which the leader sends nothing.
+    if (followed.standstill?.offset !== partition.logEndOffset) this.#note(followed, "withheld");
+    return true;
   }
 
   /** Sleeps for `ms`, or until a partition changes. */
@@ -381,7 +395,7 @@ export class ReplicaFetcher {
 
   #position(followed: Followed): FetchPosition {
     const { key, leaderEpoch, partition, position } = followed;
-    assert(!followed.isBusy, "a fetch during a truncation or an fsync", key); // F1
+    assert(followed.busySinceMs === null, "a fetch during a truncation or an fsync", key); // F1
     const isThere =
       position !== null &&
       position.fetchOffset === partition.logEndOffset &&
@@ -417,8 +431,10 @@ export class ReplicaFetcher {
     }
     if (errorCode !== ErrorCode.NONE) {
       this.#refused(followed, errorName(errorCode as ErrorCode));
+      if (WRONG_PEER_ERRORS.has(errorCode)) this.#doubtPeer(followed.standstill!);
       return null;
     }
+    this.#trustedAtMs = this.#options.clock.monotonicMs();
     try {
       if (response.mustStartOver) return this.#startOver(partition, response.logStartOffset as Offset);
       if (divergingEpoch.epoch >= 0 || divergingEpoch.endOffset >= 0) {
@@ -429,6 +445,10 @@ export class ReplicaFetcher {
         if (offset >= partition.logEndOffset) this.#refused(followed, `a diverging epoch ${epoch}`);
         return this.#truncate(partition, offset, response.logStartOffset as Offset);
       }
+      // A write can fail after `take`, which moves the log's end back to here.
+      if ((response.records?.length ?? 0) > 0) this.#note(followed, "failed", "the write fails");
+      else if (response.highWatermark > partition.logEndOffset) this.#note(followed, "withheld");
+      else followed.standstill = null;
       const work = takeFetched(partition, response, scans);
       followed.backoffMs = 0;
       followed.warnAtMs = null;
@@ -437,6 +457,14 @@ export class ReplicaFetcher {
       this.#failed(followed, error);
       return null;
     }
+  }
+
+  /** A stale name can lead to another broker, and Apache Kafka's brokers do not say who they are. */
+  #doubtPeer({ sinceMs }: Standstill): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - Math.max(sinceMs, this.#trustedAtMs) < WRONG_PEER_MS) return;
+    this.#trustedAtMs = nowMs;
+    this.#connection.replace();
   }
 
   async #startOver(partition: FollowedPartition, leaderStart: Offset): Promise<void> {
@@ -519,14 +547,14 @@ export class ReplicaFetcher {
   }
 
   async #whileBusy(followed: Followed, work: Promise<void>): Promise<void> {
-    followed.isBusy = true;
+    followed.busySinceMs = this.#options.clock.monotonicMs();
     try {
       await work;
       this.#took(followed);
     } catch (error) {
       this.#failed(followed, error);
     } finally {
-      followed.isBusy = false;
+      followed.busySinceMs = null;
       if (this.#has(followed)) this.#changed.add(followed);
       this.#wake?.();
     }
@@ -547,6 +575,7 @@ export class ReplicaFetcher {
     const { leaderId, logger } = this.#options;
     const fields = { topic, partition, leaderId, reason: error.message };
     if (!this.#lifetime.isStopped) logger.warn("a partition could not be replicated", fields);
+    this.#note(followed, "failed", error.message);
     followed.backoffMs = this.#options.settings.backoffMs; // this error will not clear quickly
     this.#postpone(followed);
   }
@@ -554,12 +583,17 @@ export class ReplicaFetcher {
   #refused(followed: Followed, response: string): void {
     const { clock, leaderId, logger } = this.#options;
     const nowMs = clock.monotonicMs();
+    this.#note(followed, "refused", response);
     this.#postpone(followed);
     followed.warnAtMs ??= (nowMs + WARN_AFTER_MS) as MonotonicMs;
     if (nowMs < followed.warnAtMs) return;
     followed.warnAtMs = (nowMs + WARN_AGAIN_MS) as MonotonicMs;
     const { index: partition, logEndOffset: offset, topic } = followed.partition;
     logger.warn("replica fetches keep failing", { topic, partition, leaderId, offset, response });
+  }
+
+  #note(followed: Followed, cause: Cause, detail = ""): void {
+    followed.standstill = standstillOf(followed, cause, detail, this.#options.clock.monotonicMs());
   }
 
   #postpone(followed: Followed): void {

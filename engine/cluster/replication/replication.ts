@@ -117,7 +117,7 @@ export class Replication {
   }
 
   *problems(): Generator<Problem, void, undefined> {
-    for (const { problem } of this.#fetchers.values()) if (problem !== null) yield problem;
+    for (const fetcher of this.#fetchers.values()) yield* fetcher.problems();
   }
 
   stop(): void {

@@ -31,6 +31,7 @@ export const PROBLEM_LEVELS = {
   metadata_stalled: "warn",
   connections_wait: "warn",
   replica_fetch_failed: "warn",
+  replica_not_advancing: "warn",
 } as const;
 
 export type ProblemKind = keyof typeof PROBLEM_LEVELS;
