@@ -18,6 +18,8 @@ interface KnownBug extends Place {
   readonly also?: Place | Place[];
   /** Random runs do not trigger the bug, so `--bug all` skips it and only its sequence covers it. */
   readonly isOfSequenceOnly?: boolean;
+  /** Any healed fault hides the bug, so the liveness mode has to find it, with this ailment. */
+  readonly ailment?: string;
 }
 
 export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
@@ -77,13 +79,39 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
     file: "engine/cluster/replication/partition_mode.ts",
     right: 'event === "detached" || lanes[wanted].isWorking',
     wrong: 'event !== "fetched" || lanes[wanted].isWorking',
-    isOfSequenceOnly: true,
+    ailment: "a burst without new connections",
+  },
+  "wrong-broker": {
+    what: "a follower stays connected to another broker than its leader",
+    file: "engine/core/wire/expected_node.ts",
+    right: "return expectedNodeId === self.nodeId ? ErrorCode.NONE : OTHER_NODE;",
+    wrong: "return ErrorCode.NONE;",
+    also: {
+      file: "engine/cluster/replication/replica_fetcher.ts",
+      right: "const WRONG_PEER_MS = 5_000;",
+      wrong: "const WRONG_PEER_MS = Infinity;",
+    },
+    ailment: "a wrong name for three seconds",
+  },
+  "throttle-debt": {
+    what: "a throttle never forgets what in-sync replicas have copied",
+    file: "engine/cluster/metadata/configs/copy_rate.ts",
+    right: "const MEMORY_MS = 11_000;",
+    wrong: "const MEMORY_MS = Infinity;",
+    ailment: "a restart after a throttled burst",
+  },
+  "one-controller": {
+    what: "a broker knows only the controllers in its configuration",
+    file: "engine/cluster/quorum/quorum_observer.ts",
+    right: "possibleServers: this.#serversInLog(),",
+    wrong: "",
+    ailment: "off, and the only controller that a broker was given",
   },
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
     file: "engine/storage/partition/leadership.ts",
-    right: "const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
-    wrong: "const counts = this.#state.isr.includes(id);",
+    right: "if (this.counts(id) || this.#isAboutToJoin(id, follower, ends))",
+    wrong: "if (this.#state.isr.includes(id))",
   },
   "kip-903": {
     what: "a broker joins the in-sync set by what it had before it died",
@@ -105,8 +133,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
       "await this.#lifetime.sleep(RETRY_MS); return;",
     also: {
       file: "engine/storage/partition/leadership.ts",
-      right: "const counts = this.counts(id) || (this.#isNear(follower, ends) && this.#mayJoin(id, follower));",
-      wrong: "const counts = this.counts(id);",
+      right: "if (this.counts(id) || this.#isAboutToJoin(id, follower, ends))",
+      wrong: "if (this.counts(id))",
     },
   },
   "leader-alone": {

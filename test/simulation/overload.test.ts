@@ -28,7 +28,8 @@ test.each([
     const { caller, cluster, world } = harness;
     harness.createTopic("t", [1, 2, 3]);
     world.wait(caller.pause(2_000));
-    world.network.settings = { ...world.network.settings, latencyMsMin: 20, latencyMsMax: 30 };
+    // Only a request that arrives in pieces has to wait for memory.
+    world.network.settings = { ...world.network.settings, latencyMsMin: 20, latencyMsMax: 30, splitOneIn: 1 };
     const [leader, offsets, beganMs] = [cluster.nodes[0]!, [] as number[], world.time.nowMs];
     const topicData = [
       { name: "t", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(40_000) }]) }] },

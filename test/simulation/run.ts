@@ -210,6 +210,7 @@ function findsAllBugs(): boolean {
         ...process.argv.slice(2),
         "--bug",
         bug,
+        ...(KNOWN_BUGS[bug]!.ailment === undefined ? [] : ["--liveness"]),
         "--json",
       ];
       const output = Bun.spawnSync(command, { stderr: "inherit" }).stdout.toString();

@@ -8,6 +8,7 @@ import { ClusterHarness } from "./cluster_harness.ts";
 
 export const PRODUCE = { request: produceRequest, response: produceResponse } as const;
 export const PATIENT = {
+  "sick.broker.avoidance.enable": "false",
   "replica.lag.time.max.ms": "60000",
   "replica.socket.timeout.ms": "60000",
   "broker.session.timeout.ms": "60000",

@@ -134,10 +134,16 @@ export class Replication {
     this.#followed.delete(partition);
     const fetcher = this.#fetchers.get(follower.leaderId);
     fetcher?.forget(follower);
+    // The same metadata change may bring another epoch or partition of that leader, which needs the connections.
+    if (fetcher?.isIdle === true) queueMicrotask(() => this.#stopIfIdle(follower.leaderId));
+  }
+
+  #stopIfIdle(leaderId: number): void {
+    const fetcher = this.#fetchers.get(leaderId);
     if (fetcher?.isIdle !== true) return;
     fetcher.stop();
-    this.#fetchers.delete(follower.leaderId);
-    this.sickPeers?.traffic.forget(follower.leaderId);
+    this.#fetchers.delete(leaderId);
+    this.sickPeers?.traffic.forget(leaderId);
   }
 
   #fetcherOf(leaderId: number): FetchLanes {

@@ -17,8 +17,8 @@ const DIR = `${DATA_DIR}/t-0`;
 const FILE = `${DIR}/00000000000000000000.log`;
 const VALUES = ["zero", "one", "two", "three", "four"];
 
-function filled(intervalMs = 5_000, replicas = [1, 2, 3]): DiskHarness {
-  const harness = new DiskHarness({ "log.scrub.interval.ms": String(intervalMs) });
+function filled(intervalMs = 5_000, replicas = [1, 2, 3], more = {}): DiskHarness {
+  const harness = new DiskHarness({ "log.scrub.interval.ms": String(intervalMs), ...more });
   harness.createTopic("t", replicas);
   for (const value of VALUES) harness.produce("t", value);
   return harness;
@@ -48,7 +48,8 @@ test.each([[[1]], [[3]], [[1, 2, 3]]])("replicas %j, each damaged in another bat
 });
 
 test("a damaged leader refuses the range and gives up leadership until it can repair it", () => {
-  const harness = filled();
+  // The cut alone would move the leadership.
+  const harness = filled(5_000, [1, 2, 3], { "sick.broker.avoidance.enable": "false" });
   const { network } = harness.world;
   for (const other of ["n2", "n3"]) network.cut("n1", other);
   flip(harness, 1, 2);

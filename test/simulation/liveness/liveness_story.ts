@@ -16,9 +16,10 @@ export interface LivenessOptions {
   readonly isVerbose?: boolean;
 }
 
-/** The cluster has this long to route around the victim, and is then watched for as long again. */
+/** The cluster has this long to route around the victim, and is then watched. */
 const SETTLE_MS = 10_000;
 const WATCH_MS = 20_000;
+const PROBATION_MS = 10_000;
 /** The active controller has to be replaced first. */
 const CONTROLLER_MS = 1_000;
 
@@ -28,8 +29,10 @@ export function runLiveness(options: LivenessOptions): void {
   const chance = new Chance(Bun.hash.xxHash32(`liveness ${seed}`));
   const names = Object.keys(AILMENTS);
   const { ailment: name = names[seed % names.length]!, brokers = chance.one([3, 3, 5]) } = options;
-  const isApart = options.isOnController === undefined && chance.is(0.25);
-  const { isOnController = !isApart && chance.is(0.4) } = options;
+  const ailment = AILMENTS[name]!;
+  const place = options.isOnController ?? ailment.isOnController;
+  const isApart = ailment.ward?.isApart ?? (place === undefined && chance.is(0.25));
+  const isOnController = !isApart && (place ?? chance.is(0.4));
   let beganMs = Infinity;
   const stamped = (atMs: number, what: string) => tell(`${String(Math.round(atMs - beganMs)).padStart(6)} ms  ${what}`);
   const logger = (node: string): Logger => {
@@ -45,14 +48,16 @@ export function runLiveness(options: LivenessOptions): void {
     hasChangeableVoters: chance.is(0.5),
     fetchingBrokers: chance.is(0.25) ? [1 + chance.below(brokers)] : [],
     ...(options.isVerbose === true && { logger }),
+    ...ailment.ward,
   });
   const { active, nodes } = ward.cluster;
   const victim = isOnController ? active! : chance.one(nodes.filter((node) => node !== active));
-  tell(`${name} at node ${victim.id} of ${brokers}; node ${active!.id} is the active controller`);
+  tell(`${name} at node ${victim.id} of ${nodes.length}; node ${active!.id} is the active controller`);
+  ailment.prepare?.(ward, victim);
   ward.advance(chance.below(1_000));
   beganMs = ward.nowMs;
   try {
-    watch(ward, AILMENTS[name]!, victim.id, isOnController ? CONTROLLER_MS : 0);
+    watch(ward, ailment, victim.id, isOnController ? CONTROLLER_MS : 0);
   } catch (error) {
     throw new Error(`${name}: ${(error as Error).message}`, { cause: error });
   } finally {
@@ -61,7 +66,7 @@ export function runLiveness(options: LivenessOptions): void {
 }
 
 function watch(ward: Ward, ailment: Ailment, victimId: number, extraMs: number): void {
-  const { isHarmless, moveMsMax, othersWaitMsMax = Infinity, waitMsMax = Infinity } = ailment;
+  const { heals, isHarmless, moveMsMax, othersWaitMsMax = Infinity, waitMsMax = Infinity } = ailment;
   const beganMs = ward.nowMs;
   const healthyMs = ward.longestWaitMs(beganMs - 2_000);
   const leaders = ward.partitions.map(({ leader }) => leader);
@@ -70,8 +75,10 @@ function watch(ward: Ward, ailment: Ailment, victimId: number, extraMs: number):
     ward.until(() => ward.partitions.every(({ leader }) => leader !== victimId), moveMsMax + extraMs);
   }
   ward.advance(beganMs + SETTLE_MS + WATCH_MS - ward.nowMs);
-  const settledMs = isHarmless ? beganMs : beganMs + SETTLE_MS;
-  const late = ward.changes.find(({ atMs }) => atMs >= settledMs);
+  const settledMs = beganMs + SETTLE_MS;
+  const stillFromMs = isHarmless ? 0 : settledMs + (heals ? PROBATION_MS : 0);
+  if (heals && !ward.isWhole) throw new Error("a replica has not returned to its ISR");
+  const late = ward.changes.find(({ atMs }) => atMs >= stillFromMs);
   if (late !== undefined) throw new Error(`after ${Math.round(late.atMs - beganMs)} ms, ${late.what}`);
   const othersMs = ward.longestWaitMs(beganMs, (partition) => leaders[partition] !== victimId);
   requireWithin("where others lead", othersMs, othersWaitMsMax + extraMs);

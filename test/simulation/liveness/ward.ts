@@ -19,7 +19,12 @@ export interface Change {
   readonly what: string;
 }
 
-export type WardOptions = Partial<WholeClusterOptions> & { readonly seed: number };
+export interface WardOptions extends Partial<WholeClusterOptions> {
+  readonly seed: number;
+  readonly topicConfigs?: Readonly<Record<string, string>>;
+  /** This broker is on another continent from the start. */
+  readonly distantBroker?: number;
+}
 
 export class Ward {
   readonly world: World;
@@ -29,7 +34,7 @@ export class Ward {
   readonly changes: Change[] = [];
   readonly #wrong: Error[] = [];
 
-  constructor({ seed, ...options }: WardOptions) {
+  constructor({ distantBroker, seed, topicConfigs = {}, ...options }: WardOptions) {
     const { brokers = 3 } = options;
     const failed = (error: Error) => void this.#wrong.push(error);
     this.world = new World(seed);
@@ -43,12 +48,13 @@ export class Ward {
       gaveUp: (_, error) => failed(error),
       ...options,
     });
+    if (distantBroker !== undefined) this.setLink(this.node(distantBroker), { extraLatencyMs: 150 });
     this.cluster.startAll();
-    this.#createTopic(brokers);
+    this.#createTopic(brokers, topicConfigs);
     const hosts = this.cluster.nodes.map(({ name }) => name);
     this.load = new SteadyLoad(this.world, hosts, TOPIC, this.partitions.length);
-    this.advance(WARM_MS);
     this.#recordChanges();
+    this.advance(WARM_MS);
   }
 
   get nowMs(): number {
@@ -61,6 +67,14 @@ export class Ward {
 
   get sickIds(): number[] {
     return this.cluster.active?.controller!.role.active?.sickBrokers.map(({ brokerId }) => brokerId) ?? [];
+  }
+
+  get isWhole(): boolean {
+    return this.partitions.every(({ isr, replicas }) => isr.length === replicas.length);
+  }
+
+  setLink(node: WholeNode, link: { lossPercent?: number; extraLatencyMs?: number }): void {
+    for (const host of node.hosts) Object.assign(this.world.network.stateOf(host), link);
   }
 
   node(id: number): WholeNode {
@@ -99,12 +113,12 @@ export class Ward {
   }
 
   /** Each broker leads two partitions. */
-  #createTopic(brokers: number): void {
+  #createTopic(brokers: number, more: Readonly<Record<string, string>>): void {
     const assignments = Array.from({ length: 2 * brokers }, (_, partitionIndex) => ({
       partitionIndex,
       brokerIds: (partitionIndex < brokers ? [0, 1, 2] : [0, 2, 1]).map((at) => ((partitionIndex + at) % brokers) + 1),
     }));
-    const configs = [{ name: "min.insync.replicas", value: "2" }];
+    const configs = Object.entries({ "min.insync.replicas": "2", ...more }).map(([name, value]) => ({ name, value }));
     const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs, assignments };
     this.until(() => this.cluster.whatIsMissing() === "");
     const controller = this.cluster.active!.controller!.role.require();

@@ -17,8 +17,8 @@ const DEFAULT_TIMES = {
 };
 
 /** The victim holds the only replica of "lone", and one of the three replicas of TOPIC. */
-function clusterWith(role: "active" | "standby", part: "leads" | "follows") {
-  const harness = new WholeHarness({ properties: DEFAULT_TIMES });
+function clusterWith(role: "active" | "standby", part: "leads" | "follows", more = {}) {
+  const harness = new WholeHarness({ properties: { ...DEFAULT_TIMES, ...more } });
   const { caller, cluster, world } = harness;
   const victim = cluster.nodes.find((node) => (node === cluster.active) === (role === "active"))!;
   const others = cluster.nodes.filter((node) => node !== victim);
@@ -70,13 +70,21 @@ test("a firewall refuses for a node that lives: its last replica leads on, and t
   expect(stateOf("lone")).toEqual(before);
 });
 
-test("the active controller is frozen: what it led has another leader within a session, the election included", () => {
+test("the active controller is frozen while nobody writes: what it led has another leader in two seconds", () => {
+  const { harness, stateOf, victim, world } = clusterWith("active", "leads");
+  world.time.advance(1_000);
+  victim.freeze(60_000);
+  harness.until(() => stateOf(TOPIC).leader !== victim.id, 2_000);
+  expect(stateOf("lone").leader).toBe(victim.id);
+});
+
+test("by heartbeats alone, that takes less than a session, the election included", () => {
   const {
     harness,
     stateOf,
     victim,
     world: { time },
-  } = clusterWith("active", "leads");
+  } = clusterWith("active", "leads", { "sick.broker.avoidance.enable": "false" });
   const frozenMs = time.nowMs;
   victim.freeze(60_000);
   harness.until(() => stateOf(TOPIC).leader !== victim.id);

@@ -15,6 +15,8 @@ import { GROUP_SEQUENCES } from "../groups/group_sequences.ts";
 import { OPERATION_SEQUENCES } from "./operation_sequences.ts";
 import { RECOVERY_SEQUENCES } from "./recovery_sequences.ts";
 import { REGISTRY_SEQUENCES } from "./registry_sequences.ts";
+import { KNOWN_BUGS } from "../known_bugs.ts";
+import { runLiveness } from "../liveness/liveness_story.ts";
 import { WholeHarness } from "../whole_harness.ts";
 import { STREAM_SEQUENCES } from "./stream_sequences.ts";
 import { WRONG_PEER_SEQUENCES } from "./wrong_peer_sequences.ts";
@@ -334,6 +336,8 @@ export function runSequence(name: string): void {
   if (Object.hasOwn(REGISTRY_SEQUENCES, name)) return REGISTRY_SEQUENCES[name]!();
   if (Object.hasOwn(STREAM_SEQUENCES, name)) return STREAM_SEQUENCES[name]!();
   if (Object.hasOwn(WRONG_PEER_SEQUENCES, name)) return WRONG_PEER_SEQUENCES[name]!();
+  const ailment = KNOWN_BUGS[name]?.ailment;
+  if (ailment !== undefined) return expect(() => runLiveness({ seed: 1, ailment })).not.toThrow();
   if (Object.hasOwn(QUORUM_SEQUENCES, name)) return QUORUM_SEQUENCES[name]!(new WholeHarness());
   // These sequences need flush.mode=os, in which a power loss drops acknowledged records from a replica.
   const mode = name === "kip-903" || name === "lost-last-replica" ? "os" : "commit";
