@@ -128,7 +128,10 @@ export class Ward {
   #recordChanges(): void {
     const note = (what: string) => this.changes.push({ atMs: this.nowMs, what });
     this.cluster.onElection = (node, leaderId) => node.id === leaderId && note(`node ${leaderId} leads the quorum`);
-    this.cluster.onCommit = (image, { base }) => {
+    let previous = this.cluster.image;
+    this.cluster.onCommit = (image) => {
+      const base = previous;
+      previous = image;
       for (const { fenced, id } of image.brokers.values()) {
         if (base.brokers.get(id)?.fenced !== fenced) note(`broker ${id} is ${fenced ? "fenced" : "in service"}`);
       }

@@ -80,3 +80,12 @@ test("a fetch connection that went silent while it was unused is replaced", () =
   harness.world.network.holdConnections("n2", "n1", OUTAGE_MS);
   harness.until(() => connections.clients.length === 3 && connections.clients.some(({ isLost }) => isLost), 8_000);
 });
+
+test("a new epoch of the same leader keeps the connections", () => {
+  const harness = streaming();
+  const send = harness.producer("t");
+  harness.world.network.refuse("n1", OUTAGE_MS);
+  harness.world.wait(harness.cluster.controller.skipAhead());
+  harness.until(() => harness.replicaAt(1).leaderEpoch > 0);
+  expectAcks(harness, send, [10, 10]);
+});

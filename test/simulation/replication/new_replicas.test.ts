@@ -134,3 +134,13 @@ test("a batch that is larger than a segment may be by now is copied", () => {
   moveTo(harness, 2);
   expect(harness.valuesAt(2, "t")).toEqual(["x".repeat(2_000)]);
 });
+
+test("a second new replica of an idle partition joins, although it caught up while the first was joining", () => {
+  const harness = new ClusterHarness(1, 3, { "replica.lag.time.max.ms": "60000" });
+  harness.createTopic("t", [[1]]);
+  harness.produce("t", "only");
+  // The proposal for the first replica is still on its way when the second has the record.
+  harness.world.network.delayOf = (from) => ({ n1: 100, n3: 10 })[from] ?? 0;
+  harness.reassign("t", [1, 2, 3]);
+  harness.untilIsr("t", [1, 2, 3], 2_000);
+});

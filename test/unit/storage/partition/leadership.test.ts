@@ -1,7 +1,7 @@
 /** How a leader derives the high watermark and the ISR from its followers' fetches. */
 import { describe, expect, test } from "bun:test";
 import type { MonotonicMs, Offset } from "../../../../engine/core/model/offsets.ts";
-import { Leadership } from "../../../../engine/storage/partition/leadership.ts";
+import { Avoidance, Leadership } from "../../../../engine/storage/partition/leadership.ts";
 import type { LeadershipOptions } from "../../../../engine/storage/partition/leadership.ts";
 
 const LAG = 30_000;
@@ -161,4 +161,49 @@ test.each([
     proposed = leader.propose(now);
   }
   expect(proposed?.isr ?? null).toEqual(isr);
+});
+
+describe("an avoided follower", () => {
+  const { LATE, PROBATION } = Avoidance;
+
+  /** The log ends at 10, and the high watermark is 5. The followers in `behind` are at 5, and the others at the end. */
+  function avoiding(avoided: Record<number, Avoidance>, behind: number[], more: Partial<LeadershipOptions> = {}) {
+    const watch = {
+      progressOf: () => ({ advancedMs: 0 as MonotonicMs }),
+      avoidanceOf: (id: number) => avoided[id] ?? Avoidance.NONE,
+    };
+    const leader = leading({ watch, ...more });
+    const followers = leader.replicas.slice(1);
+    for (const id of followers) leader.fetched(fetch(id, 5), ends(5));
+    leader.advance(ends(5));
+    for (const id of followers) if (!behind.includes(id)) leader.fetched(fetch(id, 10), ends(10));
+    return leader;
+  }
+
+  const FIVE = { replicas: [1, 2, 3, 4, 5], isr: [1, 2, 3, 4, 5] };
+  test.each([
+    ["leaves where it delays commits", { 3: LATE }, [3], {}, [1, 2]],
+    ["stays where it has the whole log", { 3: LATE }, [], {}, null],
+    ["stays if it is only on probation", { 3: PROBATION }, [3], {}, null],
+    ["stays if min.insync.replicas needs it", { 3: LATE }, [3], { minIsr: 3 }, null],
+    ["stays if a majority needs it", { 2: LATE }, [2], { replicas: [1, 2], isr: [1, 2], minIsr: 1 }, null],
+    ["is one of a minority at most", { 3: LATE, 4: LATE, 5: LATE }, [3, 4, 5], FIVE, [1, 2, 5]],
+    ["does not join on probation", { 3: PROBATION }, [], { isr: [1, 2] }, null],
+    ["joins if the ISR is too small without it", { 3: LATE }, [], { replicas: [1, 3], isr: [1] }, [1, 3]],
+    ["on probation replaces a late member", { 2: LATE, 3: PROBATION }, [2], { isr: [1, 2] }, [1, 3]],
+    ["does not replace one that is as late", { 2: LATE, 3: LATE }, [2], { isr: [1, 2] }, null],
+  ] as [string, Record<number, Avoidance>, number[], Partial<LeadershipOptions>, number[] | null][])(
+    "%s",
+    (_, avoided, behind, more, isr) => {
+      expect(avoiding(avoided, behind, more).propose(ends(10))?.isr ?? null).toEqual(isr);
+    },
+  );
+
+  test("counts until the controller has removed it, and then delays nothing", () => {
+    const leader = avoiding({ 3: LATE }, [3]);
+    leader.propose(ends(10));
+    expect(leader.advance(ends(10))).toBe(false);
+    leader.follow({ replicas: [1, 2, 3], isr: [1, 2], partitionEpoch: 6, minIsr: 2 }, 0 as MonotonicMs);
+    expect([leader.advance(ends(10)), leader.highWatermark]).toEqual([true, 10 as Offset]);
+  });
 });

@@ -1,0 +1,115 @@
+/** What follows a quick removal: the return, a second fault, and what the operator sees. */
+import { expect, test } from "bun:test";
+import { NodeMetrics } from "../../../engine/server/metrics/node_metrics.ts";
+import { describeVoters } from "../../../engine/cluster/client/described_quorum.ts";
+import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
+import { starve } from "./ailments.ts";
+import { Ward } from "./ward.ts";
+import type { WardOptions } from "./ward.ts";
+
+function started(options: Partial<WardOptions> = {}) {
+  const ward = new Ward({ seed: 1, ...options });
+  const [victim, other] = ward.cluster.nodes.filter((node) => node !== ward.cluster.active);
+  const isOut = () => ward.partitions.every(({ isr }) => !isr.includes(victim!.id));
+  return { ward, victim: victim!, other: other!, isOut };
+}
+
+test("a broker returns when it keeps pace, delays nobody meanwhile, and waits longer after a relapse", () => {
+  const { isOut, victim, ward } = started();
+  const absenceMs = (): number => {
+    const heal = starve(ward, victim);
+    ward.until(() => isOut() && ward.sickIds.includes(victim.id));
+    ward.advance(3_000);
+    heal();
+    const healedMs = ward.nowMs;
+    ward.until(() => ward.isWhole);
+    expect(ward.longestWaitMs(healedMs)).toBeLessThan(20);
+    return ward.nowMs - healedMs;
+  };
+  const firstMs = absenceMs();
+  expect(firstMs).toBeWithin(5_000, 13_000);
+  expect(absenceMs()).toBeGreaterThan(firstMs + 3_000);
+  ward.until(() => ward.partitions.every(({ leader, replicas }) => leader === replicas[0]), 300_000);
+  expect(ward.lostValues()).toEqual([]);
+}, 60_000);
+
+test("one hiccup costs a follower its place for seconds, and moves no leader", () => {
+  const { victim, ward } = started();
+  victim.freeze(450);
+  ward.until(() => !ward.isWhole, 450);
+  ward.until(() => ward.isWhole, 4_000);
+  expect(ward.partitions.map(({ leaderEpoch }) => leaderEpoch as number)).toEqual([0, 0, 0, 0, 0, 0]);
+});
+
+test("a sick broker is taken back at once when another one dies", () => {
+  const { isOut, other, victim, ward } = started();
+  victim.slowDisk(150);
+  ward.until(isOut);
+  other.kill();
+  ward.until(() => ward.partitions.every(({ isr }) => isr.includes(victim.id)), 20_000);
+  expect(ward.lostValues()).toEqual([]);
+});
+
+test.each([1, 2, 3, 4])("a power cut of all nodes right after the removal loses nothing, seed %d", (seed) => {
+  const { victim, ward } = started({ seed });
+  victim.slowDisk(1_500);
+  ward.until(() => !ward.isWhole);
+  ward.advance(ward.chance.below(300));
+  for (const node of ward.cluster.nodes) node.powerOff(ward.chance);
+  victim.slowDisk(0);
+  for (const node of ward.cluster.nodes) node.powerOn();
+  ward.cluster.startAll();
+  ward.until(() => ward.isWhole && ward.partitions.every(({ leader }) => leader > 0));
+  expect(ward.lostValues()).toEqual([]);
+});
+
+test("a silent machine is fenced in about a second, unless fast.failover.enable is false", () => {
+  const fencedAfterMs = (properties: Record<string, string>): number => {
+    const { victim, ward } = started({ properties });
+    const offMs = ward.nowMs;
+    victim.powerOff(ward.chance);
+    ward.until(() => ward.cluster.image.brokers.get(victim.id)!.fenced);
+    return ward.nowMs - offMs;
+  };
+  expect(fencedAfterMs({})).toBeWithin(900, 1_500);
+  expect(fencedAfterMs({ "fast.failover.enable": "false" })).toBeGreaterThan(7_000);
+});
+
+test("with sick.broker.avoidance.enable=false, producers wait for the slow disk", () => {
+  const { victim, ward } = started({ properties: { "sick.broker.avoidance.enable": "false" } });
+  victim.slowDisk(400);
+  ward.advance(10_000);
+  expect(ward.changes).toEqual([]);
+  expect(ward.longestWaitMs(ward.nowMs - 1_000)).toBeGreaterThan(400);
+});
+
+test("under a controller that gives no verdicts, leaders still commit without the follower", () => {
+  const ward = new Ward({ seed: 1, isApart: true, controllers: 1 });
+  const [controller] = ward.cluster.controllers;
+  ward.cluster.reconfigure(controller!, { "sick.broker.avoidance.enable": "false" });
+  ward.world.wait(controller!.stop().then(() => controller!.start()));
+  ward.node(3).slowDisk(400);
+  ward.advance(10_000);
+  const sinceMs = ward.nowMs;
+  ward.advance(10_000);
+  expect(ward.sickIds).toEqual([]);
+  expect(ward.longestWaitMs(sinceMs, (partition) => partition % 3 !== 2)).toBeLessThan(20);
+});
+
+test("the sick broker's problems, every broker's metrics and the cluster's risks name it and the cause", () => {
+  const { other, victim, ward } = started();
+  victim.slowDisk(400);
+  ward.until(() => other.member!.isSick(victim.id) && victim.member!.isSick(victim.id));
+  ward.advance(2_000);
+  const problemsOf = ({ store }: typeof victim) => store!.problems.list(9).problems;
+  expect(problemsOf(victim)).toMatchObject([{ kind: "broker_sick", reason: expect.stringContaining("its fsyncs") }]);
+  expect(problemsOf(other)).toEqual([]);
+  const page = ward.world.wait(NodeMetrics.ofBroker(other.broker!, null, undefined, other.member).page());
+  expect(Buffer.concat(page).toString()).toContain(`millrace_sick_broker{broker="${victim.id}",symptom="slow_disk"} 1`);
+  const client = ward.world.connect(other.name);
+  const { leaderId, sickBrokers = [] } = ward.world.wait(describeVoters({ any: client.call.bind(client) }));
+  const quorum = { leaderId, voters: [], sickBrokers };
+  expect(risksOf({ brokers: [], partitions: [], quorum })).toMatchObject([
+    { what: expect.stringMatching(new RegExp(`node ${victim.id} is sick.*its fsyncs`)) },
+  ]);
+});
