@@ -293,6 +293,10 @@ export class Client {
     return this.#receivedBytes + (this.#stream?.heldBytes ?? 0);
   }
 
+  get awaitsResponse(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /** The kernel does not tell how much of a request has arrived, so a long one gets time for its size. */
   get #silenceMsMax(): number {
     const [oldest] = this.#waiting.values();
