@@ -43,6 +43,8 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "Raft log truncated or replaced": SHORT,
   "a replica delays acks": SHORT,
   "a peer is silent": SHORT,
+  // Only the liveness mode has packet loss, and its test requires this probe.
+  "a link loses packets": Infinity,
   "a sick quorum leader is challenged": FULL,
 };
 

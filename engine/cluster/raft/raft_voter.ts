@@ -103,6 +103,10 @@ export const QUORUM_TIMES = 1.5;
 /** Divides the first election timeouts when it is certain that there is no leader. */
 const HASTE = 4;
 
+/** A timer that fires later than this has found the process paused. */
+const PAUSE_MS = 100;
+const PAUSES_EXCUSED_MAX = 4;
+
 /** How long a leader waits at shutdown for the voters to acknowledge its resignation. */
 const RESIGNATION_MS_MAX = 1000;
 
@@ -578,10 +582,17 @@ export abstract class RaftVoter<Log extends RaftLog = RaftLog> {
     return (electionMs + random.below(Math.max(1, electionMs))) / (this.#isHasty ? HASTE : 1);
   }
 
-  #waitFor(ms: number): void {
+  #waitFor(ms: number, excuses = PAUSES_EXCUSED_MAX): void {
+    const { clock } = this.#options;
     this.#timer();
     if (ms === Infinity) return;
-    this.#timer = this.#options.clock.after(ms, () => this.#take({ kind: "timeout" }));
+    const dueMs = clock.monotonicMs() + ms;
+    this.#timer = clock.after(ms, () => {
+      // A paused follower has not read its leader's response. As a candidate it would learn nothing at all.
+      const wasPaused = this.#election.role === "follower" && clock.monotonicMs() - dueMs > PAUSE_MS;
+      if (wasPaused && excuses > 0) this.#waitFor(ms, excuses - 1);
+      else this.#take({ kind: "timeout" });
+    });
   }
 
   async #begin(election: Election): Promise<void> {

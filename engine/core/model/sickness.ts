@@ -1,5 +1,5 @@
 /** Why a broker counts as sick. A higher number says more about the cause. The numbers travel in broker heartbeats. */
-export const Symptom = { DELAYS_ACKS: 1, SILENT: 2, SLOW_DISK: 3 } as const;
+export const Symptom = { DELAYS_ACKS: 1, ERRATIC: 2, SILENT: 3, SLOW_DISK: 4 } as const;
 
 /** A broker's report about a peer or itself, or the controller's verdict. */
 export interface SickBroker {
@@ -10,6 +10,10 @@ export interface SickBroker {
 
 const SYMPTOMS: ReadonlyMap<number, { readonly label: string; readonly text: string }> = new Map([
   [Symptom.DELAYS_ACKS, { label: "delays_acks", text: "it replicates much more slowly than the other brokers" }],
+  [
+    Symptom.ERRATIC,
+    { label: "erratic", text: "many of its responses are very late, as with packet loss or a CPU quota" },
+  ],
   [Symptom.SILENT, { label: "silent", text: "it does not respond to other brokers" }],
   [Symptom.SLOW_DISK, { label: "slow_disk", text: "its fsyncs take much longer than those of its followers" }],
 ]);

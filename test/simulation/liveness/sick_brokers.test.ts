@@ -1,5 +1,6 @@
 /** What follows a quick removal: the return, a second fault, and what the operator sees. */
 import { expect, test } from "bun:test";
+import { watchProbes } from "../../../engine/core/base/probes.ts";
 import { NodeMetrics } from "../../../engine/server/metrics/node_metrics.ts";
 import { describeVoters } from "../../../engine/cluster/client/described_quorum.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
@@ -39,6 +40,36 @@ test("one hiccup costs a follower its place for seconds, and moves no leader", (
   ward.until(() => !ward.isWhole, 450);
   ward.until(() => ward.isWhole, 4_000);
   expect(ward.partitions.map(({ leaderEpoch }) => leaderEpoch as number)).toEqual([0, 0, 0, 0, 0, 0]);
+});
+
+test.each([1, 2, 3])("a lossy broker that follows nothing finds the fault in itself, seed %d", (seed) => {
+  const ward = new Ward({ seed, onlyLeader: 2, isApart: true });
+  const probes = new Set<string>();
+  using _ = watchProbes((name) => probes.add(name));
+  ward.setLink(ward.node(2), { lossPercent: 10 });
+  ward.until(() => ward.sickIds.includes(2), 10_000);
+  expect(probes).toContain("a link loses packets");
+  ward.until(() => ward.partitions.every(({ leader }) => leader !== 2), 1_000);
+});
+
+test("a starved broker that was fenced is not taken for a distant one", () => {
+  const { victim, ward } = started();
+  victim.freeze(2_000);
+  ward.advance(2_000);
+  expect(ward.cluster.image.brokers.get(victim.id)!.fenced).toBe(true);
+  starve(ward, victim, 500, 0.5);
+  ward.advance(30_000);
+  expect(ward.longestWaitMs(ward.nowMs - 25_000)).toBeLessThan(20);
+  expect(ward.sickIds).toEqual([victim.id]);
+});
+
+test("a paused voter does not take its own pause for the leader's silence", () => {
+  const lines: string[] = [];
+  const log = (message: string) => void lines.push(message);
+  const { victim, ward } = started({ logger: () => ({ debug: log, info: log, warn: log, error: log }) });
+  victim.freeze(3_000);
+  ward.advance(6_000);
+  expect(lines).not.toContain("an election begins");
 });
 
 test("a sick broker is taken back at once when another one dies", () => {

@@ -24,6 +24,8 @@ export interface WardOptions extends Partial<WholeClusterOptions> {
   readonly topicConfigs?: Readonly<Record<string, string>>;
   /** This broker is on another continent from the start. */
   readonly distantBroker?: number;
+  /** This broker leads all partitions of a cluster of three. */
+  readonly onlyLeader?: number;
 }
 
 export class Ward {
@@ -34,7 +36,7 @@ export class Ward {
   readonly changes: Change[] = [];
   readonly #wrong: Error[] = [];
 
-  constructor({ distantBroker, seed, topicConfigs = {}, ...options }: WardOptions) {
+  constructor({ distantBroker, onlyLeader, seed, topicConfigs = {}, ...options }: WardOptions) {
     const { brokers = 3 } = options;
     const failed = (error: Error) => void this.#wrong.push(error);
     this.world = new World(seed);
@@ -50,7 +52,7 @@ export class Ward {
     });
     if (distantBroker !== undefined) this.setLink(this.node(distantBroker), { extraLatencyMs: 150 });
     this.cluster.startAll();
-    this.#createTopic(brokers, topicConfigs);
+    this.#createTopic(brokers, topicConfigs, onlyLeader);
     const hosts = this.cluster.nodes.map(({ name }) => name);
     this.load = new SteadyLoad(this.world, hosts, TOPIC, this.partitions.length);
     this.#recordChanges();
@@ -113,10 +115,12 @@ export class Ward {
   }
 
   /** Each broker leads two partitions. */
-  #createTopic(brokers: number, more: Readonly<Record<string, string>>): void {
+  #createTopic(brokers: number, more: Readonly<Record<string, string>>, onlyLeader?: number): void {
     const assignments = Array.from({ length: 2 * brokers }, (_, partitionIndex) => ({
       partitionIndex,
-      brokerIds: (partitionIndex < brokers ? [0, 1, 2] : [0, 2, 1]).map((at) => ((partitionIndex + at) % brokers) + 1),
+      brokerIds: (partitionIndex < brokers ? [0, 1, 2] : [0, 2, 1]).map(
+        (at) => (((onlyLeader ?? partitionIndex + 1) - 1 + at) % brokers) + 1,
+      ),
     }));
     const configs = Object.entries({ "min.insync.replicas": "2", ...more }).map(([name, value]) => ({ name, value }));
     const topic = { name: TOPIC, numPartitions: -1, replicationFactor: -1, configs, assignments };

@@ -5,10 +5,13 @@ import type { Progress } from "../../../storage/partition/leadership.ts";
 const MARGIN = 2;
 /** One stall of this length makes a broker late. Producers then wait for less than half a second. */
 const LONG_STALL_MS = 250;
-/** So do several shorter ones. A lost packet costs at least 200 ms. */
+/** So do several shorter ones. */
 const SHORT_STALL_MS = 100;
 const SHORT_STALLS = 5;
-const SHORT_STALLS_WITHIN_MS = 5_000;
+/** Stalls of this length are no evidence, but a few are a reason to examine the link. */
+const BLIP_MS = 15;
+const BLIPS = 2;
+const RECENT_MS = 5_000;
 /** A broker stays late for this long after its last such stall. */
 const LATE_MS = 3_000;
 /** A single hiccup is over by then, and is not worth moving leaders for. */
@@ -51,14 +54,18 @@ export class Pace implements Progress {
   #peakMs = 0;
   #earlierPeakMs = 0;
   #periodEndMs = -Infinity;
-  /** When the latest short stalls began. */
-  #shortStalls: number[] = [];
+  #shortStalls = new Stalls(SHORT_STALLS);
+  readonly #blips = new Stalls(BLIPS);
   #firstLateMs = -Infinity;
   #lastLateMs = -Infinity;
 
   lateness(nowMs: number): Lateness {
     if (nowMs - this.#lastLateMs >= LATE_MS) return "none";
     return this.#lastLateMs - this.#firstLateMs >= LASTING_MS ? "lasting" : "late";
+  }
+
+  isUneven(nowMs: number): boolean {
+    return this.#blips.areFrequent(nowMs);
   }
 
   /** The longest recent stall that has ended. */
@@ -88,10 +95,10 @@ export class Pace implements Progress {
     if (overdueMs === null) return false;
     const sinceMs = Math.max(overdueMs, this.advancedMs);
     const stallMs = nowMs - sinceMs - allowanceMs;
+    if (stallMs >= BLIP_MS) this.#blips.note(sinceMs);
     if (stallMs < Math.max(SHORT_STALL_MS, MARGIN * othersPeakMs)) return false;
-    if (this.#shortStalls.at(-1) !== sinceMs) this.#shortStalls = [...this.#shortStalls, sinceMs].slice(-SHORT_STALLS);
-    const isFrequent = (this.#shortStalls.at(-SHORT_STALLS) ?? -Infinity) >= nowMs - SHORT_STALLS_WITHIN_MS;
-    if (stallMs < LONG_STALL_MS && !isFrequent && !isOnProbation) return false;
+    this.#shortStalls.note(sinceMs);
+    if (stallMs < LONG_STALL_MS && !this.#shortStalls.areFrequent(nowMs) && !isOnProbation) return false;
     if (this.lateness(nowMs) === "none") this.#firstLateMs = nowMs;
     this.#lastLateMs = nowMs;
     return true;
@@ -105,7 +112,26 @@ export class Pace implements Progress {
   /** The evidence is void, because the broker has restarted or was not at fault. */
   reset(): void {
     this.forgetStalls();
-    this.#shortStalls = [];
+    this.#shortStalls = new Stalls(SHORT_STALLS);
     this.#lastLateMs = -Infinity;
+  }
+}
+
+/** When the latest stalls of one kind began. */
+class Stalls {
+  readonly #count: number;
+  #startsMs: number[] = [];
+
+  constructor(count: number) {
+    this.#count = count;
+  }
+
+  /** A stall that goes on counts once. */
+  note(startMs: number): void {
+    if (this.#startsMs.at(-1) !== startMs) this.#startsMs = [...this.#startsMs, startMs].slice(-this.#count);
+  }
+
+  areFrequent(nowMs: number): boolean {
+    return this.#startsMs.length === this.#count && this.#startsMs[0]! >= nowMs - RECENT_MS;
   }
 }

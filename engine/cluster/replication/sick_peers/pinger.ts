@@ -27,6 +27,8 @@ const MEASURE_MS = 1_000;
 const ROUND_TRIPS_KEPT = 64;
 /** A deadline that fires later than this has found this node paused, with the response perhaps unread. */
 const PAUSE_MS = 50;
+/** A timer checks that this node runs while a ping is this late. */
+const AWAKE_MS = 120;
 const PING = { request: apiVersionsRequest, response: apiVersionsResponse };
 const PING_VERSION = 0;
 
@@ -36,11 +38,11 @@ const PING_VERSION = 0;
  *
  *   responsive -- doubt --> in doubt -- deadline --> silent -- any response --> responsive
  *
- * Owner: SickPeers, until `close`. Errors: none.
+ * Owner: SickPeers, which calls `hangUp` in the end. Errors: none.
  */
 export class Pinger {
   readonly #options: PingerOptions;
-  #state: "responsive" | "in doubt" | "silent" | "closed" = "responsive";
+  #state: "responsive" | "in doubt" | "silent" = "responsive";
   #client: Client | null = null;
   #isPinging = false;
   #pingedMs = -Infinity;
@@ -80,17 +82,42 @@ export class Pinger {
     void this.#ping();
   }
 
+  /**
+   * How much longer than the round trip one ping takes; null without a response. If this node was paused meanwhile, the
+   * result is no more than a busy peer could cause.
+   */
+  async delayMs(): Promise<number | null> {
+    const { clock, lifetime } = this.#options;
+    const client = this.#client;
+    if (client === null) return null;
+    const awakeMs = clock.monotonicMs() + this.#roundTripMs + AWAKE_MS;
+    let wasAwake = false;
+    const cancel = lifetime.after(
+      awakeMs - clock.monotonicMs(),
+      () => (wasAwake = clock.monotonicMs() - awakeMs <= PAUSE_MS),
+    );
+    try {
+      const delayMs = (await this.#exchange(client)) - this.#roundTripMs;
+      return wasAwake ? delayMs : Math.min(delayMs, AWAKE_MS);
+    } catch (error) {
+      if (!(error instanceof ConnectionLost)) throw error;
+      return null;
+    } finally {
+      cancel();
+    }
+  }
+
   /** The peer has responded, here or on another connection. */
   heard(): void {
-    if (this.#state === "closed") return;
     this.#cancelDeadline();
     this.#state = "responsive";
   }
 
-  close(): void {
-    this.#state = "closed";
-    this.#cancelDeadline();
+  /** Ends the connection and any doubt. */
+  hangUp(): void {
+    this.heard();
     this.#client?.close();
+    this.#client = null;
   }
 
   #setDeadline(ms: number): void {
@@ -110,10 +137,11 @@ export class Pinger {
     this.#pingedMs = this.#options.clock.monotonicMs();
     try {
       if (this.#client?.isLost !== false) this.#client = await this.#options.connect();
-      if (this.#state === "closed") return this.#client.close();
-      await this.#exchange(this.#client);
+      const client = this.#client;
+      if (this.#options.lifetime.isStopped) return client.close();
+      await this.#exchange(client);
       // A process that gets the CPU only now and then is running at this moment, so this one measures the network.
-      await this.#exchange(this.#client);
+      await this.#exchange(client);
     } catch (error) {
       if (!(error instanceof ConnectionLost)) throw error;
     } finally {
@@ -121,13 +149,15 @@ export class Pinger {
     }
   }
 
-  async #exchange(client: Client): Promise<void> {
+  async #exchange(client: Client): Promise<number> {
     const { clock, lifetime } = this.#options;
     const sentMs = clock.monotonicMs();
     const cancel = lifetime.after(PING_MS_MAX, () => client.close());
     await client.call(PING, {}, PING_VERSION).finally(cancel);
-    this.#roundTrips = [...this.#roundTrips, clock.monotonicMs() - sentMs].slice(-ROUND_TRIPS_KEPT);
+    const tookMs = clock.monotonicMs() - sentMs;
+    this.#roundTrips = [...this.#roundTrips, tookMs].slice(-ROUND_TRIPS_KEPT);
     this.#roundTripMs = Math.min(...this.#roundTrips);
     this.heard();
+    return tookMs;
   }
 }

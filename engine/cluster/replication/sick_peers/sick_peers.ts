@@ -12,6 +12,7 @@ import type { Client } from "../../client/client.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
 import { AckWatch } from "./ack_watch.ts";
 import { LeaderTraffic } from "./leader_traffic.ts";
+import { LinkExam } from "./link_exam.ts";
 import { Pinger, SETUP_ROUND_TRIPS } from "./pinger.ts";
 
 export interface SickPeersOptions {
@@ -42,6 +43,7 @@ const LATE_QUIET_MS = 250;
  *
  *   AckWatch: late ----------------------------------> this leader commits without the follower
  *             lasting --+--> reports -> controller -> verdicts: probation, and leadership moves
+ *   LinkExam: erratic --+
  *   Pinger:   silent ---'
  *
  * Owner: Replication. Errors: none.
@@ -51,6 +53,7 @@ export class SickPeers implements ReplicaWatch {
   readonly #options: SickPeersOptions;
   readonly #acks: AckWatch;
   readonly #pingers = new Map<number, Pinger>();
+  readonly #links: LinkExam;
   #reports: readonly SickBroker[] = [];
   #verdicts: readonly SickBroker[] = [];
   #avoided: ReadonlyMap<number, Avoidance> = new Map();
@@ -65,7 +68,8 @@ export class SickPeers implements ReplicaWatch {
       isOnProbation: (id) => this.#verdicts.some(({ brokerId }) => brokerId === id),
       onTick: () => this.#ticked(),
     });
-    options.lifetime.onStop(() => this.#pingers.forEach((pinger) => pinger.close()));
+    this.#links = new LinkExam({ ...options, pingers: this.#pingers, onChange: () => this.#update() });
+    options.lifetime.onStop(() => this.#pingers.forEach((pinger) => pinger.hangUp()));
   }
 
   /** What this broker has observed, for its heartbeats. */
@@ -102,14 +106,15 @@ export class SickPeers implements ReplicaWatch {
     if (this.#acks.deposed(partition)) this.#update();
   }
 
-  /** What was observed of a broker ends with its time in service. */
+  /** A restart voids what was observed of a broker. Its distance is kept, because a sick broker would distort it. */
   followBrokers(before: MetadataImage, now: MetadataImage): void {
-    for (const { epoch, fenced, id } of before.brokers.values()) {
+    for (const { endpoints, epoch, fenced, id } of before.brokers.values()) {
       const broker = now.brokers.get(id);
       if (broker?.epoch === epoch && (fenced || !broker.fenced)) continue;
-      this.#acks.paces.get(id)?.reset();
-      this.#pingers.get(id)?.close();
-      this.#pingers.delete(id);
+      if (broker?.epoch !== epoch) this.#acks.paces.get(id)?.reset();
+      this.#links.forget(id);
+      this.#pingers.get(id)?.hangUp();
+      if (!isSameData(broker?.endpoints, endpoints)) this.#pingers.delete(id);
     }
     this.#update();
   }
@@ -127,10 +132,17 @@ export class SickPeers implements ReplicaWatch {
       else if (quietMs !== null && quietMs >= settings.waitMsMax + FETCH_OVERDUE_MS) pinger.doubt(quietMs);
     }
     for (const [id, pinger] of this.#pingers) {
+      if (!isInService(id)) continue;
       if (this.avoidanceOf(id) === Avoidance.LATE || !pinger.isResponsive) pinger.doubt(LATE_QUIET_MS);
       else pinger.measure();
     }
+    const suspectId = this.#links.erraticId ?? this.#unevenFollower(nowMs);
+    if (suspectId !== undefined) this.#links.examine(suspectId);
     this.#ticked();
+  }
+
+  #unevenFollower(nowMs: number): number | undefined {
+    return this.#pingers.keys().find((id) => this.#acks.paces.get(id)?.isUneven(nowMs));
   }
 
   #ticked(): void {
@@ -164,6 +176,13 @@ export class SickPeers implements ReplicaWatch {
       const lateness = pace.lateness(nowMs);
       if (lateness !== "none") avoided.set(id, Avoidance.LATE);
       if (lateness === "lasting") symptoms.set(id, id === nodeId ? Symptom.SLOW_DISK : Symptom.DELAYS_ACKS);
+    }
+    const { erraticId } = this.#links;
+    if (erraticId !== null) {
+      // Over this node's own bad link, every follower looks late.
+      if (erraticId === nodeId) for (const id of symptoms.keys()) if (id !== nodeId) symptoms.delete(id);
+      avoided.set(erraticId, Avoidance.LATE);
+      symptoms.set(erraticId, Math.max(symptoms.get(erraticId) ?? 0, Symptom.ERRATIC));
     }
     for (const [id, { isSilent }] of this.#pingers) if (isSilent) symptoms.set(id, Symptom.SILENT);
     if (avoided.size !== this.#avoided.size || [...avoided].some(([id, each]) => each !== this.#avoided.get(id))) {
