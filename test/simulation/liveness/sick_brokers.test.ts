@@ -52,7 +52,7 @@ test.each([1, 2, 3])("a lossy broker that follows nothing finds the fault in its
   ward.until(() => ward.partitions.every(({ leader }) => leader !== 2), 1_000);
 });
 
-test("a starved broker that was fenced is not taken for a distant one", () => {
+test("a starved broker stays out after it was fenced", () => {
   const { victim, ward } = started();
   victim.freeze(2_000);
   ward.advance(2_000);
