@@ -41,6 +41,7 @@ const REGISTRY_WRITES_ONLY: BatchRefusal = {
 export type Isolation = "uncommitted" | "committed" | "written";
 
 export interface ReplicaWatch extends BrokerWatch {
+  appended(bytes: number): void;
   /** Somebody waits for the records below `endOffset` to be committed. */
   awaited(partition: Partition, endOffset: Offset): void;
 }
@@ -434,7 +435,9 @@ export class Partition {
     const { traffic } = this;
     traffic.batchesIn++;
     traffic.messagesIn += result.lastOffset - result.baseOffset + 1;
-    traffic.bytesIn += totalBytes(records);
+    const bytes = totalBytes(records);
+    traffic.bytesIn += bytes;
+    if (this.#role.kind === "leading") this.#role.options.watch?.appended(bytes);
     this.#appendListener?.(records);
     return result;
   }

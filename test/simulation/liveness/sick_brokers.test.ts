@@ -42,6 +42,17 @@ test("one hiccup costs a follower its place for seconds, and moves no leader", (
   expect(ward.partitions.map(({ leaderEpoch }) => leaderEpoch as number)).toEqual([0, 0, 0, 0, 0, 0]);
 });
 
+test("the same hiccup under heavy traffic costs nothing", () => {
+  const ward = new Ward({ seed: 1, onlyLeader: 1, isApart: true });
+  for (let count = 0; count < 5; count++) {
+    ward.load.burst(1_000_000);
+    ward.advance(70);
+  }
+  ward.node(2).freeze(450);
+  ward.advance(1_000);
+  expect(ward.changes).toEqual([]);
+}, 60_000);
+
 test.each([1, 2, 3])("a lossy broker that follows nothing finds the fault in itself, seed %d", (seed) => {
   const ward = new Ward({ seed, onlyLeader: 2, isApart: true });
   const probes = new Set<string>();

@@ -33,7 +33,7 @@ export interface Debt {
 /** What a stall is compared with. */
 export interface Yardstick {
   readonly othersPeakMs: number;
-  /** Covers the broker's distance, and fetches that wait for more bytes. */
+  /** Covers the broker's distance, the load, and fetches that wait for more bytes. */
   readonly allowanceMs: number;
   /** The controller has found the broker sick, so one short stall is enough. */
   readonly isOnProbation: boolean;
@@ -49,7 +49,6 @@ export interface Yardstick {
  */
 export class Pace implements Progress {
   advancedMs = -Infinity as MonotonicMs;
-  /** The stall in progress, as of the last `observe`. */
   #stallMs = 0;
   #peakMs = 0;
   #earlierPeakMs = 0;
@@ -62,6 +61,11 @@ export class Pace implements Progress {
   lateness(nowMs: number): Lateness {
     if (nowMs - this.#lastLateMs >= LATE_MS) return "none";
     return this.#lastLateMs - this.#firstLateMs >= LASTING_MS ? "lasting" : "late";
+  }
+
+  /** The stall in progress. */
+  get stallMs(): number {
+    return this.#stallMs;
   }
 
   isUneven(nowMs: number): boolean {

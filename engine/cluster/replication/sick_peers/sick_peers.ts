@@ -14,6 +14,7 @@ import { AckWatch } from "./ack_watch.ts";
 import { LeaderTraffic } from "./leader_traffic.ts";
 import { LinkExam } from "./link_exam.ts";
 import { Pinger, SETUP_ROUND_TRIPS } from "./pinger.ts";
+import { WriteLoad } from "./write_load.ts";
 
 export interface SickPeersOptions {
   readonly clock: Clock;
@@ -54,6 +55,7 @@ export class SickPeers implements ReplicaWatch {
   readonly #acks: AckWatch;
   readonly #pingers = new Map<number, Pinger>();
   readonly #links: LinkExam;
+  readonly #load = new WriteLoad();
   #reports: readonly SickBroker[] = [];
   #verdicts: readonly SickBroker[] = [];
   #avoided: ReadonlyMap<number, Avoidance> = new Map();
@@ -97,6 +99,10 @@ export class SickPeers implements ReplicaWatch {
     return this.#avoided.get(brokerId) ?? Avoidance.NONE;
   }
 
+  appended(bytes: number): void {
+    this.#load.add(bytes);
+  }
+
   awaited(partition: Partition, endOffset: Offset): void {
     if (this.#avoided.size > 0) this.#busy.add(partition);
     this.#acks.awaited(partition, endOffset);
@@ -123,6 +129,7 @@ export class SickPeers implements ReplicaWatch {
   check(): void {
     const { clock, isInService, leaderIds, nodeId, settings } = this.#options;
     const nowMs = clock.monotonicMs();
+    this.#load.decay(nowMs);
     for (const id of this.#acks.paces.keys()) if (id !== nodeId && isInService(id)) this.#pingerOf(id);
     for (const id of leaderIds()) {
       if (!isInService(id)) continue;
@@ -133,7 +140,8 @@ export class SickPeers implements ReplicaWatch {
     }
     for (const [id, pinger] of this.#pingers) {
       if (!isInService(id)) continue;
-      if (this.avoidanceOf(id) === Avoidance.LATE || !pinger.isResponsive) pinger.doubt(LATE_QUIET_MS);
+      const isStalled = (this.#acks.paces.get(id)?.stallMs ?? 0) >= LATE_QUIET_MS;
+      if (isStalled || this.avoidanceOf(id) === Avoidance.LATE || !pinger.isResponsive) pinger.doubt(LATE_QUIET_MS);
       else pinger.measure();
     }
     const suspectId = this.#links.erraticId ?? this.#unevenFollower(nowMs);
@@ -154,8 +162,13 @@ export class SickPeers implements ReplicaWatch {
 
   #allowanceMs(brokerId: number): number {
     const { nodeId, settings } = this.#options;
-    if (brokerId === nodeId) return 0;
-    return SETUP_ROUND_TRIPS * this.#pingerOf(brokerId).roundTripMs + (settings.minBytes > 1 ? settings.waitMsMax : 0);
+    const loadMs = this.#load.allowanceMs;
+    if (brokerId === nodeId) return loadMs;
+    return (
+      loadMs +
+      SETUP_ROUND_TRIPS * this.#pingerOf(brokerId).roundTripMs +
+      (settings.minBytes > 1 ? settings.waitMsMax : 0)
+    );
   }
 
   #pingerOf(brokerId: number): Pinger {
