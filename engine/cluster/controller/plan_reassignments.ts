@@ -39,7 +39,7 @@ export function planReassignments(
       const edit =
         replicas === null
           ? cancelled(view, topic, partitionIndex, partition)
-          : started(context, partition, replicas, allowsOtherFactor);
+          : started(context, partition, replicas, allowsOtherFactor, view.rulesOf(topic, partition).canLead);
       drafts.change(view, topic, partitionIndex, edit);
     });
     return "refusal" in planned ? planned.refusal : DONE;
@@ -62,6 +62,7 @@ function started(
   partition: PartitionImage,
   wanted: readonly number[],
   allowsOtherFactor: boolean,
+  canLead: (brokerId: number) => boolean,
 ): PartitionEdit {
   checkAssignment(image, wanted, null);
   const factor = partition.replicas.length - partition.removingReplicas.length;
@@ -69,7 +70,7 @@ function started(
     const text = `The replication factor is changed from ${factor} to ${wanted.length}`;
     throw new Refusal(ErrorCode.INVALID_REPLICATION_FACTOR, text);
   }
-  return startReassignment(partition, wanted);
+  return startReassignment(partition, wanted, canLead);
 }
 
 function cancelled(view: ClusterView, topic: TopicImage, index: number, partition: PartitionImage): PartitionEdit {
@@ -77,7 +78,14 @@ function cancelled(view: ClusterView, topic: TopicImage, index: number, partitio
     throw new Refusal(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, null);
   }
   const { losesRecords, ...before } = revertReassignment(partition);
-  if (losesRecords && view.rulesOf(topic, partition).election !== "unclean") {
+  const { canLead, election } = view.rulesOf(topic, partition);
+  if (!losesRecords && partition.isr.some(canLead) && !before.isr.some(canLead)) {
+    const text =
+      `Unable to revert partition assignment for ${topic.name}:${index} ` +
+      `until broker ${before.isr.join(" or ")} is in service.`;
+    throw new Refusal(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text);
+  }
+  if (losesRecords && election !== "unclean") {
     const text =
       `Unable to revert partition assignment for ${topic.name}:${index} because ` +
       "it would require an unclean leader election.";

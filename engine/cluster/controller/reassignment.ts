@@ -10,12 +10,19 @@ export type Assignment = Pick<PartitionImage, "replicas" | "isr" | "addingReplic
  *   replicas   | wanted: some stay, some are adding | removing |
  *
  * Replicas that an ongoing reassignment is adding are dropped at once if the new target omits them, so naming the old
- * replicas reverts it. They stay only if no other replica has all records.
+ * replicas reverts it. They stay only if no other replica has all records and can lead.
  */
-export function startReassignment(before: PartitionImage, wanted: readonly number[]): Assignment {
+export function startReassignment(
+  before: PartitionImage,
+  wanted: readonly number[],
+  canLead: (brokerId: number) => boolean,
+): Assignment {
   const isGivenUp = (id: number) => before.addingReplicas.includes(id) && !wanted.includes(id);
   // Without an in-sync replica an eligible one leads, or the last leader when the former has lost records.
-  const mayLead = before.isr.length > 0 ? [before.isr] : [before.eligibleLeaderReplicas, before.lastKnownElr];
+  const mayLead =
+    before.isr.length > 0
+      ? [before.isr, before.isr.filter(canLead)]
+      : [before.eligibleLeaderReplicas, before.lastKnownElr];
   const mayGo = !mayLead.some((ids) => ids.length > 0 && ids.every(isGivenUp));
   const [replicas, isr] = mayGo
     ? [before.replicas.filter((id) => !isGivenUp(id)), before.isr.filter((id) => !isGivenUp(id))]

@@ -42,6 +42,17 @@ describe("a reassignment", () => {
     });
   });
 
+  test("keeps new replicas, and cannot be cancelled, while no other one in sync can lead", () => {
+    const brokers = [broker(1, { fenced: true }), broker(2), broker(3), broker(4)];
+    const moving = partition([2, 3, 1], { isr: [1, 2], leader: 2, addingReplicas: [2, 3], removingReplicas: [1] });
+    const image = cluster([moving], { brokers });
+    expect(reassign(image, [[4]]).partition).toMatchObject({ leader: 2, isr: [1, 2], removingReplicas: [1, 2, 3] });
+    expect(reassign(image, [null])).toMatchObject({
+      codes: [ErrorCode.INVALID_REPLICA_ASSIGNMENT],
+      partition: { leader: 2 },
+    });
+  });
+
   test("has the old replicas and the new ones until these are in sync", () => {
     const { codes, partition: moving } = reassign(cluster([partition([1, 2, 3])]), [[4, 5, 3]]);
     expect(codes).toEqual([ErrorCode.NONE]);
