@@ -7,7 +7,7 @@ export interface Accusation extends SickBroker {
 }
 
 export interface Finding extends SickBroker {
-  /** So many peers get no response from it that the fault is not theirs. */
+  /** Several peers get no response from it, and none reports that it is merely slow. */
   readonly isUnreachable: boolean;
 }
 
@@ -29,7 +29,8 @@ export function diagnose(accusations: readonly Accusation[], known: ReadonlySet<
     if (best === undefined || best.weight === 0) return findings;
     const against = open.filter(({ brokerId }) => brokerId === best.id);
     const symptom = Math.max(Symptom.DELAYS_ACKS, ...against.map((each) => each.symptom));
-    findings.push({ brokerId: best.id, symptom, isUnreachable: isUnreachable(against) });
+    const isSilentToAll = against.every((each) => each.symptom === Symptom.SILENT || each.accuserId === best.id);
+    findings.push({ brokerId: best.id, symptom, isUnreachable: isSilentToAll && hasSilenceWitnesses(against) });
     open = open.filter(({ accuserId, brokerId }) => brokerId !== best.id && accuserId !== best.id);
   }
 }
@@ -38,12 +39,14 @@ function weightOf(id: number, accusations: readonly Accusation[], isKnown: boole
   const against = accusations.filter(({ brokerId }) => brokerId === id);
   const accusers = against.map(({ accuserId }) => accuserId);
   if (!isKnown) {
-    return isUnreachable(against) || against.some(({ symptom }) => symptom !== Symptom.SILENT) ? accusers.length : 0;
+    return hasSilenceWitnesses(against) || against.some(({ symptom }) => symptom !== Symptom.SILENT)
+      ? accusers.length
+      : 0;
   }
   const accused = accusations.filter(({ accuserId }) => accuserId === id).map(({ brokerId }) => brokerId);
   return new Set([...accusers, ...accused]).size + 0.5;
 }
 
-function isUnreachable(against: readonly Accusation[]): boolean {
+function hasSilenceWitnesses(against: readonly Accusation[]): boolean {
   return against.filter(({ symptom }) => symptom === Symptom.SILENT).length >= SILENCE_WITNESSES_MIN;
 }

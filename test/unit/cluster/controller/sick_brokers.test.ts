@@ -84,3 +84,7 @@ test("the verdict keeps the symptom that says most, and asks for one fencing", (
   expect(review(1, "1?3 2?3").unreachable).toEqual([]);
   expect(sick.verdicts).toEqual([{ brokerId: 3, symptom: Symptom.SLOW_DISK }]);
 });
+
+test("a broker that still responds to one of its accusers is not fenced", () => {
+  expect(cluster(5).review(0, "1?5 2?5 3>5")).toMatchObject({ sickened: [{ brokerId: 5 }], unreachable: [] });
+});
