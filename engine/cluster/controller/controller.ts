@@ -470,7 +470,8 @@ export class Controller {
       logger.warn("a broker is sick: others take over its partitions", { brokerId, reason: symptomText(symptom) });
     }
     if (settings.sickness === "fence") for (const id of unreachable) this.#fenceSilent(id, nowMs);
-    if (this.sickBrokers.length === 0 || (sickened.length === 0 && this.#handedOverIn === metadata.latest)) return;
+    if (sickened.length + recovered.length > 0) this.#handedOverIn = null;
+    if (this.sickBrokers.length === 0 || this.#handedOverIn === metadata.latest) return;
     const records = planSickHandOvers(this.#view(), this.#health);
     this.#handedOverIn = records.length === 0 ? metadata.latest : null;
     if (records.length > 0) this.#logFailure(this.#append(records));

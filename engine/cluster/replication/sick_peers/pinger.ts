@@ -3,7 +3,7 @@ import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/
 import type { Lifetime } from "../../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Client } from "../../client/client.ts";
-import { ConnectionLost } from "../../client/connection_lost.ts";
+import { isPeerError } from "../../raft/peers.ts";
 
 export interface PingerOptions {
   readonly clock: Clock;
@@ -100,7 +100,7 @@ export class Pinger {
       const delayMs = (await this.#exchange(client)) - this.#roundTripMs;
       return wasAwake ? delayMs : Math.min(delayMs, AWAKE_MS);
     } catch (error) {
-      if (!(error instanceof ConnectionLost)) throw error;
+      if (!isPeerError(error)) throw error;
       return null;
     } finally {
       cancel();
@@ -143,7 +143,7 @@ export class Pinger {
       // A process that gets the CPU only now and then is running at this moment, so this one measures the network.
       await this.#exchange(client);
     } catch (error) {
-      if (!(error instanceof ConnectionLost)) throw error;
+      if (!isPeerError(error)) throw error;
     } finally {
       this.#isPinging = false;
     }
