@@ -79,7 +79,7 @@ export class NodeMetrics {
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
     addCertificates(page, this.#node.gates);
-    addSickBrokers(page, this.#node.member?.sickBrokers ?? []);
+    addSickBrokers(page, this.#node.nodeId, this.#node.member?.sickBrokers ?? []);
     this.addMore(page);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);
@@ -96,8 +96,10 @@ function addCertificates(page: Exposition, gates: readonly ListenerGate[]): void
   }
 }
 
-function addSickBrokers(page: Exposition, sickBrokers: readonly SickBroker[]): void {
+function addSickBrokers(page: Exposition, nodeId: number, sickBrokers: readonly SickBroker[]): void {
   const gauge = page.gauge("millrace_sick_broker", "1 for each broker that this node or the controller finds sick");
+  // Without a series, a healthy cluster would look like one whose metric is not scraped.
+  if (sickBrokers.length === 0) gauge.add(0, { broker: String(nodeId), symptom: "none" });
   for (const { brokerId, symptom } of sickBrokers)
     gauge.add(1, { broker: String(brokerId), symptom: symptomLabel(symptom) });
 }

@@ -34,7 +34,7 @@ const ALERT_CASES: Record<string, [series: string, quiet: string, firing: string
   OfflinePartitions: ["kafka_controller_kafkacontroller_offlinepartitionscount{}", "0+0x70", "2+0x70"],
   UnderMinIsr: ["kafka_server_replicamanager_underminisrpartitioncount{}", "0+0x70", "2+0x70"],
   UnderReplicated: ["kafka_server_replicamanager_underreplicatedpartitions{}", "0+0x65 2+0x5", "2+0x70"],
-  SickBroker: ['millrace_sick_broker{broker="3",symptom="slow_disk"}', "0+0x70", "1+0x70"],
+  SickBroker: ["millrace_sick_broker{}", "0+0x70", "1+0x70"],
   UncleanElection: ["kafka_controller_controllerstats_uncleanleaderelections_total{}", "1+0x70", "0+0x65 1+0x5"],
   DiskFailed: ["millrace_disk_failed{}", "0+0x70", "1+0x70"],
   DiskFillsUp: ["millrace_disk_free_bytes{}", "9000-1x70", "9000-50x70"],
