@@ -1,6 +1,6 @@
 import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
-import { SICKNESS_ADVICE, symptomText } from "../../core/model/sickness.ts";
+import { SICKNESS_ADVICE, majorityOf, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import { HostSharing } from "./host_sharing.ts";
 import type { HostedBroker } from "./host_sharing.ts";
@@ -78,7 +78,7 @@ function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Genera
   }
   const { voters } = quorum;
   const silent = voters.filter(({ isFollowing }) => !isFollowing).map(({ id }) => id);
-  const majority = Math.floor(voters.length / 2) + 1;
+  const majority = majorityOf(voters.length);
   const sparesLeft = voters.length - silent.length - majority;
   if (silent.length > 0) {
     const after = sparesLeft > 0 ? "" : ", and the cluster cannot be changed when another one stops";
@@ -187,7 +187,7 @@ function* hostRisks({ brokers, partitions, quorum }: ClusterState): Generator<Ri
     yield { kind: "at risk", what, advice: "add or undrain a broker on another machine, and rebalance" };
   }
   const voters = quorum?.voters.map(({ id }) => id) ?? [];
-  if (!sharing.isFragile(voters, Math.floor(voters.length / 2) + 1)) return;
+  if (!sharing.isFragile(voters, majorityOf(voters.length))) return;
   const what = `controllers ${distinct(sharing.largestGroup(voters)).join(", ")} share a host that the quorum needs`;
   yield { kind: "at risk", what, advice: 'move one: see "Several brokers on a machine" in docs/operate/sizing.md' };
 }
