@@ -138,7 +138,12 @@ fuzz("OAUTHBEARER lets in by what was signed alone", async (chance) => {
   const right = `n,a=alice,\x01host=h\x01auth=Bearer ${token}\x01\x01`;
   const message = changed(chance, right);
   const exchange = new OauthExchange(keys, RULES, new SystemClock());
-  if ((await exchange.take(message)).kind === "done") return expect(message.toString()).toContain(token.slice(0, -1));
+  if ((await exchange.take(message)).kind === "done") {
+    // The broker accepts both base64 alphabets, as Kafka does, so one signature has several spellings.
+    const signed = token.slice(0, token.lastIndexOf(".") + 1);
+    const signatureIn = (text: string) => Buffer.from(text.split(signed)[1]?.split("\x01")[0] ?? "", "base64url");
+    return expect(signatureIn(message.toString())).toEqual(signatureIn(token));
+  }
   expect(message.toString()).not.toBe(right);
   expect((await exchange.take(Buffer.from(right))).kind).toBe("failed");
 });
