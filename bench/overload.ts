@@ -81,8 +81,11 @@ async function measure({ heavy, light, trio }: Side, producers: number, seconds:
   );
   const tookMs = performance.now() - beganMs;
   await probe.stdin.end();
-  const { metadataMs, produceMs, shrunk } = (await new Response(probe.stdout).json()) as Probed;
-  if (tally.acknowledged < tally.sent) console.error(trio.nodes[0]!.log.slice(-2000));
+  const { metadataMs, moved, produceMs, refused, shrunk } = (await new Response(probe.stdout).json()) as Probed;
+  if (tally.acknowledged < tally.sent || shrunk + moved + refused > 0) {
+    for (const { id, log } of trio.nodes)
+      console.error(`node ${id}:`, log.match(/^\S+ (warn|error) .*/gm)?.slice(-20));
+  }
   await trio.makeWhole();
   return {
     side: trio.name,
@@ -91,6 +94,7 @@ async function measure({ heavy, light, trio }: Side, producers: number, seconds:
     acknowledged: tally.acknowledged,
     closed: tally.closed,
     isrShrinks: shrunk,
+    leaderChanges: moved,
     mibPerSecond: Math.round((tally.acknowledged * 1000) / tookMs),
     metadataP99Ms: Math.round(metadataMs),
     lightP99Ms: Math.round(produceMs),

@@ -9,12 +9,17 @@ export interface Probed {
   readonly produceMs: number;
   /** Partitions that were seen with an incomplete ISR. */
   readonly shrunk: number;
+  /** Partitions that were seen with another leader than their preferred one. */
+  readonly moved: number;
+  /** Requests of the light producer that got an error. */
+  readonly refused: number;
 }
 
 const PAUSE_MS = 10;
 const [port, name] = process.argv.slice(2) as [string, string];
 const [asker, producer] = [await connect(Number(port)), await connect(Number(port))];
-const shrunk = new Set<string | null>();
+const [shrunk, moved] = [new Set<string | null>(), new Set<string | null>()];
+let refused = 0;
 const over = new AbortController();
 void Bun.stdin.text().then(() => over.abort());
 
@@ -31,19 +36,21 @@ async function p99(request: () => Promise<void>): Promise<number> {
 
 async function askMetadata(): Promise<void> {
   const { topics } = await asker.call({ request: metadataRequest, response: metadataResponse }, { topics: null });
-  for (const topic of topics) if (topic.partitions.some(({ isrNodes }) => isrNodes.length < 3)) shrunk.add(topic.name);
+  for (const topic of topics) {
+    if (topic.partitions.some(({ isrNodes }) => isrNodes.length < 3)) shrunk.add(topic.name);
+    if (topic.partitions.some(({ leaderId, replicaNodes }) => leaderId !== replicaNodes[0])) moved.add(topic.name);
+  }
 }
 
 async function produceOne(): Promise<void> {
   const topicData = [{ name, partitionData: [{ index: 0, records: batchOf(["light"]) }] }];
   const request = { acks: -1, timeoutMs: 30_000, topicData };
   const { responses } = await producer.call({ request: produceRequest, response: produceResponse }, request, 9);
-  const { errorCode } = responses[0]!.partitionResponses[0]!;
-  if (errorCode !== 0) console.error(`the light producer got error ${errorCode}`);
+  if (responses[0]!.partitionResponses[0]!.errorCode !== 0) refused++;
 }
 
 await Promise.all([askMetadata(), produceOne()]);
 process.send!("ready");
 const [metadataMs, produceMs] = await Promise.all([p99(askMetadata), p99(produceOne)]);
-console.log(JSON.stringify({ metadataMs, produceMs, shrunk: shrunk.size } satisfies Probed));
+console.log(JSON.stringify({ metadataMs, produceMs, shrunk: shrunk.size, moved: moved.size, refused } satisfies Probed));
 process.exit(0);

@@ -77,6 +77,8 @@ export interface Disk {
   /** Survives renames and reboots, and differs for a copy of the file. Null: there is nothing. */
   identityOf(path: string): string | null;
   identityLater(path: string): Promise<string | null>;
+  /** The same for all paths of one file system. Null or absent: unknown. */
+  fileSystemOf?(path: string): number | null;
   /** Parents must exist; a directory that is there already is left as it is. */
   makeDirectory(path: string): void;
   makeDirectorySoon(path: string): Soon<void>;

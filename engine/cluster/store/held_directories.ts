@@ -42,6 +42,7 @@ export function holdAll(options: Holding): Held {
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
   const others: MemberDirectory[] = [];
   const leftOut: LeftOut[] = [];
+  const watched = [watchedOf(environment, first.dir)];
   try {
     for (const { dir: path, disk } of holding.others ?? []) {
       const { clusterId, nodeId } = first.meta ?? firstMeta(others) ?? holding.expected;
@@ -53,6 +54,7 @@ export function holdAll(options: Holding): Held {
         }
         const held = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } }, nodeDirs);
         others.push({ directory: held.directory, disk });
+        watched.push(watchedOf(held.environment, dir));
         places.push({ dir, disk });
       } catch (error) {
         const reason = whyUnusable(disk, path, error);
@@ -62,6 +64,7 @@ export function holdAll(options: Holding): Held {
         places.push({ dir: path, disk });
       }
     }
+    linkStallWatches(watched);
     refuseMisplaced(first.dir, places.slice(1));
     if (holding.expected.mayAdopt !== true) refuseNewFirst(first, others);
     const members = [{ directory: first, disk: holding.disk }, ...others];
@@ -71,6 +74,23 @@ export function holdAll(options: Holding): Held {
   } catch (error) {
     abandonAll([first, ...others.map((other) => other.directory)], true);
     throw error;
+  }
+}
+
+interface Watched {
+  readonly environment: LogEnvironment;
+  readonly fileSystem: number | null;
+}
+
+function watchedOf(environment: LogEnvironment, dir: string): Watched {
+  return { environment, fileSystem: environment.disk.fileSystemOf?.(dir) ?? null };
+}
+
+function linkStallWatches(all: readonly Watched[]): void {
+  for (const { environment, fileSystem } of all) {
+    if (fileSystem === null) continue;
+    const others = all.filter((other) => other.environment !== environment && other.fileSystem === fileSystem);
+    environment.stall.sharesFileSystemWith(others.map((other) => other.environment.disk));
   }
 }
 

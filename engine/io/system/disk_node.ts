@@ -180,6 +180,10 @@ export class NodeDisk implements Disk {
     return stats && identityFrom(stats);
   }
 
+  fileSystemOf(path: string): number | null {
+    return this.#stat(path)?.dev ?? null;
+  }
+
   async identityLater(path: string): Promise<string | null> {
     try {
       return identityFrom(await fs.promises.stat(path));

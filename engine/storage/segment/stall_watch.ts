@@ -12,7 +12,8 @@ const TIMEOUTS_MAX = 6;
 /**
  * Notices when an fsync or write in a data directory does not return. Nothing fails because of it: it may
  * still succeed, and the stall is over when it does. A busy disk is given longer, because moving its leaders
- * would only move the load: one that completes other fsyncs, or has much to write.
+ * would only move the load: one that completes other fsyncs, or has much to write. Directories on one file
+ * system count together for that, because an fsync in a quiet one waits behind the writes of a busy one.
  *
  * Owner: the LogEnvironment of the directory; the LogDirectory starts and stops it.
  */
@@ -20,6 +21,8 @@ export class StallWatch {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
+  /** This directory's disk, and those of the node's other directories on its file system. */
+  #sharers: readonly Disk[];
   #reason: string | null = null;
   #cancel: Cancel | null = null;
   #syncedBytes = 0;
@@ -28,6 +31,7 @@ export class StallWatch {
   constructor(disk: Disk, clock: Clock) {
     this.#disk = disk;
     this.#clock = clock;
+    this.#sharers = [disk];
   }
 
   get isStalled(): boolean {
@@ -37,6 +41,10 @@ export class StallWatch {
   /** Null while the disk is not stalled. */
   get reason(): string | null {
     return this.#reason;
+  }
+
+  sharesFileSystemWith(others: readonly Disk[]): void {
+    this.#sharers = [this.#disk, ...others];
   }
 
   start(dir: string, timeoutMs: number, logger: Logger): void {
@@ -52,15 +60,19 @@ export class StallWatch {
   }
 
   #check(checkMs: number): boolean {
-    const { pendingSyncs } = this.#disk;
-    const age = pendingSyncs.check();
-    const isSilent = age > 0 && pendingSyncs.syncedBytes === this.#syncedBytes;
+    const age = this.#disk.pendingSyncs.check();
+    const syncedBytes = this.#total("syncedBytes");
+    const isSilent = age > 0 && syncedBytes === this.#syncedBytes;
     this.#silentChecks = isSilent ? this.#silentChecks + 1 : 0;
-    this.#syncedBytes = pendingSyncs.syncedBytes;
+    this.#syncedBytes = syncedBytes;
     if (age < CHECKS_PER_TIMEOUT) return false;
     if (this.isStalled || age >= TIMEOUTS_MAX * CHECKS_PER_TIMEOUT) return true;
-    const neededChecks = pendingSyncs.pendingBytes / BYTES_PER_MS_MIN / checkMs;
+    const neededChecks = this.#total("pendingBytes") / BYTES_PER_MS_MIN / checkMs;
     return this.#silentChecks >= Math.max(CHECKS_PER_TIMEOUT, neededChecks);
+  }
+
+  #total(count: "pendingBytes" | "syncedBytes"): number {
+    return this.#sharers.reduce((sum, { pendingSyncs }) => sum + pendingSyncs[count], 0);
   }
 
   stop(): void {
