@@ -6,7 +6,7 @@ import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { PartitionFeed } from "./partition_feed.ts";
-import type { FeedOwner, FrameEntry, WindowShare } from "./partition_feed.ts";
+import type { FeedOwner, FrameEntry } from "./partition_feed.ts";
 import { TransitWindow } from "./transit_window.ts";
 
 export type StreamRequest = ValueOf<typeof replicaStreamRequest>;
@@ -23,28 +23,28 @@ export interface LeaderStreamOptions {
   readonly findPartition: (topicId: Uuid, index: number) => Partition | undefined;
   /** A new high watermark or log start offset waits this long for records of its partition, and as long for a frame. */
   readonly offsetsDelayMs: number;
-  /** Asks for one call of `takeFrames`, as soon as the connection can send. */
+  /** Asks for one call of `takeFrame`, as soon as the connection can send. */
   readonly onReady: () => void;
   /** The owner must close the connection. */
   readonly onOverrun: () => void;
 }
 
-/** A partition with no more than this unacknowledged is light, and overtakes the others. */
-const LIGHT_BYTES_MAX = 128 * 1024;
 /** A frame takes no more entries once it has this size, because a follower processes only whole frames. */
 const FRAME_BYTES = 512 * 1024;
+/** A receipt costs both nodes a request, which only a frame that can hold up others is worth. */
+const RECEIPT_BYTES_MIN = 128 * 1024;
 /** This exceeds any follower's partition count, so only a follower that reads no frames reaches it. */
 const UNSENT_DETACHES_MAX = 1 << 18;
 
 /**
  * LeaderStream: plans the frames for one follower.
  *
- *   partition moves -> changed -- light --> the next frame
- *                              `-> backlog -- in turns, within the transit window --> bulk frames
+ *   partition moves -> changed -- offsets alone --> the next frame
+ *                              `-> backlog -- in turns, while both windows are open --> frames
  *
  * Invariants:
  *  S1  an ack counts only for the leadership in which its handle was attached, and only for what was sent
- *  S2  each share of the window is exceeded by one range at most
+ *  S2  the window is exceeded by one range at most
  *  S3  a partition has one handle at most, and the memory of a stream is bounded whatever the follower sends
  *
  * Owner: the follower's connection. Errors: none; any surprise detaches the partition, and the follower fetches it.
@@ -53,11 +53,9 @@ export class LeaderStream implements FeedOwner {
   readonly brokerId: number;
   readonly brokerEpoch: number;
   heardAtMs = -Infinity as MonotonicMs;
+  freeBytes: number;
   readonly #options: LeaderStreamOptions;
   readonly #rangeBytesMax: number;
-  /** The shares are separate, so that neither kind of partition can starve the other. */
-  readonly #light: WindowShare;
-  readonly #bulk: WindowShare;
   readonly #transit: TransitWindow;
   readonly #feeds = new Map<number, PartitionFeed>();
   readonly #byPartition = new Map<Partition, PartitionFeed>();
@@ -75,9 +73,8 @@ export class LeaderStream implements FeedOwner {
     this.brokerEpoch = first.replicaEpoch;
     this.#options = options;
     this.#rangeBytesMax = Math.min(first.partitionMaxBytes, windowBytes, FRAME_BYTES);
-    this.#light = { freeBytes: Math.floor(windowBytes / 4) };
-    this.#bulk = { freeBytes: windowBytes - this.#light.freeBytes };
-    this.#transit = new TransitWindow(this.#bulk.freeBytes);
+    this.freeBytes = windowBytes;
+    this.#transit = new TransitWindow(windowBytes);
   }
 
   receive({ acks, attached, detached, receipts }: StreamRequest): void {
@@ -92,7 +89,7 @@ export class LeaderStream implements FeedOwner {
     }
     for (const handle of detached) this.#remove(handle);
     if (this.#detached.length > UNSENT_DETACHES_MAX) return this.#options.onOverrun(); // S3
-    if (this.#maySendBulk) this.#ready();
+    if (this.#maySendRecords) this.#ready();
   }
 
   moved(feed: PartitionFeed): void {
@@ -106,18 +103,18 @@ export class LeaderStream implements FeedOwner {
     }
   }
 
-  /** The caller must send them all, in order. */
-  takeFrames(): PlannedFrame[] {
-    const frames: PlannedFrame[] = [];
-    const entries = this.#takeLight();
-    if (entries.length > 0 || this.#detached.length > 0) {
-      frames.push({ wantsReceipt: false, entries, detached: this.#detached });
-      this.#detached = [];
-    }
-    if (this.#maySendBulk) frames.push({ wantsReceipt: true, entries: this.#takeBulk(), detached: [] });
+  /** The caller must send it. Null: there is nothing to send. */
+  takeFrame(): PlannedFrame | null {
+    const entries: FrameEntry[] = [];
+    this.#sortChanged(entries);
+    const bytes = this.#maySendRecords ? this.#takeRecords(entries) : 0;
+    const wantsReceipt = bytes >= RECEIPT_BYTES_MIN;
+    if (wantsReceipt) this.#transit.sent(bytes, this.#options.clock.monotonicMs());
+    const detached = this.#detached;
+    this.#detached = [];
     this.#isReady = false;
-    if (this.#changed.length > 0 || this.#detached.length > 0 || this.#maySendBulk) this.#ready();
-    return frames;
+    if (this.#maySendRecords) this.#ready();
+    return entries.length > 0 || detached.length > 0 ? { wantsReceipt, entries, detached } : null;
   }
 
   close(): void {
@@ -125,8 +122,8 @@ export class LeaderStream implements FeedOwner {
     for (const handle of this.#feeds.keys()) this.#remove(handle);
   }
 
-  get #maySendBulk(): boolean {
-    return this.#backlog.size > 0 && this.#bulk.freeBytes > 0 && this.#transit.isOpen;
+  get #maySendRecords(): boolean {
+    return this.#backlog.size > 0 && this.freeBytes > 0 && this.#transit.isOpen;
   }
 
   #change(feed: PartitionFeed): void {
@@ -154,37 +151,20 @@ export class LeaderStream implements FeedOwner {
     this.#options.onReady();
   }
 
-  #takeLight(): FrameEntry[] {
-    const entries: FrameEntry[] = [];
-    let bytes = 0;
-    let taken = 0;
-    // A detach may replace `#changed` with a shorter list.
+  #sortChanged(entries: FrameEntry[]): void {
     const changed = this.#changed;
-    while (taken < changed.length && bytes < FRAME_BYTES) {
-      const feed = changed[taken++]!;
+    this.#changed = [];
+    for (const feed of changed) {
       feed.isChanged = false;
       if (!feed.isOpen) continue;
-      if (!feed.isValid) {
-        this.#detach(feed.handle);
-        continue;
-      }
-      const roomBytes = Math.min(LIGHT_BYTES_MAX - feed.unackedBytes, this.#light.freeBytes);
-      const mayBeLight = roomBytes > 0 && feed.hasRecords && !this.#backlog.has(feed);
-      const range = mayBeLight ? feed.nextRange(this.#rangeBytesMax) : null;
-      if (range !== null && range.length <= roomBytes) {
-        entries.push(feed.send(range, this.#light));
-        bytes += range.length;
-      } else if (feed.hasNewOffsets) {
-        entries.push(feed.send(null, this.#light));
-      }
-      if (feed.hasRecords) this.#backlog.add(feed);
+      if (!feed.isValid) this.#detach(feed.handle);
+      else if (feed.hasRecords) this.#backlog.add(feed);
+      else if (feed.hasNewOffsets) entries.push(feed.send(null));
     }
-    this.#changed = changed.slice(taken);
-    return entries;
   }
 
-  #takeBulk(): FrameEntry[] {
-    const entries: FrameEntry[] = [];
+  /** Returns their size. */
+  #takeRecords(entries: FrameEntry[]): number {
     let bytes = 0;
     for (const feed of this.#backlog) {
       const range = feed.isValid ? feed.nextRange(this.#rangeBytesMax) : null;
@@ -192,15 +172,14 @@ export class LeaderStream implements FeedOwner {
         this.#detach(feed.handle);
         continue;
       }
-      entries.push(feed.send(range, this.#bulk));
+      entries.push(feed.send(range));
       bytes += range.length;
       this.#backlog.delete(feed);
       if (feed.hasRecords) this.#backlog.add(feed);
-      if (bytes >= FRAME_BYTES || this.#bulk.freeBytes <= 0) break; // S2
+      if (bytes >= FRAME_BYTES || this.freeBytes <= 0) break; // S2
     }
-    if (this.#bulk.freeBytes <= 0) probe("stream window is full");
-    this.#transit.sent(bytes, this.#options.clock.monotonicMs());
-    return entries;
+    if (this.freeBytes <= 0) probe("stream window is full");
+    return bytes;
   }
 
   #attach(attachment: Attachment): void {

@@ -6,11 +6,6 @@ import type { FetchSource, Leadership } from "../../../storage/partition/leaders
 import type { Partition, PartitionWaiter } from "../../../storage/partition/partition.ts";
 import { PendingRead } from "../../../storage/segment/pending_read.ts";
 
-/** A part of the follower's window. Bytes count from when they are sent until they are durable there. */
-export interface WindowShare {
-  freeBytes: number;
-}
-
 export interface FrameEntry {
   readonly handle: number;
   readonly partition: Partition;
@@ -23,6 +18,8 @@ export interface FeedOwner {
   readonly brokerId: number;
   readonly brokerEpoch: number;
   readonly heardAtMs: MonotonicMs;
+  /** What is left of the follower's window. Bytes count from when they are sent until they are durable there. */
+  freeBytes: number;
   moved(feed: PartitionFeed): void;
 }
 
@@ -36,9 +33,8 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   readonly #owner: FeedOwner;
   /** A new epoch or a replaced log brings a new one. */
   readonly #leadership: Leadership;
-  readonly #unacked: { readonly range: BatchRange; readonly share: WindowShare }[] = [];
+  readonly #unacked: BatchRange[] = [];
   #stopWatching: Cancel | null;
-  #unackedBytes = 0;
   #sentOffset: Offset;
   #sentRange: BatchRange | null = null;
   #sentHighWatermark = -1;
@@ -73,10 +69,6 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
     return this.#sentOffset;
   }
 
-  get unackedBytes(): number {
-    return this.#unackedBytes;
-  }
-
   /** Only written records count, because the log assigns the offsets of a failed write again in the same epoch. */
   get hasRecords(): boolean {
     return this.#sentOffset < this.partition.log.writtenOffset;
@@ -101,16 +93,15 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
     }
   }
 
-  send(range: BatchRange | null, share: WindowShare): FrameEntry {
+  send(range: BatchRange | null): FrameEntry {
     const { partition } = this;
     const highWatermark = (this.#sentHighWatermark = partition.highWatermark);
     const logStartOffset = (this.#sentLogStart = partition.log.logStartOffset);
     if (range !== null) {
       this.#sentRange = range;
       this.#sentOffset = range.endOffset;
-      this.#unacked.push({ range, share });
-      this.#unackedBytes += range.length;
-      share.freeBytes -= range.length;
+      this.#unacked.push(range);
+      this.#owner.freeBytes -= range.length;
     }
     return { handle: this.handle, partition, highWatermark, logStartOffset, range };
   }
@@ -128,10 +119,8 @@ export class PartitionFeed implements FetchSource, PartitionWaiter {
   }
 
   #release(upTo: Offset): void {
-    while (this.#unacked.length > 0 && this.#unacked[0]!.range.endOffset <= upTo) {
-      const { range, share } = this.#unacked.shift()!;
-      this.#unackedBytes -= range.length;
-      share.freeBytes += range.length;
+    while (this.#unacked.length > 0 && this.#unacked[0]!.endOffset <= upTo) {
+      this.#owner.freeBytes += this.#unacked.shift()!.length;
     }
   }
 }

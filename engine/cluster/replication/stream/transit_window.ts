@@ -5,7 +5,7 @@ const SLACK_MS = 10;
 const BASE_DELAY_AGE_MS = 10_000;
 
 /**
- * Limits the bulk frames between a leader and a follower to what keeps the link busy. More would only queue in socket
+ * Limits the large frames between a leader and a follower to what keeps the link busy. More would only queue in socket
  * buffers, ahead of the records of light partitions. As in TCP Vegas, the window grows until the delay does.
  */
 export class TransitWindow {

@@ -80,7 +80,8 @@ class FramePush extends Call implements Reply {
   }
 
   writeBody(writer: Writer): void {
-    for (const frame of this.#stream.takeFrames()) this.#writeFrame(writer, frame);
+    const frame = this.#stream.takeFrame();
+    if (frame !== null) this.#writeFrame(writer, frame);
   }
 
   #writeFrame(writer: Writer, { detached, entries: planned, wantsReceipt }: PlannedFrame): void {

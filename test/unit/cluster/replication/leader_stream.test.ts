@@ -22,7 +22,7 @@ test.each([
   });
   for (let round = 0; round < 3; round++) {
     stream.receive(request);
-    if (reads) stream.takeFrames();
+    if (reads) stream.takeFrame();
   }
   expect(overruns).toBe(expected);
 });
