@@ -83,8 +83,7 @@ async function measure({ heavy, light, trio }: Side, producers: number, seconds:
   await probe.stdin.end();
   const { metadataMs, moved, produceMs, refused, shrunk } = (await new Response(probe.stdout).json()) as Probed;
   if (tally.acknowledged < tally.sent || shrunk + moved + refused > 0) {
-    for (const { id, log } of trio.nodes)
-      console.error(`node ${id}:`, log.match(/^\S+ (warn|error) .*/gm)?.slice(-20));
+    for (const { id, log } of trio.nodes) console.error(`node ${id}:`, log.match(/^\S+ (warn|error) .*/gm)?.slice(-20));
   }
   await trio.makeWhole();
   return {

@@ -84,6 +84,7 @@ try {
   console.error(error);
 }
 
+for (const { disturbances, name } of sides) for (const line of disturbances) print(`${name}: ${line}`);
 print(`${LEGEND}\n${machineLine(machine)}`);
 if (options.isJson) {
   const about = sides.map(({ name, properties }, at) => ({ name, properties, warmUp: warmUps[at] }));

@@ -52,5 +52,7 @@ async function produceOne(): Promise<void> {
 await Promise.all([askMetadata(), produceOne()]);
 process.send!("ready");
 const [metadataMs, produceMs] = await Promise.all([p99(askMetadata), p99(produceOne)]);
-console.log(JSON.stringify({ metadataMs, produceMs, shrunk: shrunk.size, moved: moved.size, refused } satisfies Probed));
+console.log(
+  JSON.stringify({ metadataMs, produceMs, shrunk: shrunk.size, moved: moved.size, refused } satisfies Probed),
+);
 process.exit(0);

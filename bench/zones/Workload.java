@@ -26,6 +26,7 @@ public class Workload {
   private final Map<String, Object> properties = new HashMap<>();
   private final List<Thread> threads = new ArrayList<>();
   private final Latencies acks = new Latencies();
+  private final Latencies lightAcks = new Latencies();
   private final Latencies arrivals = new Latencies();
   private final AtomicInteger errors = new AtomicInteger();
   private final CountDownLatch firstAck = new CountDownLatch(1);
@@ -71,6 +72,11 @@ public class Workload {
     return settings.containsKey(name) ? Integer.parseInt(settings.get(name)) : fallback;
   }
 
+  /** A light producer has the first half of the partitions to itself, and the latency is its own. */
+  private boolean hasLight() {
+    return settings.containsKey("light");
+  }
+
   private void start() throws Exception {
     for (int count = 0; count < number("consumers", 0); count++) {
       int index = count;
@@ -80,6 +86,7 @@ public class Workload {
       int index = count;
       threads.add(new Thread(() -> produce(index)));
     }
+    if (hasLight()) threads.add(new Thread(this::produceLightly));
     connected = new CountDownLatch(threads.size());
     threads.forEach(Thread::start);
     if (!connected.await(WAIT_MS_MAX, TimeUnit.MILLISECONDS)) throw new TimeoutException("connecting");
@@ -100,7 +107,7 @@ public class Workload {
       if (thread.isAlive()) throw new TimeoutException("closing a client");
     }
     return "{\"recordsPerSecond\":" + acks.count / seconds + ",\"errors\":" + errors
-        + acks.jsonFields("ack") + arrivals.jsonFields("endToEnd") + "}";
+        + (hasLight() ? lightAcks : acks).jsonFields("ack") + arrivals.jsonFields("endToEnd") + "}";
   }
 
   private void consume(int index) {
@@ -142,10 +149,29 @@ public class Workload {
     producer.close(Duration.ofMillis(100));
   }
 
-  private void acknowledged(long sentAt, Exception error) {
+  private void produceLightly() {
+    var config = new HashMap<>(properties);
+    config.put("linger.ms", "0");
+    config.put("batch.size", "16384");
+    var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+    producer.partitionsFor(settings.get("topic"));
+    connected.countDown();
+    long beganAt = System.nanoTime();
+    for (int count = 0; running; count++) {
+      long dueAt = beganAt + count * 1_000_000_000L / number("light", 0);
+      while (dueAt > System.nanoTime()) LockSupport.parkNanos(dueAt - System.nanoTime());
+      int partition = count % (number("partitions", 1) / 2);
+      producer.send(
+          new ProducerRecord<>(settings.get("topic"), partition, null, new byte[100]),
+          (metadata, error) -> acknowledged(lightAcks, dueAt, error));
+    }
+    producer.close(Duration.ofMillis(100));
+  }
+
+  private void acknowledged(Latencies latencies, long sentAt, Exception error) {
     if (!running) return;
     if (error != null) errors.incrementAndGet();
-    else if (measuring) acks.addSince(sentAt);
+    else if (measuring) latencies.addSince(sentAt);
     else firstAck.countDown();
   }
 
@@ -170,6 +196,7 @@ public class Workload {
     private final boolean keyed = settings.containsKey("keys");
     private final byte[] value = new byte[number("size", 1024)];
     private final boolean compressed = properties.containsKey("compression.type");
+    private final int firstPartition = hasLight() ? number("partitions", 1) / 2 : 0;
     private final long gapNanos;
     private long dueAt;
 
@@ -186,7 +213,9 @@ public class Workload {
       if (compressed) System.arraycopy(EVENTS, random.nextInt(EVENTS.length - value.length), value, 0, value.length);
       ByteBuffer.wrap(value).putLong(sentAt);
       byte[] key = keyed ? ByteBuffer.allocate(Long.BYTES).putLong(random.nextLong()).array() : null;
-      producer.send(new ProducerRecord<>(topic, key, value), (metadata, error) -> acknowledged(sentAt, error));
+      Integer partition = firstPartition == 0 ? null : firstPartition + random.nextInt(firstPartition);
+      producer.send(
+          new ProducerRecord<>(topic, partition, key, value), (metadata, error) -> acknowledged(acks, sentAt, error));
     }
 
     private long awaitTurn() {

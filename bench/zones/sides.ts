@@ -111,6 +111,11 @@ export class Side {
     return isTls ? this.#trio.tlsPorts : this.#trio.nodes.map(({ port }) => port);
   }
 
+  /** What Millrace's nodes have logged about sick brokers and shrunken ISRs. */
+  get disturbances(): string[] {
+    return this.#trio.nodes.flatMap(({ log }) => log.match(/^.*(?: sick |replicas are out of sync).*/gm) ?? []);
+  }
+
   async start(): Promise<void> {
     await this.#trio.makeWhole();
     const machine = new SystemMachineWatch();
