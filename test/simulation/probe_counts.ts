@@ -43,6 +43,7 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   "Raft log truncated or replaced": SHORT,
   "a replica delays acks": SHORT,
   "a peer is silent": SHORT,
+  "a leader learns of its successor from a follower": SHORT,
   // Only the liveness mode has packet loss, and its test requires this probe.
   "a link loses packets": Infinity,
   "a sick quorum leader is challenged": FULL,

@@ -3,6 +3,7 @@ import { ConnectionLost } from "../client/connection_lost.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { Cancel } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
+import type { Successor } from "../../storage/partition/partition.ts";
 import type { FollowedPartition } from "./followed_partition.ts";
 import type { Mode, ModeEvent } from "./partition_mode.ts";
 import { PartitionProgress } from "./partition_progress.ts";
@@ -14,6 +15,8 @@ import { StreamLane } from "./stream/stream_lane.ts";
 
 /** A standstill has no event, so only a timer can log it. */
 const LOG_CHECK_MS = 10_000;
+/** A sick leader gets this long to read an announcement before its stream may be closed. */
+const LINGER_MS = 5_000;
 
 /** One connection to the leader, with the partitions that it serves. */
 interface Lane {
@@ -49,6 +52,7 @@ export class FetchLanes {
   readonly #progress = new Map<FollowedPartition, PartitionProgress>();
   readonly #stopChecks: Cancel;
   #loggedCauses: ReadonlySet<string> = new Set();
+  #announcedMs = -Infinity;
 
   constructor(options: FetcherOptions) {
     const { clock, settings } = options;
@@ -78,6 +82,19 @@ export class FetchLanes {
   follow(partition: FollowedPartition): void {
     this.#progress.set(partition, new PartitionProgress(partition, this.#context));
     this.#lanes.fetching.follow(partition);
+  }
+
+  /** Tells the leader who has replaced it, if the partition is streamed. Others have no producer waiting. */
+  announce(partition: FollowedPartition, successor: Successor): void {
+    const mode = this.#progress.get(partition)?.mode;
+    if (mode !== "streaming light" && mode !== "streaming heavy") return;
+    this.#lanes[mode].announce(partition, successor);
+    this.#announcedMs = this.#options.clock.monotonicMs();
+  }
+
+  /** How much longer the connections are needed, even without partitions. */
+  get lingerMs(): number {
+    return Math.ceil(this.#announcedMs + LINGER_MS - this.#options.clock.monotonicMs());
   }
 
   forget(partition: FollowedPartition): void {

@@ -6,6 +6,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { CopyRate } from "../metadata/configs/copy_rate.ts";
 import type { ThrottledNode } from "../metadata/configs/copy_rate.ts";
+import type { PartitionImage } from "../metadata/image.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 import { Follower } from "./follower.ts";
 import type { LogTruncator } from "./follower.ts";
@@ -91,9 +92,13 @@ export class Replication {
     this.#isrs.lookAtAll();
   }
 
-  follow(partition: Partition, leaderId: number, isInSync: () => boolean): void {
+  follow(partition: Partition, { isr, leader: leaderId, leaderEpoch }: PartitionImage, isInSync: () => boolean): void {
     const before = this.#followed.get(partition);
-    if (before?.leaderId === leaderId && before.leaderEpoch === partition.leaderEpoch) return;
+    if (before?.leaderId === leaderId && before.leaderEpoch === leaderEpoch) return;
+    // A leader that has also left the ISR may be too sick to learn that from the metadata.
+    if (this.sickPeers !== null && before !== undefined && !isr.includes(before.leaderId)) {
+      this.#fetchers.get(before.leaderId)?.announce(before, { leaderId, leaderEpoch });
+    }
     this.#unfollow(partition);
     this.#isrs.forget(partition);
     this.sickPeers?.deposed(partition);
@@ -141,6 +146,8 @@ export class Replication {
   #stopIfIdle(leaderId: number): void {
     const fetcher = this.#fetchers.get(leaderId);
     if (fetcher?.isIdle !== true) return;
+    const { lingerMs } = fetcher;
+    if (lingerMs > 0) return void this.#lifetime.after(lingerMs, () => this.#stopIfIdle(leaderId));
     fetcher.stop();
     this.#fetchers.delete(leaderId);
     this.sickPeers?.traffic.forget(leaderId);

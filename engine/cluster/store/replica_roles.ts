@@ -1,8 +1,9 @@
+import { probe } from "../../core/base/probes.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import type { Partition } from "../../storage/partition/partition.ts";
+import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Replication } from "../replication/replication.ts";
 
 export interface ReplicaRolesOptions {
@@ -34,12 +35,21 @@ export class ReplicaRoles {
   take(partition: Partition, state: PartitionImage): void {
     const { nodeId, replication } = this.#options;
     const { index, topicId } = partition;
+    if (state.leaderEpoch < (partition.successor?.leaderEpoch ?? -1)) return;
     if (state.leader === nodeId) return this.#lead(partition, state);
     partition.follow(state.leaderEpoch, this.#recalledHighWatermark(partition));
     if (state.leader < 0) return replication.forget(partition);
     const now = () => this.#options.image().topicById(topicId)?.partitions[index];
     const isInSync = () => now()?.isr.includes(nodeId) === true;
-    replication.follow(partition, state.leader, isInSync);
+    replication.follow(partition, state, isInSync);
+  }
+
+  /** A sick leader is slow to apply metadata, and its clients would wait meanwhile. */
+  yieldTo(partition: Partition, successor: Successor): void {
+    if (partition.leadership === null || successor.leaderEpoch <= partition.leaderEpoch) return;
+    probe("a leader learns of its successor from a follower");
+    partition.yieldTo(successor);
+    this.#options.replication.forget(partition);
   }
 
   /** Rechecks the ISRs: a broker fetches before it is unfenced, and its later fetches omit idle partitions. */

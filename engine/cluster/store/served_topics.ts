@@ -19,6 +19,7 @@ import type { Tier } from "../tier/tier.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import { SharedFolders } from "./letter_case.ts";
+import type { Successor } from "../../storage/partition/partition.ts";
 import type { ReplicaRoles } from "./replica_roles.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { cleanerSettings, scrubSettings } from "./store_settings.ts";
@@ -327,6 +328,10 @@ export class ServedTopics {
     if (gone.length > 0) this.#deleteLogs(topic.name, gone);
     this.#openReplicasOf(topic);
     if (this.#isForgetting(topic.name)) this.#holdBack(topic);
+  }
+
+  yieldTo(partition: Partition, successor: Successor): void {
+    this.#roles?.yieldTo(partition, successor);
   }
 
   #suspend(partition: Partition): void {

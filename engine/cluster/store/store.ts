@@ -20,6 +20,7 @@ import type * as Tiers from "../tier/tier.ts";
 import type { LazyPartitions } from "./lazy_partitions.ts";
 import { CLOCK_CHECK_MS, ClockWatch } from "./clock_watch.ts";
 import { LostPartitions } from "./lost_partitions.ts";
+import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Peers } from "./peers.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
@@ -194,6 +195,11 @@ export class Store implements MetadataAccess {
 
   logConfigOf(topic: TopicImage): LogConfig {
     return this.#topics.logConfigOf(topic);
+  }
+
+  /** Stops leading the partition, because a follower knows of a later leader. */
+  yieldTo(partition: Partition, successor: Successor): void {
+    this.#topics.yieldTo(partition, successor);
   }
 
   /** How whoever used the directory before left it. */

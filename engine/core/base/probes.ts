@@ -35,6 +35,7 @@ export type Probe =
   | "Raft log truncated or replaced"
   | "a replica delays acks"
   | "a peer is silent"
+  | "a leader learns of its successor from a follower"
   | "a link loses packets"
   | "a sick quorum leader is challenged";
 

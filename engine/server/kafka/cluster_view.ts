@@ -1,5 +1,5 @@
 import type { BrokerImage, MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
-import type { Partition } from "../../storage/partition/partition.ts";
+import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { NO_EPOCH } from "../../core/model/offsets.ts";
@@ -122,4 +122,13 @@ export const OPERATIONS_NOT_ASKED = -0x8000_0000;
 
 function operations(...codes: readonly number[]): number {
   return codes.reduce((set, code) => set | (1 << code), 0);
+}
+
+/** The latest leader that this node knows of, for a hint to a client (KIP-951). */
+export function currentLeaderOf({ store }: Services, topic: TopicImage | undefined, index: number): Successor | undefined {
+  const state = topic?.partitions[index];
+  if (topic === undefined || state === undefined) return undefined;
+  const successor = store.partitions.openedAt(topic.name, index)?.successor ?? null;
+  const isNewer = successor !== null && successor.leaderEpoch > state.leaderEpoch;
+  return isNewer ? successor : { leaderId: state.leader, leaderEpoch: state.leaderEpoch };
 }

@@ -5,6 +5,7 @@ import { Acknowledgement } from "../coordinators/share/in_flight.ts";
 import type { AcknowledgedRange } from "../coordinators/share/in_flight.ts";
 import type { ShareTopicPartition } from "../coordinators/share/share_sessions.ts";
 import type { Call } from "./call.ts";
+import { currentLeaderOf } from "./cluster_view.ts";
 import { READ_TOPIC } from "../security/needs.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 
@@ -121,9 +122,8 @@ export function leaderHint(
   errorCode: number,
 ): { readonly leaderId: number; readonly leaderEpoch: number } {
   if (!isLeaderError(errorCode)) return NO_LEADER;
-  const state = services.store.image.topicById(topicId)?.partitions[partition];
-  if (state === undefined || state.leader < 0) return NO_LEADER;
-  return { leaderId: state.leader, leaderEpoch: state.leaderEpoch };
+  const leader = currentLeaderOf(services, services.store.image.topicById(topicId), partition);
+  return leader === undefined || leader.leaderId < 0 ? NO_LEADER : leader;
 }
 
 /** Answers of partitions by topic, in the order in which they came. */

@@ -92,6 +92,12 @@ export type TransactionEndListener = (
   committed: boolean,
 ) => void;
 
+/** A leader that has replaced this node, according to a peer's metadata. */
+export interface Successor {
+  readonly leaderId: number;
+  readonly leaderEpoch: LeaderEpoch;
+}
+
 type Role =
   | { readonly kind: "alone" | "following" }
   | { readonly kind: "leading"; readonly leadership: Leadership; readonly options: LeadingOptions };
@@ -127,6 +133,7 @@ export class Partition {
   /** Null until a follower outside the ISR has fetched. */
   #copying: CopyingFollowers | null = null;
   #isGone = false;
+  #successor: Successor | null = null;
   /** Of its whole topic. */
   readonly traffic: Traffic;
   readonly #waiters = new Set<PartitionWaiter>();
@@ -257,6 +264,17 @@ export class Partition {
     const reason = `${this.topic}-${this.index} has another leader`;
     this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
     this.#wake();
+  }
+
+  /** Like `follow`, before this node's own metadata has the change. */
+  yieldTo(successor: Successor): void {
+    this.#successor = successor;
+    this.follow(successor.leaderEpoch, null);
+  }
+
+  /** The last one that `yieldTo` named. The metadata may be newer. */
+  get successor(): Successor | null {
+    return this.#successor;
   }
 
   get isFollowing(): boolean {

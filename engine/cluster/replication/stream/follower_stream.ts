@@ -5,6 +5,7 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
 import type { InputOf } from "../../../core/wire/schema.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
+import type { Successor } from "../../../storage/partition/partition.ts";
 import type { Client } from "../../client/client.ts";
 import { onceWritten } from "../followed_partition.ts";
 import type { FollowedPartition } from "../followed_partition.ts";
@@ -78,6 +79,7 @@ export class FollowerStream {
   readonly #stopHeartbeats: Cancel;
   #attached: Request["attached"][number][] = [];
   #detached: number[] = [];
+  #successors: NonNullable<Request["successors"]>[number][] = [];
   #receipts = 0;
   #nextHandle = 0;
   #isFlushPlanned = false;
@@ -129,6 +131,11 @@ export class FollowerStream {
     if (isCurrent(witness) && witness.partition.durableOffset === witness.ackedOffset) return true;
     this.#stalls.delete(disk);
     return false;
+  }
+
+  announce({ index, topicId }: FollowedPartition, successor: Successor): void {
+    this.#successors.push({ topicId, partition: index, ...successor });
+    this.#planFlush();
   }
 
   forget(partition: FollowedPartition): void {
@@ -244,11 +251,13 @@ export class FollowerStream {
       attached: this.#attached,
       acks,
       detached: this.#detached,
+      successors: this.#successors,
     };
     this.#moved = [];
     this.#receipts = 0;
     this.#attached = [];
     this.#detached = [];
+    this.#successors = [];
     return request;
   }
 

@@ -1,5 +1,6 @@
 import { KafkaError } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
+import type { Successor } from "../../../storage/partition/partition.ts";
 import { ConnectionLost } from "../../client/connection_lost.ts";
 import type { FollowedPartition } from "../followed_partition.ts";
 import type { FetcherOptions } from "../replica_fetcher.ts";
@@ -35,6 +36,10 @@ export class StreamLane {
 
   isStalled(disk: Disk): boolean {
     return this.#stream?.isStalled(disk) === true;
+  }
+
+  announce(partition: FollowedPartition, successor: Successor): void {
+    this.#stream?.announce(partition, successor);
   }
 
   forget(partition: FollowedPartition): void {

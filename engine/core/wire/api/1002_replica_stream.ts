@@ -34,6 +34,8 @@ export const replicaStreamRequest = message({
     }),
     acks: array({ handle: int32(), offset: int64(), logStartOffset: int64() }),
     detached: array(int32()),
+    /** The follower's metadata names these leaders in place of the one that it streams from. */
+    successors: array({ topicId: uuid(), partition: int32(), leaderId: int32(), leaderEpoch: int32() }, { tag: 0 }),
   }),
 });
 

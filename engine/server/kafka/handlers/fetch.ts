@@ -44,7 +44,7 @@ import type { Writer } from "../../../core/wire/writer.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import { decodeBody, failCall } from "../call.ts";
 import type { Call, Caller, Reply, ServedApi } from "../call.ts";
-import { checkLeaderEpoch, checkReplicaEpoch, leadersOf, whyMissing } from "../cluster_view.ts";
+import { checkLeaderEpoch, checkReplicaEpoch, currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
 import type { AskedPartition, FetchContext, FetchPartition } from "../fetch_session.ts";
 import { PRESSED_FETCH_PARTITIONS_MAX, TURN_MS_MAX } from "../../net/broker_limits.ts";
@@ -473,9 +473,7 @@ class FetchCall implements Reply {
   /** KIP-951: who leads instead, as far as this node knows. */
   #leaderOf({ index, topic: name, topicId }: FetchPartition): LeaderAnswer | undefined {
     const { image } = this.#call.services.store;
-    const partition = (this.#byId ? image.topicById(topicId) : image.topic(name))?.partitions[index];
-    if (partition === undefined) return undefined;
-    return { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch };
+    return currentLeaderOf(this.#call.services, this.#byId ? image.topicById(topicId) : image.topic(name), index);
   }
 
   #leaders(): ReadonlySet<number> {

@@ -56,7 +56,7 @@ import { failCall } from "../call.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
-import { leadersOf, whyMissing } from "../cluster_view.ts";
+import { currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
 import type { SettlementWaiter } from "../settlements.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
@@ -569,10 +569,10 @@ class ProduceCall implements Reply, SettlementWaiter {
       for (const answer of partitionResponses) {
         if (answer.errorCode !== ErrorCode.NOT_LEADER_OR_FOLLOWER) continue;
         const topic = topicId === ZERO_UUID ? image.topic(name) : image.topicById(topicId);
-        const partition = topic?.partitions[answer.index];
-        if (partition === undefined) continue;
-        answer.currentLeader = { leaderId: partition.leader, leaderEpoch: partition.leaderEpoch };
-        leaders.add(partition.leader);
+        const leader = currentLeaderOf(this.#call.services, topic, answer.index);
+        if (leader === undefined) continue;
+        answer.currentLeader = leader;
+        leaders.add(leader.leaderId);
       }
     }
     return leadersOf(this.#call, leaders);

@@ -2,6 +2,7 @@
 import { LeaderStream } from "../../../cluster/replication/stream/leader_stream.ts";
 import type { PlannedFrame, StreamRequest } from "../../../cluster/replication/stream/leader_stream.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
+import type { LeaderEpoch } from "../../../core/model/offsets.ts";
 import { replicaStreamRequest, replicaStreamResponse } from "../../../core/wire/api/1002_replica_stream.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
@@ -27,12 +28,21 @@ export const replicaStream: ServedApi = {
     const request = decodeBody(replicaStreamRequest, call, frame, bodyAt);
     const errorCode = refusalOf(call);
     call.holdsBytes = false;
-    if (errorCode === ErrorCode.NONE) (STREAMS.get(call.caller) ?? open(call, request)).receive(request);
+    if (errorCode === ErrorCode.NONE) receive(call, request);
     else if (!request.isHeartbeat) return call.caller.abort(`a replication stream is refused: ${errorName(errorCode)}`);
     if (!request.isHeartbeat) return call.answer(NO_ANSWER);
     call.answer(new MessageReply(replicaStreamResponse, { errorCode, wantsReceipt: false, entries: [], detached: [] }));
   },
 };
+
+function receive(call: Call, request: StreamRequest): void {
+  const { store } = call.services;
+  (STREAMS.get(call.caller) ?? open(call, request)).receive(request);
+  for (const { leaderEpoch, leaderId, partition: index, topicId } of request.successors) {
+    const partition = store.partitions.findById(topicId, index);
+    if (partition !== undefined) store.yieldTo(partition, { leaderId, leaderEpoch: leaderEpoch as LeaderEpoch });
+  }
+}
 
 function refusalOf(call: Call): ErrorCode {
   if (!isAllowed(call)) return ErrorCode.CLUSTER_AUTHORIZATION_FAILED;

@@ -6,7 +6,7 @@ import { ManualClock } from "../../../support/manual_clock.ts";
 const place = { topicId: ZERO_UUID, partition: 0, leaderEpoch: 0, lastEpoch: 0, offset: 0, logStartOffset: 0 };
 const follower = { replicaId: 2, replicaEpoch: 1, windowBytes: 1_000, partitionMaxBytes: 1_000, receipts: 0 };
 const attached = Array.from({ length: 100_000 }, (_, handle) => ({ ...place, handle }));
-const request = { ...follower, isHeartbeat: false, attached, acks: [], detached: [] };
+const request = { ...follower, isHeartbeat: false, attached, acks: [], detached: [], successors: [] };
 
 test.each([
   ["reads its frames keeps", true, 0],

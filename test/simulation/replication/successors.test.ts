@@ -1,0 +1,57 @@
+/** A leader that gets no metadata learns from its followers that it has been replaced. */
+import { expect, test } from "bun:test";
+import { ErrorCode } from "../../../engine/core/model/error_code.ts";
+import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
+import { makeBatch } from "../../support/log_harness.ts";
+import { CONTROLLER } from "../cluster.ts";
+import { PRODUCE, StreamHarness } from "../stream_harness.ts";
+
+/** Broker 1 leads, and loses the controller. Returns the first response with an error. */
+function produceUntilRefused() {
+  const harness = new StreamHarness({ "broker.session.timeout.ms": "3000" });
+  const { network, time } = harness.world;
+  harness.createStreamed("t");
+  network.cut("n1", CONTROLLER);
+  network.cut(CONTROLLER, "n1");
+  const client = harness.world.connect("n1");
+  for (let acknowledged = 0; ; acknowledged++) {
+    const topicData = [
+      { name: "t", partitionData: [{ index: 0, records: makeBatch([{ value: new Uint8Array(1) }]) }] },
+    ];
+    const response = harness.world.wait(client.call(PRODUCE, { acks: -1, timeoutMs: 10_000, topicData }, 10));
+    const [refusal] = response.responses[0]!.partitionResponses;
+    if (refusal!.errorCode !== 0) return { harness, refusal, acknowledged, endpoints: response.nodeEndpoints };
+    time.advance(20);
+  }
+}
+
+test("it sends its producers to the new leader at once", () => {
+  const { endpoints, harness, refusal } = produceUntilRefused();
+  expect(harness.node(1).store!.image.topic("t")!.partitions[0]!.leader).toBe(1);
+  expect(refusal).toMatchObject({
+    errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    currentLeader: { leaderId: 2, leaderEpoch: harness.partition("t").leaderEpoch },
+  });
+  expect(endpoints).toMatchObject([{ nodeId: 2 }]);
+});
+
+test("it rejoins with the acknowledged records, and can lead again", () => {
+  const { acknowledged, harness } = produceUntilRefused();
+  harness.world.network.mendAll();
+  harness.elect("t", 1);
+  expect(harness.produce("t", "last").errorCode).toBe(0);
+  expect(harness.valuesAt(1, "t")).toHaveLength(3 + acknowledged + 1);
+});
+
+test("metadata from before the change does not make it lead again", () => {
+  const harness = new StreamHarness();
+  harness.createStreamed("t");
+  const [store, replica] = [harness.node(1).store!, harness.replicaAt(1)];
+  store.yieldTo(replica, { leaderId: 2, leaderEpoch: (replica.leaderEpoch + 5) as LeaderEpoch });
+  harness.node(3).kill();
+  harness.until(() => store.image.topic("t")!.partitions[0]!.isr.length === 2);
+  harness.createTopic("next", [[1, 2]]);
+  expect(harness.produce("next", "still applies metadata").errorCode).toBe(0);
+  expect(harness.replicaAt(1)).toBe(replica);
+  expect(replica.isLed).toBe(false);
+});
