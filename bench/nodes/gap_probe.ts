@@ -1,8 +1,7 @@
 /** Measures how long a client stalls during a cluster event. See gap_probe.c. */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { librdkafkaFolder, obtainLibrdkafka } from "../../test/support/programs/obtain_librdkafka.ts";
-import { Program, mustRun } from "../../test/support/programs/process.ts";
+import { Program } from "../../test/support/programs/process.ts";
+import { buildOnLibrdkafka } from "../load/rdkafka_build.ts";
 import type { Trio } from "./trio.ts";
 
 const REPORT_MS_MAX = 60_000;
@@ -21,27 +20,6 @@ export const IMPATIENT: readonly string[] = [
   "topic.metadata.refresh.interval.ms=1000",
 ];
 
-async function build(dir: string): Promise<string> {
-  const program = join(dir, "gap_probe");
-  if (existsSync(program)) return program;
-  const absent = await obtainLibrdkafka(console.error);
-  if (absent !== null) throw new Error(`no librdkafka: ${absent}`);
-  const library = join(librdkafkaFolder(), "src");
-  const source = join(import.meta.dir, "gap_probe.c");
-  await mustRun([
-    "cc",
-    "-O2",
-    `-I${library}`,
-    "-o",
-    program,
-    source,
-    `-L${library}`,
-    `-Wl,-rpath,${library}`,
-    "-lrdkafka",
-  ]);
-  return program;
-}
-
 /** Returns the longest stall in seconds until all partitions recover from `event`. Rejects if a record failed. */
 export async function longestGap(
   trio: Trio,
@@ -50,7 +28,7 @@ export async function longestGap(
   settings: readonly string[] = [],
 ): Promise<number> {
   const probe = Program.start([
-    await build(trio.dir),
+    await buildOnLibrdkafka(join(import.meta.dir, "gap_probe.c")),
     trio.nodes.map(({ port }) => `127.0.0.1:${port}`).join(),
     topic,
     ...settings,

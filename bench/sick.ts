@@ -1,0 +1,120 @@
+/** What one sick machine of three costs steady clients, beside Apache Kafka. */
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { tableText } from "../engine/tools/shell/table.ts";
+import { Program } from "../test/support/programs/process.ts";
+import { enterNetworkNamespace } from "./load/congestion.ts";
+import { machineFacts, machineLine } from "./load/machine.ts";
+import { buildOnLibrdkafka } from "./load/rdkafka_build.ts";
+import { bundledEntry, kafkaLibrary, newDir } from "./load/targets.ts";
+import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
+import type { Kind } from "./nodes/trio.ts";
+import { CLIENTS, Clients, PRODUCERS } from "./sick/clients.ts";
+import { NODE_IDS, createTopics, makeWhole, startNodes, watchChanges } from "./sick/cluster.ts";
+import { FAULTS } from "./sick/faults.ts";
+import { SETTLED_SECONDS, figuresOf } from "./sick/figures.ts";
+import { CGROUPS, Machine, createBridge } from "./sick/machine.ts";
+
+const USAGE = `bun bench/sick.ts [FAULT[@controller]...] [options]   without rows: every fault, on a broker and on the controller
+  faults           ${[...FAULTS.keys()].join(" ")}
+  --vs kafka       also runs the rows on Apache Kafka
+  --seconds N      how long each fault lasts, over ${SETTLED_SECONDS} (default 20, and 40 for cut and off)
+  --set KEY=VALUE  a property of Millrace's; may be repeated
+  --logs DIR       saves what the nodes printed
+  --json           a line of JSON for each row
+Needs root, cgroup v1, a JDK, a C compiler, unshare, ip, nft and mkfs.ext4.`;
+const WARM_SECONDS = { millrace: 30, kafka: 60 };
+/** New clients connect and settle before the fault. */
+const LEAD_MS = 3_000;
+const HEAD = ["client", "others-longest", "own-longest", "settled-p50", "settled-p99", "failed"];
+
+function refuse(reason: string): never {
+  console.error(`${reason}\n\n${USAGE}`);
+  return process.exit(2);
+}
+
+const { positionals, values: flags } = parseArgs({
+  allowPositionals: true,
+  options: {
+    vs: { type: "string" },
+    seconds: { type: "string" },
+    set: { type: "string", multiple: true, default: [] },
+    logs: { type: "string" },
+    json: { type: "boolean" },
+    help: { type: "boolean" },
+  },
+});
+if (flags.help === true) {
+  console.log(USAGE);
+  process.exit(0);
+}
+// A new controller knows no earlier relapses, so this order keeps the probations between the rows short.
+const allRows = [...FAULTS.keys()].flatMap((name) => (name === "none" ? [name] : [name, `${name}@controller`]));
+const rows = positionals.length > 0 ? positionals : allRows;
+for (const row of rows) if (!allRows.includes(row)) refuse(`${row}: no such row`);
+if (flags.vs !== undefined && flags.vs !== "kafka") refuse(`--vs ${flags.vs}: write kafka`);
+if (!(Number(flags.seconds ?? Infinity) > SETTLED_SECONDS)) refuse(`--seconds ${flags.seconds}: too short`);
+if (process.getuid?.() !== 0 || !existsSync(`${CGROUPS}/blkio/tasks`)) refuse("this needs root and cgroup v1");
+
+const [kafkaLibs, rdkafka] = [await kafkaLibrary(), await buildOnLibrdkafka(join(import.meta.dir, "sick/steady.c"))];
+if (!enterNetworkNamespace()) refuse("this needs a network namespace");
+const dir = newDir(null, "sick");
+const properties = Object.fromEntries(flags.set.map((pair) => pair.split(/=(.*)/, 2) as [string, string]));
+const kinds = [millraceKind(process.env["MILLRACE_ENTRY"] ?? bundledEntry(dir), properties)];
+if (flags.vs === "kafka") kinds.push(await kafkaKind());
+const clients = new Clients(dir, kafkaLibs, rdkafka);
+const machines: Machine[] = [];
+
+async function measure(side: string, row: string): Promise<void> {
+  const [name, place] = row.split("@") as [string, string?];
+  const fault = FAULTS.get(name)!;
+  await clients.start();
+  const controllerId = await makeWhole();
+  const sickId = place === undefined ? (controllerId % NODE_IDS.length) + 1 : controllerId;
+  const peerId = NODE_IDS.find((id) => id !== sickId && id !== controllerId)!;
+  const witnessId = NODE_IDS.find((id) => id !== sickId && id !== peerId)!;
+  await Bun.sleep(LEAD_MS);
+  const beganMs = Date.now();
+  const heal = await fault.begin(machines[sickId - 1]!, peerId);
+  const changes = await watchChanges(witnessId, Number(flags.seconds ?? fault.seconds));
+  const window = { beganMs, endedMs: Date.now(), sickId };
+  await heal();
+  const timed = await clients.stop();
+  const figures = CLIENTS.map((client) => ({ client, ...figuresOf(timed[client], window) }));
+  if (flags.json === true) return console.log(JSON.stringify({ side, row, ...window, ...changes, figures }));
+  console.log(`${row}, ${side}: ${changes.removals} removals from ISRs, ${changes.leaderChanges} leader changes`);
+  const cells = figures.map((each) => Object.values(each).map(String));
+  console.log(tableText(HEAD, cells));
+}
+
+async function measureSide(kind: Kind): Promise<void> {
+  console.error(`${kind.name}: starting and warming up`);
+  await startNodes(kind, dir, machines);
+  try {
+    await createTopics(PRODUCERS);
+    await clients.start();
+    await Bun.sleep(WARM_SECONDS[kind.name] * 1_000);
+    await clients.stop();
+    for (const [at, row] of rows.entries()) {
+      console.error(`${kind.name}: ${row} (${at + 1} of ${rows.length})`);
+      await makeWhole();
+      await measure(kind.name, row);
+    }
+  } finally {
+    for (const { id, node } of machines) {
+      if (flags.logs !== undefined) writeFileSync(join(flags.logs, `${kind.name}${id}.log`), node.output);
+      await node.kill();
+    }
+  }
+}
+
+try {
+  await createBridge();
+  for (const id of NODE_IDS) machines.push(await Machine.create(dir, id));
+  for (const kind of kinds) await measureSide(kind);
+  console.error(`Latencies in ms. ${machineLine(machineFacts())}`);
+} finally {
+  for (const machine of machines) await machine.remove();
+  await Program.killAll();
+}
