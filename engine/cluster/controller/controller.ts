@@ -208,6 +208,7 @@ export class Controller {
       below: (bound) => random.below(bound),
       tryTls,
       logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
+      isSick: (id) => this.#sick.has(id),
     });
     if (records.length === 0) {
       await metadata.settled?.(); // D1: a no-op result may depend on uncommitted records

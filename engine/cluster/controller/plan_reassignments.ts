@@ -112,6 +112,10 @@ export function planElections(
     }
     const { leader, replicas } = partition;
     if (kind === "preferred" ? leader === replicas[0] : leader >= 0) return NOT_NEEDED;
+    if (kind === "preferred" && leader >= 0 && context.isSick?.(replicas[0]!) === true) {
+      const text = `The preferred leader, broker ${replicas[0]}, is sick. Try again when it keeps pace.`;
+      return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, text);
+    }
     if (drafts.change(view, topic, partitionIndex, {}, kind)) return DONE;
     return kind === "preferred" ? NO_PREFERRED : NOBODY_ELIGIBLE;
   });

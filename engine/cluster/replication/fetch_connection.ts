@@ -1,10 +1,10 @@
 import { KafkaError } from "../../core/model/errors.ts";
-import { apiVersionsRequest, apiVersionsResponse } from "../../core/wire/api/18_api_versions.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Client, Traffic } from "../client/client.ts";
 import { ConnectionLost } from "../client/connection_lost.ts";
+import { ping } from "../client/ping.ts";
 import type { LostLeaders } from "./lost_leaders.ts";
 
 export interface ConnectionOptions {
@@ -19,9 +19,6 @@ export interface ConnectionOptions {
 
 /** An unused connection gets a ping at every second check, long before a firewall or the leader would drop it. */
 const CHECK_MS = 2_000;
-const PING = { request: apiVersionsRequest, response: apiVersionsResponse };
-const PING_BODY = { clientSoftwareName: "millrace", clientSoftwareVersion: "0" };
-const PING_VERSION = 3;
 
 /**
  * FetchConnection: a fetcher's connection to its leader. It stays open while the fetcher has no partitions, because a
@@ -120,7 +117,7 @@ export class FetchConnection {
     if (client === null || this.#pinged === client) return;
     this.#pinged = client;
     // A failure leaves the client lost, which the next check or fetch notices.
-    client.call(PING, PING_BODY, PING_VERSION).then(() => {
+    ping(client).then(() => {
       if (client !== this.#client) return;
       this.#pinged = null;
       this.#options.lostLeaders.remove(this.#options.leaderId);

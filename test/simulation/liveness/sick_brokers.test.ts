@@ -1,11 +1,12 @@
 /** What follows a quick removal: the return, a second fault, and what the operator sees. */
 import { expect, test } from "bun:test";
 import { watchProbes } from "../../../engine/core/base/probes.ts";
+import { planElections } from "../../../engine/cluster/controller/plan_reassignments.ts";
 import { NodeMetrics } from "../../../engine/server/metrics/node_metrics.ts";
 import { describeVoters } from "../../../engine/cluster/client/described_quorum.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
 import { starve } from "./ailments.ts";
-import { Ward } from "./ward.ts";
+import { TOPIC, Ward } from "./ward.ts";
 import type { WardOptions } from "./ward.ts";
 
 function started(options: Partial<WardOptions> = {}) {
@@ -61,6 +62,19 @@ test.each([1, 2, 3])("a lossy broker that follows nothing finds the fault in its
   ward.until(() => ward.sickIds.includes(2), 10_000);
   expect(probes).toContain("a link loses packets");
   ward.until(() => ward.partitions.every(({ leader }) => leader !== 2), 1_000);
+});
+
+test("a preferred leader election does not return partitions to a sick broker", () => {
+  const { victim, ward } = started();
+  starve(ward, victim);
+  ward.until(() => ward.partitions.every(({ leader }) => leader !== victim.id));
+  const wanted = [
+    { topic: TOPIC, partitionIndex: ward.partitions.findIndex(({ replicas }) => replicas[0] === victim.id) },
+  ];
+  const planned = ward.cluster.active!.controller!.role.active!.change((context) =>
+    planElections(context, wanted, "preferred"),
+  );
+  expect(ward.world.wait(planned).results[0]!.errorMessage).toContain(`broker ${victim.id}, is sick`);
 });
 
 test("a starved broker stays out after it was fenced", () => {

@@ -24,6 +24,7 @@ export interface PlanContext {
   readonly tryTls?: (settings: TlsSettings, change?: PeerChange) => string | null;
   /** Absent on a single node. */
   readonly logsOf?: LogsOf;
+  readonly isSick?: (brokerId: number) => boolean;
 }
 
 /** An integer in [0, bound). */

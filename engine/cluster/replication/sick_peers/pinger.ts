@@ -1,8 +1,8 @@
 import { probe } from "../../../core/base/probes.ts";
-import { apiVersionsRequest, apiVersionsResponse } from "../../../core/wire/api/18_api_versions.ts";
 import type { Lifetime } from "../../../io/async/lifetime.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Client } from "../../client/client.ts";
+import { ping } from "../../client/ping.ts";
 import { isPeerError } from "../../raft/peers.ts";
 
 export interface PingerOptions {
@@ -29,12 +29,10 @@ const ROUND_TRIPS_KEPT = 64;
 const PAUSE_MS = 50;
 /** A timer checks that this node runs while a ping is this late. */
 const AWAKE_MS = 120;
-const PING = { request: apiVersionsRequest, response: apiVersionsResponse };
-const PING_VERSION = 0;
 
 /**
- * Pinger: measures the distance to one broker, and tells a silent one from one that is only quiet or slow. It sends
- * ApiVersions, which every Kafka broker answers without touching its disk, and only when it is asked to.
+ * Pinger: measures the distance to one broker, and tells a silent one from one that is only quiet or slow. It pings
+ * only when it is asked to.
  *
  *   responsive -- doubt --> in doubt -- deadline --> silent -- any response --> responsive
  *
@@ -153,7 +151,7 @@ export class Pinger {
     const { clock, lifetime } = this.#options;
     const sentMs = clock.monotonicMs();
     const cancel = lifetime.after(PING_MS_MAX, () => client.close());
-    await client.call(PING, {}, PING_VERSION).finally(cancel);
+    await ping(client).finally(cancel);
     const tookMs = clock.monotonicMs() - sentMs;
     this.#roundTrips = [...this.#roundTrips, tookMs].slice(-ROUND_TRIPS_KEPT);
     this.#roundTripMs = Math.min(...this.#roundTrips);
