@@ -1,6 +1,7 @@
 /**
  * Power cuts of three nodes that stream under load, each on a device of its own. After a cut of all three, the leader
- * stays off until a follower has replaced it, so only the followers' fsyncs count.
+ * stays off until a follower has replaced it, so only the followers' fsyncs count. The second test has kills and
+ * cuts right after a follower with a hung device has been removed from the ISRs.
  *
  *   MILLRACE_ROUNDS=20 MILLRACE_SEED=... bun test ./test/external/foreign/cluster_power_cut.check.ts
  */
@@ -33,7 +34,7 @@ class Host {
   readonly metricsPort = freePorts(1)[0]!;
   readonly node: WholeNode;
 
-  constructor(id: number, controllerPorts: readonly number[]) {
+  constructor(id: number, controllerPorts: readonly number[], more: Record<string, string>) {
     const place = { id, port: freePorts(1)[0]!, controllerPort: controllerPorts[id - 1]! };
     const properties = {
       "controller.quorum.voters": controllerPorts.map((port, at) => `${at + 1}@127.0.0.1:${port}`).join(),
@@ -42,6 +43,7 @@ class Host {
       "broker.session.timeout.ms": "6000",
       "auto.leader.rebalance.enable": "false",
       "min.insync.replicas": "2",
+      ...more,
     };
     this.node = new WholeNode(this.machine.mountPoint, { ...place, role: "broker,controller" }, properties);
   }
@@ -110,9 +112,9 @@ async function electAmongFollowers(follower: Host): Promise<void> {
   }, Boolean);
 }
 
-async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<void> {
-  const [first, followers] = [hosts[0]!, hosts.slice(1)];
-  const sizes = { inFlightMax: 5, recordsPerBatchMax: 20, valueBytesMax: 2_000, pauseMs: 1 };
+async function startUnderLoad(hosts: readonly Host[], random: SeededRandom, valueBytesMax: number) {
+  const first = hosts[0]!;
+  const sizes = { inFlightMax: 5, recordsPerBatchMax: 20, valueBytesMax, pauseMs: 1 };
   const load = new Load({ topics: TOPICS, idempotentProducers: 2, plainProducers: 0, random, ...sizes });
   const moreRecords = (count: number) => {
     const wanted = load.acknowledgedRecords + count;
@@ -122,6 +124,18 @@ async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<
   await Promise.all(hosts.map((host) => host.start()));
   await createTopics(first);
   await makeWhole(first);
+  return { load, moreRecords };
+}
+
+async function expectSameReplicas({ node }: Host): Promise<void> {
+  const compare = () => millrace(["cluster", "compare", "--bootstrap-server", `127.0.0.1:${node.port}`]);
+  // Exit code 1: a replica lags.
+  expect(await eventually(compare, ({ code }) => code !== 1)).toMatchObject({ code: 0 });
+}
+
+async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<void> {
+  const [first, followers] = [hosts[0]!, hosts.slice(1)];
+  const { load, moreRecords } = await startUnderLoad(hosts, random, 2_000);
   for (let round = 0; round < ROUNDS; round++) {
     const running = load.run(first.node.port);
     await moreRecords(random.between(500, 3_000));
@@ -147,26 +161,68 @@ async function checkCuts(hosts: readonly Host[], random: SeededRandom): Promise<
     expect(await load.verify(first.node.port, round === ROUNDS - 1), `round ${round}`).toEqual([]);
     console.error(`cut ${round + 1}/${ROUNDS}, ${load.acknowledgedRecords} records acknowledged`);
   }
-  const compare = () => millrace(["cluster", "compare", "--bootstrap-server", `127.0.0.1:${first.node.port}`]);
-  // Exit code 1: a replica lags.
-  expect(await eventually(compare, ({ code }) => code !== 1)).toMatchObject({ code: 0 });
+  await expectSameReplicas(first);
+}
+
+const kill = (hosts: readonly Host[]) => Promise.all(hosts.map(({ node }) => node.kill()));
+
+async function checkQuickRemovals(hosts: readonly Host[], random: SeededRandom): Promise<void> {
+  const first = hosts[0]!;
+  const { load, moreRecords } = await startUnderLoad(hosts, random, 200);
+  for (let round = 0; round < ROUNDS; round++) {
+    const sickId = random.between(2, 3);
+    const [sick, healthy] = [hosts[sickId - 1]!, hosts[4 - sickId]!];
+    const victims = [0, 3].includes(round % 4) ? [first] : [first, healthy];
+    const running = load.run(first.node.port);
+    await moreRecords(random.between(500, 3_000));
+    {
+      using _ = sick.machine.hang();
+      await eventually(
+        () => first.partitions(),
+        (partitions) => partitions.every(({ isrNodes }) => !isrNodes.includes(sickId)),
+      );
+      await moreRecords(random.between(1, 500));
+      await (round % 2 === 0 ? kill(victims) : cutPower(victims));
+      await running;
+    }
+    // The replica that lacks the last records runs throughout, and the others return one by one.
+    for (const victim of victims.toReversed()) await victim.start();
+    // A restart ends its probation, which would double with each round.
+    await sick.node.kill();
+    await sick.start();
+    await makeWhole(first);
+    await load.settle(first.node.port);
+    expect(await load.verify(first.node.port, round === ROUNDS - 1), `round ${round}`).toEqual([]);
+    console.error(`removal ${round + 1}/${ROUNDS}, ${load.acknowledgedRecords} records acknowledged`);
+  }
+  await expectSameReplicas(first);
+}
+
+async function onNewHosts(check: typeof checkCuts, properties: Record<string, string> = {}): Promise<void> {
+  const seed = seedFromEnvironment();
+  console.error(`seed ${seed}`);
+  const controllerPorts = freePorts(IDS.length);
+  const hosts = IDS.map((id) => new Host(id, controllerPorts, properties));
+  try {
+    await check(hosts, new SeededRandom(seed));
+  } finally {
+    await kill(hosts);
+    for (const { machine } of hosts) machine.remove();
+  }
 }
 
 afterAll(Program.killAll);
 
 test.skipIf(WHY_NOT !== null)(
   `${ROUNDS} power cuts of a cluster lose no acknowledged record`,
-  async () => {
-    const seed = seedFromEnvironment();
-    console.error(`seed ${seed}`);
-    const controllerPorts = freePorts(IDS.length);
-    const hosts = IDS.map((id) => new Host(id, controllerPorts));
-    try {
-      await checkCuts(hosts, new SeededRandom(seed));
-    } finally {
-      await Promise.all(hosts.map(({ node }) => node.kill()));
-      for (const { machine } of hosts) machine.remove();
-    }
-  },
+  () => onNewHosts(checkCuts),
+  3_600_000,
+);
+
+test.skipIf(WHY_NOT !== null)(
+  `${ROUNDS} kills and power cuts right after a quick removal from the ISR lose no acknowledged record`,
+  // With these timeouts, only the comparison of the brokers can remove the follower.
+  () =>
+    onNewHosts(checkQuickRemovals, { "replica.lag.time.max.ms": "3600000", "log.flush.stall.timeout.ms": "3600000" }),
   3_600_000,
 );
