@@ -12,6 +12,8 @@ export class PendingSyncs {
   /** The bytes covered by pending and by completed fsyncs. */
   pendingBytes = 0;
   syncedBytes = 0;
+  pendingCount = 0;
+  endedCount = 0;
   #current: SyncCohort = { pending: 0 };
   #older: { readonly cohort: SyncCohort; readonly check: number }[] = [];
   #checks = 0;
@@ -19,6 +21,7 @@ export class PendingSyncs {
   /** The caller passes the result and the same `bytes` to `end` when the fsync returns. */
   begin(bytes = 0): SyncCohort {
     this.pendingBytes += bytes;
+    this.pendingCount++;
     this.#current.pending++;
     return this.#current;
   }
@@ -26,6 +29,8 @@ export class PendingSyncs {
   end(cohort: SyncCohort, bytes = 0): void {
     this.pendingBytes -= bytes;
     this.syncedBytes += bytes;
+    this.pendingCount--;
+    this.endedCount++;
     cohort.pending--;
   }
 

@@ -22,6 +22,8 @@ export interface Heartbeat {
   readonly leaderlessLogs?: readonly LogReport[] | null;
   /** The brokers that it finds sick, perhaps itself. Absent: none. */
   readonly suspects?: readonly SickBroker[];
+  /** See OwnDelay. Null or absent: the broker does not tell. */
+  readonly ownDelayMs?: number | null;
   /** The broker's wall clock. Absent, null: this broker never reports it. */
   readonly wallMs?: number | null;
 }

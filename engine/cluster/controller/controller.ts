@@ -275,6 +275,7 @@ export class Controller {
     // A leader that has missed its replacement accuses the followers that have moved on.
     const isInformed = metadataOffset >= this.#inheritedOffset;
     this.#sick.report(brokerId, registeredAt, isInformed ? (heartbeat.suspects ?? []) : []);
+    if (heartbeat.ownDelayMs != null) this.#sick.reportDelay(brokerId, heartbeat.ownDelayMs, clock.monotonicMs());
     this.#reviewSickness();
     const view = this.#view();
     const isFenced = view.broker(brokerId)!.fenced;

@@ -9,6 +9,11 @@ const PROBATION_MS_FIRST = 5_000;
 const PROBATION_MS_MAX = 600_000;
 /** A broker that falls sick again within this time has relapsed. */
 const RELAPSE_MS = 1_800_000;
+/** A broker is still slow while its own delay is this long, and this many times that of every other broker. */
+const SLOW_DELAY_MS = 100;
+const SLOW_DELAY_FACTOR = 4;
+/** A starved broker's heartbeats can be many seconds apart. */
+const DELAY_AGE_MS_MAX = 15_000;
 
 interface Verdict {
   /** A new process has to be found sick again. */
@@ -32,6 +37,10 @@ export interface Review {
  *
  *   healthy -- accused --> sick -- a probation without accusation, twice as long after each relapse --> healthy
  *
+ * Accusations also end when nobody waits for the broker any more, or has another replica to compare it with. So its
+ * own delay counts as one too, but only against a broker that its peers have already found sick: heavy writes alone
+ * can make one broker's fsyncs slow.
+ *
  * Invariant: the sick brokers are a minority of the registered ones.
  *
  * Owner: one Controller. Concurrency: none; callers pass the time. Errors: none.
@@ -40,6 +49,9 @@ export class SickBrokers {
   readonly #reports = new Map<number, { readonly brokerEpoch: number; readonly suspects: readonly SickBroker[] }>();
   readonly #verdicts = new Map<number, Verdict>();
   readonly #ended = new Map<number, Verdict>();
+  /** Verdicts that had to make room for a later one. */
+  readonly #displaced = new Map<number, Verdict>();
+  readonly #delays = new Map<number, { readonly delayMs: number; readonly atMs: number }>();
 
   get verdicts(): SickBroker[] {
     return Array.from(this.#verdicts, ([brokerId, { symptom }]) => ({ brokerId, symptom }));
@@ -55,8 +67,13 @@ export class SickBrokers {
     else this.#reports.set(brokerId, { brokerEpoch, suspects });
   }
 
+  reportDelay(brokerId: number, delayMs: number, nowMs: number): void {
+    this.#delays.set(brokerId, { delayMs, atMs: nowMs });
+  }
+
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
-    if (this.#reports.size === 0 && this.#verdicts.size === 0) return { sickened: [], recovered: [], unreachable: [] };
+    if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
+      return { sickened: [], recovered: [], unreachable: [] };
     const before = new Set(this.#verdicts.keys());
     const countMax = Math.max(0, brokers.size - majorityOf(brokers.size));
     for (const [id, { brokerEpoch }] of this.#verdicts) if (brokers.get(id)?.epoch !== brokerEpoch) this.#end(id);
@@ -70,10 +87,17 @@ export class SickBrokers {
       verdict.accusedMs = nowMs;
       if (isUnreachable && !verdict.hasBeenUnreachable) unreachable.push(brokerId);
     }
-    const longestQuietFirst = [...this.#verdicts].sort(([, one], [, other]) => one.accusedMs - other.accusedMs);
-    for (const [id, { accusedMs, probationMs }] of longestQuietFirst) {
-      if (nowMs - accusedMs >= probationMs || this.#verdicts.size > countMax) this.#end(id);
+    for (const [id, verdict] of this.#verdicts) {
+      if (this.#isStillSlow(id, nowMs)) verdict.accusedMs = Math.max(verdict.accusedMs, this.#delays.get(id)!.atMs);
     }
+    const longestQuietFirst = [...this.#verdicts].sort(([, one], [, other]) => one.accusedMs - other.accusedMs);
+    for (const [id, verdict] of longestQuietFirst) {
+      const isOver = nowMs - verdict.accusedMs >= verdict.probationMs && !this.#isStillSlow(id, nowMs);
+      if (!isOver && this.#verdicts.size <= countMax) continue;
+      this.#end(id);
+      if (!isOver) this.#displaced.set(id, verdict);
+    }
+    this.#restoreDisplaced(brokers, countMax, nowMs);
     assert(this.#verdicts.size <= countMax, "more than a minority of the brokers counts as sick", countMax);
     return {
       sickened: this.verdicts.filter(({ brokerId }) => !before.has(brokerId)),
@@ -85,6 +109,26 @@ export class SickBrokers {
   /** The controller has acted on `Review.unreachable`. */
   fenced(brokerId: number): void {
     this.#verdicts.get(brokerId)!.hasBeenUnreachable = true;
+  }
+
+  #isStillSlow(brokerId: number, nowMs: number): boolean {
+    const delayOf = (id: number): number => {
+      const report = this.#delays.get(id);
+      return report === undefined || nowMs - report.atMs > DELAY_AGE_MS_MAX ? 0 : report.delayMs;
+    };
+    const ownMs = delayOf(brokerId);
+    const isFarFaster = (id: number): boolean =>
+      id === brokerId || this.has(id) || SLOW_DELAY_FACTOR * delayOf(id) <= ownMs;
+    return ownMs >= SLOW_DELAY_MS && this.#delays.keys().every(isFarFaster);
+  }
+
+  #restoreDisplaced(brokers: ReadonlyMap<number, BrokerImage>, countMax: number, nowMs: number): void {
+    for (const [id, verdict] of this.#displaced) {
+      const isValid = !this.has(id) && brokers.get(id)?.epoch === verdict.brokerEpoch && this.#isStillSlow(id, nowMs);
+      if (isValid && this.#verdicts.size >= countMax) continue;
+      this.#displaced.delete(id);
+      if (isValid) this.#verdicts.set(id, { ...verdict, accusedMs: nowMs });
+    }
   }
 
   /** A broker that is out of service neither accuses nor is accused. */

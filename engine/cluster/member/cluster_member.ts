@@ -27,6 +27,7 @@ import type { FetcherSettings } from "../replication/replica_fetcher.ts";
 import { Replication } from "../replication/replication.ts";
 import type { FollowedMetadata } from "../store/followed_metadata.ts";
 import { impairedReplicas } from "../store/impaired_replicas.ts";
+import { OwnDelay } from "../replication/sick_peers/own_delay.ts";
 import { Peers } from "../store/peers.ts";
 import { ReplicaRoles } from "../store/replica_roles.ts";
 import type { ServedNode } from "../store/served_topics.ts";
@@ -110,6 +111,7 @@ export class ClusterMember implements Suspicions {
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
   #leaderlessLogs = (): readonly LogReport[] => [];
   #sickPeers: SickPeers | null = null;
+  #ownDelay: OwnDelay | null = null;
   #onSickness = (): void => {};
   /** As the controller's last response said. */
   #controllerHandsOver = true;
@@ -207,6 +209,8 @@ export class ClusterMember implements Suspicions {
     this.#mustSelfFence = () =>
       isUnusable(directories.failedIds()) ||
       (!this.#controllerHandsOver && selfFencing.wantsFence(metadata.image, directory.impairment));
+    const syncs = directories.disks.map(({ pendingSyncs }) => pendingSyncs);
+    this.#ownDelay = new OwnDelay(syncs, IMPAIRMENT_CHECK_MS);
     for (const disk of directories.disks) disk.onFault(() => void this.#beat());
     void this.#beat();
     const { controller, connect } = this.#options;
@@ -251,6 +255,7 @@ export class ClusterMember implements Suspicions {
     if (this.#lifetime.isStopped) return;
     let known: Impairment = Impairment.NONE;
     this.#cancelChecks = this.#options.clock.every(IMPAIRMENT_CHECK_MS, () => {
+      this.#ownDelay!.sample(this.#options.clock.monotonicMs());
       this.#sickPeers?.check();
       // A new controller knows no earlier report.
       const isUnheeded = this.#sickPeers?.reports.some(({ brokerId }) => !this.isSick(brokerId)) === true;
@@ -370,6 +375,7 @@ export class ClusterMember implements Suspicions {
         impairedReplicas: this.#impairedReplicas(),
         leaderlessLogs: this.#leaderlessLogs(),
         suspects: this.#sickPeers?.reports ?? [],
+        ownDelayMs: this.#ownDelay?.ms ?? null,
         wallMs: this.#expiry!.ownMs(),
       });
       this.#controllerHandsOver = response.handsOver;

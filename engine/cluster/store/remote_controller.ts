@@ -204,6 +204,7 @@ export class RemoteController {
       impairedReplicas: heartbeat.impairedReplicas ?? [],
       leaderlessLogs: heartbeat.leaderlessLogs ?? null,
       suspects: heartbeat.suspects ?? [],
+      ownDelayMs: heartbeat.ownDelayMs ?? -1,
       wallMs: heartbeat.wallMs ?? -1,
       offlineLogDirs: this.#options.offlineDirectories(),
       cordonedLogDirs: this.#options.cordonedDirectories?.() ?? null,

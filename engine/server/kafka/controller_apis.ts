@@ -164,6 +164,7 @@ async function heartbeat(role: ControllerRole, request: ValueOf<typeof brokerHea
       impairedReplicas: request.impairedReplicas,
       leaderlessLogs: request.leaderlessLogs,
       suspects: request.suspects,
+      ownDelayMs: request.ownDelayMs < 0 ? null : request.ownDelayMs,
       wallMs: request.wallMs < 0 ? null : request.wallMs,
     });
   return { ...response, ...clusterTimeFields(time) };

@@ -79,7 +79,7 @@ export class NodeMetrics {
     addRequests(page, requests, clock.monotonicMs());
     addDisks(page, directories, clock.monotonicMs());
     addCertificates(page, this.#node.gates);
-    addSickBrokers(page, this.#node.nodeId, this.#node.member?.sickBrokers ?? []);
+    if (this.#node.broker !== null) addSickBrokers(page, this.#node.nodeId, this.#node.member?.sickBrokers ?? []);
     this.addMore(page);
     await this.#controller?.addTo(page, turn);
     await this.#broker?.addTo(page, turn);

@@ -42,8 +42,8 @@ export type Isolation = "uncommitted" | "committed" | "written";
 
 export interface ReplicaWatch extends BrokerWatch {
   appended(bytes: number): void;
-  /** Somebody waits for the records below `endOffset` to be committed. */
-  awaited(partition: Partition, endOffset: Offset): void;
+  /** Somebody waits for the records below `endOffset` to be stored, by the whole ISR or by this node alone. */
+  awaited(partition: Partition, endOffset: Offset, by: "isr" | "leader"): void;
 }
 
 /** How a partition with several replicas is led. */
@@ -389,8 +389,13 @@ export class Partition {
     this.#commits.add(appended, onCommitted);
   }
 
-  #noteAwaited({ lastOffset }: Appended): void {
-    if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, (lastOffset + 1) as Offset);
+  /** A producer with acks=1 waits for this append. */
+  awaitedHere(appended: Appended): void {
+    if (appended.settled !== SETTLED) this.#noteAwaited(appended, "leader");
+  }
+
+  #noteAwaited({ lastOffset }: Appended, by: "isr" | "leader" = "isr"): void {
+    if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, (lastOffset + 1) as Offset, by);
   }
 
   /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */

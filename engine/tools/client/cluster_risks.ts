@@ -69,7 +69,8 @@ export function risksOf(state: ClusterState): Risk[] {
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
 
-function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Generator<Risk> {
+function* quorumRisks(state: ClusterState): Generator<Risk> {
+  const { brokers, isQuorumHidden, quorum } = state;
   if (isQuorumHidden === true) return;
   if (quorum === null) {
     const what = `there is no active controller: ${WITHOUT_CONTROLLER}`;
@@ -84,7 +85,7 @@ function* quorumRisks({ brokers, isQuorumHidden, quorum }: ClusterState): Genera
     const after = sparesLeft > 0 ? "" : ", and the cluster cannot be changed when another one stops";
     const which = `${silent.length === 1 ? "controller" : "controllers"} ${silent.join(", ")}`;
     const what = `${which} ${silent.length === 1 ? "is" : "are"} not there${after}`;
-    yield { kind: "at risk", what, advice: bringBack(silent, brokers) };
+    yield { kind: "at risk", what, advice: bringBack(silent, state) };
   } else if (sparesLeft === 0 && brokers.length > 1) {
     const ids = voters.map(({ id }) => id);
     const what =
@@ -118,7 +119,7 @@ function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
 
 function* sicknessRisks({ quorum }: ClusterState): Generator<Risk> {
   for (const { brokerId, symptom } of quorum?.sickBrokers ?? []) {
-    const what = `node ${brokerId} is sick, and the others work without it: ${symptomText(symptom)}`;
+    const what = `node ${brokerId} is sick, and the others avoid it where they can: ${symptomText(symptom)}`;
     yield { kind: "at risk", what, advice: SICKNESS_ADVICE };
   }
 }
@@ -202,7 +203,7 @@ function replicaAdvice(partitions: readonly PartitionState[], state: ClusterStat
   const silent = ids.filter((id) => brokerOf(id)?.unreachableAt !== undefined);
   const ifStopped = `if ${silent.length === 1 ? "it has" : "they have"} stopped`;
   const toStart = [
-    ...(away.length > 0 ? [bringBack(away, brokers)] : []),
+    ...(away.length > 0 ? [bringBack(away, state)] : []),
     ...(silent.length > 0 ? [`${start(silent)} ${ifStopped}`] : []),
   ];
   if (toStart.length > 0) return toStart.join("; ");
@@ -234,12 +235,15 @@ function counted(partitions: readonly PartitionState[]): string {
   return length === 1 ? `partition ${names[0]} has` : `${length} partitions (${names.join(", ")}) have`;
 }
 
-function bringBack(ids: readonly number[], brokers: readonly BrokerState[]): string {
+function bringBack(ids: readonly number[], { brokers, quorum }: ClusterState): string {
   const running = ids.filter((id) => brokers.some((broker) => broker.id === id && broker.isRunning === true));
   const stopped = ids.filter((id) => !running.includes(id));
+  // A starved node can miss every deadline, and still run.
+  const isSick = quorum?.sickBrokers?.some(({ brokerId }) => stopped.includes(brokerId)) === true;
+  const unlessSick = isSick ? ", unless it runs and is only too sick to respond" : "";
   const advice = "see its log or /health for a disk that is full, stalled or failed";
   const parts = running.map((id) => `node ${id} runs: ${advice}`);
-  return (stopped.length > 0 ? [start(stopped), ...parts] : parts).join("; ");
+  return (stopped.length > 0 ? [start(stopped) + unlessSick, ...parts] : parts).join("; ");
 }
 
 function start(ids: readonly number[]): string {

@@ -53,6 +53,7 @@ export class Caller {
   readonly #epochs = new Map<string, number>();
   /** Keyed by topic ID, because the epochs of a recreated topic start over. */
   readonly #latestEpochs = new Map<string, number>();
+  readonly #requiredEpochs = new Map<string, number>();
   readonly #coordinators = new Map<string, string>();
   #next = 0;
 
@@ -76,6 +77,7 @@ export class Caller {
       const [found] = response.topics;
       for (const { leaderEpoch, leaderId, partitionIndex } of found?.partitions ?? []) {
         const node = response.brokers.find(({ nodeId }) => nodeId === leaderId);
+        if (leaderEpoch < (this.#requiredEpochs.get(`${topic}-${partitionIndex}`) ?? 0)) continue;
         if (node === undefined || !this.#isNews(`${found!.topicId}-${partitionIndex}`, leaderEpoch)) continue;
         this.#leaders.set(`${topic}-${partitionIndex}`, node.host);
         this.#epochs.set(`${topic}-${partitionIndex}`, leaderEpoch);
@@ -96,6 +98,13 @@ export class Caller {
   /** Returns the epoch of the leader from `leaderOf`. A leader rejects requests with a later epoch than its own. */
   epochOf(topic: string, partition: number): number {
     return this.#epochs.get(`${topic}-${partition}`) ?? -1;
+  }
+
+  /** `leaderOf` names no earlier leader from now on. For topics that are never recreated. */
+  requireEpoch(topic: string, partition: number, leaderEpoch: number): void {
+    if (leaderEpoch <= this.epochOf(topic, partition)) return;
+    this.#requiredEpochs.set(`${topic}-${partition}`, leaderEpoch);
+    this.forgetLeader(topic, partition);
   }
 
   forgetLeader(topic: string, partition: number): void {

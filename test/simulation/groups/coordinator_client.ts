@@ -48,13 +48,20 @@ export class CoordinatorClient {
   }
 
   /** Where the group resumes. Null while a transaction has an offset pending. */
-  async stableOffset(partition: number): Promise<number | null> {
+  async stableOffset(partition: number): Promise<{ offset: number; leaderEpoch: number } | null> {
     const groups = [{ groupId: this.groupId, topics: [{ name: TOPIC, partitionIndexes: [partition] }] }];
-    const { committedOffset, errorCode } = await this.request([ErrorCode.UNSTABLE_OFFSET_COMMIT], async (host) => {
-      const group = (await this.caller.ask(host, OFFSET_FETCH, { groups, requireStable: true }, OFFSETS_BY_NAME))
-        .groups[0]!;
-      return group.errorCode === ErrorCode.NONE ? group.topics[0]!.partitions[0]! : { ...group, committedOffset: -1 };
-    });
-    return errorCode === ErrorCode.NONE ? Math.max(0, committedOffset) : null;
+    const { committedLeaderEpoch, committedOffset, errorCode } = await this.request(
+      [ErrorCode.UNSTABLE_OFFSET_COMMIT],
+      async (host) => {
+        const group = (await this.caller.ask(host, OFFSET_FETCH, { groups, requireStable: true }, OFFSETS_BY_NAME))
+          .groups[0]!;
+        return group.errorCode === ErrorCode.NONE
+          ? group.topics[0]!.partitions[0]!
+          : { ...group, committedOffset: -1, committedLeaderEpoch: -1 };
+      },
+    );
+    return errorCode === ErrorCode.NONE
+      ? { offset: Math.max(0, committedOffset), leaderEpoch: committedLeaderEpoch }
+      : null;
   }
 }

@@ -60,7 +60,7 @@ export class PlainConsumer implements Processor {
       groupId: coordinator.groupId,
       memberId: assignment.memberId,
       generationIdOrMemberEpoch: assignment.epoch,
-      topics: offsetsOf(partition, range.next),
+      topics: offsetsOf(coordinator, partition, range.next),
     };
     await ownership.checkCommit(assignment, partition, async () => {
       const { errorCode } = await coordinator.request(
@@ -124,7 +124,7 @@ export class Transformer implements Processor {
       groupId,
       memberId: assignment.memberId,
       generationId: assignment.epoch,
-      topics: offsetsOf(partition, offset),
+      topics: offsetsOf(coordinator, partition, offset),
     };
     const version = keepsEpoch ? OLD_VERSIONS.txnOffsetCommit : undefined;
     const { errorCode } = await coordinator.request(
@@ -140,15 +140,27 @@ async function consume(
   { coordinator, history }: ProcessorOptions,
   partition: number,
 ): Promise<{ from: number; next: number } | null> {
-  const from = await coordinator.stableOffset(partition);
-  return from === null ? null : { from, next: await new Reader(coordinator.caller, history).readFrom(partition, from) };
+  const { caller } = coordinator;
+  const committed = await coordinator.stableOffset(partition);
+  if (committed === null) return null;
+  // KIP-320: a leader from before the commit may lack that offset.
+  caller.requireEpoch(TOPIC, partition, committed.leaderEpoch);
+  return { from: committed.offset, next: await new Reader(caller, history).readFrom(partition, committed.offset) };
 }
 
 interface TopicOffsets {
   readonly name: string;
-  readonly partitions: { partitionIndex: number; committedOffset: number; committedMetadata: string }[];
+  readonly partitions: {
+    partitionIndex: number;
+    committedOffset: number;
+    committedLeaderEpoch: number;
+    committedMetadata: string;
+  }[];
 }
 
-function offsetsOf(partitionIndex: number, committedOffset: number): TopicOffsets[] {
-  return [{ name: TOPIC, partitions: [{ partitionIndex, committedOffset, committedMetadata: "" }] }];
+function offsetsOf({ caller }: CoordinatorClient, partitionIndex: number, committedOffset: number): TopicOffsets[] {
+  const committedLeaderEpoch = caller.epochOf(TOPIC, partitionIndex);
+  return [
+    { name: TOPIC, partitions: [{ partitionIndex, committedOffset, committedLeaderEpoch, committedMetadata: "" }] },
+  ];
 }

@@ -89,9 +89,9 @@ export class StoryGroup {
     const { coordinator } = this.instances[0]!;
     const offsets: number[] = [];
     while (offsets.length < this.#options.partitions.length) {
-      const offset = await coordinator.stableOffset(offsets.length);
-      if (offset === null) await coordinator.caller.pause();
-      else offsets.push(offset);
+      const committed = await coordinator.stableOffset(offsets.length);
+      if (committed === null) await coordinator.caller.pause();
+      else offsets.push(committed.offset);
     }
     return offsets;
   }

@@ -106,6 +106,43 @@ test("a sick broker is taken back at once when another one dies", () => {
   expect(ward.lostValues()).toEqual([]);
 });
 
+test.each(["kill", "powerOff"] as const)(
+  "a broker that is needed in the ISRs again stays sick, and leads nothing: %s",
+  (end) => {
+    const { isOut, other, victim, ward } = started({ isApart: true });
+    victim.slowDisk(400);
+    ward.until(() => isOut() && ward.sickIds.includes(victim.id));
+    ward.advance(3_000);
+    other[end](ward.chance);
+    ward.advance(30_000);
+    expect(ward.sickIds).toEqual([victim.id]);
+    expect(ward.partitions.map(({ leader }) => leader)).not.toContain(victim.id);
+  },
+  60_000,
+);
+
+test("with acks=1 alone, a leader with a slow disk hands over, and stays sick while it is slow", () => {
+  const { victim, ward } = started();
+  ward.load.acks = 1;
+  ward.advance(1_000);
+  victim.slowDisk(400);
+  ward.advance(10_000);
+  const sinceMs = ward.nowMs;
+  ward.advance(20_000);
+  expect(ward.sickIds).toEqual([victim.id]);
+  expect(ward.longestWaitMs(sinceMs)).toBeLessThan(20);
+  victim.slowDisk(0);
+  ward.until(() => ward.isWhole && ward.sickIds.length === 0);
+}, 60_000);
+
+test("with acks=1 alone, slow disks everywhere change nothing", () => {
+  const { ward } = started();
+  ward.load.acks = 1;
+  for (const node of ward.cluster.nodes) node.slowDisk(400);
+  ward.advance(20_000);
+  expect(ward.changes).toEqual([]);
+}, 60_000);
+
 test.each([1, 2, 3, 4])("a power cut of all nodes right after the removal loses nothing, seed %d", (seed) => {
   const { victim, ward } = started({ seed });
   victim.slowDisk(1_500);

@@ -17,6 +17,7 @@ export interface Write {
 }
 
 export class SteadyLoad {
+  acks = -1;
   readonly writes: Write[] = [];
   /** The next record of each partition has at least this size. */
   readonly #nextBytes = new Map<number, number>();
@@ -69,7 +70,7 @@ export class SteadyLoad {
       const { responses } = await caller.ask(
         leader,
         PRODUCE,
-        { acks: -1, timeoutMs: 30_000, topicData },
+        { acks: this.acks, timeoutMs: 30_000, topicData },
         PRODUCE_BY_NAME,
       );
       return responses[0]!.partitionResponses[0]!.errorCode === 0;

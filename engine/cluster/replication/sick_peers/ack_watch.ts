@@ -19,11 +19,13 @@ export interface AckWatchOptions {
   readonly onTick: () => void;
 }
 
-/** An append for whose commit somebody waits. */
+/** An append for which somebody waits. */
 interface Sample {
   readonly leadership: Leadership;
   readonly endOffset: Offset;
   readonly appendedMs: number;
+  /** False with acks=1: the followers delay nobody, and serve only for comparison. */
+  readonly awaitsFollowers: boolean;
   /** When a majority of the replicas was seen to have it. */
   majorityMs: number | null;
 }
@@ -47,7 +49,7 @@ const NO_DEBT: Debt = { appendedMs: null, overdueMs: null };
  * Invariants:
  *  W1  a broker is late only with a record that a majority of the replicas has, so slowness everywhere accuses nobody
  *  W2  time in which this node's own event loop was paused counts against nobody
- *  W3  no timer runs while nobody waits for a commit
+ *  W3  no timer runs while nobody waits for an ack
  *
  * Owner: SickPeers. Errors: none.
  */
@@ -73,11 +75,12 @@ export class AckWatch {
     return pace;
   }
 
-  /** Called for every append that waits for its commit. */
-  awaited(partition: Partition, endOffset: Offset): void {
-    if (this.#samples.size >= SAMPLES_MAX || this.#samples.has(partition)) return;
-    const appendedMs = this.#options.clock.monotonicMs();
-    this.#samples.set(partition, { leadership: partition.leadership!, endOffset, appendedMs, majorityMs: null });
+  /** Called for every append that waits for its ack. */
+  awaited(partition: Partition, endOffset: Offset, awaitsFollowers: boolean): void {
+    const known = this.#samples.get(partition);
+    if (known === undefined ? this.#samples.size >= SAMPLES_MAX : known.awaitsFollowers || !awaitsFollowers) return;
+    const [leadership, appendedMs] = [partition.leadership!, this.#options.clock.monotonicMs()];
+    this.#samples.set(partition, { leadership, endOffset, appendedMs, awaitsFollowers, majorityMs: null });
     this.#planTick(appendedMs);
   }
 
@@ -130,7 +133,8 @@ export class AckWatch {
     const debtors = lacking.filter((id) => leadership.isDueToKeepPace(id, ends));
     for (const id of debtors) {
       const graceMs = leadership.hasFetched(id) ? 0 : FIRST_FETCH_MS;
-      const overdueMs = sample.majorityMs === null ? null : Math.max(sample.majorityMs + graceMs, this.#resumedMs);
+      const dueMs = sample.awaitsFollowers || id === this.#options.nodeId ? sample.majorityMs : null;
+      const overdueMs = dueMs === null ? null : Math.max(dueMs + graceMs, this.#resumedMs);
       const debt = debts.get(id) ?? NO_DEBT;
       debts.set(id, {
         appendedMs: earlier(debt.appendedMs, appendedMs),

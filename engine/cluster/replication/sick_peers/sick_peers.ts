@@ -103,9 +103,9 @@ export class SickPeers implements ReplicaWatch {
     this.#load.add(bytes);
   }
 
-  awaited(partition: Partition, endOffset: Offset): void {
-    if (this.#avoided.size > 0) this.#busy.add(partition);
-    this.#acks.awaited(partition, endOffset);
+  awaited(partition: Partition, endOffset: Offset, by: "isr" | "leader"): void {
+    if (this.#avoided.size > 0 && by === "isr") this.#busy.add(partition);
+    this.#acks.awaited(partition, endOffset, by === "isr");
   }
 
   deposed(partition: Partition): void {

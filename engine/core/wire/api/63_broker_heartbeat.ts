@@ -5,7 +5,7 @@
  * Controller listeners only.
  *
  * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts), the times
- * (clock_reports.ts), `suspects` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips tags that it
+ * (clock_reports.ts), `suspects`, `ownDelayMs` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips tags that it
  * does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
@@ -44,6 +44,7 @@ export const brokerHeartbeatRequest = message({
     ),
     wallMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
     suspects: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
+    ownDelayMs: int32({ default: -1, tag: OWN_TAGS_FROM + 4 }),
   }),
 });
 

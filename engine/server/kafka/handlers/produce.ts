@@ -430,6 +430,7 @@ class ProduceCall implements Reply, SettlementWaiter {
       answer.logAppendTimeMs = appended.logAppendTimeMs;
       if (this.#acks === ALL && partition.leadership !== null) this.#waitForFollowers(answer, partition, appended);
       else answer.settled = appended.settled;
+      if (this.#acks === 1) partition.awaitedHere(appended);
       return;
     }
     fail(answer, appended.errorCode, appended.message);

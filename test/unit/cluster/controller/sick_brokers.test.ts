@@ -59,6 +59,30 @@ test("probation counts from the last accusation, doubles after a relapse, and is
   expect([sickAt(3_600_000, "1>3"), sickAt(3_605_000)]).toEqual([[3], []]);
 });
 
+test.each([
+  ["far slower than the others stays sick", [5, 5, 400], [3]],
+  ["that is fast again recovers", [5, 5, 60], []],
+  ["that is as slow as another one recovers", [5, 300, 400], []],
+])("a broker that nobody accuses any more, and is %s", (_, delaysMs, expected) => {
+  const { sick, sickAt } = cluster(3);
+  sickAt(0, "1>3");
+  delaysMs.forEach((delayMs, at) => sick.reportDelay(at + 1, delayMs, 6_000));
+  expect(sickAt(6_000)).toEqual(expected);
+  expect(sickAt(30_000)).toEqual([]);
+});
+
+test("its own delay alone makes no broker sick", () => {
+  const { sick, sickAt } = cluster(3);
+  sick.reportDelay(3, 5_000, 0);
+  expect(sickAt(0, "1?2")).toEqual([]);
+});
+
+test("a broker that had to make way counts as sick again, if it is still slow", () => {
+  const { sick, sickAt } = cluster(3);
+  sick.reportDelay(3, 400, 0);
+  expect([sickAt(0, "1>3"), sickAt(1_000, "1>2"), sickAt(6_000)]).toEqual([[3], [2], [3]]);
+});
+
 test("the sick brokers stay a minority", () => {
   expect(cluster(2).sickAt(0, "1>2")).toEqual([]);
   expect(cluster(4).sickAt(0, "1>2 3>4")).toEqual([]);
