@@ -7,7 +7,7 @@ import type { Logger } from "../../io/logger.ts";
 import { CopyRate } from "../metadata/configs/copy_rate.ts";
 import type { ThrottledNode } from "../metadata/configs/copy_rate.ts";
 import type { PartitionImage } from "../metadata/image.ts";
-import type { Partition } from "../../storage/partition/partition.ts";
+import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import { Follower } from "./follower.ts";
 import type { LogTruncator } from "./follower.ts";
 import { IsrKeeper } from "./isr_keeper.ts";
@@ -79,6 +79,11 @@ export class Replication {
   }
 
   lead(partition: Partition): void {
+    const before = this.#followed.get(partition);
+    if (before !== undefined && !partition.leadership!.isr.includes(before.leaderId)) {
+      this.#announce(before, { leaderId: this.#options.node.nodeId, leaderEpoch: partition.leaderEpoch });
+      this.sickPeers?.tookOverFrom(before.leaderId);
+    }
     this.#unfollow(partition);
     this.#isrs.lead(partition);
   }
@@ -95,10 +100,7 @@ export class Replication {
   follow(partition: Partition, { isr, leader: leaderId, leaderEpoch }: PartitionImage, isInSync: () => boolean): void {
     const before = this.#followed.get(partition);
     if (before?.leaderId === leaderId && before.leaderEpoch === leaderEpoch) return;
-    // A leader that has also left the ISR may be too sick to learn that from the metadata.
-    if (this.sickPeers !== null && before !== undefined && !isr.includes(before.leaderId)) {
-      this.#fetchers.get(before.leaderId)?.announce(before, { leaderId, leaderEpoch });
-    }
+    if (before !== undefined && !isr.includes(before.leaderId)) this.#announce(before, { leaderId, leaderEpoch });
     this.#unfollow(partition);
     this.#isrs.forget(partition);
     this.sickPeers?.deposed(partition);
@@ -131,6 +133,11 @@ export class Replication {
     for (const fetcher of this.#fetchers.values()) fetcher.stop();
     this.#fetchers.clear();
     this.#followed.clear();
+  }
+
+  /** A leader that has also left the ISR may be too sick to learn that from the metadata. */
+  #announce(follower: Follower, successor: Successor): void {
+    if (this.sickPeers !== null) this.#fetchers.get(follower.leaderId)?.announce(follower, successor);
   }
 
   #unfollow(partition: Partition): void {

@@ -64,6 +64,33 @@ test.each([1, 2, 3])("a lossy broker that follows nothing finds the fault in its
   ward.until(() => ward.partitions.every(({ leader }) => leader !== 2), 1_000);
 });
 
+test.each([1, 2, 3])("a leader that has handed over does not rejoin before its probation ends, seed %d", (seed) => {
+  const ward = new Ward({ seed, onlyLeader: 2, isApart: true });
+  ward.setLink(ward.node(2), { lossPercent: 10 });
+  ward.until(() => ward.partitions.every(({ leader }) => leader !== 2));
+  const count = ward.changes.length;
+  ward.advance(4_000);
+  expect(ward.changes.slice(count).filter(({ what }) => /ISR.*2/.test(what))).toEqual([]);
+});
+
+test("packet loss is found soon after the broker was out of service", () => {
+  const ward = new Ward({ seed: 1, onlyLeader: 1, isApart: true });
+  const probes = new Set<string>();
+  ward.advance(30_000);
+  ward.world.wait(
+    ward
+      .node(3)
+      .stop()
+      .then(() => ward.node(3).start()),
+  );
+  ward.until(() => ward.isWhole);
+  ward.advance(1_500);
+  using _ = watchProbes((name) => probes.add(name));
+  ward.setLink(ward.node(2), { lossPercent: 10 });
+  ward.until(() => probes.has("a link loses packets"), 6_000);
+  expect(probes).toContain("a link loses packets");
+}, 60_000);
+
 test("a preferred leader election does not return partitions to a sick broker", () => {
   const { victim, ward } = started();
   starve(ward, victim);

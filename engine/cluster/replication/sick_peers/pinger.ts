@@ -65,9 +65,9 @@ export class Pinger {
     return this.#roundTripMs;
   }
 
-  /** Keeps `roundTripMs` current. */
+  /** Keeps `roundTripMs` current, and a connection open for `delayMs`. */
   measure(): void {
-    const pauseMs = (1 + this.#roundTrips.length) * MEASURE_MS;
+    const pauseMs = (this.#client?.isLost === false ? 1 + this.#roundTrips.length : 1) * MEASURE_MS;
     if (this.#options.clock.monotonicMs() - this.#pingedMs >= pauseMs) void this.#ping();
   }
 

@@ -58,6 +58,8 @@ export class SickPeers implements ReplicaWatch {
   readonly #load = new WriteLoad();
   #reports: readonly SickBroker[] = [];
   #verdicts: readonly SickBroker[] = [];
+  /** Leaders that have lost their partitions and their place in the ISR since the last heartbeat response. */
+  readonly #demoted = new Set<number>();
   #avoided: ReadonlyMap<number, Avoidance> = new Map();
   /** Partitions with a new append while a broker is avoided. Idle ones keep their ISRs. */
   readonly #busy = new Set<Partition>();
@@ -85,10 +87,23 @@ export class SickPeers implements ReplicaWatch {
   }
 
   takeVerdicts(verdicts: readonly SickBroker[]): void {
-    if (isSameData(verdicts, this.#verdicts)) return;
+    const isNews = !isSameData(verdicts, this.#verdicts);
+    if (!isNews && this.#demoted.size === 0) return;
     this.#verdicts = verdicts;
+    this.#demoted.clear();
     this.#update();
-    this.#options.onChange();
+    if (isNews) this.#options.onChange();
+  }
+
+  /** The metadata has the hand-over before a heartbeat brings the verdict, and the broker must not rejoin meanwhile. */
+  tookOverFrom(brokerId: number): void {
+    if (this.#demoted.has(brokerId) || !this.#options.isInService(brokerId)) return;
+    this.#demoted.add(brokerId);
+    // The store is still applying the change.
+    queueMicrotask(() => {
+      this.#update();
+      this.#options.onChange();
+    });
   }
 
   progressOf(brokerId: number): Progress {
@@ -184,6 +199,7 @@ export class SickPeers implements ReplicaWatch {
     const { clock, logger, nodeId, onChange, reviewIsrs } = this.#options;
     const nowMs = clock.monotonicMs();
     const avoided = new Map<number, Avoidance>(this.#verdicts.map(({ brokerId }) => [brokerId, Avoidance.PROBATION]));
+    for (const id of this.#demoted) avoided.set(id, Avoidance.PROBATION);
     const symptoms = new Map<number, number>();
     for (const [id, pace] of this.#acks.paces) {
       const lateness = pace.lateness(nowMs);
