@@ -1,13 +1,16 @@
 /** What one sick machine of three costs steady clients, beside Apache Kafka. */
 import { existsSync, writeFileSync } from "node:fs";
+import { cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { SystemMachineWatch } from "../engine/tools/bench/machine_watch.ts";
 import { tableText } from "../engine/tools/shell/table.ts";
 import { Program } from "../test/support/programs/process.ts";
 import { enterNetworkNamespace } from "./load/congestion.ts";
 import { machineFacts, machineLine } from "./load/machine.ts";
 import { buildOnLibrdkafka } from "./load/rdkafka_build.ts";
 import { bundledEntry, kafkaLibrary, newDir } from "./load/targets.ts";
+import { warm } from "./load/warming.ts";
 import { kafkaKind, millraceKind } from "./nodes/kinds.ts";
 import type { Kind } from "./nodes/trio.ts";
 import { CLIENTS, Clients, PRODUCERS } from "./sick/clients.ts";
@@ -24,7 +27,9 @@ const USAGE = `bun bench/sick.ts [FAULT[@controller]...] [options]   without row
   --logs DIR       saves what the nodes printed
   --json           a line of JSON for each row
 Needs root, cgroup v1, a JDK, a C compiler, unshare, ip, nft and mkfs.ext4.`;
-const WARM_SECONDS = { millrace: 30, kafka: 60 };
+/** The warm-up ends after a slice in which the first node's JIT compilers were nearly idle. */
+const WARM_SLICE_MS = 30_000;
+const WARM_SLICES_MAX = 10;
 /** New clients connect and settle before the fault. */
 const LEAD_MS = 3_000;
 const HEAD = ["client", "others-longest", "own-longest", "settled-p50", "settled-p99", "failed"];
@@ -65,6 +70,7 @@ const kinds = [millraceKind(process.env["MILLRACE_ENTRY"] ?? bundledEntry(dir), 
 if (flags.vs === "kafka") kinds.push(await kafkaKind());
 const clients = new Clients(dir, kafkaLibs, rdkafka);
 const machines: Machine[] = [];
+const watch = new SystemMachineWatch();
 
 async function measure(side: string, row: string): Promise<void> {
   const [name, place] = row.split("@") as [string, string?];
@@ -75,15 +81,19 @@ async function measure(side: string, row: string): Promise<void> {
   const peerId = NODE_IDS.find((id) => id !== sickId && id !== controllerId)!;
   const witnessId = NODE_IDS.find((id) => id !== sickId && id !== peerId)!;
   await Bun.sleep(LEAD_MS);
-  const beganMs = Date.now();
+  const [beganMs, before] = [Date.now(), watch.usage()];
   const heal = await fault.begin(machines[sickId - 1]!, peerId);
   const changes = await watchChanges(witnessId, Number(flags.seconds ?? fault.seconds));
   const window = { beganMs, endedMs: Date.now(), sickId };
+  const percentOf = (key: "busySeconds" | "stealSeconds"): number =>
+    Math.round((100_000 * (watch.usage()[key] - before[key])) / (window.endedMs - beganMs) / cpus().length);
+  const load = { busyPercent: percentOf("busySeconds"), stealPercent: percentOf("stealSeconds") };
   await heal();
   const timed = await clients.stop();
   const figures = CLIENTS.map((client) => ({ client, ...figuresOf(timed[client], window) }));
-  if (flags.json === true) return console.log(JSON.stringify({ side, row, ...window, ...changes, figures }));
+  if (flags.json === true) return console.log(JSON.stringify({ side, row, ...window, ...changes, ...load, figures }));
   console.log(`${row}, ${side}: ${changes.removals} removals from ISRs, ${changes.leaderChanges} leader changes`);
+  console.log(`The CPUs were ${load.busyPercent}% busy, with ${load.stealPercent}% steal.`);
   const cells = figures.map((each) => Object.values(each).map(String));
   console.log(tableText(HEAD, cells));
 }
@@ -94,7 +104,8 @@ async function measureSide(kind: Kind): Promise<void> {
   try {
     await createTopics(PRODUCERS);
     await clients.start();
-    await Bun.sleep(WARM_SECONDS[kind.name] * 1_000);
+    const isWarm = await warm(machines[0]!.node.pid, () => Bun.sleep(WARM_SLICE_MS), WARM_SLICE_MS, WARM_SLICES_MAX);
+    if (!isWarm) console.error(`${kind.name} is NOT WARM`);
     await clients.stop();
     for (const [at, row] of rows.entries()) {
       console.error(`${kind.name}: ${row} (${at + 1} of ${rows.length})`);
