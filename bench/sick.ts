@@ -81,12 +81,12 @@ async function measure(side: string, row: string): Promise<void> {
   const peerId = NODE_IDS.find((id) => id !== sickId && id !== controllerId)!;
   const witnessId = NODE_IDS.find((id) => id !== sickId && id !== peerId)!;
   await Bun.sleep(LEAD_MS);
-  const [beganMs, before] = [Date.now(), watch.usage()];
+  const [beganMs, before] = [Date.now(), watch.machineUsage()!];
   const heal = await fault.begin(machines[sickId - 1]!, peerId);
   const changes = await watchChanges(witnessId, Number(flags.seconds ?? fault.seconds));
   const window = { beganMs, endedMs: Date.now(), sickId };
   const percentOf = (key: "busySeconds" | "stealSeconds"): number =>
-    Math.round((100_000 * (watch.usage()[key] - before[key])) / (window.endedMs - beganMs) / cpus().length);
+    Math.round((100_000 * (watch.machineUsage()![key] - before[key])) / (window.endedMs - beganMs) / cpus().length);
   const load = { busyPercent: percentOf("busySeconds"), stealPercent: percentOf("stealSeconds") };
   await heal();
   const timed = await clients.stop();
