@@ -125,7 +125,11 @@ function operations(...codes: readonly number[]): number {
 }
 
 /** The latest leader that this node knows of, for a hint to a client (KIP-951). */
-export function currentLeaderOf({ store }: Services, topic: TopicImage | undefined, index: number): Successor | undefined {
+export function currentLeaderOf(
+  { store }: Services,
+  topic: TopicImage | undefined,
+  index: number,
+): Successor | undefined {
   const state = topic?.partitions[index];
   if (topic === undefined || state === undefined) return undefined;
   const successor = store.partitions.openedAt(topic.name, index)?.successor ?? null;
