@@ -2,6 +2,8 @@ import type { PendingSyncs } from "../../../io/pending_syncs.ts";
 
 /** The time constant of the averages. */
 const MEMORY_MS = 2_000;
+/** A longer delay says no more. A machine that was suspended for weeks would overflow the heartbeat's field. */
+const DELAY_MS_MAX = 60_000;
 
 /** Decaying sums for one disk. By Little's law, their quotient is the mean time of an fsync. */
 interface SyncSums {
@@ -32,11 +34,12 @@ export class OwnDelay {
 
   /** The worst of the disks and the event loop. */
   get ms(): number {
-    return Math.round(Math.max(this.#pauseMs, ...this.#disks.map(({ ended, waitedMs }) => waitedMs / (ended + 1))));
+    const syncsMs = this.#disks.map(({ ended, waitedMs }) => waitedMs / (ended + 1));
+    return Math.round(Math.min(DELAY_MS_MAX, Math.max(this.#pauseMs, ...syncsMs)));
   }
 
   sample(nowMs: number): void {
-    const elapsedMs = nowMs - (this.#sampledMs ?? nowMs);
+    const elapsedMs = Math.min(DELAY_MS_MAX, nowMs - (this.#sampledMs ?? nowMs));
     const kept = Math.exp(-this.#periodMs / MEMORY_MS);
     this.#sampledMs = nowMs;
     this.#pauseMs = kept * this.#pauseMs + (1 - kept) * Math.max(0, elapsedMs - this.#periodMs);
