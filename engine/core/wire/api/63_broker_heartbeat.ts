@@ -5,8 +5,8 @@
  * Controller listeners only.
  *
  * `impairedReplicas`, `handsOver` (cluster/controller/hand_over.ts), `leaderlessLogs` (log_reports.ts), the times
- * (clock_reports.ts), `suspects`, `ownDelayMs` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips tags that it
- * does not know.
+ * (clock_reports.ts), `suspects`, `ownDelayMs` and `sickBrokers` (sick_brokers.ts) are Millrace's. Apache Kafka skips
+ * tags that it does not know.
  */
 import { OWN_TAGS_FROM } from "../own_tags.ts";
 import { array, bool, int16, int32, int64, int8, message, nullableArray, uuid } from "../schema.ts";
