@@ -17,6 +17,15 @@ export interface ReplicaRolesOptions {
   readonly checkpointedHighWatermark: (topic: string, index: number) => Offset | null;
 }
 
+/** The follower that names a successor. */
+export interface Witness {
+  readonly brokerId: number;
+  readonly brokerEpoch: number;
+}
+
+/** Clients that are told of an epoch reject all earlier ones, so an implausible one must not reach them. */
+const SUCCESSOR_EPOCHS_MAX = 16;
+
 /** Applies this broker's role for each partition: leader, follower, or none. */
 export class ReplicaRoles {
   readonly #options: ReplicaRolesOptions;
@@ -35,7 +44,7 @@ export class ReplicaRoles {
   take(partition: Partition, state: PartitionImage): void {
     const { nodeId, replication } = this.#options;
     const { index, topicId } = partition;
-    if (state.leaderEpoch < (partition.successor?.leaderEpoch ?? -1)) return;
+    if (partition.successor !== null && state.leaderEpoch === partition.leaderEpoch) return;
     if (state.leader === nodeId) return this.#lead(partition, state);
     partition.follow(state.leaderEpoch, this.#recalledHighWatermark(partition));
     if (state.leader < 0) return replication.forget(partition);
@@ -45,8 +54,12 @@ export class ReplicaRoles {
   }
 
   /** A sick leader is slow to apply metadata, and its clients would wait meanwhile. */
-  yieldTo(partition: Partition, successor: Successor): void {
-    if (partition.leadership === null || successor.leaderEpoch <= partition.leaderEpoch) return;
+  yieldTo(partition: Partition, successor: Successor, { brokerEpoch, brokerId }: Witness): void {
+    const { leaderEpoch, leadership } = partition;
+    const epochsAhead = successor.leaderEpoch - leaderEpoch;
+    if (leadership === null || epochsAhead <= 0 || epochsAhead > SUCCESSOR_EPOCHS_MAX) return;
+    const isRegistered = this.#options.image().brokers.get(brokerId)?.epoch === brokerEpoch;
+    if (!isRegistered || !leadership.hasFollower(brokerId) || !leadership.hasFollower(successor.leaderId)) return;
     probe("a leader learns of its successor from a follower");
     partition.yieldTo(successor);
     this.#options.replication.forget(partition);

@@ -20,7 +20,7 @@ import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import { SharedFolders } from "./letter_case.ts";
 import type { Successor } from "../../storage/partition/partition.ts";
-import type { ReplicaRoles } from "./replica_roles.ts";
+import type { ReplicaRoles, Witness } from "./replica_roles.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { cleanerSettings, scrubSettings } from "./store_settings.ts";
 import { DamagedReplicas } from "./damaged_replicas.ts";
@@ -330,8 +330,8 @@ export class ServedTopics {
     if (this.#isForgetting(topic.name)) this.#holdBack(topic);
   }
 
-  yieldTo(partition: Partition, successor: Successor): void {
-    this.#roles?.yieldTo(partition, successor);
+  yieldTo(partition: Partition, successor: Successor, witness: Witness): void {
+    this.#roles?.yieldTo(partition, successor, witness);
   }
 
   #suspend(partition: Partition): void {

@@ -27,6 +27,7 @@ import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
 import { replicaCopies, storedElsewhereFrom } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
+import type { Witness } from "./replica_roles.ts";
 import { ServedTopics } from "./served_topics.ts";
 import type { MetadataAccess } from "./metadata_changes.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
@@ -198,8 +199,8 @@ export class Store implements MetadataAccess {
   }
 
   /** Stops leading the partition, because a follower knows of a later leader. */
-  yieldTo(partition: Partition, successor: Successor): void {
-    this.#topics.yieldTo(partition, successor);
+  yieldTo(partition: Partition, successor: Successor, witness: Witness): void {
+    this.#topics.yieldTo(partition, successor, witness);
   }
 
   /** How whoever used the directory before left it. */

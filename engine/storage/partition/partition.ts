@@ -133,7 +133,7 @@ export class Partition {
   /** Null until a follower outside the ISR has fetched. */
   #copying: CopyingFollowers | null = null;
   #isGone = false;
-  #successor: Successor | null = null;
+  #yielded: { readonly successor: Successor; readonly inEpoch: LeaderEpoch } | null = null;
   /** Of its whole topic. */
   readonly traffic: Traffic;
   readonly #waiters = new Set<PartitionWaiter>();
@@ -266,15 +266,15 @@ export class Partition {
     this.#wake();
   }
 
-  /** Like `follow`, before this node's own metadata has the change. */
+  /** Stops leading in the current epoch, before this node's own metadata has a later one. */
   yieldTo(successor: Successor): void {
-    this.#successor = successor;
-    this.follow(successor.leaderEpoch, null);
+    this.#yielded = { successor, inEpoch: this.#leaderEpoch };
+    this.follow(this.#leaderEpoch, null);
   }
 
-  /** The last one that `yieldTo` named. The metadata may be newer. */
+  /** Whom `yieldTo` has named, until the metadata brings any later epoch. */
   get successor(): Successor | null {
-    return this.#successor;
+    return this.#yielded?.inEpoch === this.#leaderEpoch ? this.#yielded.successor : null;
   }
 
   get isFollowing(): boolean {

@@ -43,15 +43,52 @@ test("it rejoins with the acknowledged records, and can lead again", () => {
   expect(harness.valuesAt(1, "t")).toHaveLength(3 + acknowledged + 1);
 });
 
-test("metadata from before the change does not make it lead again", () => {
+/** Broker 1 leads "t" on brokers 1 and 2, or on `replicas`. The result hands it a claim. */
+function claims(replicas = [1, 2]) {
   const harness = new StreamHarness();
-  harness.createStreamed("t");
+  harness.createStreamed("t", replicas);
   const [store, replica] = [harness.node(1).store!, harness.replicaAt(1)];
-  store.yieldTo(replica, { leaderId: 2, leaderEpoch: (replica.leaderEpoch + 5) as LeaderEpoch });
+  const claim = ({ from = 2, fromEpoch = store.image.brokers.get(from)!.epoch, leaderId = 2, ahead = 5 } = {}) => {
+    const leaderEpoch = (replica.leaderEpoch + ahead) as LeaderEpoch;
+    store.yieldTo(replica, { leaderId, leaderEpoch }, { brokerId: from, brokerEpoch: fromEpoch });
+  };
+  return { claim, harness, replica, store };
+}
+
+test("metadata of the same epoch does not make it lead again", () => {
+  const { claim, harness, replica, store } = claims([1, 2, 3]);
+  const { leaderEpoch } = replica;
+  claim();
   harness.node(3).kill();
   harness.until(() => store.image.topic("t")!.partitions[0]!.isr.length === 2);
+  expect(store.image.topic("t")!.partitions[0]!.leaderEpoch).toBe(leaderEpoch);
   harness.createTopic("next", [[1, 2]]);
   expect(harness.produce("next", "still applies metadata").errorCode).toBe(0);
   expect(harness.replicaAt(1)).toBe(replica);
   expect(replica.isLed).toBe(false);
+});
+
+test("an election ends a false claim", () => {
+  const { claim, harness, replica } = claims();
+  claim({ ahead: 16 });
+  expect(replica.isLed).toBe(false);
+  harness.elect("t", 2);
+  expect(harness.produce("t", "at the other leader").errorCode).toBe(0);
+  harness.elect("t", 1);
+  expect(harness.produce("t", "back").errorCode).toBe(0);
+  expect(replica.successor).toBeNull();
+});
+
+test.each([
+  ["from a broker without a replica", { from: 3 }],
+  ["from another process of the replica", { fromEpoch: 123_456 }],
+  ["from a client without a broker epoch", { fromEpoch: -1 }],
+  ["for a broker without a replica", { leaderId: 3 }],
+  ["for itself", { leaderId: 1 }],
+  ["of its own epoch", { ahead: 0 }],
+  ["of an epoch far ahead", { ahead: 17 }],
+])("it ignores a claim %s", (_, fields) => {
+  const { claim, harness } = claims();
+  claim(fields);
+  expect(harness.produce("t", "still led").errorCode).toBe(0);
 });

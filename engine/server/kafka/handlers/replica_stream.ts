@@ -37,10 +37,12 @@ export const replicaStream: ServedApi = {
 
 function receive(call: Call, request: StreamRequest): void {
   const { store } = call.services;
-  (STREAMS.get(call.caller) ?? open(call, request)).receive(request);
+  const stream = STREAMS.get(call.caller) ?? open(call, request);
+  stream.receive(request);
   for (const { leaderEpoch, leaderId, partition: index, topicId } of request.successors) {
     const partition = store.partitions.findById(topicId, index);
-    if (partition !== undefined) store.yieldTo(partition, { leaderId, leaderEpoch: leaderEpoch as LeaderEpoch });
+    if (partition === undefined) continue;
+    store.yieldTo(partition, { leaderId, leaderEpoch: leaderEpoch as LeaderEpoch }, stream);
   }
 }
 
