@@ -5,6 +5,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import type { Removal } from "../../storage/partition/leadership.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
 
 export interface IsrKeeperOptions {
@@ -89,8 +90,8 @@ export class IsrKeeper {
       const asked: PendingProposal[] = [];
       for (const partition of this.#due) {
         this.#due.delete(partition);
-        const proposal = proposalOf(partition);
-        if (proposal !== null && asked.push({ partition, proposal }) === PROPOSALS_MAX) break;
+        const pending = proposalOf(partition);
+        if (pending !== null && asked.push(pending) === PROPOSALS_MAX) break;
       }
       if (asked.length > 0) await this.#alter(asked);
     }
@@ -103,7 +104,8 @@ export class IsrKeeper {
     for (let asked = all; asked.length > 0 && !this.#lifetime.isStopped; asked = asked.filter(isWanted)) {
       try {
         const responses = await this.#options.alter(asked.map(({ proposal }) => proposal));
-        asked.forEach(({ partition, proposal }, index) => this.#take(partition, proposal, responses[index]!));
+        asked.forEach((pending, index) => this.#take(pending, responses[index]!));
+        this.#logRemovals(asked.filter((_, index) => responses[index]!.partition !== null));
         return;
       } catch (error) {
         if (!(error instanceof KafkaError)) throw error;
@@ -114,9 +116,28 @@ export class IsrKeeper {
     }
   }
 
-  #take(partition: Partition, proposal: IsrProposal, { errorCode, partition: state }: IsrResponse): void {
+  /** Every node logs the change, but only the leader knows its cause. */
+  #logRemovals(accepted: readonly PendingProposal[]): void {
+    const { lagMsMax, logger } = this.#options;
+    const reasons = {
+      lag: `it is more than replica.lag.time.max.ms (${lagMsMax}) behind`,
+      delay: "it delays acks that most replicas have given",
+    };
+    const all = accepted.flatMap(({ removals }) => removals);
+    for (const alike of Map.groupBy(all, ({ brokerId, cause }) => `${brokerId} ${cause}`).values()) {
+      const { brokerId, cause } = alike[0]!;
+      logger.warn("this leader removed a follower from ISRs", {
+        brokerId,
+        reason: reasons[cause],
+        count: alike.length,
+      });
+    }
+  }
+
+  #take(pending: PendingProposal, { errorCode, partition: state }: IsrResponse): void {
+    const { partition, proposal } = pending;
     const { leadership } = partition;
-    if (leadership === null || !isWanted({ partition, proposal })) return;
+    if (leadership === null || !isWanted(pending)) return;
     if (state !== null) {
       // A new ISR takes effect with the metadata, which brings a raised min.insync.replicas before it.
       if (state.partitionEpoch === proposal.partitionEpoch) leadership.refused();
@@ -136,6 +157,7 @@ export class IsrKeeper {
 interface PendingProposal {
   readonly partition: Partition;
   readonly proposal: IsrProposal;
+  readonly removals: readonly Removal[];
 }
 
 /** The partition is still led, and in the same epoch. */
@@ -143,12 +165,12 @@ function isWanted({ partition, proposal }: PendingProposal): boolean {
   return partition.leadership !== null && partition.leaderEpoch === proposal.leaderEpoch;
 }
 
-function proposalOf(partition: Partition): IsrProposal | null {
+function proposalOf(partition: Partition): PendingProposal | null {
   const { index, leaderEpoch, leadership, topicId } = partition;
   const proposed = leadership?.propose(partition.logEnds) ?? null;
   if (proposed === null) return null;
   assert(!partition.isFollowing, "a follower proposes an ISR", partition.topic, index);
-  return {
+  const proposal = {
     topicId,
     partitionIndex: index,
     leaderEpoch,
@@ -156,4 +178,5 @@ function proposalOf(partition: Partition): IsrProposal | null {
     newIsr: proposed.isr.map((brokerId) => ({ brokerId, brokerEpoch: proposed.brokerEpochOf(brokerId) })),
     leaderRecoveryState: 0,
   };
+  return { partition, proposal, removals: proposed.removals };
 }

@@ -99,6 +99,14 @@ export interface ProposedIsr {
   readonly partitionEpoch: number;
   /** The broker epoch from the follower's last fetch; -1 if unknown. */
   readonly brokerEpochOf: (brokerId: number) => number;
+  readonly removals: readonly Removal[];
+}
+
+/** A member that a proposal leaves out. */
+export interface Removal {
+  readonly brokerId: number;
+  /** "lag": it is further behind than the allowed lag. "delay": it is avoided. */
+  readonly cause: "lag" | "delay";
 }
 
 /**
@@ -275,7 +283,14 @@ export class Leadership {
     }
     this.#proposed = wanted;
     assert(new Set(this.#proposed).size === this.#proposed.length, "a replica twice in the ISR", isr);
-    return { isr: this.#proposed, partitionEpoch, brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1 };
+    return {
+      isr: wanted,
+      partitionEpoch,
+      brokerEpochOf: (id) => this.#followers.get(id)?.brokerEpoch ?? -1,
+      removals: isr
+        .filter((id) => !wanted.includes(id))
+        .map((brokerId) => ({ brokerId, cause: stay.includes(brokerId) ? "delay" : "lag" })),
+    };
   }
 
   /** Called when the controller has rejected the proposal. */

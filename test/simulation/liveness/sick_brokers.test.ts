@@ -5,6 +5,7 @@ import { planElections } from "../../../engine/cluster/controller/plan_reassignm
 import { NodeMetrics } from "../../../engine/server/metrics/node_metrics.ts";
 import { describeVoters } from "../../../engine/cluster/client/described_quorum.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { starve } from "./ailments.ts";
 import { TOPIC, Ward } from "./ward.ts";
 import type { WardOptions } from "./ward.ts";
@@ -232,4 +233,24 @@ test("the sick broker's problems, every broker's metrics and the cluster's risks
   expect(risksOf({ brokers: [], partitions: [], quorum })).toMatchObject([
     { what: expect.stringMatching(new RegExp(`node ${victim.id} is sick.*its fsyncs`)) },
   ]);
+});
+
+test.each([
+  ["true", "it delays acks that most replicas have given"],
+  ["false", "it is more than replica.lag.time.max.ms (3000) behind"],
+])("with sick.broker.avoidance.enable=%s, a leader logs why it removes a follower", (enable, reason) => {
+  const lines: unknown[] = [];
+  const warn = (message: string, fields: unknown) =>
+    void (message.includes("removed a follower") && lines.push(fields));
+  const properties = { "sick.broker.avoidance.enable": enable, "replica.lag.time.max.ms": "3000" };
+  const ward = new Ward({
+    seed: 1,
+    onlyLeader: 1,
+    isApart: true,
+    properties,
+    logger: () => ({ ...SILENT_LOGGER, warn }),
+  });
+  ward.node(3).freeze(8_000);
+  ward.until(() => lines.length > 0);
+  expect(lines[0]).toEqual({ brokerId: 3, reason, count: expect.any(Number) });
 });
