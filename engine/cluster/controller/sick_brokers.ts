@@ -74,6 +74,9 @@ export class SickBrokers {
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
     if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
       return { sickened: [], recovered: [], unreachable: [] };
+    for (const byBroker of [this.#delays, this.#ended]) {
+      for (const id of byBroker.keys()) if (!brokers.has(id)) byBroker.delete(id);
+    }
     const before = new Set(this.#verdicts.keys());
     const countMax = Math.max(0, brokers.size - majorityOf(brokers.size));
     for (const [id, { brokerEpoch }] of this.#verdicts) if (brokers.get(id)?.epoch !== brokerEpoch) this.#end(id);

@@ -42,7 +42,7 @@ export function holdAll(options: Holding): Held {
   const places: DirectoryPlace[] = [{ dir: first.dir, disk: holding.disk }];
   const others: MemberDirectory[] = [];
   const leftOut: LeftOut[] = [];
-  const watched = [watchedOf(environment, first.dir)];
+  const environments = new Map([[first.dir, environment]]);
   try {
     for (const { dir: path, disk } of holding.others ?? []) {
       const { clusterId, nodeId } = first.meta ?? firstMeta(others) ?? holding.expected;
@@ -54,7 +54,7 @@ export function holdAll(options: Holding): Held {
         }
         const held = holdDirectory({ ...holding, dir, disk, expected: { clusterId, nodeId } }, nodeDirs);
         others.push({ directory: held.directory, disk });
-        watched.push(watchedOf(held.environment, dir));
+        environments.set(dir, held.environment);
         places.push({ dir, disk });
       } catch (error) {
         const reason = whyUnusable(disk, path, error);
@@ -64,7 +64,7 @@ export function holdAll(options: Holding): Held {
         places.push({ dir: path, disk });
       }
     }
-    linkStallWatches(watched);
+    if (environments.size > 1) linkStallWatches(environments);
     refuseMisplaced(first.dir, places.slice(1));
     if (holding.expected.mayAdopt !== true) refuseNewFirst(first, others);
     const members = [{ directory: first, disk: holding.disk }, ...others];
@@ -77,16 +77,11 @@ export function holdAll(options: Holding): Held {
   }
 }
 
-interface Watched {
-  readonly environment: LogEnvironment;
-  readonly fileSystem: number | null;
-}
-
-function watchedOf(environment: LogEnvironment, dir: string): Watched {
-  return { environment, fileSystem: environment.disk.fileSystemOf?.(dir) ?? null };
-}
-
-function linkStallWatches(all: readonly Watched[]): void {
+function linkStallWatches(byDir: ReadonlyMap<string, LogEnvironment>): void {
+  const all = Array.from(byDir, ([dir, environment]) => ({
+    environment,
+    fileSystem: environment.disk.fileSystemOf?.(dir) ?? null,
+  }));
   for (const { environment, fileSystem } of all) {
     if (fileSystem === null) continue;
     const others = all.filter((other) => other.environment !== environment && other.fileSystem === fileSystem);
