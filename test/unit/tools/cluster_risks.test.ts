@@ -1,5 +1,6 @@
 /** The risks that `millrace cluster` reports, and the placement of additional replicas. */
 import { describe, expect, test } from "bun:test";
+import { Symptom } from "../../../engine/core/model/sickness.ts";
 import { lossText } from "../../../engine/tools/admin/cluster/cluster.ts";
 import { risksOf } from "../../../engine/tools/client/cluster_risks.ts";
 import type { ClusterState, PartitionState } from "../../../engine/tools/client/cluster_risks.ts";
@@ -182,5 +183,19 @@ describe("the advice", () => {
   ])("for %s", (_, state, advice) => {
     expect(risks(state).at(-1)).toMatch(advice);
     expect(risks(state).join()).not.toContain("are catching up");
+  });
+});
+
+describe("the advice for replicas of a sick node", () => {
+  const quorum = { leaderId: 1, voters: VOTERS, sickBrokers: [{ brokerId: 3, symptom: Symptom.SILENT }] };
+  const partitions = [partition({ isr: [1, 2] })];
+
+  test("is to wait while it is in service", () => {
+    expect(risks({ quorum, partitions }).at(-1)).toEndWith("-> that ends with the sickness of node 3");
+  });
+
+  test("allows that a fenced one may still run", () => {
+    const advice = "-> start node 3, unless it runs and is only too sick to respond";
+    expect(risks({ quorum, partitions, brokers: without(3) }).at(-1)).toEndWith(advice);
   });
 });
