@@ -1,5 +1,5 @@
 /** What one sick machine of three costs steady clients, beside Apache Kafka. */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -61,6 +61,7 @@ for (const row of rows) if (!allRows.includes(row)) refuse(`${row}: no such row`
 if (flags.vs !== undefined && flags.vs !== "kafka") refuse(`--vs ${flags.vs}: write kafka`);
 if (!(Number(flags.seconds ?? Infinity) > SETTLED_SECONDS)) refuse(`--seconds ${flags.seconds}: too short`);
 if (process.getuid?.() !== 0 || !existsSync(`${CGROUPS}/blkio/tasks`)) refuse("this needs root and cgroup v1");
+if (flags.logs !== undefined) mkdirSync(flags.logs, { recursive: true });
 
 const [kafkaLibs, rdkafka] = [await kafkaLibrary(), await buildOnLibrdkafka(join(import.meta.dir, "sick/steady.c"))];
 if (!enterNetworkNamespace()) refuse("this needs a network namespace");
@@ -83,7 +84,7 @@ async function measure(side: string, row: string): Promise<void> {
   await Bun.sleep(LEAD_MS);
   const [beganMs, before] = [Date.now(), watch.machineUsage()!];
   const heal = await fault.begin(machines[sickId - 1]!, peerId);
-  const changes = await watchChanges(witnessId, Number(flags.seconds ?? fault.seconds));
+  const changes = await watchChanges(witnessId, sickId, Number(flags.seconds ?? fault.seconds));
   const window = { beganMs, endedMs: Date.now(), sickId };
   const percentOf = (key: "busySeconds" | "stealSeconds"): number =>
     Math.round((100_000 * (watch.machineUsage()![key] - before[key])) / (window.endedMs - beganMs) / cpus().length);
@@ -93,6 +94,7 @@ async function measure(side: string, row: string): Promise<void> {
   const figures = CLIENTS.map((client) => ({ client, ...figuresOf(timed[client], window) }));
   if (flags.json === true) return console.log(JSON.stringify({ side, row, ...window, ...changes, ...load, figures }));
   console.log(`${row}, ${side}: ${changes.removals} removals from ISRs, ${changes.leaderChanges} leader changes`);
+  if (changes.movedMs !== null) console.log(`Other nodes led its partitions after ${changes.movedMs} ms.`);
   console.log(`The CPUs were ${load.busyPercent}% busy, with ${load.stealPercent}% steal.`);
   const cells = figures.map((each) => Object.values(each).map(String));
   console.log(tableText(HEAD, cells));

@@ -28,6 +28,8 @@ const REPLICAS = [
 /** Covers a sick broker's longest probation. */
 const HEAL_MS_MAX = 660_000;
 const POLL_MS = 250;
+/** Polls are closer together while a quick move of the leaders is expected. */
+const [MOVE_WATCH_MS, MOVE_POLL_MS] = [3_000, 50];
 
 type Partitions = ValueOfFields<typeof metadataResponse.fields>["topics"][number]["partitions"];
 
@@ -83,15 +85,19 @@ export interface Changes {
   /** How often a replica was seen to leave an ISR. */
   removals: number;
   leaderChanges: number;
+  /** When the sick node was first seen to lead nothing; null: never. */
+  movedMs: number | null;
 }
 
 /** Polls a node's metadata for `seconds`. */
-export async function watchChanges(nodeId: number, seconds: number): Promise<Changes> {
-  const changes = { removals: 0, leaderChanges: 0 };
-  const endMs = performance.now() + seconds * 1_000;
-  for (let before = await partitionsOn(nodeId); performance.now() < endMs;) {
-    await Bun.sleep(POLL_MS);
+export async function watchChanges(nodeId: number, sickId: number, seconds: number): Promise<Changes> {
+  const changes: Changes = { removals: 0, leaderChanges: 0, movedMs: null };
+  const beganMs = performance.now();
+  const elapsedMs = (): number => Math.round(performance.now() - beganMs);
+  for (let before = await partitionsOn(nodeId); elapsedMs() < seconds * 1_000;) {
+    await Bun.sleep(changes.movedMs === null && elapsedMs() < MOVE_WATCH_MS ? MOVE_POLL_MS : POLL_MS);
     const now = await partitionsOn(nodeId);
+    if (now.every(({ leaderId }) => leaderId !== sickId)) changes.movedMs ??= elapsedMs();
     for (const [at, { isrNodes, leaderId }] of before.entries()) {
       changes.removals += isrNodes.filter((id) => !now[at]!.isrNodes.includes(id)).length;
       changes.leaderChanges += Number(leaderId !== now[at]!.leaderId);
