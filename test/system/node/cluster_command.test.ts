@@ -80,8 +80,14 @@ test(
     expect(out).toContain(`--join 127.0.0.1:${apart.node(2).port} --replace 1`);
 
     const plan = join(apart.root, "plan.json");
-    writeFileSync(plan, JSON.stringify({ partitions: [{ topic: "away", partition: 0, replicas: [2, 3] }] }));
+    const writePlan = (replicas: number[]) =>
+      writeFileSync(plan, JSON.stringify({ partitions: [{ topic: "away", partition: 0, replicas }] }));
     const reassign = ["reassign", ...at, "--reassignment-json-file", plan];
+    writePlan([2, 1]);
+    expect((await millrace([...reassign, "--execute"])).code).toBe(0);
+    writePlan([2, 1, 7]);
+    expect((await millrace([...reassign, "--execute"])).error).toContain("there is no broker 7 in service");
+    writePlan([2, 3]);
     const executed = await millrace([...reassign, "--execute", "--throttle", "5000000"]);
     expect(executed.error).toContain("broker 1 is not in service");
     expect(executed.code).toBe(0);

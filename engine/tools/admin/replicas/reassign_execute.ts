@@ -31,8 +31,8 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
     );
   }
   const brokers = await allBrokers(cluster);
-  findBrokers(brokers, [...new Set(wanted.flatMap(({ replicas }) => replicas))]);
   const before = await replicasBefore(cluster, wanted);
+  findBrokers(brokers, newHolders(before, wanted));
   const rollback = reassignmentText(await withDirectories(cluster, before, brokers));
   say(`${CURRENT_HEADING}\n\n${rollback}\n\n${ROLLBACK_NOTE}\n`);
   if (flags.switch("json")) terminal.out(`${rollback}\n`);
@@ -70,6 +70,13 @@ export async function executeReassignment(cluster: Cluster, flags: Flags, termin
   say(`Successfully started partition reassignment${plural} for ${wanted.map(nameOf).join(",")}\n`);
   await moveToDirectories(cluster, directories, timeoutMs, say);
   return 0;
+}
+
+/** A broker that only keeps its replicas may be offline, as it often is when the throttle has to be raised. */
+function newHolders(before: readonly Omit<Assignment, "logDirs">[], wanted: readonly Assignment[]): number[] {
+  const held = new Map(before.map((each) => [nameOf(each), each.replicas]));
+  const added = wanted.flatMap((each) => each.replicas.filter((id) => !held.get(nameOf(each))!.includes(id)));
+  return [...new Set(added)];
 }
 
 async function replicasBefore(cluster: Cluster, wanted: readonly Assignment[]): Promise<Omit<Assignment, "logDirs">[]> {
