@@ -280,7 +280,7 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   const excluded = typeof end !== "string" && "error" in end ? end.error : null;
   const grown = typeof end !== "string" && end.kind === "growing" ? end.config : null;
   if (grown !== null) logger.info("another node is joining: this one reopens its data as a cluster member");
-  else logger.info("stopping", { signal: typeof end === "string" ? end : excluded?.message ?? REMOVED });
+  else logger.info("stopping", typeof end === "string" ? { signal: end } : { reason: excluded?.message ?? REMOVED });
   status.stopping();
   page?.stop();
   const isWhole = await keepingAlive(node.stop(HAND_OVER_MS_MAX));

@@ -62,7 +62,7 @@ async function serveZooKeeper(flags: Flags, positionals: readonly string[], term
   terminal.out(`millrace zookeeper ready on ${addresses.join(" and ")}, data in ${dir}\n`);
   const end = await Promise.race([signals.first, node.ended]);
   const error = typeof end !== "string" && end.kind === "excluded" ? end.error : null;
-  logger.info("stopping", { signal: typeof end === "string" ? end : error?.message });
+  logger.info("stopping", typeof end === "string" ? { signal: end } : { reason: error?.message });
   // Once the listeners close, nothing else keeps the process alive while it writes its last snapshot.
   const isWhole = await keepingAlive(node.stop());
   status?.stop();
