@@ -34,6 +34,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   const expiry = new ExpiryClock(platform.clock, true);
   const clock = stampingClock(platform.clock, expiry);
   let controller = null as ControllerNode | null;
+  options.startProblems?.add(() => controller?.problems() ?? []);
   const ownSource: JoinOptions["ownSource"] = (joining, clusterId, leader) => {
     const {
       directory: { wasCleanlyClosed },
@@ -50,6 +51,7 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
     dialer: platform.dialerOf("broker"),
     hostName: platform.hostName,
     cancelled,
+    startProblems: options.startProblems,
     ...(clusterRole(options.config) === "both" && { ownSource }),
   });
   store.problems.add(() => (member.isWithoutController ? [QUORUM_MISSING] : []));

@@ -1,4 +1,5 @@
 /** A node as its owner sees it, whatever its roles are. */
+import type { Problems } from "../core/model/problem.ts";
 import type { ClusterMember } from "../cluster/member/cluster_member.ts";
 import type { Store } from "../cluster/store/store.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
@@ -25,6 +26,8 @@ export interface NodeOptions extends Pick<StoreOptions, "adopt" | "tuning">, Pic
   readonly mayGrow?: boolean;
   /** Counts the requests of a node that is only a controller. */
   readonly requestMeter?: RequestMeter;
+  /** Gets the sources of what can hold up a broker's start in a cluster. */
+  readonly startProblems?: Problems;
   readonly events?: NodeEvents;
   /** The node also serves ZooKeeper's protocol. A later fault of the znodes ends only their service. */
   readonly znodes?: ZooService;

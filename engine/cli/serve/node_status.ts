@@ -42,6 +42,7 @@ export class NodeStatus {
   #isServed = false;
   #phase: "starting" | "serving" | "stopping" = "starting";
   #whyStarting = STARTING;
+  #startProblems = new Problems();
 
   /** `wasEmpty` is what the other nodes' --founders ask about. */
   constructor(clock: Clock, wasEmpty: boolean) {
@@ -61,12 +62,13 @@ export class NodeStatus {
   }
 
   /** Called before each start: a single node starts again when it grows into a cluster. */
-  starting(config: BrokerConfig): Pick<NodeOptions, "requestMeter"> {
+  starting(config: BrokerConfig): Pick<NodeOptions, "requestMeter" | "startProblems"> {
     this.#started = null;
     this.#phase = "starting";
     this.#whyStarting = STARTING;
     this.#requests = clusterRole(config) === "controller" ? new RequestTimes(this.#clock) : null;
-    return this.#requests === null ? {} : { requestMeter: this.#requests };
+    const startProblems = (this.#startProblems = new Problems());
+    return this.#requests === null ? { startProblems } : { requestMeter: this.#requests };
   }
 
   started(node: Node, part?: StatusPart): void {
@@ -89,7 +91,8 @@ export class NodeStatus {
     // A controller-only node has started before it has a quorum.
     const empty = this.#wasEmpty && (this.#started?.node.controller?.quorum.sizeBytes ?? 0) === 0;
     if (this.#started === null) {
-      return { ok: false, details: { version, starting: true, empty, problemCount: 0, problems: [] } };
+      const { count: problemCount, problems } = this.#startProblems.list(PROBLEMS_TOLD_MAX);
+      return { ok: false, details: { version, starting: true, empty, problemCount, problems } };
     }
     const { node, part } = this.#started;
     const { details, ok } = node.broker?.health() ?? controllerHealth(node);

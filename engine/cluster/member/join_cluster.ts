@@ -14,7 +14,7 @@ import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
-import type { Problem } from "../../core/model/problem.ts";
+import type { Problem, Problems } from "../../core/model/problem.ts";
 import { formatHostAndPort, isLoopback } from "../../core/config/listener.ts";
 import { controllerListener, memberNumber, quorumPlace } from "../../core/config/member_config.ts";
 import { scans } from "../../io/scans.ts";
@@ -45,6 +45,8 @@ export interface JoinOptions extends StoreOptions {
   readonly hostName: string;
   /** Rejects to cancel the join. */
   readonly cancelled: Promise<never>;
+  /** Gets the source of the problems that the join meets, before there is a store to report them. */
+  readonly startProblems?: Problems | undefined;
   /** Absent: the controllers are other processes, and the metadata is fetched from them. */
   readonly ownSource?: (joining: Joining, clusterId: string, leader: QuorumLeader) => MetadataSource;
 }
@@ -69,6 +71,7 @@ export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
   const { config, dir, disk } = options;
   const clusterId = clusterIdOf(disk, dir, config);
   const connection = new ClusterConnection(options, clusterId);
+  options.startProblems?.add(() => connection.problems());
   const mayEnd = keepProcessAlive(); // even while no controller responds
   try {
     const store = await openMember({ ...options, clusterId }, (joining) => connection.join(joining));

@@ -34,6 +34,7 @@ test("combined nodes: from the wait for a quorum to its loss", async () => {
   expect(await probe(1, "/readyz")).toMatch(/^503.*waiting for the controller quorum/);
   expect(await probe(1, "/health")).toMatch(/^503.*"starting":true/);
   expect(await probe(1, "/metrics")).toStartWith("503");
+  await until(1, "/health", /^503.*"starting":true.*"kind":"metadata_stalled"/);
   await Promise.all([first, start(2)]);
   await until(1, "/readyz", /^200/);
   await until(1, "/readyz?strict", /^503.*controller 3 is down/);

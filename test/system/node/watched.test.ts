@@ -72,7 +72,7 @@ test("each node tells its own part, and lag is known without a replica", async (
   const bytes = (await scrape(ports[2]!)).get(`${TRAFFIC}_bytesin_total{topic="both"}`)!;
   await told(`${TRAFFIC}_replicationbytesin_total`, null, bytes, 0);
   const ofController = await scrape(ports[0]!);
-  const hasSickSeries = (page: Map<string, number>) =>
+  const hasSickSeries = (page: ReadonlyMap<string, number>) =>
     page.keys().some((key) => key.startsWith("millrace_sick_broker"));
   expect([ofController, await scrape(ports[1]!)].map(hasSickSeries)).toEqual([false, true]);
   expect(ofController.get('kafka_network_requestmetrics_requests_total{request="BrokerHeartbeat"}')).toBeGreaterThan(0);
