@@ -111,7 +111,7 @@ function handOver(
   const isDispensable =
     reportOf(brokerId)?.isBlocked === true
       ? storing >= rules.minIsr
-      : isSick(brokerId) && storing >= quickIsrMin(replicas.length, rules.minIsr);
+      : isSick(brokerId) && storing >= quickIsrMin(partition, rules.minIsr);
   const leaves = leader !== brokerId && isDispensable;
   if (!moves && !leaves) return null;
   // In a new epoch the leader forgets how far the replica had fetched, and so stops waiting for it.

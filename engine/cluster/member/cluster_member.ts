@@ -18,7 +18,7 @@ import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
-import { SICKNESS_ADVICE, symptomText } from "../../core/model/sickness.ts";
+import { sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import type { Suspicions } from "../raft/election/challenger.ts";
 import type { SickPeers } from "../replication/sick_peers/sick_peers.ts";
@@ -165,6 +165,10 @@ export class ClusterMember implements Suspicions {
     return this.#sickPeers?.verdicts.some(({ brokerId }) => brokerId === nodeId) === true;
   }
 
+  isAway(nodeId: number): boolean {
+    return this.#sickPeers?.isAway(nodeId) === true;
+  }
+
   /** The one listener is called now, and whenever `sickBrokers` may have changed. */
   onSickness(listener: () => void): void {
     this.#onSickness = listener;
@@ -175,7 +179,7 @@ export class ClusterMember implements Suspicions {
     const own = this.sickBrokers.filter(({ brokerId }) => brokerId === this.#options.nodeId);
     return own.map(({ symptom }) => ({
       kind: "broker_sick",
-      reason: `this broker counts as sick, because ${symptomText(symptom)}: ${SICKNESS_ADVICE}`,
+      reason: `this broker counts as sick, because ${symptomText(symptom)}: ${sicknessAdvice(symptom)}`,
     }));
   }
 

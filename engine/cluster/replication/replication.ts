@@ -125,6 +125,7 @@ export class Replication {
 
   *problems(): Generator<Problem, void, undefined> {
     for (const fetcher of this.#fetchers.values()) yield* fetcher.problems();
+    if (this.sickPeers !== null) yield* this.sickPeers.problems();
   }
 
   stop(): void {

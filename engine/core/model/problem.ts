@@ -21,6 +21,7 @@ export const PROBLEM_LEVELS = {
   remote_read_only: "warn",
   remote_data_unused: "warn",
   broker_sick: "warn",
+  broker_unreachable: "warn",
   clock_jumped: "warn",
   clock_differs: "warn",
   clock_unconfirmed: "warn",

@@ -18,7 +18,11 @@ const SYMPTOMS: ReadonlyMap<number, { readonly label: string; readonly text: str
   [Symptom.SLOW_DISK, { label: "slow_disk", text: "its fsyncs take much longer than those of its followers" }],
 ]);
 
-export const SICKNESS_ADVICE = "check its disk, CPU and network; it returns by itself once it keeps pace";
+export function sicknessAdvice(symptom: number): string {
+  return symptom === Symptom.SILENT
+    ? "check its network, its advertised name and its certificate; /health on the other brokers has their error"
+    : "check its disk, CPU and network; it returns by itself once it keeps pace";
+}
 
 /** For log lines, problems and risks. */
 export function symptomText(symptom: number): string {
@@ -30,9 +34,22 @@ export function symptomLabel(symptom: number): string {
   return SYMPTOMS.get(symptom)?.label ?? String(symptom);
 }
 
+export interface ReplicaSet {
+  readonly replicas: readonly number[];
+  /** Absent: none. */
+  readonly addingReplicas?: readonly number[];
+  readonly isr: readonly number[];
+}
+
+/** All replicas but those that a reassignment is still copying. Majorities are counted among them. */
+export function establishedReplicas({ addingReplicas, isr, replicas }: ReplicaSet): readonly number[] {
+  if (addingReplicas === undefined || addingReplicas.length === 0) return replicas;
+  return replicas.filter((id) => isr.includes(id) || !addingReplicas.includes(id));
+}
+
 /** An ISR keeps at least this many replicas when it loses one for being slow, so an ack still means most replicas. */
-export function quickIsrMin(replicaCount: number, minIsr: number): number {
-  return Math.max(majorityOf(replicaCount), minIsr);
+export function quickIsrMin(set: ReplicaSet, minIsr: number): number {
+  return Math.max(majorityOf(establishedReplicas(set).length), minIsr);
 }
 
 export function majorityOf(count: number): number {

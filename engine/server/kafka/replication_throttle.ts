@@ -12,8 +12,8 @@ const AHEAD_MS_MAX = 1_000;
  *   rate 5 MB/s    sent 2 MB |=======> 400 ms ahead: goes on
  *                  sent 8 MB |================================> 1600 ms ahead: nothing for 600 ms
  *
- * It applies only to replicas in the topic's `leader.replication.throttled.replicas`, and only to followers outside the
- * ISR, because throttled members would drop out of it.
+ * It applies only to replicas in the topic's `leader.replication.throttled.replicas`, and only to followers that no
+ * commit waits for: throttled members would drop out of the ISR, and one that is about to join would stall producers.
  *
  * Owner: the broker. Concurrency: none. Errors: none.
  */
@@ -26,7 +26,8 @@ export class ReplicationThrottle {
 
   /** Whether the leader must currently omit this partition's records for this follower. */
   holdsBack(partition: Partition, brokerId: number): boolean {
-    return !isInSync(partition, brokerId) && this.#rate.msAhead(partition) > AHEAD_MS_MAX;
+    if (this.#rate.msAhead(partition) <= AHEAD_MS_MAX) return false;
+    return partition.leadership?.isAwaited(brokerId, partition.logEnds) !== true;
   }
 
   /** Records bytes sent to any follower, throttled or not. `brokerId` is absent for a stream, which is in sync. */

@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
-import { quickIsrMin } from "../../core/model/sickness.ts";
+import { establishedReplicas, majorityOf, quickIsrMin } from "../../core/model/sickness.ts";
+import type { ReplicaSet } from "../../core/model/sickness.ts";
 
 const NEVER = -Infinity as MonotonicMs;
 const STUCK_REPEATS_MIN = 5;
@@ -34,6 +35,8 @@ interface Follower {
   brokerEpoch: number | null;
   /** The latest time such that the follower has every record that the leader had then. */
   caughtUpMs: MonotonicMs;
+  /** When a commit last went ahead without it because it was out of service or avoided. */
+  passedMs: MonotonicMs;
   lastFetchMs: MonotonicMs;
   /** The leader's log end offset at the follower's last fetch. */
   endAtLastFetch: Offset;
@@ -61,11 +64,7 @@ export interface FollowerFetch {
 }
 
 /** The partition as the metadata has it. */
-export interface ReplicaState {
-  readonly replicas: readonly number[];
-  /** Absent: none. */
-  readonly addingReplicas?: readonly number[];
-  readonly isr: readonly number[];
+export interface ReplicaState extends ReplicaSet {
   readonly partitionEpoch: number;
   /** min.insync.replicas, capped at the number of replicas. */
   readonly minIsr: number;
@@ -124,6 +123,7 @@ export interface Removal {
  *  E3  a follower joins only after reaching the high watermark and the beginning of this epoch
  *  E4  a follower that has stopped fetching, or makes no progress, does not join
  *  E5  avoiding a broker never leaves fewer than a majority of the replicas, or than `minIsr`, in the ISR
+ *  E6  once commits have gone ahead without a follower, they wait for it again only after it has caught up
  *
  * Owner: one Partition while it leads. Concurrency: none; callers pass the time. Errors: none.
  */
@@ -162,6 +162,10 @@ export class Leadership {
     return this.#state.replicas;
   }
 
+  get majority(): number {
+    return majorityOf(establishedReplicas(this.#state).length);
+  }
+
   get hasEnoughInSync(): boolean {
     return this.#state.isr.length >= this.#state.minIsr;
   }
@@ -192,12 +196,19 @@ export class Leadership {
     return this.#followers.get(brokerId)?.brokerEpoch !== null;
   }
 
+  /** Whether commits wait for this replica, as a member or as one that is about to join. */
+  isAwaited(brokerId: number, ends: LogEnds): boolean {
+    if (this.counts(brokerId)) return true;
+    const follower = this.#followers.get(brokerId);
+    return follower !== undefined && this.#isWelcome(brokerId, follower) && this.#hasCaughtUpAgain(follower, ends);
+  }
+
   /** Whether commits wait for this replica, or would if it were not avoided. One that is being copied may lag. */
   isDueToKeepPace(brokerId: number, ends: LogEnds): boolean {
     const follower = this.#followers.get(brokerId);
     if (follower === undefined) return true;
     if (!this.#options.isEligible(brokerId, follower.brokerEpoch ?? -1)) return false;
-    if (this.counts(brokerId) || this.#isNear(follower, ends)) return true;
+    if (this.counts(brokerId) || this.#hasCaughtUpAgain(follower, ends)) return true;
     const isAvoided = this.#watch.avoidanceOf(brokerId) !== Avoidance.NONE;
     return isAvoided && this.#state.addingReplicas?.includes(brokerId) !== true;
   }
@@ -258,7 +269,9 @@ export class Leadership {
     let least = ends.durable;
     for (const [id, follower] of this.#followers) {
       if (follower.offset >= least) continue;
-      if (this.counts(id) || this.#isAboutToJoin(id, follower, ends)) least = follower.offset;
+      if (this.counts(id)) least = follower.offset;
+      else if (!this.#isWelcome(id, follower)) follower.passedMs = ends.nowMs;
+      else if (this.#hasCaughtUpAgain(follower, ends)) least = follower.offset;
     }
     if (least <= this.#highWatermark) return false;
     this.#highWatermark = least;
@@ -349,9 +362,15 @@ export class Leadership {
     return offset === written || nowMs - caughtUpMs <= this.#options.lagMsMax;
   }
 
-  #isAboutToJoin(id: number, follower: Follower, ends: LogEnds): boolean {
+  /** It would join the ISR if it had caught up. */
+  #isWelcome(id: number, follower: Follower): boolean {
     const isWanted = this.#watch.avoidanceOf(id) === Avoidance.NONE || this.#state.isr.length < this.#quickIsrMin;
-    return isWanted && this.#isNear(follower, ends) && this.#mayJoin(id, follower);
+    return isWanted && this.#mayJoin(id, follower);
+  }
+
+  /** E6 */
+  #hasCaughtUpAgain(follower: Follower, ends: LogEnds): boolean {
+    return follower.caughtUpMs > follower.passedMs && this.#isNear(follower, ends);
   }
 
   /** E5. A member leaves only where it delays commits, so an idle partition keeps its ISR. */
@@ -372,7 +391,7 @@ export class Leadership {
   }
 
   get #quickIsrMin(): number {
-    return quickIsrMin(this.#state.replicas.length, this.#state.minIsr);
+    return quickIsrMin(this.#state, this.#state.minIsr);
   }
 
   /** E3, E4 */
@@ -406,6 +425,7 @@ export class Leadership {
         logStartOffset: 0 as Offset,
         brokerEpoch: null,
         caughtUpMs: isInSync ? nowMs : NEVER,
+        passedMs: NEVER,
         lastFetchMs: NEVER,
         endAtLastFetch: Infinity as Offset,
         marks: null,

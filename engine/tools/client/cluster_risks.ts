@@ -1,6 +1,6 @@
 import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
-import { SICKNESS_ADVICE, majorityOf, symptomText } from "../../core/model/sickness.ts";
+import { majorityOf, sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import { HostSharing } from "./host_sharing.ts";
 import type { HostedBroker } from "./host_sharing.ts";
@@ -120,7 +120,7 @@ function* addressRisks({ brokers }: ClusterState): Generator<Risk> {
 function* sicknessRisks({ quorum }: ClusterState): Generator<Risk> {
   for (const { brokerId, symptom } of quorum?.sickBrokers ?? []) {
     const what = `node ${brokerId} is sick, and the others avoid it where they can: ${symptomText(symptom)}`;
-    yield { kind: "at risk", what, advice: SICKNESS_ADVICE };
+    yield { kind: "at risk", what, advice: sicknessAdvice(symptom) };
   }
 }
 

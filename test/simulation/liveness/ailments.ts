@@ -28,6 +28,21 @@ function eachHostPair(one: WholeNode, other: WholeNode, act: (from: string, to: 
   for (const from of one.hosts) for (const to of other.hosts) act(from, to);
 }
 
+/** Drops all packets between `node` and the other machines. The result ends that, towards all or some of them. */
+export function cutOff({ cluster, world: { network } }: Ward, node: WholeNode): (peers?: readonly WholeNode[]) => void {
+  const others = cluster.nodes.filter((other) => other !== node);
+  const eachLink = (peers: readonly WholeNode[], act: "cut" | "mend"): void => {
+    for (const peer of peers) {
+      eachHostPair(node, peer, (from, to) => {
+        network[act](from, to);
+        network[act](to, from);
+      });
+    }
+  };
+  eachLink(others, "cut");
+  return (peers = others) => eachLink(peers, "mend");
+}
+
 /** On the `clients`, the name of `node` leads to `other`, and they have to connect again. */
 function misdirect(
   { world: { network } }: Ward,
@@ -72,6 +87,12 @@ export const AILMENTS: Readonly<Record<string, Ailment>> = {
       for (const peer of ward.cluster.nodes) {
         if (peer !== victim) misdirect(ward, peer, victim, [victim]);
       }
+    },
+  },
+  "a wrong name for good": {
+    begin: (ward, victim) => {
+      const others = ward.cluster.nodes.filter((node) => node !== victim);
+      misdirect(ward, victim, ward.chance.one(others), others);
     },
   },
   "a wrong name for three seconds": {

@@ -10,6 +10,8 @@ export interface Suspicions {
   isSuspect(nodeId: number): boolean;
   /** The active controller has found the node sick. */
   isSick(nodeId: number): boolean;
+  /** The node's broker is fenced, or was until a few seconds ago. */
+  isAway(nodeId: number): boolean;
 }
 
 export interface ChallengerOptions {
@@ -38,6 +40,8 @@ const TURN_MS = 150;
 /** The pre-votes of an ordinary timeout are further apart than this, and those of a poll are not. */
 const COMPLAINT_GAP_MS = 300;
 const COMPLAINT_MS = 250;
+/** A voter that was cut from everybody may reach this node some seconds before it reaches the leader. */
+const COMPLAINT_MS_AWAY = 10_000;
 /** A voter that complains of every leader must not keep the leadership moving. */
 const MEDIATION_PAUSE_MS_FIRST = 60_000;
 const MEDIATION_PAUSE_MS_MAX = 3_600_000;
@@ -144,7 +148,8 @@ export class Challenger {
     const { clock, leaderId, nodeId } = this.#options;
     const [complaint, suspicions] = [this.#currentComplaint(), this.#suspicions];
     if (complaint === null || suspicions === null || leaderId() === null) return false;
-    const isDue = complaint.lastMs - complaint.firstMs >= COMPLAINT_MS;
+    const dueMs = suspicions.isAway(complaint.voterId) ? COMPLAINT_MS_AWAY : COMPLAINT_MS;
+    const isDue = complaint.lastMs - complaint.firstMs >= dueMs;
     const isRested = clock.monotonicMs() >= this.#mediatesFromMs;
     return isDue && isRested && !suspicions.isSuspect(complaint.voterId) && !suspicions.isSick(nodeId);
   }

@@ -1,6 +1,5 @@
 import { probe } from "../../../core/base/probes.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
-import { majorityOf } from "../../../core/model/sickness.ts";
 import type { Lifetime } from "../../../io/async/lifetime.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Leadership } from "../../../storage/partition/leadership.ts";
@@ -128,8 +127,8 @@ export class AckWatch {
     if (!isCurrent || endOffset > partition.log.logEndOffset || nowMs - appendedMs > SAMPLE_AGE_MS_MAX) return false;
     const ends = partition.logEnds;
     const lacking = leadership.replicas.filter((id) => leadership.offsetOf(id, ends) < endOffset);
-    const { length: count } = leadership.replicas;
-    if (count - lacking.length >= majorityOf(count)) sample.majorityMs ??= nowMs; // W1
+    const storing = leadership.replicas.length - lacking.length;
+    if (storing >= leadership.majority) sample.majorityMs ??= nowMs; // W1
     const debtors = lacking.filter((id) => leadership.isDueToKeepPace(id, ends));
     for (const id of debtors) {
       const graceMs = leadership.hasFetched(id) ? 0 : FIRST_FETCH_MS;

@@ -43,6 +43,7 @@ export class Pinger {
   #state: "responsive" | "in doubt" | "silent" = "responsive";
   #client: Client | null = null;
   #isPinging = false;
+  #failure: string | null = null;
   #pingedMs = -Infinity;
   #roundTrips: number[] = [];
   #roundTripMs = ROUND_TRIP_MS_UNKNOWN;
@@ -58,6 +59,11 @@ export class Pinger {
 
   get isSilent(): boolean {
     return this.#state === "silent";
+  }
+
+  /** Why the last ping failed; null if the peer has responded since. */
+  get failure(): string | null {
+    return this.#failure;
   }
 
   /** The shortest recent one, which leaves out queueing. */
@@ -109,6 +115,7 @@ export class Pinger {
   heard(): void {
     this.#cancelDeadline();
     this.#state = "responsive";
+    this.#failure = null;
   }
 
   /** Ends the connection and any doubt. */
@@ -142,6 +149,7 @@ export class Pinger {
       await this.#exchange(client);
     } catch (error) {
       if (!isPeerError(error)) throw error;
+      this.#failure = error.message;
     } finally {
       this.#isPinging = false;
     }

@@ -1,5 +1,6 @@
 import { isSameData } from "../../../core/base/same_data.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import type { Problem } from "../../../core/model/problem.ts";
 import { Symptom, symptomText } from "../../../core/model/sickness.ts";
 import type { SickBroker } from "../../../core/model/sickness.ts";
 import type { Lifetime } from "../../../io/async/lifetime.ts";
@@ -38,6 +39,8 @@ export interface SickPeersOptions {
 const FETCH_OVERDUE_MS = 200;
 /** A late follower has been quiet for about this long. */
 const LATE_QUIET_MS = 250;
+/** After a cut, some of a broker's connections resume seconds later than its heartbeats. */
+const RETURN_MS = 5_000;
 
 /**
  * SickPeers: what one broker knows about sick brokers, from its own observations and the controller's verdicts.
@@ -60,6 +63,8 @@ export class SickPeers implements ReplicaWatch {
   #verdicts: readonly SickBroker[] = [];
   /** Leaders that have lost their partitions and their place in the ISR since the last heartbeat response. */
   readonly #demoted = new Set<number>();
+  /** For processes that were fenced: until when they count as away. */
+  readonly #awayUntilMs = new Map<number, number>();
   #avoided: ReadonlyMap<number, Avoidance> = new Map();
   /** Partitions with a new append while a broker is avoided. Idle ones keep their ISRs. */
   readonly #busy = new Set<Partition>();
@@ -84,6 +89,18 @@ export class SickPeers implements ReplicaWatch {
   /** As of the last heartbeat response. Apache Kafka's controllers and those of earlier releases give none. */
   get verdicts(): readonly SickBroker[] {
     return this.#verdicts;
+  }
+
+  /** The broker was fenced while it ran, and has not been back for long. */
+  isAway(brokerId: number): boolean {
+    return this.#options.clock.monotonicMs() < (this.#awayUntilMs.get(brokerId) ?? -Infinity);
+  }
+
+  *problems(): Generator<Problem, void, undefined> {
+    for (const [id, { failure, isSilent }] of this.#pingers) {
+      if (!isSilent || failure === null) continue;
+      yield { kind: "broker_unreachable", reason: `broker ${id} is in service, but cannot be reached: ${failure}` };
+    }
   }
 
   takeVerdicts(verdicts: readonly SickBroker[]): void {
@@ -131,6 +148,8 @@ export class SickPeers implements ReplicaWatch {
   followBrokers(before: MetadataImage, now: MetadataImage): void {
     for (const { endpoints, epoch, fenced, id } of before.brokers.values()) {
       const broker = now.brokers.get(id);
+      if (broker?.epoch !== epoch) this.#awayUntilMs.delete(id);
+      else if (broker.fenced !== fenced) this.#noteFencing(id, broker.fenced);
       if (broker?.epoch === epoch && (fenced || !broker.fenced)) continue;
       if (broker?.epoch !== epoch) this.#acks.paces.get(id)?.reset();
       this.#links.forget(id);
@@ -156,12 +175,20 @@ export class SickPeers implements ReplicaWatch {
     for (const [id, pinger] of this.#pingers) {
       if (!isInService(id)) continue;
       const isStalled = (this.#acks.paces.get(id)?.stallMs ?? 0) >= LATE_QUIET_MS;
-      if (isStalled || this.avoidanceOf(id) === Avoidance.LATE || !pinger.isResponsive) pinger.doubt(LATE_QUIET_MS);
+      const avoidance = this.avoidanceOf(id);
+      // A sick broker leads nothing, so only a ping can show that it is still unreachable.
+      const isUnreachable = !pinger.isResponsive || (avoidance === Avoidance.PROBATION && pinger.failure !== null);
+      if (isStalled || avoidance === Avoidance.LATE || isUnreachable) pinger.doubt(LATE_QUIET_MS);
       else pinger.measure();
     }
     const suspectId = this.#links.erraticId ?? this.#unevenFollower(nowMs);
     if (suspectId !== undefined) this.#links.examine(suspectId);
     this.#ticked();
+  }
+
+  #noteFencing(brokerId: number, isFenced: boolean): void {
+    const backMs = this.#options.clock.monotonicMs() + RETURN_MS;
+    if (isFenced || this.#awayUntilMs.has(brokerId)) this.#awayUntilMs.set(brokerId, isFenced ? Infinity : backMs);
   }
 
   #unevenFollower(nowMs: number): number | undefined {

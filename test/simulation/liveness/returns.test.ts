@@ -1,0 +1,92 @@
+/** A broker that comes back after a cut delays nobody while it catches up, and changes nothing but its own ISRs. */
+import { expect, test } from "bun:test";
+import { planReassignments } from "../../../engine/cluster/controller/plan_reassignments.ts";
+import { cutOff } from "./ailments.ts";
+import { TOPIC, Ward } from "./ward.ts";
+import type { WardOptions } from "./ward.ts";
+
+function started(options: Partial<WardOptions> = {}) {
+  const ward = new Ward({ seed: 1, ...options });
+  const [victim, other] = ward.cluster.nodes.filter((node) => node !== ward.cluster.active);
+  return { ward, victim: victim!, other: other! };
+}
+
+const THROTTLED = {
+  properties: { "leader.replication.throttled.rate": "200000", "replica.fetch.max.bytes": "60000" },
+  topicConfigs: { "leader.replication.throttled.replicas": "*" },
+};
+
+test.each(["true", "false"])(
+  "commits do not wait for its throttled backlog, with avoidance %s",
+  (enable) => {
+    const properties = { ...THROTTLED.properties, "sick.broker.avoidance.enable": enable };
+    const { victim, ward } = started({ ...THROTTLED, properties });
+    const heal = cutOff(ward, victim);
+    ward.until(() => ward.partitions.every(({ isr }) => !isr.includes(victim.id)));
+    ward.advance(6_000);
+    for (let count = 0; count < 20; count++) {
+      ward.load.burst(50_000);
+      ward.advance(100);
+    }
+    heal();
+    const healedMs = ward.nowMs;
+    ward.until(() => ward.isWhole);
+    expect(ward.nowMs - healedMs).toBeGreaterThan(5_000);
+    const isLedByOther = (partition: number): boolean => ward.partitions[partition]!.replicas[0] !== victim.id;
+    expect(ward.longestWaitMs(healedMs, isLedByOther)).toBeLessThan(100);
+  },
+  60_000,
+);
+
+test.each([1, 2, 3])(
+  "connections that resume late make nobody sick and depose nobody, seed %d",
+  (seed) => {
+    const { other, victim, ward } = started({ seed });
+    const active = ward.cluster.active!;
+    const heal = cutOff(ward, victim);
+    ward.advance(12_000);
+    // TCP's retransmission timeout has grown on each open connection, and a new one waits for its next SYN.
+    heal([other]);
+    ward.advance(1_000);
+    heal();
+    const healedMs = ward.nowMs;
+    ward.world.network.holdConnections(victim.name, other.name, 2_000);
+    ward.until(() => ward.isWhole || ward.sickIds.length > 0);
+    expect(ward.sickIds).toEqual([]);
+    expect(ward.cluster.active!.id).toBe(active.id);
+    expect(ward.longestWaitMs(healedMs, (partition) => partition % 3 !== victim.id - 1)).toBeLessThan(100);
+  },
+  60_000,
+);
+
+test("a replica that is still being added does not keep a sick follower in the ISR", () => {
+  const properties = { "follower.replication.throttled.rate": "1" };
+  const topicConfigs = { "follower.replication.throttled.replicas": "*" };
+  const ward = new Ward({ seed: 1, brokers: 4, isApart: true, onlyLeader: 1, properties, topicConfigs });
+  for (let count = 0; count < 4; count++) {
+    ward.load.burst(600_000);
+    ward.advance(200);
+  }
+  const moves = ward.partitions.map((_, partitionIndex) => ({ topic: TOPIC, partitionIndex, replicas: [1, 2, 3, 4] }));
+  const controller = ward.cluster.active!.controller!.role.require();
+  ward.world.wait(controller.change((context) => planReassignments(context, moves, true)));
+  ward.advance(20_000);
+  expect(ward.partitions.map(({ isr, replicas }) => [isr.length, replicas.length])).toEqual(moves.map(() => [3, 4]));
+  ward.node(3).slowDisk(600);
+  ward.until(() => ward.partitions.every(({ isr }) => isr.join() === "1,2"), 3_000);
+}, 60_000);
+
+test("the brokers that cannot reach a peer have a problem with the cause, and it stays sick, until they can", () => {
+  const { other, victim, ward } = started();
+  const problems = () => other.store!.problems.list(9).problems;
+  const { network } = ward.world;
+  network.misdirect(victim.name, other.name);
+  for (const node of ward.cluster.nodes) network.resetConnections(node.name, victim.name);
+  ward.advance(20_000);
+  const reason = expect.stringMatching(new RegExp(`broker ${victim.id}.*is not node ${victim.id}`));
+  expect(problems()).toContainEqual(expect.objectContaining({ kind: "broker_unreachable", reason }));
+  expect(ward.sickIds).toEqual([victim.id]);
+  network.correctName(victim.name);
+  ward.until(() => problems().length === 0, 10_000);
+  ward.until(() => ward.isWhole && ward.sickIds.length === 0);
+});
