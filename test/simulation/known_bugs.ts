@@ -110,7 +110,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "pending-replica": {
     what: "the high watermark does not wait for a replica that is about to be in sync",
     file: "engine/storage/partition/leadership.ts",
-    right: "if (this.counts(id) || this.#isAboutToJoin(id, follower, ends))",
+    right: "if (this.isAwaited(id, ends))",
     wrong: "if (this.#state.isr.includes(id))",
   },
   "kip-903": {
@@ -133,7 +133,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
       "await this.#lifetime.sleep(RETRY_MS); return;",
     also: {
       file: "engine/storage/partition/leadership.ts",
-      right: "if (this.counts(id) || this.#isAboutToJoin(id, follower, ends))",
+      right: "if (this.isAwaited(id, ends))",
       wrong: "if (this.counts(id))",
     },
   },

@@ -105,6 +105,8 @@ const CHECKS_PER_SESSION = 8;
 const TIMER_EARLY_MS_MAX = 2;
 /** A heartbeat within this time shows that a broker lives, although its peers cannot reach it. */
 const SILENCE_MS = 750;
+/** A broker that has been sick for longer has handed over, so there is time to wait for its next regular heartbeat. */
+const [NEW_VERDICT_MS, KNOWN_SILENCE_MS] = [1_500, 3_000];
 const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 
 /**
@@ -274,7 +276,7 @@ export class Controller {
     }
     // A leader that has missed its replacement accuses the followers that have moved on.
     const isInformed = metadataOffset >= this.#inheritedOffset;
-    this.#sick.report(brokerId, registeredAt, isInformed ? (heartbeat.suspects ?? []) : []);
+    this.#sick.report(this.#requireBroker(brokerId, registeredAt), isInformed ? (heartbeat.suspects ?? []) : []);
     if (heartbeat.ownDelayMs != null) this.#sick.reportDelay(brokerId, heartbeat.ownDelayMs, clock.monotonicMs());
     this.#reviewSickness();
     const view = this.#view();
@@ -481,7 +483,8 @@ export class Controller {
 
   /** As in `declareDead`, the last ISR member of a partition keeps it until its session expires. */
   #fenceSilent(brokerId: number, nowMs: MonotonicMs): void {
-    if (this.#sessions.wasHeardSince(brokerId, (nowMs - SILENCE_MS) as MonotonicMs)) return;
+    const silenceMs = nowMs - this.#sick.sickSinceMs(brokerId) < NEW_VERDICT_MS ? SILENCE_MS : KNOWN_SILENCE_MS;
+    if (this.#sessions.wasHeardSince(brokerId, (nowMs - silenceMs) as MonotonicMs)) return;
     this.#sick.fenced(brokerId);
     const view = this.#view();
     if (isLastInSync(view, brokerId)) return;

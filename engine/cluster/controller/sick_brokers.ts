@@ -19,6 +19,7 @@ interface Verdict {
   /** A new process has to be found sick again. */
   readonly brokerEpoch: number;
   readonly probationMs: number;
+  readonly beganMs: number;
   symptom: number;
   accusedMs: number;
   hasBeenUnreachable: boolean;
@@ -47,6 +48,8 @@ export interface Review {
  */
 export class SickBrokers {
   readonly #reports = new Map<number, { readonly brokerEpoch: number; readonly suspects: readonly SickBroker[] }>();
+  /** By accuser: those that it has accused without a break since it was fenced. */
+  readonly #voided = new Map<number, readonly number[]>();
   readonly #verdicts = new Map<number, Verdict>();
   readonly #ended = new Map<number, Verdict>();
   /** Verdicts that had to make room for a later one. */
@@ -61,10 +64,20 @@ export class SickBrokers {
     return this.#verdicts.has(brokerId);
   }
 
-  /** Replaces the broker's earlier report. */
-  report(brokerId: number, brokerEpoch: number, suspects: readonly SickBroker[]): void {
-    if (suspects.length === 0) this.#reports.delete(brokerId);
-    else this.#reports.set(brokerId, { brokerEpoch, suspects });
+  sickSinceMs(brokerId: number): number {
+    return this.#verdicts.get(brokerId)!.beganMs;
+  }
+
+  /** Replaces the broker's earlier report. What it observed while it was cut off stays void after its return. */
+  report({ epoch, fenced, id }: BrokerImage, all: readonly SickBroker[]): void {
+    const isVoid = ({ brokerId }: SickBroker): boolean =>
+      brokerId !== id && (fenced || this.#voided.get(id)?.includes(brokerId) === true);
+    const suspects = all.filter((suspect) => !isVoid(suspect));
+    const voidedIds = all.filter(isVoid).map(({ brokerId }) => brokerId);
+    if (voidedIds.length === 0) this.#voided.delete(id);
+    else this.#voided.set(id, voidedIds);
+    if (suspects.length === 0) this.#reports.delete(id);
+    else this.#reports.set(id, { brokerEpoch: epoch, suspects });
   }
 
   reportDelay(brokerId: number, delayMs: number, nowMs: number): void {
@@ -74,7 +87,7 @@ export class SickBrokers {
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
     if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
       return { sickened: [], recovered: [], unreachable: [] };
-    for (const byBroker of [this.#delays, this.#ended]) {
+    for (const byBroker of [this.#delays, this.#ended, this.#voided]) {
       for (const id of byBroker.keys()) if (!brokers.has(id)) byBroker.delete(id);
     }
     const before = new Set(this.#verdicts.keys());
@@ -153,7 +166,14 @@ export class SickBrokers {
     const last = this.#ended.get(id);
     const isRelapse = last !== undefined && nowMs - last.accusedMs < RELAPSE_MS;
     const probationMs = isRelapse ? Math.min(2 * last.probationMs, PROBATION_MS_MAX) : PROBATION_MS_FIRST;
-    const verdict = { brokerEpoch: epoch, probationMs, symptom: 0, accusedMs: nowMs, hasBeenUnreachable: false };
+    const verdict = {
+      brokerEpoch: epoch,
+      probationMs,
+      beganMs: nowMs,
+      symptom: 0,
+      accusedMs: nowMs,
+      hasBeenUnreachable: false,
+    };
     this.#verdicts.set(id, verdict);
     return verdict;
   }

@@ -269,9 +269,8 @@ export class Leadership {
     let least = ends.durable;
     for (const [id, follower] of this.#followers) {
       if (follower.offset >= least) continue;
-      if (this.counts(id)) least = follower.offset;
+      if (this.isAwaited(id, ends)) least = follower.offset;
       else if (!this.#isWelcome(id, follower)) follower.passedMs = ends.nowMs;
-      else if (this.#hasCaughtUpAgain(follower, ends)) least = follower.offset;
     }
     if (least <= this.#highWatermark) return false;
     this.#highWatermark = least;

@@ -42,22 +42,34 @@ test.each([1, 2, 3])(
   "connections that resume late make nobody sick and depose nobody, seed %d",
   (seed) => {
     const { other, victim, ward } = started({ seed });
-    const active = ward.cluster.active!;
     const heal = cutOff(ward, victim);
     ward.advance(12_000);
     // TCP's retransmission timeout has grown on each open connection, and a new one waits for its next SYN.
     heal([other]);
-    ward.advance(1_000);
+    ward.advance(3_000);
     heal();
     const healedMs = ward.nowMs;
     ward.world.network.holdConnections(victim.name, other.name, 2_000);
     ward.until(() => ward.isWhole || ward.sickIds.length > 0);
     expect(ward.sickIds).toEqual([]);
-    expect(ward.cluster.active!.id).toBe(active.id);
+    expect(ward.changes.filter(({ what }) => what.includes("leads the quorum"))).toEqual([]);
     expect(ward.longestWaitMs(healedMs, (partition) => partition % 3 !== victim.id - 1)).toBeLessThan(100);
   },
   60_000,
 );
+
+test("a stall just after its return costs it the ISRs, but brings no verdict", () => {
+  const { other, victim, ward } = started();
+  const heal = cutOff(ward, victim);
+  ward.advance(12_000);
+  heal();
+  ward.until(() => ward.isWhole);
+  expect(ward.sickIds).toEqual([]);
+  victim.freeze(900);
+  ward.until(() => !ward.isWhole);
+  ward.until(() => ward.isWhole || other.member!.isSick(victim.id));
+  expect(ward.sickIds).toEqual([]);
+});
 
 test("a replica that is still being added does not keep a sick follower in the ISR", () => {
   const properties = { "follower.replication.throttled.rate": "1" };
@@ -86,6 +98,7 @@ test("the brokers that cannot reach a peer have a problem with the cause, and it
   const reason = expect.stringMatching(new RegExp(`broker ${victim.id}.*is not node ${victim.id}`));
   expect(problems()).toContainEqual(expect.objectContaining({ kind: "broker_unreachable", reason }));
   expect(ward.sickIds).toEqual([victim.id]);
+  expect(ward.changes.filter(({ what }) => what.includes("fenced"))).toEqual([]);
   network.correctName(victim.name);
   ward.until(() => problems().length === 0, 10_000);
   ward.until(() => ward.isWhole && ward.sickIds.length === 0);

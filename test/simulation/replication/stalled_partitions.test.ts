@@ -175,11 +175,12 @@ test("a follower that cannot reach its leader logs each reason once, and reports
   time.advance(4);
   network.cut("n2", "n1");
   time.advance(25_000);
-  expect(problems()).toEqual([]);
+  expect(problems()).toMatchObject([{ kind: "broker_unreachable" }]);
   time.advance(60_000);
   expect(reasons).toEqual([expect.stringContaining("is closed"), expect.not.stringContaining("is closed")]);
   expect(problems()).toMatchObject([
     { kind: "replica_fetch_failed", level: "warn", reason: `cannot fetch from broker 1: ${String(reasons[1])}` },
+    { kind: "broker_unreachable" },
   ]);
   network.mendAll();
   harness.until(() => problems().length === 0);

@@ -74,7 +74,7 @@ export class SickPeers implements ReplicaWatch {
     this.#acks = new AckWatch({
       ...options,
       allowanceMs: (id) => this.#allowanceMs(id),
-      isOnProbation: (id) => this.#verdicts.some(({ brokerId }) => brokerId === id),
+      isOnProbation: (id) => this.#isOnProbation(id),
       onTick: () => this.#ticked(),
     });
     this.#links = new LinkExam({ ...options, pingers: this.#pingers, onChange: () => this.#update() });
@@ -186,6 +186,10 @@ export class SickPeers implements ReplicaWatch {
     this.#ticked();
   }
 
+  #isOnProbation(id: number): boolean {
+    return this.#verdicts.some(({ brokerId }) => brokerId === id);
+  }
+
   #noteFencing(brokerId: number, isFenced: boolean): void {
     const backMs = this.#options.clock.monotonicMs() + RETURN_MS;
     if (isFenced || this.#awayUntilMs.has(brokerId)) this.#awayUntilMs.set(brokerId, isFenced ? Infinity : backMs);
@@ -231,7 +235,9 @@ export class SickPeers implements ReplicaWatch {
     for (const [id, pace] of this.#acks.paces) {
       const lateness = pace.lateness(nowMs);
       if (lateness !== "none") avoided.set(id, Avoidance.LATE);
-      if (lateness === "lasting") symptoms.set(id, id === nodeId ? Symptom.SLOW_DISK : Symptom.DELAYS_ACKS);
+      const isExcused = this.isAway(id) && id !== nodeId && !this.#isOnProbation(id);
+      if (lateness === "lasting" && !isExcused)
+        symptoms.set(id, id === nodeId ? Symptom.SLOW_DISK : Symptom.DELAYS_ACKS);
     }
     const { erraticId } = this.#links;
     if (erraticId !== null) {

@@ -39,9 +39,9 @@ function cluster(count: number) {
   const sick = new SickBrokers();
   const review = (nowMs: number, text = "") => {
     const all = text === "" ? [] : accusations(text);
-    for (const { epoch, id } of brokers.values()) {
-      const own = all.filter(({ accuserId }) => accuserId === id);
-      sick.report(id, epoch, own);
+    for (const accuser of brokers.values()) {
+      const own = all.filter(({ accuserId }) => accuserId === accuser.id);
+      sick.report(accuser, own);
     }
     return sick.review(brokers, nowMs);
   };
@@ -111,4 +111,14 @@ test("the verdict keeps the symptom that says most, and asks for one fencing", (
 
 test("a broker that still responds to one of its accusers is not fenced", () => {
   expect(cluster(5).review(0, "1?5 2?5 3>5")).toMatchObject({ sickened: [{ brokerId: 5 }], unreachable: [] });
+});
+
+test("an accusation from the time when the accuser was fenced counts only once it is made anew", () => {
+  const { brokers, sickAt } = cluster(3);
+  brokers.set(1, { ...broker(1), fenced: true });
+  expect(sickAt(0, "1>3")).toEqual([]);
+  brokers.set(1, broker(1));
+  expect(sickAt(100, "1>3")).toEqual([]);
+  expect(sickAt(200)).toEqual([]);
+  expect(sickAt(300, "1>3")).toEqual([3]);
 });

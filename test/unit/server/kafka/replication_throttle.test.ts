@@ -9,8 +9,9 @@ function throttled(replicas: string, rate: string | null = "1000") {
     image: { configs: () => new Map([["leader.replication.throttled.replicas", replicas]]) },
   };
   const throttle = new ReplicationThrottle(store as never, { monotonicMs: () => world.nowMs } as never);
+  const leadership = { isr: [1, 2], isAwaited: (id: number) => id <= 2 };
   const partition = (index: number) =>
-    ({ topic: "moved", index, traffic: { replicationBytesOut: 0 }, leadership: { isr: [1, 2] } }) as never;
+    ({ topic: "moved", index, traffic: { replicationBytesOut: 0 }, leadership }) as never;
   return { throttle, partition, world };
 }
 
