@@ -106,7 +106,8 @@ export function checkLeaderEpoch(partition: Partition, clientEpoch: LeaderEpoch)
 
 /** The same for who may also ask a follower. */
 export function checkReplicaEpoch(partition: Partition, clientEpoch: LeaderEpoch): ErrorCode {
-  if (partition.isGone) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
+  // A leader that has yielded follows nobody yet, so its readers would wait in vain.
+  if (partition.isGone || partition.successor !== null) return ErrorCode.NOT_LEADER_OR_FOLLOWER;
   if (clientEpoch === NO_EPOCH || clientEpoch === partition.leaderEpoch) return ErrorCode.NONE;
   return clientEpoch < partition.leaderEpoch
     ? ErrorCode.FENCED_LEADER_EPOCH

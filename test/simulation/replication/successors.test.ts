@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { ErrorCode } from "../../../engine/core/model/error_code.ts";
 import type { LeaderEpoch } from "../../../engine/core/model/offsets.ts";
+import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { makeBatch } from "../../support/log_harness.ts";
 import { CONTROLLER } from "../cluster.ts";
 import { PRODUCE, StreamHarness } from "../stream_harness.ts";
@@ -66,6 +67,20 @@ test("metadata of the same epoch does not make it lead again", () => {
   expect(harness.produce("next", "still applies metadata").errorCode).toBe(0);
   expect(harness.replicaAt(1)).toBe(replica);
   expect(replica.isLed).toBe(false);
+});
+
+test("it sends a waiting consumer to the new leader, although consumers may read from followers", () => {
+  const { claim, harness, replica } = claims();
+  const { leaderEpoch: currentLeaderEpoch } = replica;
+  const partitions = [{ partition: 0, currentLeaderEpoch, fetchOffset: 3, partitionMaxBytes: 100 }];
+  const request = { maxWaitMs: 500, minBytes: 1, topics: [{ topic: "t", partitions }] };
+  const fetched = harness.world.connect("n1").call({ request: fetchRequest, response: fetchResponse }, request, 12);
+  harness.world.time.advance(100);
+  claim();
+  expect(harness.world.wait(fetched).responses[0]!.partitions[0]).toMatchObject({
+    errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+    currentLeader: { leaderId: 2, leaderEpoch: currentLeaderEpoch + 5 },
+  });
 });
 
 test("an election ends a false claim", () => {
