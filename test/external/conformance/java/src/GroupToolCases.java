@@ -33,6 +33,16 @@ final class GroupToolCases {
     return Tool.run(GROUPS, Tool.with(context, args));
   }
 
+  /** The tool lists the groups and then describes them, so it fails if another case deletes its own in between. */
+  private static Tool.Result describeAll(Context context) throws Exception {
+    for (int attempt = 1; ; attempt++) {
+      Tool.Result result = groups(context, "--describe", "--all-groups");
+      String output = result.output();
+      boolean lostAnother = output.contains("GroupIdNotFoundException") && !output.contains("Group " + context.id);
+      if (!lostAnother || attempt == 5) return result;
+    }
+  }
+
   private static void describe(Context context, String protocol) throws Exception {
     String topic = context.topic(2);
     context.fill(topic, 0, 0, 10);
@@ -51,7 +61,7 @@ final class GroupToolCases {
     groups(context, "--describe", "--group", context.id, "--state", "--verbose").succeeds()
         .mustMatch((protocol.equals("classic") ? "range" : "uniform") + "\\s+Stable");
     groups(context, "--describe", "--group", context.id, "--offsets", "--verbose").succeeds().mustSay(topic);
-    groups(context, "--describe", "--all-groups").succeeds().mustSay(context.id);
+    describeAll(context).succeeds().mustSay(context.id);
     groups(context, "--validate-regex", "a.*b").succeeds();
     consumer.close();
     groups(context, "--describe", "--group", context.id).succeeds().mustSay("has no active members")
