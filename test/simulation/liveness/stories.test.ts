@@ -20,3 +20,14 @@ test.each(OF_A_MACHINE)(
   },
   60_000,
 );
+
+test.each([
+  ["two voters that win their polls together do not split the vote", 95],
+  ["a stall that most brokers are still in accuses nobody", 2383],
+])(
+  "%s",
+  (_, seed) => {
+    expect(() => runLiveness({ seed })).not.toThrow();
+  },
+  60_000,
+);

@@ -37,6 +37,8 @@ const POLL_MS = 100;
 const POLL_MS_MAX = 1_000;
 /** Voters start to poll in order of node ID, to avoid a split vote. */
 const TURN_MS = 150;
+/** A voter whose pre-vote request is this recent may be standing, and still be storing its ballot. */
+const CLASH_MS = 30;
 /** The pre-votes of an ordinary timeout are further apart than this, and those of a poll are not. */
 const COMPLAINT_GAP_MS = 300;
 const COMPLAINT_MS = 250;
@@ -59,6 +61,7 @@ export class Challenger {
   readonly #options: ChallengerOptions;
   #suspicions: Suspicions | null = null;
   #complaint: Complaint | null = null;
+  #preVoteHeardMs = -Infinity;
   #mediatesFromMs = -Infinity;
   #mediationPauseMs = MEDIATION_PAUSE_MS_FIRST;
   /** Owns the polls. Null: this node is content. */
@@ -77,6 +80,7 @@ export class Challenger {
   /** Called for each pre-vote request. True: a responsive leader is no reason to refuse it. */
   hearPreVote(voterId: number): boolean {
     const nowMs = this.#options.clock.monotonicMs();
+    this.#preVoteHeardMs = nowMs;
     const known = this.#currentComplaint();
     if (known === null || known.voterId === voterId) {
       this.#complaint = { voterId, firstMs: known?.firstMs ?? nowMs, lastMs: nowMs };
@@ -99,11 +103,15 @@ export class Challenger {
 
   #begin(): void {
     if (this.#challenge !== null || !this.#wantsToLead()) return;
-    const { clock, leaderId, nodeId, voters } = this.#options;
-    const challenge = (this.#challenge = new Lifetime(clock));
+    const challenge = (this.#challenge = new Lifetime(this.#options.clock));
+    challenge.after(this.#votersAhead() * TURN_MS, () => this.#poll(challenge));
+  }
+
+  #votersAhead(): number {
+    const { leaderId, nodeId, voters } = this.#options;
     const goesBefore = ({ id }: ReplicaKey): boolean =>
       id < nodeId && id !== leaderId() && (this.#distrustsLeader() || id !== this.#complaint!.voterId);
-    challenge.after(voters().filter(goesBefore).length * TURN_MS, () => this.#poll(challenge));
+    return voters().filter(goesBefore).length;
   }
 
   /** Polls overlap, because a distant voter responds after the next one has begun. */
@@ -113,7 +121,7 @@ export class Challenger {
     const granting = new Set([nodeId]);
     const end = poll((event) => {
       const isGranted = event.kind === "vote" && event.isGranted;
-      if (isGranted && isMajority(granting.add(event.from).size, voters())) this.#stand();
+      if (isGranted && isMajority(granting.add(event.from).size, voters())) this.#won();
     });
     const forget = challenge.onStop(end);
     challenge.after(POLL_MS_MAX, () => {
@@ -121,6 +129,17 @@ export class Challenger {
       end();
     });
     challenge.after(POLL_MS, () => this.#poll(challenge));
+  }
+
+  /** Voters that began to poll at different times can win together. Each that notices waits for its turn again. */
+  #won(): void {
+    const { clock } = this.#options;
+    const isClash = this.#distrustsLeader() && clock.monotonicMs() - this.#preVoteHeardMs < CLASH_MS;
+    if (!isClash) return this.#stand();
+    this.stop();
+    this.#challenge = new Lifetime(clock);
+    const waitMs = (1 + this.#votersAhead()) * CLASH_MS;
+    this.#challenge.after(waitMs, () => (this.#distrustsLeader() ? this.#stand() : this.stop()));
   }
 
   #stand(): void {

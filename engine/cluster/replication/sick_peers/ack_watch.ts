@@ -1,5 +1,6 @@
 import { probe } from "../../../core/base/probes.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import { majorityOf } from "../../../core/model/sickness.ts";
 import type { Lifetime } from "../../../io/async/lifetime.ts";
 import type { Clock } from "../../../io/clock.ts";
 import type { Leadership } from "../../../storage/partition/leadership.ts";
@@ -149,14 +150,23 @@ export class AckWatch {
       else pace.forgetStalls();
     }
     const { allowanceMs, isOnProbation } = this.#options;
+    const commonMs = this.#commonStallMs(debts.size);
     for (const [id, debt] of debts) {
       const yardstick = {
-        othersPeakMs: this.#othersPeakMs(id, nowMs),
+        othersPeakMs: Math.max(commonMs, this.#othersPeakMs(id, nowMs)),
         allowanceMs: allowanceMs(id),
         isOnProbation: isOnProbation(id),
       };
       if (this.paceOf(id).judge(debt, yardstick, nowMs)) probe("a replica delays acks");
     }
+  }
+
+  /** For how long most brokers have been stalling. When all slow down at once, no such stall has ended yet. */
+  #commonStallMs(debtorCount: number): number {
+    const majority = Math.max(2, majorityOf(this.#paces.size));
+    if (debtorCount < majority) return 0;
+    const stallsMs = Array.from(this.#paces.values(), ({ stallMs }) => stallMs);
+    return stallsMs.toSorted((one, other) => other - one)[majority - 1] ?? 0;
   }
 
   #othersPeakMs(brokerId: number, nowMs: number): number {
