@@ -25,12 +25,16 @@ export interface Witness {
 
 /** Clients that are told of an epoch reject all earlier ones, so an implausible one must not reach them. */
 const SUCCESSOR_EPOCHS_MAX = 16;
+/** By then the metadata has confirmed a successor, unless this broker gets none or the follower was wrong. */
+const CONFIRMATION_MS = 5_000;
 
 /** Applies this broker's role for each partition: leader, follower, or none. */
 export class ReplicaRoles {
   readonly #options: ReplicaRolesOptions;
   /** Partitions that this process has led as their only replica. */
   readonly #alone = new WeakSet<Partition>();
+  /** Partitions that have yielded to a successor, until the metadata has a later epoch. */
+  readonly #yields = new Map<Partition, { readonly witnessId: number; readonly atMs: number }>();
 
   constructor(options: ReplicaRolesOptions) {
     this.#options = options;
@@ -45,6 +49,7 @@ export class ReplicaRoles {
     const { nodeId, replication } = this.#options;
     const { index, topicId } = partition;
     if (partition.successor !== null && state.leaderEpoch === partition.leaderEpoch) return;
+    this.#yields.delete(partition);
     if (state.leader === nodeId) return this.#lead(partition, state);
     partition.follow(state.leaderEpoch, this.#recalledHighWatermark(partition));
     if (state.leader < 0) return replication.forget(partition);
@@ -62,6 +67,7 @@ export class ReplicaRoles {
     if (!isRegistered || !leadership.hasFollower(brokerId) || !leadership.hasFollower(successor.leaderId)) return;
     probe("a leader learns of its successor from a follower");
     partition.yieldTo(successor);
+    this.#yields.set(partition, { witnessId: brokerId, atMs: this.#options.clock.monotonicMs() });
     this.#options.replication.forget(partition);
   }
 
@@ -77,11 +83,20 @@ export class ReplicaRoles {
   }
 
   letGo(partition: Partition): void {
+    this.#yields.delete(partition);
     this.#options.replication.forget(partition);
   }
 
-  problems(): Iterable<Problem> {
-    return this.#options.replication.problems();
+  *problems(): Generator<Problem, void, undefined> {
+    const { clock, replication } = this.#options;
+    yield* replication.problems();
+    for (const [{ index, successor, topic }, { atMs, witnessId }] of this.#yields) {
+      if (successor === null || clock.monotonicMs() - atMs < CONFIRMATION_MS) continue;
+      const reason =
+        `broker ${witnessId} reported that broker ${successor.leaderId} now leads this partition, but no metadata ` +
+        "confirms that: repair this broker's connection to the controller or, if that works, restart this broker";
+      yield { kind: "leader_unconfirmed", reason, topic, partition: index };
+    }
   }
 
   stop(): void {

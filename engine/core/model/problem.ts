@@ -22,6 +22,7 @@ export const PROBLEM_LEVELS = {
   remote_data_unused: "warn",
   broker_sick: "warn",
   broker_unreachable: "warn",
+  leader_unconfirmed: "warn",
   clock_jumped: "warn",
   clock_differs: "warn",
   clock_unconfirmed: "warn",

@@ -94,6 +94,19 @@ test("an election ends a false claim", () => {
   expect(replica.successor).toBeNull();
 });
 
+test("a claim that no metadata confirms is a problem, and a restart ends it", () => {
+  const { claim, harness } = claims();
+  const node = harness.node(1);
+  const problems = () => node.store!.problems.list(9).problems;
+  claim();
+  expect(problems()).toEqual([]);
+  harness.world.time.advance(5_000);
+  expect(problems()).toMatchObject([{ kind: "leader_unconfirmed", topic: "t", partition: 0 }]);
+  harness.world.wait(node.stop().then(() => node.start()));
+  expect(harness.produce("t", "led again").errorCode).toBe(0);
+  expect(problems()).toEqual([]);
+});
+
 test.each([
   ["from a broker without a replica", { from: 3 }],
   ["from another process of the replica", { fromEpoch: 123_456 }],
