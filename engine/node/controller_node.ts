@@ -102,6 +102,7 @@ export class ControllerNode {
       ownBrokerId,
       rewound: new RewoundMark(environment.disk, dir),
       isClone: () => quorum.holder.isClone,
+      missesObserver: (brokerId) => quorum.missesObserver(brokerId),
       begun: () => watch.lookAtAll(),
       settings: {
         sessionMs: memberNumber(config, "broker.session.timeout.ms"),

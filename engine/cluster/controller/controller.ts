@@ -85,6 +85,8 @@ export interface ControllerOptions {
   readonly settings: ControllerSettings;
   /** The broker in this process, if any. Its earlier incarnations are known to be dead. */
   readonly ownBrokerId?: number | null;
+  /** See MetadataQuorum. Absent: never. */
+  readonly missesObserver?: (brokerId: number) => boolean;
   /** See rewound.ts. Absent: 0. */
   readonly producerIdFloor?: number;
 }
@@ -127,7 +129,7 @@ export class Controller {
   readonly #options: ControllerOptions;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
-  readonly #sick = new SickBrokers();
+  readonly #sick: SickBrokers;
   /** The metadata in which no sick broker had anything left to hand over. */
   #handedOverIn: MetadataImage | null = null;
   /** Where the metadata of earlier controllers ends. */
@@ -142,6 +144,7 @@ export class Controller {
   constructor(options: ControllerOptions) {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
+    this.#sick = new SickBrokers(options.missesObserver);
     this.#inheritedOffset = options.metadata.latest.position.offset;
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import { majorityOf } from "../../core/model/sickness.ts";
+import { Symptom, majorityOf } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import type { BrokerImage } from "../metadata/image.ts";
 import { diagnose } from "./diagnosis.ts";
@@ -14,6 +14,8 @@ const SLOW_DELAY_MS = 100;
 const SLOW_DELAY_FACTOR = 4;
 /** A starved broker's heartbeats can be many seconds apart. */
 const DELAY_AGE_MS_MAX = 15_000;
+/** The controller as an accuser, which no broker can accuse in turn. */
+const CONTROLLER = -1;
 
 interface Verdict {
   /** A new process has to be found sick again. */
@@ -55,6 +57,12 @@ export class SickBrokers {
   /** Verdicts that had to make room for a later one. */
   readonly #displaced = new Map<number, Verdict>();
   readonly #delays = new Map<number, { readonly delayMs: number; readonly atMs: number }>();
+  readonly #missesObserver: (brokerId: number) => boolean;
+  #registered: ReadonlyMap<number, BrokerImage> | null = null;
+
+  constructor(missesObserver: (brokerId: number) => boolean = () => false) {
+    this.#missesObserver = missesObserver;
+  }
 
   get verdicts(): SickBroker[] {
     return Array.from(this.#verdicts, ([brokerId, { symptom }]) => ({ brokerId, symptom }));
@@ -85,11 +93,9 @@ export class SickBrokers {
   }
 
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
+    if (brokers !== this.#registered) this.#forgetUnregistered(brokers);
     if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
       return { sickened: [], recovered: [], unreachable: [] };
-    for (const byBroker of [this.#delays, this.#ended, this.#voided]) {
-      for (const id of byBroker.keys()) if (!brokers.has(id)) byBroker.delete(id);
-    }
     const before = new Set(this.#verdicts.keys());
     const countMax = Math.max(0, brokers.size - majorityOf(brokers.size));
     for (const [id, { brokerEpoch }] of this.#verdicts) if (brokers.get(id)?.epoch !== brokerEpoch) this.#end(id);
@@ -127,6 +133,13 @@ export class SickBrokers {
     this.#verdicts.get(brokerId)!.hasBeenUnreachable = true;
   }
 
+  #forgetUnregistered(brokers: ReadonlyMap<number, BrokerImage>): void {
+    this.#registered = brokers;
+    for (const byBroker of [this.#delays, this.#ended, this.#voided]) {
+      for (const id of byBroker.keys()) if (!brokers.has(id)) byBroker.delete(id);
+    }
+  }
+
   #isStillSlow(brokerId: number, nowMs: number): boolean {
     const delayOf = (id: number): number => {
       const report = this.#delays.get(id);
@@ -159,7 +172,14 @@ export class SickBrokers {
       const inService = suspects.filter(({ brokerId }) => brokers.get(brokerId)?.fenced === false);
       accusations.push(...inService.map((suspect) => ({ ...suspect, accuserId })));
     }
-    return accusations;
+    return [...accusations, ...this.#confirmations(accusations)];
+  }
+
+  /** A broker that is cut from the controller's machine has one accuser, and cannot call for an election as a voter can. */
+  #confirmations(accusations: readonly Accusation[]): Accusation[] {
+    const silences = accusations.filter(({ symptom }) => symptom === Symptom.SILENT);
+    const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#missesObserver);
+    return missedIds.map((brokerId) => ({ accuserId: CONTROLLER, brokerId, symptom: Symptom.SILENT }));
   }
 
   #begin({ epoch, id }: BrokerImage, nowMs: number): Verdict {

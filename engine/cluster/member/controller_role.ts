@@ -32,6 +32,8 @@ export interface ControllerRoleOptions {
   readonly rewound: RewoundMark;
   /** See HolderCheck. */
   readonly isClone: () => boolean;
+  /** See MetadataQuorum. */
+  readonly missesObserver: (brokerId: number) => boolean;
   /** This node has become the active controller. */
   readonly begun: () => void;
 }

@@ -60,6 +60,8 @@ export interface MetadataQuorum {
   makeVotersChangeable(): Promise<void>;
   /** See MetadataSource. No effect on the leader, whose epochs are the reference. */
   raiseEpochs(lags: readonly EpochLag[]): void;
+  /** Whether this node leads, and a broker without a vote has stopped fetching from it. */
+  missesObserver(nodeId: number): boolean;
   problems(): readonly Problem[];
   /** Challenges the leader if this process's broker finds it sick. */
   consider(suspicions: Suspicions): void;

@@ -35,6 +35,10 @@ export class QuorumVoter extends RaftVoter<FollowedLog> implements MetadataQuoru
     if (this.isRunning && !this.isLeader) this.log.raiseEpochs(lags);
   }
 
+  missesObserver(nodeId: number): boolean {
+    return this.leading?.progress.missesObserver(nodeId) === true;
+  }
+
   problems(): readonly Problem[] {
     if (this.isLeader || !this.isRunning) return [];
     const cause = this.#options.environment.stall.reason ?? this.peers.failures;

@@ -24,6 +24,8 @@ interface Entry extends Progress {
 
 /** An observer that has not fetched for this long is forgotten. */
 const OBSERVER_MS_MAX = 300_000;
+/** The fetches of a healthy observer are at most 500 ms apart. */
+const FETCH_OVERDUE_MS = 750;
 
 /**
  * ReplicaProgress: the leader's view of the voters and observers.
@@ -64,6 +66,14 @@ export class ReplicaProgress {
   silentFor(ms: number): readonly ReplicaKey[] {
     const sinceMs = this.#clock.monotonicMs() - ms;
     return this.#others().filter((key) => (this.#find(key)?.fetchedAtMs ?? -Infinity) <= sinceMs);
+  }
+
+  /** Whether an observer's fetch is overdue, and most replicas have fetched since, so that the fault is not here. */
+  missesObserver(id: number): boolean {
+    const last = this.#find({ id, directoryId: ZERO_UUID });
+    if (last === undefined || this.#voters.some((voter) => voter.id === id)) return false;
+    const heard = this.#entries.filter(({ fetchedAtMs }) => fetchedAtMs > last.fetchedAtMs + FETCH_OVERDUE_MS);
+    return 2 * (heard.length + 1) > this.#entries.length + 1;
   }
 
   /** The other voters, by descending end offset. */
