@@ -69,6 +69,7 @@ function watch(ward: Ward, ailment: Ailment, victimId: number, extraMs: number):
   const { heals, isHarmless, moveMsMax, othersWaitMsMax = Infinity, waitMsMax = Infinity } = ailment;
   const beganMs = ward.nowMs;
   const healthyMs = ward.longestWaitMs(beganMs - 2_000);
+  const healthyP99Ms = ward.p99WaitMs(beganMs - 2_000);
   const leaders = ward.partitions.map(({ leader }) => leader);
   ailment.begin(ward, ward.node(victimId));
   if (moveMsMax !== undefined) {
@@ -82,10 +83,21 @@ function watch(ward: Ward, ailment: Ailment, victimId: number, extraMs: number):
   if (late !== undefined) throw new Error(`after ${Math.round(late.atMs - beganMs)} ms, ${late.what}`);
   const othersMs = ward.longestWaitMs(beganMs, (partition) => leaders[partition] !== victimId);
   requireWithin("where others lead", othersMs, othersWaitMsMax + extraMs);
-  requireWithin("on some partition", ward.longestWaitMs(beganMs), waitMsMax + extraMs);
-  if (!isHarmless) requireWithin("after 10 s", ward.longestWaitMs(settledMs), 2 * healthyMs);
+  const anyMs = ward.longestWaitMs(beganMs, (partition) => !isUntold(ward, partition, leaders[partition]!));
+  requireWithin("on some partition", anyMs, waitMsMax + extraMs);
+  if (!isHarmless) {
+    requireWithin("at the p99 after 10 s", ward.p99WaitMs(settledMs), 2 * healthyP99Ms);
+    // This is the longest of ten times as many acks, and a fetching follower can take three rounds for one.
+    requireWithin("after 10 s", ward.longestWaitMs(settledMs), 3 * healthyMs);
+  }
   const lost = ward.lostValues();
   if (lost.length > 0) throw new Error(`${lost.length} acknowledged records are lost`);
+}
+
+/** A leader without metadata learns of its successor only by a stream. Otherwise its producers have to time out. */
+function isUntold(ward: Ward, partition: number, leaderId: number): boolean {
+  const lacksStreams = (id: number) => ward.node(id).store?.config.flag("replica.stream.enable") === false;
+  return ward.cluster.image.brokers.get(leaderId)!.fenced && ward.partitions[partition]!.replicas.some(lacksStreams);
 }
 
 function requireWithin(where: string, ms: number, msMax: number): void {

@@ -98,10 +98,18 @@ export class Ward {
 
   /** The longest wait for an ack among the writes that were sent or still waiting at `sinceMs`. */
   longestWaitMs(sinceMs: number, counts: (partition: number) => boolean = () => true): number {
-    const waits = this.load.writes
+    return Math.round(Math.max(0, ...this.#waitsMs(sinceMs, counts)));
+  }
+
+  p99WaitMs(sinceMs: number): number {
+    const waitsMs = this.#waitsMs(sinceMs, () => true).toSorted((one, other) => one - other);
+    return Math.round(waitsMs[Math.floor(0.99 * waitsMs.length)]!);
+  }
+
+  #waitsMs(sinceMs: number, counts: (partition: number) => boolean): number[] {
+    return this.load.writes
       .filter(({ partition, sentMs, waitedMs }) => counts(partition) && sentMs + waitedMs >= sinceMs)
       .map(({ sentMs, waitedMs }) => Math.min(waitedMs, this.nowMs - sentMs));
-    return Math.round(Math.max(0, ...waits));
   }
 
   /** Ends the load, and lists the acknowledged records that the leaders lack. */
