@@ -183,7 +183,8 @@ export class SickPeers implements ReplicaWatch {
     }
     const suspectId = this.#links.erraticId ?? this.#unevenFollower(nowMs);
     if (suspectId !== undefined) this.#links.examine(suspectId);
-    this.#ticked();
+    // Time alone ends an observation, but begins none.
+    if (this.#avoided.size + this.#reports.length + this.#busy.size > 0) this.#ticked();
   }
 
   #isOnProbation(id: number): boolean {
@@ -196,7 +197,8 @@ export class SickPeers implements ReplicaWatch {
   }
 
   #unevenFollower(nowMs: number): number | undefined {
-    return this.#pingers.keys().find((id) => this.#acks.paces.get(id)?.isUneven(nowMs));
+    for (const id of this.#pingers.keys()) if (this.#acks.paces.get(id)?.isUneven(nowMs)) return id;
+    return undefined;
   }
 
   #ticked(): void {
