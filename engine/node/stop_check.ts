@@ -1,7 +1,7 @@
 /** The strict form of readiness: whether the cluster can do without any one of its nodes. */
 import { describeVoters } from "../cluster/client/described_quorum.ts";
 import type { DescribedVoters } from "../cluster/client/described_quorum.ts";
-import { partitionRisks, quorumRisks } from "../cluster/member/stop_safety.ts";
+import { partitionRisks, quorumRisks, sicknessRisks } from "../cluster/member/stop_safety.ts";
 import { ignore, within } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Node } from "./node.ts";
@@ -32,7 +32,7 @@ export class StopCheck {
     );
     if (typeof quorum === "string") return [`the active controller cannot describe the quorum: ${quorum}`];
     const image = broker?.store.image ?? controller!.quorum.image;
-    return [...quorumRisks(image, quorum), ...partitionRisks(image)];
+    return [...quorumRisks(image, quorum), ...partitionRisks(image), ...sicknessRisks(quorum)];
   }
 
   async #describe(): Promise<DescribedVoters> {

@@ -472,7 +472,10 @@ export class Controller {
     if ((settings.sickness ?? "ignore") === "ignore") return;
     const nowMs = clock.monotonicMs();
     const { recovered, sickened, unreachable } = this.#sick.review(metadata.latest.brokers, nowMs);
-    for (const brokerId of recovered) logger.info("a broker no longer counts as sick", { brokerId });
+    for (const brokerId of recovered) {
+      // Nobody accuses a fenced broker, so the end of its verdict is no recovery.
+      if (!this.#sessions.isFenced(brokerId)) logger.info("a broker no longer counts as sick", { brokerId });
+    }
     for (const { brokerId, symptom } of sickened) {
       logger.warn("a broker is sick: others take over its partitions", { brokerId, reason: symptomText(symptom) });
     }
@@ -492,7 +495,7 @@ export class Controller {
     const view = this.#view();
     if (isLastInSync(view, brokerId)) return;
     this.#sessions.fenced(brokerId);
-    this.#options.logger.warn("a broker is fenced: it responds to none of its peers", { brokerId });
+    this.#options.logger.warn("a broker is fenced: it is silent towards the controller and a peer", { brokerId });
     this.#logFailure(this.#append(fenceBroker(view, brokerId)));
   }
 

@@ -113,7 +113,7 @@ export function planElections(
     const { leader, replicas } = partition;
     if (kind === "preferred" ? leader === replicas[0] : leader >= 0) return NOT_NEEDED;
     if (kind === "preferred" && leader >= 0 && context.isSick?.(replicas[0]!) === true) {
-      const text = `The preferred leader, broker ${replicas[0]}, is sick. Try again when it keeps pace.`;
+      const text = `The preferred leader, broker ${replicas[0]}, is sick. Try again when it has recovered.`;
       return refused(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, text);
     }
     if (drafts.change(view, topic, partitionIndex, {}, kind)) return DONE;

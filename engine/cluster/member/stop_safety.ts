@@ -1,4 +1,5 @@
 /** Decides whether any one node of a cluster can be stopped now, as the next step of a rolling restart. */
+import { symptomText } from "../../core/model/sickness.ts";
 import { isCaughtUp } from "../client/described_quorum.ts";
 import type { DescribedVoters } from "../client/described_quorum.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -38,4 +39,9 @@ export function quorumRisks(image: MetadataImage, quorum: DescribedVoters): stri
 function isOutOfService(image: MetadataImage, id: number): boolean {
   const broker = image.brokers.get(id);
   return broker !== undefined && (broker.fenced || broker.inControlledShutdown);
+}
+
+/** A broker that its peers cannot reach still fetches from them, so it can be in every ISR and caught up as a voter. */
+export function sicknessRisks({ sickBrokers = [] }: DescribedVoters): string[] {
+  return sickBrokers.map(({ brokerId, symptom }) => `broker ${brokerId} is sick: ${symptomText(symptom)}`);
 }

@@ -241,7 +241,7 @@ function bringBack(ids: readonly number[], { brokers, quorum }: ClusterState): s
   // A starved node can miss every deadline, and still run.
   const isSick = quorum?.sickBrokers?.some(({ brokerId }) => stopped.includes(brokerId)) === true;
   const unlessSick = isSick ? ", unless it runs and is only too sick to respond" : "";
-  const advice = "see its log or /health for a disk that is full, stalled or failed";
+  const advice = "see its log or /health for a disk that is full, stalled or failed, or a lost controller";
   const parts = running.map((id) => `node ${id} runs: ${advice}`);
   return (stopped.length > 0 ? [start(stopped) + unlessSick, ...parts] : parts).join("; ");
 }

@@ -1,6 +1,8 @@
 /** A broker that comes back after a cut delays nobody while it catches up, and changes nothing but its own ISRs. */
 import { expect, test } from "bun:test";
 import { planReassignments } from "../../../engine/cluster/controller/plan_reassignments.ts";
+import { describeVoters } from "../../../engine/cluster/client/described_quorum.ts";
+import { sicknessRisks } from "../../../engine/cluster/member/stop_safety.ts";
 import { cutOff } from "./ailments.ts";
 import { TOPIC, Ward } from "./ward.ts";
 import type { WardOptions } from "./ward.ts";
@@ -102,4 +104,16 @@ test("the brokers that cannot reach a peer have a problem with the cause, and it
   network.correctName(victim.name);
   ward.until(() => problems().length === 0, 10_000);
   ward.until(() => ward.isWhole && ward.sickIds.length === 0);
+});
+
+test("a rolling restart stops at a broker that its peers cannot reach", () => {
+  const ward = new Ward({ seed: 1 });
+  const victim = ward.cluster.nodes.find((node) => node !== ward.cluster.active)!;
+  const client = ward.world.connect(victim.name);
+  const risks = () => sicknessRisks(ward.world.wait(describeVoters({ any: client.call.bind(client) })));
+  expect(risks()).toEqual([]);
+  ward.world.network.misdirect(victim.name, ward.cluster.active!.name);
+  for (const node of ward.cluster.nodes) ward.world.network.resetConnections(node.name, victim.name);
+  ward.until(() => ward.sickIds.includes(victim.id));
+  expect(risks()).toEqual([`broker ${victim.id} is sick: it does not respond to other brokers`]);
 });

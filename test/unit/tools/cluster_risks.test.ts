@@ -67,9 +67,9 @@ describe("a cluster", () => {
       },
       [
         "at risk: controller 3 is not there, and the cluster cannot be changed when another one stops -> " +
-          "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+          "node 3 runs: see its log or /health for a disk that is full, stalled or failed, or a lost controller",
         "at risk: partition t-0 has replicas that are not in sync -> " +
-          "node 3 runs: see its log or /health for a disk that is full, stalled or failed",
+          "node 3 runs: see its log or /health for a disk that is full, stalled or failed, or a lost controller",
       ],
     ],
     [
