@@ -175,7 +175,7 @@ export class SickBrokers {
     return [...accusations, ...this.#confirmations(accusations)];
   }
 
-  /** A broker that is cut from the controller's machine has one accuser, and cannot call for an election as a voter can. */
+  /** A broker that is cut from the controller's machine has one accuser, and only a voter can call an election. */
   #confirmations(accusations: readonly Accusation[]): Accusation[] {
     const silences = accusations.filter(({ symptom }) => symptom === Symptom.SILENT);
     const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#missesObserver);

@@ -20,7 +20,7 @@ const SYMPTOMS: ReadonlyMap<number, { readonly label: string; readonly text: str
 
 export function sicknessAdvice(symptom: number): string {
   return symptom === Symptom.SILENT
-    ? "check its CPU, network, advertised name and certificate; while it is in service, its peers' /health has any error"
+    ? "check its CPU, network, advertised name and certificate; until it is fenced, its peers' /health has any error"
     : "check its disk, CPU and network; it returns by itself once it keeps pace";
 }
 
