@@ -245,8 +245,11 @@ export class Housekeeper {
       }
       if (fetchOffset >= response.highWatermark) return { found, position: fetchOffset };
       if (fetchOffset === before && this.#options.isTiered === true) return null; // a download is under way
-      if (fetchOffset === before)
-        throw new Violation(`${this.#topic} gives nothing at ${before}, below ${response.highWatermark}`);
+      if (fetchOffset > before) continue;
+      // A restarted leader's high watermark can lag in a compacted gap. Only the end offset proves it current.
+      const mayLag = this.#options.policy === "compact";
+      if (mayLag && ((await this.#offsetAt(LATEST)) ?? Infinity) > response.highWatermark) return null;
+      throw new Violation(`${this.#topic} gives nothing at ${before}, below ${response.highWatermark}`);
     }
   }
 
