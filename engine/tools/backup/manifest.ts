@@ -42,6 +42,8 @@ export interface SavedLog {
   /** The index of the data directory that held the log. */
   readonly directory: number;
   readonly startOffset: number;
+  /** The log started here at the backup time, but deleted these records before they were copied. */
+  readonly lostFrom?: number;
   /** Set only for tiered topics. */
   readonly remote?: RemoteFront | undefined;
   /** Records below this offset were written before the backup time, regardless of their timestamps. */

@@ -111,6 +111,9 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     }
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
     if (endOffset !== atTime) losses.push(...(await lossesOfTruncation(tools, log, endOffset, atTime)));
+    if ((log.lostFrom ?? Infinity) < log.startOffset) {
+      losses.push(`${nameOf(log)}: offsets ${log.lostFrom} to ${log.startOffset - 1} were deleted during the backup`);
+    }
     const goesBack = point.timeMs !== null || endOffset !== atTime;
     if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
       losses.push(`${nameOf(log)} was compacted later: keys that were written again may be missing`);

@@ -38,6 +38,7 @@ import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { readOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
+import { readFronts, withFront } from "./log_fronts.ts";
 
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
@@ -59,6 +60,8 @@ const SETTLE_MS = 2;
 /** Allows for replication lag and for clock skew between leader and follower. */
 const MEMBER_SETTLE_MS = 1000;
 const PASSES_MAX = 50;
+/** Where every pass loses a race with a deletion, a backup that says what it lacks is better than none. */
+const FRONT_PASSES_MAX = 10;
 const COPIED_LAST: readonly string[] = [TRANSACTION_STATE_TOPIC.name, REMOTE_METADATA_TOPIC];
 /** The node's identity and cluster membership. A restore regenerates the other top-level files. */
 const NODE_FILES = [BOOTSTRAP_FILE, META_PROPERTIES_FILE, MEMBER_STATE_FILE];
@@ -122,22 +125,30 @@ class Backup {
     const { clusterId, nodeId } = this.#node;
     const newest = await this.#buildOnNewest(isFull);
     await retryUntilConsistent(() => this.#survey());
-    const { isMember, metadata: first } = await retryUntilConsistent(() => this.#copyMetadata());
+    const { image: firstImage, isMember, metadata: first } = await retryUntilConsistent(() => this.#copyMetadata());
     if (newest !== null) await this.#refuseStranger(first, newest);
-    let before = await this.#pass(new Map());
+    let [before, beforeImage] = [await this.#pass(new Map()), firstImage];
     for (let pass = 0; pass < PASSES_MAX; pass++) {
+      const fronts = await readFronts(this.#node);
       const timeMs = this.#tools.clock.wallMs();
       await pause(isMember ? MEMBER_SETTLE_MS : SETTLE_MS);
       const copied = await (isMember ? this.#pass(before) : this.#passesUpTo(timeMs, before));
       const { image, metadata } = await retryUntilConsistent(() => this.#copyMetadata());
       refuseMergedFolders(this.#node, image, copied.values());
-      const logs = [...copied.values()]
+      const found = [...copied.values()]
         .filter((log) => isKnown(image, log))
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
         .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
-      this.#refuseShort(image, logs);
+      this.#refuseShort(image, found);
+      const logs = await Array.fromAsync(found, (log) =>
+        log.remote === undefined ? withFront(this.#tools, log, fronts.get(nameOf(log)), before.get(nameOf(log))) : log,
+      );
+      const hasLost =
+        logs.some(({ lostFrom }) => lostFrom !== undefined) ||
+        [...before.values()].some((log) => isKnown(beforeImage, log) && !isKnown(image, log));
+      const isLossAvoidable = hasLost && pass < FRONT_PASSES_MAX;
       const isOvertaken = (log: SavedLog) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs);
-      if (!(await Array.fromAsync(logs, isOvertaken)).includes(true)) {
+      if (!isLossAvoidable && !(await Array.fromAsync(found, isOvertaken)).includes(true)) {
         const directories = await Array.fromAsync(this.#node.directories, async (one) => ({
           ...one,
           files: await this.#copyFiles(one.path, NODE_FILES),
@@ -148,7 +159,7 @@ class Backup {
         const restoredFrom = readRestoredFrom(this.#node.disk, directories[0]!.path);
         return { image, restoredFrom, manifest: { ...manifest, ...(znodes && { znodes }), ...(store && { store }) } };
       }
-      before = copied;
+      [before, beforeImage] = [copied, image];
     }
     throw new UsageError("logs are compacted faster than they can be copied: raise min.compaction.lag.ms");
   }

@@ -66,8 +66,8 @@ test("an atomic write whose fsync spans the backup's time is restored whole", as
   cpSync(dir, later, { recursive: true });
   await write(later, "late");
   const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
-  // Each pass reads the checkpoints at its start and at its end.
-  const [checkpoints, arrivals] = [source.checkpoints.bind(source), [[], [], ["t-1"], ["t-0"]]];
+  // Each pass reads the checkpoints at its start and at its end, and the log starts are read before the second.
+  const [checkpoints, arrivals] = [source.checkpoints.bind(source), [[], [], [], ["t-1"], ["t-0"]]];
   source.checkpoints = () => {
     for (const name of arrivals.shift() ?? []) cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
     return checkpoints();
@@ -75,4 +75,40 @@ test("an atomic write whose fsync spans the backup's time is restored whole", as
   await withBackups(backups, "write", SILENT, (tools) => takeBackup(tools, source, { isFull: false, keep: 1 }));
   await using copy = await restored(backups, path());
   expect(copy.values("t")).toEqual(["early", "late", "early", "late"]);
+});
+
+test.each([
+  ["within a segment", 1, false, ["1", "2", "3"]],
+  ["with their segment", 3, true, ["1", "2", "3"]],
+  ["by a rewrite of their segment, which moves the time", 2, true, ["3"]],
+] as const)("records that are deleted after the backup's time: %s", async (_, offset, frees, kept) => {
+  const [dir, later, backups] = [path(), path(), path()];
+  {
+    await using db = await openDatabase(dir);
+    for (const value of [1, 2, 3]) await (await db.topic("t")).append({ key: "k".repeat(999), value });
+  }
+  cpSync(dir, later, { recursive: true });
+  {
+    await using db = await openDatabase(later);
+    const topic = await db.topic("t");
+    await topic.deleteBefore(offset);
+    if (frees) await topic.cleanUp();
+  }
+  const changed = ["t-0", "log-start-offset-checkpoint"];
+  const wallMs = () => {
+    for (const name of changed.splice(0)) {
+      rmSync(`${dir}/${name}`, { recursive: true });
+      cpSync(`${later}/${name}`, `${dir}/${name}`, { recursive: true });
+    }
+    return Date.now();
+  };
+  const [clock, source] = [
+    Object.assign(new SystemClock(), { wallMs }),
+    new LiveNode(systemDisk({ readOnly: true }), [dir]),
+  ];
+  await withBackups(backups, "write", SILENT, (tools) =>
+    takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }),
+  );
+  await using copy = await restored(backups, path());
+  expect(copy.values("t")).toEqual([...kept]);
 });
