@@ -1,4 +1,4 @@
-import { directoryProblems, findMetadataDir } from "../../engine/cli/data/directory_problems.ts";
+import { directoryProblems, findMetadataDir } from "../../engine/tools/salvage/directory_problems.ts";
 import { NativeCodecs } from "../../engine/io/codecs/compression.ts";
 import type { Disk } from "../../engine/io/disk.ts";
 import { systemDisk } from "../../engine/io/system/disk_system.ts";

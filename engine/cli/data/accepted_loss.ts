@@ -5,11 +5,10 @@ import { parsePartitionDirectory, partitionDirectoryName } from "../../storage/l
 import { describeDamage } from "../../storage/log/verdict.ts";
 import type { Finding, PartitionName } from "../../tools/salvage/recover_directory.ts";
 import type { Flags } from "../../tools/shell/command.ts";
-import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
-import { removedPartitions } from "./removed_partitions.ts";
-import { imageIn } from "./stored_image.ts";
+import { removedPartitions } from "../../tools/salvage/removed_partitions.ts";
+import { imageIn, isOnlyCopy } from "../../tools/salvage/stored_image.ts";
 
 /**
  * A salvaged replica that is elected gives up records that its peers may have, and a salvaged tiered log hides records
@@ -36,8 +35,7 @@ export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]
     const advice = "name all data directories of the node, pass --config, or name the partition with --partition";
     throw new UsageError(`--accept-loss found no readable metadata log, which tells the replicas: ${advice}`);
   }
-  return ({ partition, topic }) =>
-    image.topic(topic)?.partitions[partition]?.replicas.length === 1 && !isTiered(image, topic);
+  return (name) => isOnlyCopy(image, name);
 }
 
 function isOrWasIn(disk: Disk, dirs: readonly string[], name: string): boolean {

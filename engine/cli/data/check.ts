@@ -6,11 +6,11 @@ import { systemDisk } from "../../io/system/disk_system.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Problem } from "../../tools/inspect/check_report.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { directoryProblems, findMetadataDir } from "./directory_problems.ts";
+import { directoryProblems, findMetadataDir } from "../../tools/salvage/directory_problems.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
 import { Progress } from "../../tools/shell/progress.ts";
-import { removedPartitions } from "./removed_partitions.ts";
+import { removalProblems } from "../../tools/salvage/removed_partitions.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */
 export const checkCommand: Command = {
@@ -55,9 +55,7 @@ function checkOne(
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
   }, nodeDirs);
   progress.end();
-  for (const { found } of removedPartitions(disk, dir, nodeDirs)) {
-    problems.push({ severity: "error", path: found.dir, message: found.message });
-  }
+  problems.push(...removalProblems(disk, dir, nodeDirs));
   // Without waiting for a reader, who may leave as `head` does: the exit code is told all the same.
   for (const problem of problems) {
     terminal.out(`${flags.switch("json") ? JSON.stringify(problem) : lineOf(problem)}\n`);

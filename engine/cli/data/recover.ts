@@ -15,7 +15,7 @@ import { recoverDirectory, surveyDirectory } from "../../tools/salvage/recover_d
 import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
 import { Progress } from "../../tools/shell/progress.ts";
 import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
-import { removedPartitions } from "./removed_partitions.ts";
+import { removedPartitions } from "../../tools/salvage/removed_partitions.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {

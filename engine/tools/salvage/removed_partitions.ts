@@ -5,8 +5,9 @@ import { readLostNote } from "../../storage/directory/lost_note.ts";
 import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { LogDamaged } from "../../storage/log/verdict.ts";
-import type { Finding } from "../../tools/salvage/recover_directory.ts";
+import type { Finding } from "./recover_directory.ts";
 import { imageIn } from "./stored_image.ts";
+import type { Problem } from "../inspect/check_report.ts";
 
 /**
  * The partitions of a single node that had records in `dir`, and have no directory. None, unless `nodeDirs` are all of
@@ -34,4 +35,9 @@ export function removedPartitions(disk: Disk, dir: string, nodeDirs: readonly st
     removed.set(path, { topic, partition, found, salvaged: null });
   }
   return [...removed.values()];
+}
+
+export function removalProblems(disk: Disk, dir: string, nodeDirs: readonly string[]): Problem[] {
+  const removed = removedPartitions(disk, dir, nodeDirs);
+  return removed.map(({ found }) => ({ severity: "error", path: found.dir, message: found.message }));
 }

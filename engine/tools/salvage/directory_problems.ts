@@ -1,18 +1,18 @@
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Disk } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
-import { checkDirectory } from "../../tools/inspect/check.ts";
-import type { Problem } from "../../tools/inspect/check_report.ts";
+import { checkDirectory } from "../inspect/check.ts";
+import type { Problem } from "../inspect/check_report.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { loadMetadata } from "../../cluster/metadata/log/metadata_reader.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { LOST_METADATA_ADVICE, hasMetadataFiles, topicsWithoutMetadata } from "../../cluster/store/lost_metadata.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
-import type { CheckOptions } from "../../tools/inspect/check.ts";
+import type { CheckOptions } from "../inspect/check.ts";
 import { ConfigResourceType } from "../../cluster/metadata/image.ts";
 import { readCommitMark } from "../../cluster/raft/log/commit_mark.ts";
-import { checkVerdicts } from "../../tools/inspect/check_verdicts.ts";
+import { checkVerdicts } from "../inspect/check_verdicts.ts";
 
 /** Which of a node's data directories has the metadata log. */
 export function findMetadataDir(disk: Disk, dirs: readonly string[]): string | null {
