@@ -23,6 +23,8 @@ import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
+import { SNAPSHOT_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
+import { SpentMarkers } from "./spent_markers.ts";
 
 /** Kafka's log.cleaner.* configs, per cleaning. */
 export interface CleaningSettings {
@@ -58,6 +60,8 @@ const RECORDS_PER_LOOK = 64;
 /** Records that are packed on the loop: a thread costs more. */
 const PACK_NOW_BYTES_MAX = 32 * 1024;
 
+const EXPIRED_MARKER = { mayGo: true, horizonMs: 0 as TimestampMs };
+
 /** A chunk smaller than this would make a lookup of every batch. */
 const BUFFER_BYTES_MIN = 4 * 1024;
 
@@ -92,6 +96,7 @@ class LogCleaning {
   #recordsRead = 0;
   #recordsKept = 0;
   #hasSwapped = false;
+  #spentMarkers: SpentMarkers | null = null;
   /** Of the group that is being written. */
   #output: CleanedOutput | null = null;
   /** Of that group: see LogCompaction. */
@@ -137,6 +142,7 @@ class LogCleaning {
     const endOffset = (this.#map.latestOffset + 1) as Offset;
     assert(endOffset > this.#task.range.firstDirtyOffset, "a cleaning gets on", endOffset);
     const segments = await this.#withIndexSizes(endOffset);
+    this.#spentMarkers = spentMarkersOf(this.#task.log);
     // Across all groups: a marker that stays goes into the index of the group's segment.
     const transactions = new CleanedTransactions((aborted) => this.#output!.addAborted(aborted));
     for (const group of groupSegments(segments, this.#task.log.config)) {
@@ -347,7 +353,10 @@ class LogCleaning {
       while (reader.next()) {
         this.#bytesRead += reader.sizeBytes;
         try {
+          const { sizeBytes } = output;
           if (await this.#cleanBatch(output, transactions)) isChanged = true;
+          const keepsData = output.sizeBytes > sizeBytes && reader.isTransactional && !reader.isControl;
+          if (keepsData) this.#spentMarkers?.kept(reader.producerId);
         } catch (error) {
           await this.#split(error);
         }
@@ -368,7 +377,9 @@ class LogCleaning {
       : transactions.onData(producerId, lastOffset, reader.isTransactional);
     const judged = { lastOffset, producerId, producerEpoch, isControl, horizonMs, mayGo };
     const rules = lastOffset < this.#purgeLimit ? this.#rules : { ...this.#rules, nowMs: -Infinity as TimestampMs };
-    const fate = judgeBatch(judged, rules);
+    const kind = isControl && this.#spentMarkers !== null ? reader.controlKind : null;
+    const isSpent = (kind === "commit" || kind === "abort") && this.#spentMarkers!.ends(producerId, lastOffset);
+    const fate = judgeBatch(isSpent && kind === "commit" ? { ...judged, ...EXPIRED_MARKER } : judged, rules);
     const count = batch.recordsCountOf(reader.bytes, reader.start);
     this.#kept.begin();
     if (fate.records !== "none" && count > 0) await this.#sift(fate, rules.nowMs);
@@ -437,6 +448,12 @@ class LogCleaning {
     const sealed = this.#kept.seal(bytes, start, packed, baseTimestamp, hasHorizon, this.#crc32c);
     output.add(sealed, 0, sealed.length, reader.lastOffset, batch.maxTimestampOf(sealed, 0));
   }
+}
+
+function spentMarkersOf({ compaction, dir, disk }: Log): SpentMarkers | null {
+  if (!compaction.dropsSpentMarkers) return null;
+  const files = disk.list(dir).flatMap((name) => parseSegmentFileName(name) ?? []);
+  return new SpentMarkers(files.filter(({ kind }) => kind === SNAPSHOT_SUFFIX).map(({ baseOffset }) => baseOffset));
 }
 
 interface IndexedSegment {

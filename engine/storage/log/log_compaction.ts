@@ -10,6 +10,10 @@ export class LogCompaction {
   reachedOffset = 0;
   /** Each swap may move records within their files. */
   swapCount = 0;
+  /** `swapCount` when the cleaner last let go of the log. */
+  settledSwapCount = 0;
+  /** An embedded database sets it: see SpentMarkers. */
+  dropsSpentMarkers = false;
   /** The cleaner purges no tombstone or transaction marker from this offset on. A leader sets it for its followers. */
   purgeLimit: () => number = NO_LIMIT;
   readonly #parts: LogParts;
