@@ -31,7 +31,7 @@ const { api, brokers } = (shared[ENGINE_KEY] ??= {
   modules: loadLateModules(),
 });
 export const { AppendAborted, DataDirectoryError, DiskFault, KafkaError, UsageError } = api;
-export const { ConflictError, EmbeddedLog } = api;
+export const { ConflictError, EmbeddedLog, checkDatabase, recoverDatabase, restoreDatabase } = api;
 export const openDatabase = acrossJestFiles(api.openDatabase);
 export const openLog = acrossJestFiles(api.openLog);
 export const startBroker = acrossJestFiles(brokers.nextLoad());

@@ -9,8 +9,12 @@ export { openDatabase } from "./open_database.ts";
 export type {
   AtomicWrite, Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, FollowOptions, NewRecord,
   RecordAddress, Topic, TopicAppendOptions, TopicOptions, TopicPosition, TopicReadOptions, TopicRecord, ValueCodec,
-  KeysOptions, PositionResetOptions,
+  KeysOptions, PositionResetOptions, CheckOptions, TopicEntry,
 } from "./database/api.ts";
+export { checkDatabase, recoverDatabase, restoreDatabase } from "./repair_database.ts";
+export type {
+  DamagedPartition, DatabaseProblem, RecoverOptions, RestoreOptions, RestoredDatabase,
+} from "./database/repair/api.ts";
 export { ConflictError } from "./database/conflict_error.ts";
 export { openLog } from "./open_log.ts";
 export type { OpenLogOptions } from "./open_log.ts";

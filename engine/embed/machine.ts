@@ -19,6 +19,7 @@ import type { Store } from "../cluster/store/store.ts";
 import { configTexts } from "./options.ts";
 import type { ConfigValues, OptionTable } from "./options.ts";
 import { openSharedStore } from "./shared_store.ts";
+import { systemDisk } from "../io/system/disk_system.ts";
 
 /** Options for opening a data directory. */
 export interface DirectoryOptions {
@@ -102,6 +103,10 @@ export async function openStore(
   config: BrokerConfig,
   machine: Machine,
 ): Promise<Store> {
+  // A program whose data is already in such a directory keeps working.
+  if (options.dir === ":memory:" && !systemDisk({ readOnly: true }).exists(options.dir)) {
+    throw new UsageError('":memory:": there is no in-memory mode. Use a temporary directory and flush: "os"');
+  }
   const store = await openSharedStore({ dir: options.dir, config, ...machine }).catch((error: unknown) => {
     throw isHeldHere(options.dir, error) ? heldHere(options.dir, error) : error;
   });

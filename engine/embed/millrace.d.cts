@@ -69,7 +69,7 @@ export interface Database extends AsyncDisposable {
     deleteTopic(name: string): Promise<boolean>;
     /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
     atomic(): AtomicWrite;
-    /** Adds an incremental backup to a folder, while writes continue. `millrace restore` reads it. */
+    /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. */
     backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
     /** Waits for pending writes, ends all readers and releases the directory. */
     close(): Promise<void>;
@@ -100,6 +100,8 @@ export interface Topic<Value> {
     get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
     /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
     keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
+    /** Like `keys`, but yields the latest record of each key. */
+    entries(options?: KeysOptions): AsyncGenerator<TopicEntry<Value>, void, undefined>;
     /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
     read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
     /** Like `read`, but keeps waiting for new records until `return()`, the signal or `close` ends it. */
@@ -176,6 +178,10 @@ export interface KeysOptions extends PartitionOption {
     readonly signal?: AbortSignal;
 }
 
+export interface TopicEntry<Value> extends TopicRecord<NonNullable<Value>> {
+    readonly key: string;
+}
+
 export interface TopicReadOptions extends FollowOptions {
     /** Ends before this offset. */
     readonly to?: number;
@@ -233,10 +239,17 @@ export interface ValueCodec<Value> {
 export interface AtomicWrite {
     /** Like `Topic.append`. Conditions refer to the state before this write; if one fails, nothing is written. */
     append<Value>(topic: Topic<Value>, records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[], options?: TopicAppendOptions): this;
+    /** Adds a condition on a key that this write need not change. */
+    check<Value>(topic: Topic<Value>, key: string, options: CheckOptions): this;
     /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
     save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
     /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */
     commit(): Promise<RecordAddress[]>;
+}
+
+export interface CheckOptions extends PartitionOption {
+    /** The offset of the key's latest record. Null means that `get` finds no record. */
+    readonly ifLastOffset: number | null;
 }
 
 export interface DatabaseBackupOptions {
@@ -249,6 +262,88 @@ export interface DatabaseBackup {
     readonly id: number;
     /** The bytes that earlier backups did not already hold. */
     readonly addedBytes: number;
+}
+
+/** Verifies every batch, index and checkpoint. It changes nothing and takes no lock, but blocks the event loop. */
+export declare function checkDatabase(dir: string, options?: ProgressOption): Promise<DatabaseProblem[]>;
+
+interface ProgressOption {
+    /** Called as the work proceeds. The counts start again with each step. */
+    readonly onProgress?: (progress: {
+        readonly step: string;
+        readonly done: number;
+        readonly total: number;
+    }) => void;
+}
+
+export interface DatabaseProblem {
+    /** A warning is harmless: the next open removes or rebuilds the file. */
+    readonly severity: "error" | "warning";
+    readonly path: string;
+    /** The wrong bytes, with `end` excluded. Absent: the whole file. */
+    readonly position?: {
+        readonly start: number;
+        readonly end: number;
+    };
+    readonly message: string;
+}
+
+/**
+ * Replays the journal that a crash has left, and lists the damaged partitions. With `acceptLoss` it salvages them. The
+ * database must be closed. It blocks the event loop.
+ */
+export declare function recoverDatabase(dir: string, options?: RecoverOptions): Promise<DamagedPartition[]>;
+
+export interface RecoverOptions extends ProgressOption {
+    /** Gives up the unreadable records, and keeps all others at their offsets. */
+    readonly acceptLoss?: boolean;
+    readonly logger?: Logger;
+}
+
+export interface DamagedPartition {
+    readonly topic: string;
+    readonly partition: number;
+    readonly path: string;
+    readonly reason: string;
+    /** Null if the partition is still damaged. */
+    readonly salvaged: Salvaged | null;
+}
+
+interface Salvaged {
+    /** Both ends are inclusive. */
+    readonly lost: readonly {
+        readonly firstOffset: number;
+        readonly lastOffset: number;
+    }[];
+    /** The first offsets of the transactions that were aborted because their outcome is lost. */
+    readonly abortedTransactions: readonly number[];
+    /** Likewise, but the gap had no offset left for their marker. Each ends with its producer's next marker. */
+    readonly undecidedTransactions: readonly number[];
+    readonly endOffset: number;
+    /** Records from `endOffset` on may be lost too, and their offsets are assigned again. */
+    readonly isEndUnknown: boolean;
+    /** The directory with the replaced segments; null if there are none. */
+    readonly keptIn: string | null;
+}
+
+/** Restores a backup from `folder` into `dir`, which must be new or empty. */
+export declare function restoreDatabase(folder: string, dir: string, options?: RestoreOptions): Promise<RestoredDatabase>;
+
+export interface RestoreOptions extends ProgressOption {
+    /** The `id` of a backup (default: the newest, or the first after `toTime`). */
+    readonly backup?: number;
+    /** Omits everything that was written after this time. */
+    readonly toTime?: Date | number;
+    /** Restores even if the backups lack data for that point. */
+    readonly force?: boolean;
+}
+
+export interface RestoredDatabase {
+    readonly backup: number;
+    /** The time of the restored state, in milliseconds since 1970. */
+    readonly timestamp: number;
+    /** What `force` has accepted, and whether older backups have data that this one lacks. */
+    readonly warnings: readonly string[];
 }
 
 /** A condition failed or a position had moved, and nothing was written. Read the current state, and decide again. */

@@ -1,5 +1,6 @@
 import type { Database, DatabaseOptions } from "./database/api.ts";
 import type * as Databases from "./database/database.ts";
+import { rethrowWithRemedy } from "./database/remedy.ts";
 
 /**
  * Opens a data directory, and creates it if it does not exist. One process at a time can have it open. All opens in
@@ -9,5 +10,5 @@ import type * as Databases from "./database/database.ts";
  */
 export function openDatabase(dir: string, options: DatabaseOptions = {}): Promise<Database> {
   // Programs that use only `openLog` or `startBroker` start without this code.
-  return (require("./database/database.ts") as typeof Databases).open(dir, options);
+  return (require("./database/database.ts") as typeof Databases).open(dir, options).catch(rethrowWithRemedy);
 }

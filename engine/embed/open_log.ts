@@ -13,6 +13,7 @@ import type { ConfigValues, OptionTable } from "./options.ts";
 import { warnIfLost } from "./read_only_loss.ts";
 import { applyConfigs, existingTopic, requirePartition, servedPartition } from "./topics.ts";
 import { keepingAlive } from "../io/keep_alive.ts";
+import { ForeignDirectory } from "../cluster/store/foreign_directory.ts";
 
 export interface OpenLogOptions extends DirectoryOptions {
   /** The topic is created if it does not exist. */
@@ -91,8 +92,9 @@ async function openReadOnly(options: OpenLogOptions, index: number): Promise<Emb
   const machine = systemMachine(options.logger);
   const disk = systemDisk({ readOnly: true });
   if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
-  const source = ReadOnlyPartition.open({ ...machine, disk, dir, topic, index });
-  warnIfLost(disk, dir, source, machine.logger);
+  const directory = new ForeignDirectory(disk, machine.clock, dir);
+  const source = ReadOnlyPartition.open({ ...machine, disk, directory, topic, index });
+  warnIfLost(directory, source, machine.logger);
   const { crc32c } = scans();
   const copy: TakeField = (bytes, start, end) => scans().copyOf(bytes, start, end);
   const release = async () => source.close();

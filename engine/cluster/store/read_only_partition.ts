@@ -1,43 +1,29 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
-import { keepProcessAlive } from "../../io/keep_alive.ts";
-import { METADATA_LOG_DIRECTORY, partitionDirectoryName } from "../../storage/log/directory_names.ts";
-import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
 import { ReadOnlyLog } from "../../storage/log/read_only_log.ts";
 import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
-import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { DataDirectoryError, KafkaError } from "../../core/model/errors.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { FetchPlan, Isolation, PartitionWaiter } from "../../storage/partition/partition.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
-import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { ReadOnlyTransactions } from "../../storage/log/read_only_transactions.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import type { ForeignDirectory } from "./foreign_directory.ts";
 
 export interface ReadOnlyOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly codecs: Codecs;
-  readonly dir: string;
+  readonly directory: ForeignDirectory;
   readonly topic: string;
   readonly index: number;
   /** The getters do not look at the files: the caller uses `refresh`. */
   readonly isRefreshManual?: boolean;
-}
-
-/** How often a waiting reader looks whether the writer has written: no more than a person notices. */
-const POLL_MS = 20;
-
-/** The metadata of a directory that another process may own. Throws DataDirectoryError. */
-export function readImage(disk: Disk, dir: string): MetadataImage {
-  if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
-    throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
-  }
-  return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
 }
 
 /**
@@ -53,7 +39,7 @@ export class ReadOnlyPartition {
   readonly log: ReadOnlyLog;
   readonly #transactions: ReadOnlyTransactions;
   readonly #isRefreshManual: boolean;
-  readonly #clock: Clock;
+  readonly #directory: ForeignDirectory;
   readonly #waiters = new Set<PartitionWaiter>();
   #stopPolling: Cancel | null = null;
 
@@ -62,9 +48,9 @@ export class ReadOnlyPartition {
    * UNKNOWN_TOPIC_OR_PARTITION when its metadata does not have the partition.
    */
   static open(options: ReadOnlyOptions, image?: MetadataImage): ReadOnlyPartition {
-    const { disk, index, topic: name } = options;
-    const dir = disk.realPath(options.dir);
-    const topic = (image ?? readImage(disk, dir)).topic(name);
+    const { directory, disk, index, topic: name } = options;
+    const { dir } = directory;
+    const topic = (image ?? directory.image.get()).topic(name);
     const count = topic?.partitions.length ?? 0;
     if (topic === undefined || index >= count) {
       throw new KafkaError(
@@ -74,9 +60,11 @@ export class ReadOnlyPartition {
           : `topic ${name} has ${count} partitions, numbered from 0: there is no partition ${index}`,
       );
     }
-    const damage = new StoredVerdicts(disk, dir).damageOf(name, index, "kill");
+    const damage = directory.stored.get().verdicts.damageOf(name, index, "kill");
     if (damage !== null) throw damage;
-    return new ReadOnlyPartition({ ...options, dir }, topic.id, new ReadOnlyLog({
+    return new ReadOnlyPartition(options, topic.id, new ReadOnlyLog({
+      clock: options.clock,
+      checkpoints: directory.checkpoints,
       disk,
       codecs: options.codecs,
       dir,
@@ -94,7 +82,7 @@ export class ReadOnlyPartition {
     this.log = log;
     this.#transactions = new ReadOnlyTransactions(log);
     this.#isRefreshManual = options.isRefreshManual === true;
-    this.#clock = options.clock;
+    this.#directory = options.directory;
   }
 
   refresh(): void {
@@ -156,24 +144,19 @@ export class ReadOnlyPartition {
   }
 
   #poll(): Cancel {
-    const letGo = keepProcessAlive();
     let end = this.log.logEndOffset;
-    const cancel = this.#clock.every(POLL_MS, () => {
+    return this.#directory.poll(() => {
       const before = end;
       end = this.#look();
       if (end === before && !this.log.isGone) return;
       for (const waiter of [...this.#waiters]) waiter.onProgress();
     });
-    return () => {
-      cancel();
-      letGo();
-    };
   }
 
   /** A fault is for the reader, who meets it when it reads on: -1 wakes it. */
   #look(): Offset {
     try {
-      this.refresh();
+      this.log.refreshIfGrown();
       return this.log.logEndOffset;
     } catch (error) {
       if (error instanceof KafkaError) return -1 as Offset;

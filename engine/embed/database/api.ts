@@ -21,7 +21,7 @@ export interface Database extends AsyncDisposable {
   deleteTopic(name: string): Promise<boolean>;
   /** Starts an atomic write across topics and positions. Nothing is written until `commit`. */
   atomic(): AtomicWrite;
-  /** Adds an incremental backup to a folder, while writes continue. `millrace restore` reads it. */
+  /** Adds an incremental backup to a folder, while writes continue. `restoreDatabase` reads it. */
   backup(folder: string, options?: DatabaseBackupOptions): Promise<DatabaseBackup>;
   /** Waits for pending writes, ends all readers and releases the directory. */
   close(): Promise<void>;
@@ -58,6 +58,8 @@ export interface Topic<Value> {
   get(key: string, options?: PartitionOption): Promise<TopicRecord<NonNullable<Value>> | null>;
   /** Lists the keys that exist, in the order of their UTF-8 bytes. It is not a snapshot, and may see later writes. */
   keys(options?: KeysOptions): AsyncGenerator<string, void, undefined>;
+  /** Like `keys`, but yields the latest record of each key. */
+  entries(options?: KeysOptions): AsyncGenerator<TopicEntry<Value>, void, undefined>;
   /** Reads the committed records that exist when the iteration starts. Partitions are merged by timestamp. */
   read(options?: TopicReadOptions): AsyncGenerator<TopicRecord<Value>, void, undefined>;
   /** Like `read`, but keeps waiting for new records until `return()`, the signal or `close` ends it. */
@@ -104,6 +106,10 @@ export interface TopicRecord<Value> extends RecordAddress {
   readonly timestamp: number;
 }
 
+export interface TopicEntry<Value> extends TopicRecord<NonNullable<Value>> {
+  readonly key: string;
+}
+
 export interface PartitionOption {
   /** Selects a partition, instead of the key's or all of them. */
   readonly partition?: number;
@@ -117,6 +123,11 @@ export interface TopicAppendOptions extends PartitionOption {
   readonly ifLastOffset?: number | null;
   /** Appends only if the partition has reached this offset, and has no record at or after it. */
   readonly ifEndOffset?: number;
+}
+
+export interface CheckOptions extends PartitionOption {
+  /** The offset of the key's latest record. Null means that `get` finds no record. */
+  readonly ifLastOffset: number | null;
 }
 
 export interface FollowOptions extends PartitionOption {
@@ -189,6 +200,8 @@ export interface AtomicWrite {
     records: NewRecord<NoInfer<Value>> | readonly NewRecord<NoInfer<Value>>[],
     options?: TopicAppendOptions,
   ): this;
+  /** Adds a condition on a key that this write need not change. */
+  check<Value>(topic: Topic<Value>, key: string, options: CheckOptions): this;
   /** Like `TopicPosition.save`, but the commit rejects with ConflictError if somebody else has moved the position. */
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this;
   /** Resolves to the addresses of all appended records, in order, when the write is durable and visible. */

@@ -1,5 +1,6 @@
 /** Validates arguments for callers without a type checker. All functions throw UsageError. */
 import { UsageError } from "../../core/model/errors.ts";
+import type { ProgressOption } from "./repair/api.ts";
 
 export function requireCount(name: string, value: number | undefined, min = 0): void {
   if (value === undefined || (Number.isSafeInteger(value) && value >= min)) return;
@@ -23,4 +24,13 @@ export function requireAtMostOne<Options extends object>(options: Options, names
 
 export function listOf<Item>(items: Item | readonly Item[]): readonly Item[] {
   return Array.isArray(items) ? items : [items as Item];
+}
+
+export function requireDirectory(dir: string, example: string): void {
+  if (typeof dir !== "string" || dir === "") throw new UsageError(`give the path of the data directory: ${example}`);
+}
+
+export function progressOf({ onProgress }: ProgressOption): (step: string, done: number, total: number) => void {
+  if (onProgress !== undefined && typeof onProgress !== "function") throw new UsageError("onProgress: give a function");
+  return (step, done, total) => onProgress?.({ step, done, total });
 }

@@ -1,17 +1,17 @@
 import { UsageError } from "../../core/model/errors.ts";
-import type { AtomicWrite, NewRecord, RecordAddress, TopicAppendOptions, TopicPosition } from "./api.ts";
+import type { AtomicWrite, CheckOptions, NewRecord, RecordAddress, TopicAppendOptions, TopicPosition } from "./api.ts";
 import { StoredPosition } from "./position.ts";
 import type { Session } from "./session.ts";
 import { TopicHandle } from "./topic.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
-import type { Condition } from "./writes/conditions.ts";
+import type { PartitionCondition } from "./writes/conditions.ts";
 import type { PlacedInput, PositionSave } from "./writes/write.ts";
 
 export class AtomicBuilder implements AtomicWrite {
   readonly #session: Session;
   readonly #records: PlacedInput[] = [];
-  readonly #conditions: Condition[] = [];
+  readonly #conditions: PartitionCondition[] = [];
   readonly #saves: PositionSave[] = [];
   /** Why this builder cannot be used any more. */
   #spent: string | null = null;
@@ -26,16 +26,17 @@ export class AtomicBuilder implements AtomicWrite {
     options?: TopicAppendOptions,
   ): this {
     return this.#add(() => {
-      if (!(topic instanceof TopicHandle))
-        throw new UsageError("append: give a topic from `await db.topic(name)` first");
-      this.#requireOwn(TopicHandle.partitionsOf(topic));
-      const plan = TopicHandle.planAppend(topic, records, options);
+      const plan = TopicHandle.planAppend(this.#ownTopic("append", topic), records, options);
       // The caller may reuse a byte array before the commit encodes it.
       for (const { input, target } of plan.records) {
         this.#records.push({ target, input: { ...input, value: input.value && Buffer.from(input.value) } });
       }
       this.#conditions.push(...plan.conditions);
     });
+  }
+
+  check(topic: unknown, key: string, options: CheckOptions): this {
+    return this.#add(() => this.#conditions.push(TopicHandle.planCheck(this.#ownTopic("check", topic), key, options)));
   }
 
   save(position: TopicPosition, processed: RecordAddress | readonly RecordAddress[]): this {
@@ -68,6 +69,14 @@ export class AtomicBuilder implements AtomicWrite {
   #requireUsable(): void {
     if (this.#spent !== null)
       throw new UsageError(`this atomic write is over, because ${this.#spent}: start a new one`);
+  }
+
+  #ownTopic(method: string, topic: unknown): TopicHandle {
+    if (!(topic instanceof TopicHandle)) {
+      throw new UsageError(`${method}: give a topic from \`await db.topic(name)\` first`);
+    }
+    this.#requireOwn(TopicHandle.partitionsOf(topic));
+    return topic;
   }
 
   #requireOwn({ name, session }: TopicPartitions): void {

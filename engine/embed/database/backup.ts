@@ -18,13 +18,7 @@ export async function backUp(
 ): Promise<DatabaseBackup> {
   requireKnown(options, { keep: null });
   requireCount("keep", options.keep, 1);
-  if (typeof folder !== "string" || folder === "" || folder.includes("://")) {
-    throw new UsageError("backup: give the path of a folder; for S3, run `millrace backup`");
-  }
-  const path = realPathOf(folder);
-  if (isInside(path, store.dir) || isInside(store.dir, path)) {
-    throw new UsageError(`backup: ${path} and ${store.dir} contain each other: name a separate folder`);
-  }
+  const path = backupFolder("backup", folder, store.dir);
   // Records and metadata can hold secrets.
   makePrivateDirectory(path);
   const place = new FolderPlace(systemDisk({ readOnly: false }), path);
@@ -42,4 +36,18 @@ export async function backUp(
   } finally {
     place.close();
   }
+}
+
+/** Returns the real path of `folder`. Throws UsageError. */
+export function backupFolder(action: "backup" | "restore", folder: string, dir: string): string {
+  if (typeof folder !== "string" || folder === "" || folder.includes("://")) {
+    throw new UsageError(
+      `${action}: give the path of a folder; for S3, run \`millrace backup\` and \`millrace restore\``,
+    );
+  }
+  const path = realPathOf(folder);
+  if (isInside(path, dir) || isInside(dir, path)) {
+    throw new UsageError(`${action}: ${path} and ${dir} contain each other: name a separate folder`);
+  }
+  return path;
 }

@@ -15,7 +15,7 @@ import { configTexts, requireKnown } from "../options.ts";
 import type { ConfigValues } from "../options.ts";
 import { applyConfigs, existingTopic, throwRefusal } from "../topics.ts";
 import type { Database, DatabaseBackup, DatabaseBackupOptions, DatabaseOptions, TopicOptions } from "./api.ts";
-import { requireCount, requireFlag } from "./arguments.ts";
+import { requireCount, requireDirectory, requireFlag } from "./arguments.ts";
 import { AtomicBuilder } from "./atomic_write.ts";
 import type * as Backup from "./backup.ts";
 import { codecOf } from "./record_format.ts";
@@ -32,8 +32,7 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import type { Engine } from "./engine.ts";
 
 export async function open(dir: string, options: DatabaseOptions): Promise<Database> {
-  if (typeof dir !== "string" || dir === "")
-    throw new UsageError('give the path of the data directory: openDatabase("./data")');
+  requireDirectory(dir, 'openDatabase("./data")');
   requireKnown(options, { flush: null, properties: null, logger: null, readOnly: null });
   requireFlag("readOnly", options.readOnly);
   if (options.readOnly === true) return openReadOnly(dir, options);
@@ -116,9 +115,9 @@ class DatabaseHandle {
   deleteTopic(name: string): Promise<boolean> {
     return this.#session.run(async () => {
       requireOwnName(name);
-      const { store } = this.#session.owner;
+      const { store, writer } = this.#session.owner;
       spendReserveIfFull(store);
-      const [deleted] = await deleteTopics(store, [{ name, topicId: ZERO_UUID }]);
+      const [deleted] = await writer.deleting(name, () => deleteTopics(store, [{ name, topicId: ZERO_UUID }]));
       if (deleted!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return false;
       throwRefusal(`topic ${name}`, deleted!);
       return true;

@@ -1,5 +1,5 @@
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError } from "../../core/model/errors.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import type { TakeField } from "../../core/model/records.ts";
 import { AwakeTime } from "../../io/async/awake_time.ts";
 import type { Lifetime } from "../../io/async/lifetime.ts";
@@ -135,6 +135,6 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
   }
 }
 
-export function closedError(): KafkaError {
-  return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the database was closed");
+export function closedError(): UsageError {
+  return new UsageError("the database was closed");
 }

@@ -9,6 +9,8 @@ export class OwnedPartition extends OpenPartition<Partition> {
   readonly earlyWriter: EarlyWriter;
   /** See Ordered. */
   lastWrite: Promise<void> | null = null;
+  /** Resolves when the coordinator has ended this database's transaction here. Null if none is open. */
+  openTransaction: Promise<void> | null = null;
 
   constructor(partition: Partition, context: PartitionContext) {
     super(partition, context);

@@ -1,4 +1,4 @@
-import { UsageError } from "../../core/model/errors.ts";
+import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { OFFSETS_TOPIC } from "../../server/coordinators/runtime/internal_topic.ts";
 import { requireKnown } from "../options.ts";
 import type { PositionResetOptions, RecordAddress, TopicPosition } from "./api.ts";
@@ -7,6 +7,9 @@ import type { OpenPartition } from "./open_partition.ts";
 import { PositionState } from "./position_state.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import type { PositionSave } from "./writes/write.ts";
+import type { Offset } from "../../core/model/offsets.ts";
+import { skipToRecord } from "../../storage/log/next_record.ts";
+import { owned } from "./owned_partition.ts";
 
 /** Implements `TopicPosition` of api.ts, which documents the methods. */
 export class StoredPosition implements TopicPosition {
@@ -61,7 +64,20 @@ export class StoredPosition implements TopicPosition {
       if (offset < (firsts.get(partition) ?? Infinity)) firsts.set(partition, offset);
       if (offset >= (offsets.get(partition) ?? 0)) offsets.set(partition, offset + 1);
     }
+    for (const [index, offset] of offsets) offsets.set(index, this.#nextRecord(all[index]!, offset));
     return offsets.size === 0 ? [] : [this.state.planSave(offsets, isAtomic ? firsts : null)];
+  }
+
+  /** A position on a marker would look as if it had missed a record once the marker is deleted. */
+  #nextRecord(target: OpenPartition, offset: number): number {
+    const { lastStableOffset, log } = owned(target).partition;
+    try {
+      return skipToRecord(log, this.topic.session.owner.store.environment.scanner, offset as Offset, lastStableOffset);
+    } catch (error) {
+      // Damage behind the processed records is for the next read to report.
+      if (error instanceof KafkaError) return offset;
+      throw error;
+    }
   }
 }
 

@@ -1,6 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
 import { endOfTick } from "../../io/async/turn.ts";
-import type { Cancel } from "../../io/clock.ts";
 import type { StateRecord } from "../../server/coordinators/runtime/state_machine.ts";
 import { GroupOffsets } from "../group_offsets.ts";
 import type { NewOffsets } from "../group_offsets.ts";
@@ -24,6 +23,10 @@ export class PositionState implements Ordered {
   #readerCount = 0;
   /** Several loops have read from this object at the same time, so they may hold the same records. */
   #isShared = false;
+  /** By partition: the offset after the records that finished reads have delivered. */
+  readonly #deliveredEnds = new Map<number, number>();
+  /** By partition: records below this offset were delivered again, so two callers may hold them. */
+  readonly #repeatedEnds = new Map<number, number>();
   /** After a reset, a loop that began before it would move the position past the records to replay. */
   #reads: "none" | "current" | "before a reset" = "none";
 
@@ -47,10 +50,17 @@ export class PositionState implements Ordered {
     return this.#saved.get(partition) ?? undefined;
   }
 
-  addReader(): Cancel {
+  /** The reader calls the result when it ends. Both arguments are by partition. */
+  addReader(starts: ReadonlyMap<number, number>): (deliveredEnds: readonly number[]) => void {
     if (++this.#readerCount > 1) this.#isShared = true;
     else this.#reads = "current";
-    return () => this.#readerCount--;
+    for (const [partition, end] of this.#deliveredEnds) {
+      if ((starts.get(partition) ?? end) < end) this.#repeatedEnds.set(partition, end);
+    }
+    return (ends) => {
+      this.#readerCount--;
+      ends.forEach((end, at) => this.#deliveredEnds.set(at, Math.max(end, this.#deliveredEnds.get(at) ?? 0)));
+    };
   }
 
   planReset(offsets: NewOffsets): PositionSave {
@@ -96,7 +106,8 @@ export class PositionState implements Ordered {
   #requireUnmoved(partition: number, firstProcessed: number): void {
     const known = (this.#unsettled.findLast((offsets) => offsets.has(partition)) ?? this.#saved).get(partition) ?? null;
     const actual = this.#stored(partition);
-    const isStale = this.#reads === "before a reset" || (this.#isShared && firstProcessed < (actual ?? 0));
+    const isShared = this.#isShared || firstProcessed < (this.#repeatedEnds.get(partition) ?? 0);
+    const isStale = this.#reads === "before a reset" || (isShared && firstProcessed < (actual ?? 0));
     if (actual === known && !isStale) return;
     const position = `position ${this.#name} in ${this.#topic.name}-${partition}`;
     const advice = "load it again with `topic.position`, and read from there";

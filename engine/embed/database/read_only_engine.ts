@@ -1,5 +1,5 @@
 import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
-import { ReadOnlyPartition, readImage } from "../../cluster/store/read_only_partition.ts";
+import { ReadOnlyPartition } from "../../cluster/store/read_only_partition.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
@@ -9,6 +9,7 @@ import type { Machine } from "../machine.ts";
 import { lossOf } from "../read_only_loss.ts";
 import type { Engine } from "./engine.ts";
 import { OpenPartition } from "./open_partition.ts";
+import { ForeignDirectory } from "../../cluster/store/foreign_directory.ts";
 
 const SWEEP_MS = 1_000;
 /** Loading a large index again after each of the owner's small merges would cost more than their space is worth. */
@@ -24,7 +25,7 @@ export class ReadOnlyEngine implements Engine {
   readonly committing = null;
   image: MetadataImage;
   readonly #disk: Disk;
-  readonly #dir: string;
+  readonly #directory: ForeignDirectory;
   readonly #lifetime: Lifetime;
   readonly #partitions = new Map<string, OpenPartition<ReadOnlyPartition>>();
   #nextMetadataMs = 0;
@@ -33,14 +34,14 @@ export class ReadOnlyEngine implements Engine {
     if (!disk.exists(dir)) throw new UsageError(`${dir}: there is no such directory`);
     this.machine = machine;
     this.#disk = disk;
-    this.#dir = disk.realPath(dir);
+    this.#directory = new ForeignDirectory(disk, machine.clock, dir);
     this.#lifetime = new Lifetime(machine.clock);
     this.image = this.currentImage();
     this.#sweepLater();
   }
 
   currentImage(): MetadataImage {
-    return (this.image = readImage(this.#disk, this.#dir));
+    return (this.image = this.#directory.image.get());
   }
 
   onImage(): Cancel {
@@ -78,6 +79,7 @@ export class ReadOnlyEngine implements Engine {
         const deletedShare = (await opened.indexInUse?.deletedShare()) ?? 0;
         if (this.#lifetime.isStopped) return;
         if (deletedShare > DELETED_SHARE_MAX) await opened.dropIndex(false);
+        void opened.indexInUse?.followCompaction();
       } catch (error) {
         // The next read reports it.
         if (!(error instanceof KafkaError)) throw error;
@@ -95,10 +97,10 @@ export class ReadOnlyEngine implements Engine {
     );
     if (empty.length === 0 || clock.monotonicMs() < this.#nextMetadataMs) return;
     try {
-      const exists = (await this.#disk.identityLater(this.#dir)) !== null;
+      const exists = (await this.#disk.identityLater(this.#directory.dir)) !== null;
       if (this.#lifetime.isStopped) return;
       const startMs = clock.monotonicMs();
-      const image = exists ? readImage(this.#disk, this.#dir) : null;
+      const image = exists ? this.#directory.image.get() : null;
       this.#nextMetadataMs = startMs + Math.min((clock.monotonicMs() - startMs) / METADATA_TIME_SHARE, METADATA_MS_MAX);
       // Its followers find a closed log gone at their next poll.
       for (const { log, topicId } of empty) if (image?.topicById(topicId) === undefined) log.close();
@@ -109,12 +111,12 @@ export class ReadOnlyEngine implements Engine {
   }
 
   #open(topic: string, index: number): OpenPartition<ReadOnlyPartition> {
-    const [disk, dir, { machine }] = [this.#disk, this.#dir, this];
+    const [disk, directory, { machine }] = [this.#disk, this.#directory, this];
     const partition = ReadOnlyPartition.open(
-      { ...machine, disk, dir, topic, index, isRefreshManual: true },
+      { ...machine, disk, directory, topic, index, isRefreshManual: true },
       this.image,
     );
-    const loss = lossOf(disk, dir, partition);
+    const loss = lossOf(directory, partition);
     if (loss !== null) throw new DataDirectoryError("DAMAGED", loss);
     return new OpenPartition(partition, { machine, lifetime: this.#lifetime, transactionMsMax: 0 });
   }

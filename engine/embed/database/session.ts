@@ -9,6 +9,7 @@ import { closedError } from "./open_partition.ts";
 import type { OpenPartition } from "./open_partition.ts";
 import { SharedEngine } from "./shared_engine.ts";
 import type { Write } from "./writes/write.ts";
+import { rethrowWithRemedy } from "./remedy.ts";
 
 /** The readers and pending operations of one Database handle, which end when it closes. */
 export class Session {
@@ -37,6 +38,12 @@ export class Session {
   requireOpen(): void {
     if (this.isClosed) throw closedError();
   }
+
+  /** The layers below report a close in the middle of a read with a broker's error code. */
+  readonly rethrow = (error: unknown): never => {
+    this.requireOpen();
+    throw error;
+  };
 
   onClose(action: () => void): Cancel {
     return this.#lifetime.onStop(action);
@@ -92,6 +99,6 @@ export class Session {
   };
 
   readonly #failed = (error: unknown): never => {
-    throw this.#succeeded(error);
+    return rethrowWithRemedy(this.#succeeded(error));
   };
 }

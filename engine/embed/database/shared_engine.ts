@@ -52,7 +52,7 @@ export class SharedEngine implements Engine {
     const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
     this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
     this.#context.lifetime.onStop(store.onImage(() => this.#forgetDeleted()));
-    this.reclaimer = new Reclaimer(store, machine.logger, this.#context.lifetime, (each) => this.#partitions.has(each));
+    this.reclaimer = new Reclaimer(store, machine.logger, this.#context.lifetime, this.#partitions);
   }
 
   get image(): MetadataImage {
@@ -81,6 +81,7 @@ export class SharedEngine implements Engine {
     const partitions = await Array.fromAsync(topic.partitions.keys(), (index) =>
       servedPartition(this.store, topic, index),
     );
+    for (const { log } of partitions) log.compaction.dropsSpentMarkers = this.store.peers === null;
     for (const { index } of partitions) this.store.lost?.refuse(topic.name, index);
     const isInterrupted = (each: Partition) => !this.#partitions.has(each) && each.log.firstUnstableOffset !== null;
     if (partitions.some(isInterrupted)) await this.writer.recover();

@@ -3,13 +3,21 @@ import type { StoredRecord } from "../../core/model/records.ts";
 import { deleteRecords } from "../delete_records.ts";
 import { requireKnown } from "../options.ts";
 import type { OptionTable } from "../options.ts";
-import type { KeysOptions, NewRecord, PartitionOption, RecordAddress, TopicAppendOptions, TopicRecord } from "./api.ts";
+import type {
+  CheckOptions,
+  KeysOptions,
+  NewRecord,
+  PartitionOption,
+  RecordAddress,
+  TopicAppendOptions,
+  TopicRecord,
+} from "./api.ts";
 import { listOf, requireCount } from "./arguments.ts";
 import { SearchKey } from "./keys/index_part.ts";
 import { owned } from "./owned_partition.ts";
 import type { OwnedPartition } from "./owned_partition.ts";
 import { StoredPosition } from "./position.ts";
-import { listKeys } from "./reads/list_keys.ts";
+import { listEntries, listKeys } from "./reads/list_keys.ts";
 import type { AnyReadOptions } from "./reads/plan_ranges.ts";
 import { TopicReader } from "./reads/topic_reader.ts";
 import { decodeRecord, encodeRecord, encodeText } from "./record_format.ts";
@@ -19,7 +27,7 @@ import { spendReserveIfFull } from "./space/reserve.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
 import { EndOffsetCondition, LastOffsetCondition } from "./writes/conditions.ts";
-import type { Condition } from "./writes/conditions.ts";
+import type { PartitionCondition } from "./writes/conditions.ts";
 import type { AppendPlan, PlacedInput } from "./writes/write.ts";
 import type { SourcePartition } from "./source_partition.ts";
 
@@ -59,6 +67,17 @@ export class TopicHandle {
     return { records: placed, conditions: options === NO_OPTIONS ? [] : conditionsOf(partitions, placed, options) };
   }
 
+  static planCheck(topic: TopicHandle, key: string, options: CheckOptions): PartitionCondition {
+    if (options?.ifLastOffset === undefined) {
+      throw new UsageError("check: give { ifLastOffset } with the offset of the key's record, or null if it has none");
+    }
+    requireKnown<object>(options, { partition: null, ifLastOffset: null });
+    requireCount("ifLastOffset", options.ifLastOffset ?? 0);
+    const bytes = encodeText("the key", key);
+    const target = owned(topic.#partitions.ofKey(bytes, options.partition));
+    return new LastOffsetCondition(target, new SearchKey(bytes, key), options.ifLastOffset);
+  }
+
   get partitionCount(): number {
     return this.#partitions.all.length;
   }
@@ -80,12 +99,17 @@ export class TopicHandle {
     const target = this.#partitions.ofKey(bytes, options.partition);
     target.refresh();
     const found = target.withIndex((index) => index.latest(new SearchKey(bytes, key)));
-    const record: StoredRecord | null = found instanceof Promise ? await found : found;
+    const record: StoredRecord | null =
+      found instanceof Promise ? await found.catch(this.#partitions.session.rethrow) : found;
     return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
   }
 
   keys(options: KeysOptions = {}): AsyncGenerator<string, void, undefined> {
     return listKeys(this.#partitions, options);
+  }
+
+  entries(options: KeysOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
+    return listEntries(this.#partitions, this.#codec, options);
   }
 
   read(options: AnyReadOptions = {}): AsyncGenerator<TopicRecord<unknown>, void, undefined> {
@@ -157,8 +181,8 @@ function conditionsOf(
   topic: TopicPartitions,
   placed: readonly PlacedInput[],
   options: TopicAppendOptions,
-): Condition[] {
-  const conditions: Condition[] = [];
+): PartitionCondition[] {
+  const conditions: PartitionCondition[] = [];
   // A condition that is undefined by mistake, as from `record?.offset`, must not become an unconditional append.
   for (const name of ["ifLastOffset", "ifEndOffset"] as const) {
     if (!(name in options)) continue;
@@ -174,7 +198,7 @@ function conditionsOf(
     } = placed[0]!;
     if (name === "ifEndOffset") {
       const isOneKnown = placed.every((each) => each.target === target && each.input.key != null);
-      conditions.push(new EndOffsetCondition(isOneKnown ? target : topic.at(options.partition), expected!));
+      conditions.push(new EndOffsetCondition(isOneKnown ? target : owned(topic.at(options.partition)), expected!));
     } else if (key != null && placed.every(({ input }) => input.key != null && Buffer.compare(input.key, key) === 0)) {
       conditions.push(new LastOffsetCondition(target, new SearchKey(key), expected));
     } else throw new UsageError("ifLastOffset: all records of this append must have the same key");

@@ -11,8 +11,11 @@ export {
   EmbeddedLog,
   KafkaError,
   UsageError,
+  checkDatabase,
   openDatabase,
   openLog,
+  recoverDatabase,
+  restoreDatabase,
   startBroker,
 } from "../entry.ts";
 

@@ -5,7 +5,6 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
-import { CLEANER_FILE, LOG_START_FILE, parseOffsetCheckpoint } from "./checkpoint_file.ts";
 import { partitionDirectoryName } from "./directory_names.ts";
 import { ForeignSegment, LastIndex } from "../segment/foreign_segment.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
@@ -16,11 +15,15 @@ import { planRead } from "./read_planner.ts";
 import type { KnownPosition } from "./read_planner.ts";
 import { scanStored } from "./run_scan.ts";
 import { SegmentFiles } from "../segment/segment_files.ts";
-import { LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName } from "../segment/segment_names.ts";
+import { LOG_SUFFIX, SWAP_SUFFIX, parseSegmentFileName, segmentPath } from "../segment/segment_names.ts";
 import type { SegmentFileState } from "../segment/segment_names.ts";
 import { findTimestamp } from "./timestamp_lookup.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
 import type { JournaledRun } from "../segment/journaled_run.ts";
+import type { Clock } from "../../io/clock.ts";
+import { FileMemo } from "../../io/file_memo.ts";
+import { ForeignCheckpoints } from "./foreign_checkpoints.ts";
+import { LOG_OVERHEAD_BYTES, batchBytesOf } from "../../core/model/record_batch.ts";
 
 export interface ReadOnlyLogOptions {
   readonly disk: Disk;
@@ -33,6 +36,9 @@ export interface ReadOnlyLogOptions {
   readonly topicId: Uuid;
   /** From `journaledRuns`, called just before. */
   readonly journaled?: ReadonlyMap<string, JournaledRun>;
+  /** With these, a refresh reads only the files whose mtime has changed. */
+  readonly clock?: Clock;
+  readonly checkpoints?: ForeignCheckpoints;
 }
 
 /** Read at a time from the tail; a larger batch makes the buffer grow to its size. */
@@ -59,6 +65,8 @@ const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 }
  */
 export class ReadOnlyLog {
   readonly dir: string;
+  /** The count rises whenever a refresh finds that a segment was replaced. */
+  readonly compaction = { settledSwapCount: 0 };
   readonly #options: ReadOnlyLogOptions;
   readonly #scanner = new HeaderScanner();
   readonly #indexes = new LastIndex();
@@ -66,7 +74,11 @@ export class ReadOnlyLog {
   readonly #journaled: Map<string, JournaledRun>;
   #chunk = new Uint8Array(TAIL_CHUNK_BYTES);
   #segments: ForeignSegment[] = [];
-  readonly #identities = new WeakMap<ForeignSegment, string | null>();
+  readonly #checkpoints: ForeignCheckpoints;
+  /** Whether the directory exists. Loading it brings `#segments` up to date. */
+  readonly #listing: FileMemo<boolean>;
+  /** Of the segment files, by base offset. */
+  #identities = new Map<Offset, string | null>();
   /** Of partition.metadata. A restored directory has the same topic id, but another history. */
   #identity: string | null = null;
   #logStartOffset = 0 as Offset;
@@ -81,6 +93,10 @@ export class ReadOnlyLog {
     this.#options = options;
     this.#journaled = new Map(options.journaled);
     this.dir = `${options.dir}/${partitionDirectoryName(options.topic, options.partition)}`;
+    const { clock = null, dir, disk } = options;
+    const paths = [this.dir];
+    this.#checkpoints = options.checkpoints ?? new ForeignCheckpoints(disk, clock, dir);
+    this.#listing = new FileMemo({ disk, clock, paths: () => paths, load: () => this.#list() });
     this.refresh();
     if (!this.#hasConflict) return;
     this.close();
@@ -98,10 +114,10 @@ export class ReadOnlyLog {
 
   /** As Log.isCompactedBeyond. The cleaner's checkpoint lags while the files of a swap are there. */
   isCompactedBeyond(offset: number): boolean {
-    if (this.#checkpointed(CLEANER_FILE) === undefined) return false;
+    if (this.#checkpointed("cleaned") === undefined) return false;
     const files = this.disk.list(this.dir).flatMap((name) => parseSegmentFileName(name) ?? []);
     if (!files.some(({ baseOffset, kind }) => kind === LOG_SUFFIX && baseOffset > offset)) return false;
-    return files.some(({ state }) => state !== "") || (this.#checkpointed(CLEANER_FILE) ?? 0) > offset;
+    return files.some(({ state }) => state !== "") || (this.#checkpointed("cleaned") ?? 0) > offset;
   }
 
   get isGone(): boolean {
@@ -125,23 +141,20 @@ export class ReadOnlyLog {
       } catch (error) {
         // The owner has renamed a segment since it was listed.
         if (!(error instanceof DiskFault) || error.systemCode !== "ENOENT" || attempt === REFRESHES_MAX) throw error;
-        for (const segment of this.#segments) segment.close();
-        this.#segments = [];
+        this.#closeSegments();
       }
     }
   }
 
   #refresh(): void {
     if (this.#isGone) return;
-    const bases = this.#listBases();
-    if (bases === null) {
+    // The owner drops this entry once it has deleted the segments before it, so the listing comes second.
+    const checkpointed = this.#checkpointed("starts") ?? 0;
+    if (!this.#listing.get()) {
       this.#isGone = this.#segments.length > 0 || this.#identity !== null;
       return;
     }
-    const isSame = bases.length === this.#segments.length &&
-      bases.every((base, index) => this.#segments[index]!.baseOffset === base);
-    const start = Math.max(this.#logStartOffset, this.#checkpointed(LOG_START_FILE) ?? 0, bases[0] ?? 0);
-    if (!isSame) this.#follow(bases);
+    const start = Math.max(this.#logStartOffset, checkpointed, this.#segments[0]?.baseOffset ?? 0);
     const tail = this.#segments.at(-1);
     if (tail === undefined) return;
     this.#addJournaled(tail.file);
@@ -149,19 +162,32 @@ export class ReadOnlyLog {
     this.#logStartOffset = Math.min(start, this.logEndOffset) as Offset;
   }
 
+  /** Like `refresh`, for a reader that waits for records, and so needs no log start offset until there are some. */
+  refreshIfGrown(): void {
+    const tail = this.#segments.at(-1);
+    const length = tail?.file.read(this.#chunk, 0, LOG_OVERHEAD_BYTES, tail.readableBytes) ?? 0;
+    const hasGrown = length === LOG_OVERHEAD_BYTES && batchBytesOf(this.#chunk, 0) !== LOG_OVERHEAD_BYTES;
+    if (hasGrown || !this.#listing.isCurrent) this.refresh();
+  }
+
+  #closeSegments(): void {
+    for (const segment of this.#segments) segment.close();
+    this.#segments = [];
+    this.#listing.forget();
+  }
+
   /** For when a compaction may have put other files in the place of those that are open. */
   reopen(): void {
-    for (const segment of this.#segments) segment.close();
     const hadSegments = this.#segments.length > 0;
-    this.#segments = [];
+    this.#closeSegments();
     this.refresh();
     this.#isGone ||= hadSegments && this.#listBases() === null;
   }
 
   /** A deleted file keeps its disk space for as long as any process has it open. */
   async closeDeletedFiles(): Promise<void> {
-    for (const segment of this.#segments) {
-      if ((await this.disk.identityLater(segment.file.path)) !== this.#identities.get(segment)) return this.reopen();
+    for (const { baseOffset, file } of this.#segments) {
+      if ((await this.disk.identityLater(file.path)) !== this.#identities.get(baseOffset)) return this.reopen();
     }
   }
 
@@ -224,8 +250,7 @@ export class ReadOnlyLog {
   }
 
   close(): void {
-    for (const segment of this.#segments) segment.close();
-    this.#segments = [];
+    this.#closeSegments();
     this.#isGone = true;
   }
 
@@ -255,23 +280,34 @@ export class ReadOnlyLog {
     }
   }
 
-  /** Segments were rolled or deleted. */
+  #list(): boolean {
+    const bases = this.#listBases();
+    if (bases !== null) this.#follow(bases);
+    return bases !== null;
+  }
+
+  /** Segments may have been rolled, deleted, or replaced under the same name. */
   #follow(bases: readonly Offset[]): void {
     const { disk } = this.#options;
     const known = new Map(this.#segments.map((segment) => [segment.baseOffset, segment]));
-    this.#segments = bases.map((base, index) => {
-      const segment = known.get(base);
-      const next = bases[index + 1];
-      // One that ended elsewhere may be another file by now: a compaction puts several into one.
-      if (segment !== undefined && (next === undefined || segment.readableEnd === next)) {
+    const identities = new Map<Offset, string | null>();
+    const segments = bases.map((base, index) => {
+      const [segment, next] = [known.get(base), bases[index + 1]];
+      const state = this.#swapped.has(base) ? SWAP_SUFFIX : "";
+      const path = segmentPath(this.dir, base, LOG_SUFFIX) + state;
+      const identity = disk.identityOf(path);
+      const isReplaced = this.#identities.has(base) && this.#identities.get(base) !== identity;
+      identities.set(base, identity);
+      if (isReplaced) this.compaction.settledSwapCount++;
+      else if (segment?.file.path === path && (next === undefined || segment.readableEnd === next)) {
         known.delete(base);
         return segment;
       }
-      const state = this.#swapped.has(base) ? SWAP_SUFFIX : "";
-      const added = new ForeignSegment(new SegmentFiles(disk, this.dir, base, state), this.#scanner, this.#indexes);
-      this.#identities.set(added, disk.identityOf(added.file.path));
-      return added;
+      return new ForeignSegment(new SegmentFiles(disk, this.dir, base, state), this.#scanner, this.#indexes);
     });
+    this.#identities = identities;
+    if (known.size === 0 && segments.length === this.#segments.length) return;
+    this.#segments = segments;
     for (const segment of known.values()) segment.close();
     this.#segments.forEach((segment, index) => {
       const next = this.#segments[index + 1];
@@ -282,11 +318,8 @@ export class ReadOnlyLog {
     });
   }
 
-  #checkpointed(file: string): number | undefined {
-    const { disk, dir, partition, topic } = this.#options;
-    const bytes = disk.readAll(`${dir}/${file}`);
-    const checkpoint = bytes === null ? null : parseOffsetCheckpoint(bytes);
-    return checkpoint?.ok === true ? checkpoint.value.get(topic, partition) : undefined;
+  #checkpointed(file: keyof ForeignCheckpoints): number | undefined {
+    return this.#checkpoints[file].get().get(this.#options.topic, this.#options.partition);
   }
 
   /** Takes in the whole batches that follow the known ones. */
@@ -306,6 +339,7 @@ export class ReadOnlyLog {
     for (let isFirst = true; position < fileBytes; isFirst = false) {
       const wanted = Math.min(isFirst ? FIRST_TAIL_BYTES : this.#chunk.length, fileBytes - position);
       const count = tail.file.read(this.#chunk, 0, wanted, position);
+      if (count === 0) return; // the owner has trimmed the file since its size was read
       const result = scanStored(scans(), this.#chunk, count, this.#scan);
       for (let row = 0; row < this.#scan.count; row++) {
         if (this.#scan.baseOffset[row]! < end) return;

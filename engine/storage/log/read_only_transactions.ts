@@ -35,11 +35,11 @@ export class ReadOnlyTransactions {
     return Math.min(logEndOffset, Math.max(firstUnstable ?? Infinity, logStartOffset)) as Offset;
   }
 
-  /** Those that overlap [from, upTo), below the last stable offset. */
-  abortedIn(from: Offset, upTo: Offset): AbortedTransaction[] {
-    return [...this.#aborted.values()].filter(
-      ({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < upTo,
-    );
+  /** Those that overlap [from, upTo), below the last stable offset. Compaction may have removed their markers. */
+  abortedIn(from: Offset, upTo: Offset): (AbortedTransaction & { readonly markerOffset: Offset })[] {
+    return [...this.#aborted.values()]
+      .filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < upTo)
+      .map((aborted) => ({ ...aborted, markerOffset: aborted.lastOffset }));
   }
 
   #current(): ProducerState {

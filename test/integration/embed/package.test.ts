@@ -12,8 +12,11 @@ test("exports its API by name, and nothing else", async () => {
     "EmbeddedLog",
     "KafkaError",
     "UsageError",
+    "checkDatabase",
     "openDatabase",
     "openLog",
+    "recoverDatabase",
+    "restoreDatabase",
     "startBroker",
   ]);
 });

@@ -30,6 +30,8 @@ export class IndexBuilder {
   #rebuilding: Promise<void> | null = null;
   #rebuilt: IndexState | null = null;
   #hasRebuildFailed = false;
+  /** The log's `settledSwapCount` when the latest build began. A stored state predates all swaps. */
+  #builtAfterSwaps = 0;
   #discarding: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -57,6 +59,14 @@ export class IndexBuilder {
     await (this.#rebuilding ??= this.#rebuild().finally(() => (this.#rebuilding = null)));
   }
 
+  /** Rebuilds a state that has entries of records which compaction has since removed or moved. Never rejects. */
+  async followCompaction(): Promise<void> {
+    await this.#rebuilding;
+    if (this.#state !== null && this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount) {
+      await this.rebuild();
+    }
+  }
+
   /** The owner has closed the reader, which ends the running passes. */
   async close(keepsFiles: boolean): Promise<void> {
     this.#isClosed = true;
@@ -81,6 +91,8 @@ export class IndexBuilder {
     try {
       if (!(await this.#matchesLog(loaded))) return;
       this.#state = this.#stateOf(loaded);
+      // The owner rebuilds its files, and a reader then loads them again.
+      if (!this.#files.isWritable) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
       this.#hasBeenCurrent = this.#state.runs.isSaved = true;
     } finally {
       if (this.#state === null) for (const { store } of loaded.runs) this.#files.release(store);
@@ -143,6 +155,7 @@ export class IndexBuilder {
   }
 
   #stateOf(checkpoint: Checkpoint): IndexState {
+    if (checkpoint === NO_CHECKPOINT) this.#builtAfterSwaps = this.#partition.log.compaction.settledSwapCount;
     return new IndexState({ partition: this.#partition, files: this.#files, clock: this.#machine.clock }, checkpoint);
   }
 }

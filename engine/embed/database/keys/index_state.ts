@@ -14,6 +14,7 @@ import { Memtable } from "./memtable.ts";
 import type { RecordLocation } from "./record_location.ts";
 import { RunList } from "./run_list.ts";
 import type { IndexParts } from "./run_list.ts";
+import { VacantRanges } from "./vacant_ranges.ts";
 
 /** These bound the memory of a partition, the pause of a flush, and what a restart has to index again. */
 const MEMTABLE_RECORDS = 16_384;
@@ -32,6 +33,7 @@ export interface HistoryPage {
 export class IndexState {
   readonly runs: RunList;
   endOffset: number;
+  readonly #vacant = new VacantRanges();
   #memtable = new Memtable();
   #lastBatch: BatchMark | null;
   #unsavedBytes = 0;
@@ -60,7 +62,13 @@ export class IndexState {
   }
 
   keys(range: KeyRange, count: number, logStartOffset: number): KeyPage {
-    return keyPage(this.#parts, range, count, logStartOffset);
+    const searched = this.#vacant.narrow(range);
+    if (searched === null) return { entries: [], rest: null };
+    const { entries, rest } = keyPage(this.#parts, searched, count, logStartOffset);
+    if (entries.length === 0 && rest !== null) {
+      this.#vacant.add(range.isReverse ? { from: rest.to!, to: range.to } : { from: range.from, to: rest.from });
+    }
+    return { entries, rest };
   }
 
   flushAtClose(): void {
@@ -105,7 +113,9 @@ export class IndexState {
       const { offset, timestamp } = record;
       if (offset < this.endOffset) continue;
       const { recordEnd, recordStart } = cursor;
-      this.#memtable.add(text.toString("latin1", cursor.keyStart, cursor.keyEnd), {
+      const key = text.toString("latin1", cursor.keyStart, cursor.keyEnd);
+      if (record.value !== null) this.#vacant.occupy(key);
+      this.#memtable.add(key, {
         offset,
         timestamp,
         position: hasHint ? position + batch.RECORDS_AT + recordStart : 0,

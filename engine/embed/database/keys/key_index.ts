@@ -133,9 +133,9 @@ export class KeyIndex {
     return total === 0 ? 0 : deleted / total;
   }
 
-  /** For a log whose records have moved. */
-  rebuild(): Promise<void> {
-    return this.#builder.rebuild();
+  /** See IndexBuilder. */
+  followCompaction(): Promise<void> {
+    return this.#builder.followCompaction();
   }
 
   close(keepsFiles: boolean): Promise<void> {

@@ -1,17 +1,23 @@
-/** `Topic.keys`: merges the key indexes of the partitions. */
-import { partitionPoint } from "../../../core/base/partition_point.ts";
+/** `Topic.keys` and `Topic.entries`. */
 import { UsageError } from "../../../core/model/errors.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import { requireKnown, requireSignal } from "../../options.ts";
 import type { OptionTable } from "../../options.ts";
-import type { KeysOptions } from "../api.ts";
+import type { KeysOptions, TopicRecord } from "../api.ts";
 import { requireCount, requireFlag } from "../arguments.ts";
-import { binaryOf, bytesOf } from "../keys/index_part.ts";
+import { SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
 import type { BinaryKey, KeyRange } from "../keys/index_part.ts";
-import type { OpenPartition } from "../open_partition.ts";
-import { decodeText, encodeText } from "../record_format.ts";
+import { decodeRecord, decodeText, encodeText } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
 import { stableEnds } from "./plan_ranges.ts";
+import type { StoredRecord } from "../../../core/model/records.ts";
+import type { Soon } from "../../../io/disk.ts";
+import { andThen } from "../../../io/file_steps.ts";
+import { RecordIterator } from "../../record_iterator.ts";
+import type { RecordSource } from "../../record_iterator.ts";
+import type { AnyCodec } from "../record_format.ts";
+import { KeyMerge } from "./key_merge.ts";
+import type { FoundKey } from "./key_merge.ts";
 
 const OPTIONS: OptionTable<KeysOptions> = {
   prefix: null,
@@ -22,66 +28,77 @@ const OPTIONS: OptionTable<KeysOptions> = {
   partition: null,
   signal: null,
 };
-const FIRST_PAGE_KEYS = 16;
-const PAGE_KEYS_MAX = 512;
 const NON_ASCII = /[\x80-\xff]/;
 
-interface Cursor {
-  readonly target: OpenPartition;
-  readonly endOffset: number;
-  /** The next key comes last. */
-  keys: BinaryKey[];
-  rest: KeyRange | null;
-  pageKeys: number;
+type Listing<Item> = AsyncGenerator<Item, void, undefined>;
+
+export function listKeys(topic: TopicPartitions, options: KeysOptions): Listing<string> {
+  return new RecordIterator(sourcesOf(topic, options, ({ entry }) => textOfKey(entry[0], topic.name)));
 }
 
-export async function* listKeys(topic: TopicPartitions, options: KeysOptions): AsyncGenerator<string, void, undefined> {
+export function listEntries(
+  topic: TopicPartitions,
+  codec: AnyCodec,
+  options: KeysOptions,
+): Listing<TopicRecord<unknown>> {
+  const entryOf = (found: FoundKey): Soon<TopicRecord<unknown> | null> => {
+    const [key, { index }] = [textOfKey(found.entry[0], topic.name), found.target.partition];
+    return andThen(recordOf(found), (record) => record && decodeRecord(topic.name, index, record, codec, key));
+  };
+  return new RecordIterator(sourcesOf(topic, options, entryOf));
+}
+
+/** The record may have been overwritten and compacted since the page was read. */
+function recordOf({ entry, target }: FoundKey): Soon<StoredRecord | null> {
+  const current = (): Soon<StoredRecord | null> => {
+    target.refresh();
+    return target.withIndex((index) => index.latest(new SearchKey(bytesOf(entry[0]))));
+  };
+  const fetched = target.withIndex((index) => index.fetch(entry[1]));
+  return fetched instanceof Promise ? fetched.then((record) => record ?? current()) : (fetched ?? current());
+}
+
+/** Each source ends where the listing has to wait. `itemOf` returns null for a key that no longer exists. */
+async function* sourcesOf<Item>(
+  topic: TopicPartitions,
+  options: KeysOptions,
+  itemOf: (found: FoundKey) => Soon<Item | null>,
+): Listing<RecordSource<Item>> {
   const range = rangeOf(options);
-  const { limit = Infinity, partition, signal } = options;
+  const [{ limit = Infinity, partition, signal }, { session }] = [options, topic];
   const requireWanted = (): void => {
-    topic.session.requireOpen();
+    session.requireOpen();
     if (signal?.aborted === true) throw signal.reason;
   };
   requireWanted();
   const targets = partition === undefined ? topic.all : [topic.at(partition)];
-  const ends = await stableEnds(topic, targets, signal);
-  const turn = new Turn(topic.session.engine.machine.clock);
-  /** The cursor whose key is next comes last. */
-  const queue: Cursor[] = [];
-  const moved = targets.map((target, at): Cursor => ({
-    target,
-    endOffset: ends[at]!,
-    keys: [],
-    rest: range,
-    pageKeys: FIRST_PAGE_KEYS,
-  }));
-  for (let left = limit; left > 0; left--) {
-    for (let cursor = moved.pop(); cursor !== undefined; cursor = moved.pop()) {
-      for (requireWanted(); cursor.keys.length === 0 && cursor.rest !== null; requireWanted())
-        await readPage(cursor, turn);
-      const next = cursor.keys.at(-1);
-      if (next === undefined) continue;
-      queue.splice(
-        partitionPoint(queue.length, (at) => queue[at]!.keys.at(-1)! > next !== range.isReverse),
-        0,
-        cursor,
-      );
+  const ends = await stableEnds(topic, targets, signal).catch(session.rethrow);
+  const merge = new KeyMerge({ targets, ends, range, limit, routeOf: (key) => topic.ofKey(bytesOf(key), undefined) });
+  const turn = new Turn(session.engine.machine.clock);
+  let [left, upcoming]: [number, Soon<Item | null>] = [limit, null];
+  const next = (): Item | null => {
+    if (left === 0 || upcoming instanceof Promise) return null;
+    requireWanted();
+    while (upcoming === null) {
+      const found = merge.next();
+      if (found === null) return null;
+      upcoming = itemOf(found);
     }
-    const key = queue.at(-1)?.keys.at(-1);
-    if (key === undefined) return;
-    // The `partition` option of an append can put a key into several partitions.
-    while (queue.at(-1)?.keys.at(-1) === key) moved.push(queue.pop()!);
-    for (const { keys } of moved) keys.pop();
-    yield textOfKey(key, topic.name);
+    if (upcoming instanceof Promise) return null;
+    const item = upcoming;
+    upcoming = null;
+    left--;
+    return item;
+  };
+  const waits = (): boolean => left > 0 && (upcoming !== null || merge.needsPage);
+  while (waits()) {
+    if (upcoming !== null) upcoming = await Promise.resolve(upcoming).catch(session.rethrow);
+    else {
+      requireWanted();
+      await merge.readPage(turn).catch(session.rethrow);
+    }
+    yield { next };
   }
-}
-
-async function readPage(cursor: Cursor, turn: Turn): Promise<void> {
-  const page = await cursor.target.withIndex((index) => index.keys(cursor.rest!, cursor.pageKeys, cursor.endOffset));
-  cursor.keys = page.keys.reverse();
-  cursor.rest = page.rest;
-  cursor.pageKeys = Math.min(PAGE_KEYS_MAX, 2 * cursor.pageKeys);
-  if (turn.isOver) await turn.next();
 }
 
 function rangeOf(options: KeysOptions): KeyRange {

@@ -104,20 +104,25 @@ export class TopicReader {
     const chunks = this.#isFollowing
       ? followRanges(topic, ranges, isOfAll, signal, this.#stop)
       : readRanges(ranges, reverse);
-    const removeReader = from instanceof StoredPosition ? from.state.addReader() : null;
+    const starts = ranges.map((range) => [range.target.partition.index, range.from] as const);
+    const removeReader = from instanceof StoredPosition ? from.state.addReader(new Map(starts)) : null;
+    const deliveredEnds: number[] = [];
     try {
       for await (const { partition: index, records } of chunks) {
         let at = 0;
         const next = (): AnyRecord | null => {
           if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
           this.#left--;
+          deliveredEnds[index] = records[at]!.offset + 1;
           return decodeRecord(topic.name, index, records[at++]!, this.#codec, key);
         };
         yield { next, isCaughtUp: records.length === 0 };
         if (this.#left === 0 || (this.#isFollowing && this.#isStopped)) return;
       }
+    } catch (error) {
+      topic.session.rethrow(error);
     } finally {
-      removeReader?.();
+      removeReader?.(deliveredEnds);
     }
     if (!this.#isFollowing) ranges.forEach(requireNotOvertaken);
   }

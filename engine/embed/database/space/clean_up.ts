@@ -20,13 +20,12 @@ export async function cleanUp(store: Store, reclaimer: Reclaimer, target: OwnedP
   // An index that compaction overtakes cannot serve lookups while it is rebuilt.
   await target.indexInUse?.follow();
   target.requireServed();
-  const { swapCount } = log.compaction;
   if (isCompacted(log.config)) await compact(store, target);
   await reclaimer.reclaimNow(partition);
   target.requireServed();
   if (log.config.fileDeleteDelayMs <= DELETE_DELAY_MS) await log.retention.removeDeletedFiles();
   await store.checkSpace();
-  if (log.compaction.swapCount > swapCount) await target.indexInUse?.rebuild();
+  await target.indexInUse?.followCompaction();
 }
 
 async function compact(store: Store, { name, partition: { log } }: OwnedPartition): Promise<void> {

@@ -10,6 +10,7 @@ import type { Log } from "../../../storage/log/log.ts";
 import { enforceAndTell } from "../../../storage/log/logged_retention.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import { keepReserve } from "./reserve.ts";
+import type { OpenPartition } from "../open_partition.ts";
 
 /** A database's default for log.segment.delete.delay.ms. Kafka's minute is meant for slow consumers. */
 export const DELETE_DELAY_MS = 1_000;
@@ -27,17 +28,17 @@ export class Reclaimer {
   readonly #store: Store;
   readonly #logger: Logger;
   readonly #lifetime: Lifetime;
-  readonly #isInDatabase: (partition: Partition) => boolean;
+  readonly #partitions: ReadonlyMap<Partition, OpenPartition>;
   /** The log start offset at the last complete pass. */
   readonly #reclaimedTo = new WeakMap<Log, number>();
   #queue: Promise<void> = Promise.resolve();
   #lastWarning = "";
 
-  constructor(store: Store, logger: Logger, lifetime: Lifetime, isInDatabase: (partition: Partition) => boolean) {
+  constructor(store: Store, logger: Logger, lifetime: Lifetime, partitions: ReadonlyMap<Partition, OpenPartition>) {
     this.#store = store;
     this.#logger = logger;
     this.#lifetime = lifetime;
-    this.#isInDatabase = isInDatabase;
+    this.#partitions = partitions;
     lifetime.track(this.#run());
   }
 
@@ -55,12 +56,13 @@ export class Reclaimer {
       for (const partition of [...this.#store.partitions.opened()].filter((each) => this.#isDue(each))) {
         if (!this.#lifetime.isStopped) await this.reclaimNow(partition, SLACK_BYTES).catch(this.#warn);
       }
+      for (const { indexInUse } of this.#partitions.values()) void indexInUse?.followCompaction();
     }
   }
 
   #isDue(partition: Partition): boolean {
     const { log, topic } = partition;
-    if (!this.#isInDatabase(partition) && !isInternalTopic(topic)) return false;
+    if (!this.#partitions.has(partition) && !isInternalTopic(topic)) return false;
     return isRollDue(log) || log.logStartOffset > (this.#reclaimedTo.get(log) ?? 0);
   }
 

@@ -40,6 +40,7 @@ export class JournalCommits {
   readonly #lastSequences = new WeakMap<Partition, number>();
   #producer: Producer | null = null;
   #initializing: Promise<void> | null = null;
+  readonly #running = new Set<JointCommit>();
   #newest: JointCommit | null = null;
 
   constructor(store: Store) {
@@ -56,6 +57,11 @@ export class JournalCommits {
       .allocateProducerId()
       .then((producerId) => void (this.#producer = { producerId, producerEpoch: 0 }))
       .finally(() => (this.#initializing = null)));
+  }
+
+  /** Resolves when the commits that have begun have ended. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(Array.from(this.#running, ({ done }) => done));
   }
 
   /** For a verified write. Null if it is too large for a block, or a topic's configs rule the journal out. */
@@ -130,6 +136,9 @@ export class JournalCommits {
     previous?.seal();
     const seal = (): void => joint.seal();
     (previous?.done ?? Promise.resolve()).then(seal, seal);
+    const forget = (): boolean => this.#running.delete(joint);
+    this.#running.add(joint);
+    joint.done.then(forget, forget);
     return (this.#newest = joint);
   }
 }

@@ -3,7 +3,7 @@ import type { RecordInput } from "../../../core/model/records.ts";
 import type { StateRecord } from "../../../server/coordinators/runtime/state_machine.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
-import type { Condition } from "./conditions.ts";
+import type { Condition, PartitionCondition } from "./conditions.ts";
 
 /** Something whose writes take effect in call order. */
 export interface Ordered {
@@ -19,7 +19,7 @@ export interface PlacedInput {
 /** What one call of `append` adds to a write. */
 export interface AppendPlan {
   readonly records: readonly PlacedInput[];
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly PartitionCondition[];
 }
 
 export interface PlannedBatch {
@@ -47,6 +47,6 @@ export interface PositionSave extends Condition {
 /** All or nothing of it is written. */
 export interface Write {
   readonly batches: readonly PlannedBatch[];
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly PartitionCondition[];
   readonly saves: readonly PositionSave[];
 }

@@ -8,6 +8,9 @@ import type { Condition } from "./conditions.ts";
 import { JournalCommits } from "./journal_commits.ts";
 import { SharedTransaction, TransactionalProducer } from "./transactions.ts";
 import type { Ordered, PlannedBatch, Write } from "./write.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import { KafkaError } from "../../../core/model/errors.ts";
+import type { OwnedPartition } from "../owned_partition.ts";
 
 /** A write that has its offsets. The wrapper keeps `await` from waiting for `done`. */
 interface Appended {
@@ -23,6 +26,9 @@ interface Appended {
  *  W2  a write's conditions are verified and all its batches appended in one synchronous step
  *  W3  a write never waits for a condition while it is a member of a transaction, which the condition may depend on
  *  W4  once the coordinator starts to commit, new reads wait for its markers, which reach the partitions one by one
+ *  W5  a write is acknowledged only after this database's earlier transactions in its partitions have ended, because
+ *      they hide it from other processes
+ *  W6  a topic is deleted only while no commit that other writes share has a part in it
  */
 export class Writer {
   /** Resolves when the transaction that is committing has ended. Null if there is none. */
@@ -30,6 +36,8 @@ export class Writer {
   readonly #store: Store;
   readonly #journal: JournalCommits;
   readonly #producer: TransactionalProducer;
+  /** The topics that are being deleted. A name is listed once for each call. */
+  readonly #leaving: string[] = [];
   #transaction: SharedTransaction | null = null;
   /** Resolves when the producer is free. */
   #producerFree: Promise<void> = Promise.resolve();
@@ -42,10 +50,11 @@ export class Writer {
 
   /** May also throw synchronously. */
   write(write: Write): Promise<RecordAddress[]> {
-    const { batches, saves } = write;
-    if (batches.length + saves.length === 0) return Promise.resolve([]);
+    const { batches, conditions, saves } = write;
+    if (batches.length + saves.length + conditions.length === 0) return Promise.resolve([]);
     const isReady =
       batches.every((batch) => batch.target.lastWrite === null && !needsCompression(batch)) &&
+      conditions.every(({ target }) => target.lastWrite === null) &&
       saves.every(({ position }) => position.lastWrite === null) &&
       firstUndecidable(write) === undefined;
     const appended = isReady ? this.#appendNow(write) : null;
@@ -59,6 +68,17 @@ export class Writer {
     return recovered;
   }
 
+  /** W6 */
+  async deleting<Result>(topic: string, remove: () => Promise<Result>): Promise<Result> {
+    this.#leaving.push(topic);
+    try {
+      await Promise.all([this.#journal.idle(), this.#producerFree]);
+      return await remove();
+    } finally {
+      this.#leaving.splice(this.#leaving.indexOf(topic), 1);
+    }
+  }
+
   /** Also waits for a transaction whose members have all failed their conditions. */
   async close(): Promise<void> {
     await this.#producerFree;
@@ -69,6 +89,7 @@ export class Writer {
     const { batches, saves } = write;
     const ordered = new Set<Ordered>([
       ...batches.map(({ target }) => target),
+      ...write.conditions.map(({ target }) => target),
       ...saves.map(({ position }) => position),
     ]);
     const earlier = Promise.all(Array.from(ordered, ({ lastWrite }) => lastWrite));
@@ -118,12 +139,18 @@ export class Writer {
   #appendNow(write: Write): Appended | "needs a producer id" | "needs the coordinator" {
     const { batches, saves } = write;
     const addresses: RecordAddress[] = [];
-    if (batches.length + saves.length === 1) return ending(write, addresses, this.#appendAlone(write, addresses));
+    if (batches.length + saves.length <= 1) {
+      return ending(write, addresses, whenVisible(write, this.#appendAlone(write, addresses)));
+    }
+    const leaving = this.#leaving.find((name) => batches.some(({ target }) => target.partition.topic === name));
+    if (leaving !== undefined) {
+      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${leaving} is being deleted`); // W6
+    }
     this.#check(write);
     const plan = this.#journal.plan(write);
     if (plan === null) return "needs the coordinator";
     if (!this.#journal.isInitialized) return "needs a producer id";
-    return ending(write, addresses, this.#journal.commit(write, plan, addresses));
+    return ending(write, addresses, whenVisible(write, this.#journal.commit(write, plan, addresses)));
   }
 
   #joinTransaction(): SharedTransaction {
@@ -144,7 +171,7 @@ export class Writer {
     const [batch] = write.batches;
     batch?.target.requireServed();
     verify(write);
-    if (batch === undefined) return write.saves[0]!.append(null, this.#store.clock.wallMs());
+    if (batch === undefined) return write.saves[0]?.append(null, this.#store.clock.wallMs()) ?? Promise.resolve();
     return batch.target.earlyWriter.appended(appendBatch(batch, addresses));
   }
 
@@ -164,6 +191,7 @@ export class Writer {
     } catch (error) {
       transaction.include(Promise.reject(error));
     }
+    for (const { target } of batches) noteOpen(target, transaction);
     // W4
     transaction.beforeCommit(() => {
       for (const batch of batches) acknowledge(batch, addresses);
@@ -171,6 +199,17 @@ export class Writer {
     });
     return ending(write, addresses, transaction.done);
   }
+}
+
+function noteOpen(target: OwnedPartition, { done }: SharedTransaction): void {
+  const clear = (): void => void (target.openTransaction === ended && (target.openTransaction = null));
+  const ended: Promise<void> = (target.openTransaction = done.then(clear, clear));
+}
+
+/** W5 */
+function whenVisible({ batches }: Write, durable: Promise<void>): Promise<void> {
+  const ended = batches.find(({ target }) => target.openTransaction !== null)?.target.openTransaction;
+  return ended == null ? durable : durable.then(() => ended);
 }
 
 function firstUndecidable({ conditions, saves }: Write): Condition | undefined {

@@ -72,6 +72,14 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
     expect(stdout + stderr).toMatch(EXAMPLE_OUTPUT);
   });
 
+  test("keeps a long-lived reader and live backups right while the log shrinks", async () => {
+    cpSync(join(ROOT, "test/support/programs/shrinking_log.mjs"), join(cwd, "shrinking_log.mjs"));
+    const flags = command === DENO.command ? ["--allow-run"] : [];
+    const options = { cwd, env: RUNTIME_ENV, timeoutMs: 600_000 };
+    const { stdout } = await mustRun([...command, ...flags, "shrinking_log.mjs", newDir(), "2", "2000"], options);
+    expect(stdout).toBe("7 backups agree\n");
+  });
+
   test("has every codec, through require", async () => {
     const { stdout } = await mustRun([...command, "codecs.cjs", newDir(), "a"], { cwd, env: RUNTIME_ENV });
     expect(stdout).toMatch(/^(a \w+ true\n){5}$/);

@@ -53,3 +53,34 @@ test("cleanUp frees a drained outbox, whose position, check and backup still wor
     expect(await valuesOf(outbox.read({ from: await outbox.position("relay") }))).toEqual(["next"]);
   }
 });
+
+test("the key index shrinks with a background compaction that no lookup notices", async () => {
+  const dir = newFolder();
+  await using db = await open(dir, { properties: { "log.cleaner.backoff.ms": 50 } });
+  const [topic, key] = [await db.topic("t"), "k".repeat(5_000)];
+  await topic.append(range(0, 2_000).map((value) => ({ key, value })));
+  await topic.get(key);
+  await db.topic("t", { config: COMPACTED });
+  await until("the space is free", () => bytesIn(dir) < LARGE.length);
+  expect((await topic.get(key))?.value).toBe(1_999);
+});
+
+test("commit markers leave a compacted topic with their records", async () => {
+  const dir = newFolder();
+  {
+    await using db = await openDatabase(dir);
+    const [topic, other] = [await db.topic("t", { config: COMPACTED }), await db.topic("other")];
+    const write = (value: number) =>
+      db
+        .atomic()
+        .append(topic, { key: value === 7 ? "rare" : "k", value })
+        .append(other, { value })
+        .commit();
+    await Promise.all(range(0, 1_000).map(write));
+    await topic.cleanUp();
+    expect(bytesIn(dir)).toBeLessThan(2_000);
+  }
+  expect(await problemsIn(dir)).toBe("");
+  await using db = await open(dir);
+  expect(await valuesOf((await db.topic("t")).read())).toEqual([7, 999]);
+});

@@ -39,7 +39,7 @@ test("a follower ends without an error if the database closes before its first r
   const [started, unstarted] = [valuesOf(topic.follow()), topic.follow()];
   await db.close();
   expect([await started, await valuesOf(unstarted)]).toEqual([[], []]);
-  expect(await codeOf(valuesOf(topic.follow()))).toBe("NOT_LEADER_OR_FOLLOWER");
+  expect(await codeOf(valuesOf(topic.follow()))).toBe("USAGE");
 });
 
 test("appends fail after the directory of one partition was removed", async () => {

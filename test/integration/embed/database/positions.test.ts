@@ -75,3 +75,29 @@ test("a name that could not be read back is refused", async () => {
   const topic = await db.topic("t");
   for (const name of ["\ud800", "x".repeat(32_768)]) expect(await codeOf(topic.position(name))).toBe("USAGE");
 });
+
+test("two reads in turn from one position object do not both save a record", async () => {
+  await using db = await open();
+  const events = await db.topic("events");
+  await events.append(range(0, 4).map((value) => ({ value })));
+  const position = await events.position("p");
+  const read = () => Array.fromAsync(events.read({ from: position, limit: 2 }));
+  const save = (records: Awaited<ReturnType<typeof read>>) => codeOf(db.atomic().save(position, records).commit());
+  const [first, again] = [await read(), await read()];
+  expect([await save(first), await save(again)]).toEqual(["nothing", "CONFLICT"]);
+  const next = await read();
+  expect([await save(next), await save(next)]).toEqual(["nothing", "nothing"]);
+});
+
+test.each(["commit", "os"] as const)("a position resumes after its marker is deleted, flush %s", async (flush) => {
+  await using db = await open(newFolder(), { flush });
+  const [jobs, other] = [await db.topic("jobs"), await db.topic("other")];
+  const add = async (value: number) =>
+    (await db.atomic().append(jobs, { value }).append(other, { value }).commit())[0]!;
+  const unread = async () => valuesOf(jobs.read({ from: await jobs.position("p") }));
+  await (await jobs.position("p")).save(await add(0));
+  await jobs.deleteBefore((await add(1)).offset);
+  expect(await unread()).toEqual([1]);
+  await jobs.deleteBefore(jobs.endOffset());
+  expect(await codeOf(unread())).toBe("OFFSET_OUT_OF_RANGE");
+});

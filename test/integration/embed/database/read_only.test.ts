@@ -4,6 +4,7 @@ import { cpSync, existsSync, readdirSync, renameSync, rmSync, statSync } from "n
 import { join } from "node:path";
 import { Kafka, logLevel } from "kafkajs";
 import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
+import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
 import { until } from "../../../support/programs/until.ts";
 import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
 
@@ -171,4 +172,62 @@ test("a read by key goes on after the reader has closed a deleted index", async 
   await topic.dropIndex();
   await until("a closed index", () => !held().some((line) => line.includes(`${dir}/t-0/millrace.keys`)));
   expect(await valuesOf(records)).toEqual(range(1, 40));
+});
+
+test("a reader sees an append that was acknowledged behind the owner's own transaction", async () => {
+  const dir = newFolder();
+  await using db = await open(dir);
+  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  await using reader = await readOnly(dir);
+  const read = await reader.topic("t");
+  for (const value of range(0, 5)) {
+    const committed = db.atomic().append(topic, { value }).append(other, { value }).commit();
+    await topic.append({ key: "k", value });
+    expect((await read.get("k"))?.value).toBe(value);
+    await committed;
+  }
+});
+
+test("a reader follows compaction at once, also past an abort marker that is gone", async () => {
+  const dir = newFolder();
+  await using db = await open(dir);
+  const topic = await db.topic("t", { config: { ...COMPACTED, "delete.retention.ms": 0 } });
+  await using reader = await readOnly(dir);
+  const read = await reader.topic("t");
+  await using broker = await startBroker({ dir, port: 0 });
+  const kafka = new Kafka({
+    brokers: [`127.0.0.1:${broker.port}`],
+    logLevel: logLevel.NOTHING,
+    retry: { initialRetryTime: 10 },
+  });
+  const producer = kafka.producer({ transactionalId: "other", idempotent: true, maxInFlightRequests: 1 });
+  await producer.connect();
+  for (const end of ["abort", "commit"] as const) {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic: "t", messages: [{ key: "a", value: `"${end}"` }] });
+    await transaction[end]();
+  }
+  await producer.disconnect();
+  await until("the commit", async () => (await read.get("a")) !== null);
+  for (const value of range(0, 5)) {
+    await topic.append({ key: "b", value });
+    await topic.cleanUp();
+    expect(await valuesOf(read.read())).toEqual(["commit", value]);
+  }
+});
+
+test("a refresh ends if the owner trims the segment after its size was read", async () => {
+  const dir = newFolder();
+  {
+    await using db = await open(dir);
+    await (await db.topic("t")).append({ value: 1 });
+  }
+  await using reader = await readOnly(dir);
+  const topic = await reader.topic("t");
+  const { file } = TopicHandle.partitionsOf(topic as never).at(0).partition.log.readableSegments[0]!;
+  const [size, read] = [file.size(), file.read.bind(file)];
+  let reads = 0;
+  file.size = () => size + 4_096;
+  file.read = (...given) => (expect(++reads).toBeLessThan(9), read(...given));
+  expect([topic.endOffset(), reads]).toEqual([1, 1]);
 });

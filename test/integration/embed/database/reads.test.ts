@@ -81,7 +81,7 @@ test("a read that is cut short throws, and a follower just ends", async () => {
   stop.abort(new Error("enough"));
   await expect(aborted.next()).rejects.toThrow("enough");
   await db.close();
-  expect(await codeOf(closed.next())).toBe("NOT_LEADER_OR_FOLLOWER");
+  expect(await codeOf(closed.next())).toBe("USAGE");
   expect((await parked).done).toBe(true);
 });
 

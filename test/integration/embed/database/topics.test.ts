@@ -143,10 +143,27 @@ test("close waits for pending writes, and leaves other handles open", async () =
     a.append(range(0, 9).map((n) => ({ key: `${n}`, value: n }))),
   ];
   await one.close();
-  expect(await codeOf(a.append({ value: 2 }))).toBe("NOT_LEADER_OR_FOLLOWER");
+  expect(await codeOf(a.append({ value: 2 }))).toBe("USAGE");
   pending.push(b.append({ key: "y", value: 3 }, { ifLastOffset: null }));
   await other.close();
   await Promise.all(pending);
   await using again = await open(dir);
   expect(await valuesOf((await again.topic("t")).read())).toHaveLength(11);
+});
+
+test.each(["commit", "os"] as const)("deleteTopic fails no write to other topics, flush %s", async (flush) => {
+  await using db = await open(newFolder(), { flush });
+  const [audit, other] = [await db.topic("audit"), await db.topic("other")];
+  const write = (topic: typeof audit) => db.atomic().append(topic, { value: 1 }).append(audit, { value: 1 }).commit();
+  const outcomes = new Set<unknown>();
+  for (let round = 0; round < 8; round++) {
+    const tenant = await db.topic("tenant");
+    await write(tenant);
+    const loop = async () => {
+      while (db.listTopics().includes("tenant"))
+        outcomes.add((await Promise.all([tenant, other].map(write).map(codeOf)))[1]);
+    };
+    await Promise.all([loop(), write(other).then(loop), db.deleteTopic("tenant")]);
+  }
+  expect([...outcomes]).toEqual(["nothing"]);
 });

@@ -1,0 +1,67 @@
+import { DataDirectoryError } from "../../core/model/errors.ts";
+import type { Cancel, Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import { FileMemo } from "../../io/file_memo.ts";
+import { keepProcessAlive } from "../../io/keep_alive.ts";
+import { SILENT_LOGGER } from "../../io/logger.ts";
+import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
+import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { ForeignCheckpoints } from "../../storage/log/foreign_checkpoints.ts";
+import type { MetadataImage } from "../metadata/image.ts";
+import { loadMetadata } from "../metadata/log/metadata_reader.ts";
+
+/** How often a waiting reader checks for new records: no more than a person notices. */
+const POLL_MS = 20;
+
+/**
+ * What the readers of a data directory share while another process may own it. Its top-level files describe all
+ * partitions, so reading them for each would take quadratic time. Errors: DataDirectoryError, DiskFault.
+ */
+export class ForeignDirectory {
+  readonly dir: string;
+  readonly image: FileMemo<MetadataImage>;
+  /** For opening a partition. The owner replaces these files by renaming, which changes the directory's mtime. */
+  readonly stored: FileMemo<{ readonly verdicts: StoredVerdicts; readonly checkpoints: DirectoryCheckpoints }>;
+  /** For an open partition. */
+  readonly checkpoints: ForeignCheckpoints;
+  readonly #clock: Clock;
+  readonly #polls = new Set<() => void>();
+  #stopPolling: Cancel[] = [];
+
+  constructor(disk: Disk, clock: Clock, path: string) {
+    const dir = (this.dir = disk.realPath(path));
+    const folder = `${dir}/${METADATA_LOG_DIRECTORY}`;
+    const paths = () => [
+      folder,
+      ...(disk.isDirectory(folder) ? disk.list(folder) : []).map((name) => `${folder}/${name}`),
+    ];
+    const load = () => ({
+      verdicts: new StoredVerdicts(disk, dir),
+      checkpoints: new DirectoryCheckpoints(disk, dir, SILENT_LOGGER),
+    });
+    this.image = new FileMemo({ disk, clock, paths, load: () => readImage(disk, dir) });
+    this.stored = new FileMemo({ disk, clock, paths: () => [dir], load });
+    this.checkpoints = new ForeignCheckpoints(disk, clock, dir);
+    this.#clock = clock;
+  }
+
+  /** All polls share a timer, because a wake-up costs more than a check. They keep the process alive. */
+  poll(check: () => void): Cancel {
+    if (this.#polls.add(check).size === 1) {
+      const checkAll = () => [...this.#polls].forEach((each) => this.#polls.has(each) && each());
+      this.#stopPolling = [keepProcessAlive(), this.#clock.every(POLL_MS, checkAll)];
+    }
+    return () => {
+      if (this.#polls.delete(check) && this.#polls.size === 0) for (const stop of this.#stopPolling) stop();
+    };
+  }
+}
+
+function readImage(disk: Disk, dir: string): MetadataImage {
+  if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
+    throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
+  }
+  return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
+}

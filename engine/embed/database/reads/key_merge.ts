@@ -1,0 +1,96 @@
+import { partitionPoint } from "../../../core/base/partition_point.ts";
+import type { Turn } from "../../../io/async/turn.ts";
+import type { BinaryKey, KeyRange, LatestOfKey } from "../keys/index_part.ts";
+import type { OpenPartition } from "../open_partition.ts";
+
+const FIRST_PAGE_KEYS_MIN = 16;
+/** Of all partitions together. */
+const FIRST_PAGE_KEYS = 128;
+const PAGE_KEYS_MAX = 512;
+
+/** A key's latest record in one partition. */
+export interface FoundKey {
+  readonly target: OpenPartition;
+  readonly entry: LatestOfKey;
+}
+
+interface Cursor {
+  readonly target: OpenPartition;
+  readonly endOffset: number;
+  /** The next key comes last. */
+  entries: LatestOfKey[];
+  rest: KeyRange | null;
+  pageKeys: number;
+}
+
+export interface KeyMergeOptions {
+  readonly targets: readonly OpenPartition[];
+  /** For each target, the offset below which no record may be missed. */
+  readonly ends: readonly number[];
+  readonly range: KeyRange;
+  readonly limit: number;
+  readonly routeOf: (key: BinaryKey) => OpenPartition;
+}
+
+/** Merges the key indexes of partitions, a page of each at a time. */
+export class KeyMerge {
+  readonly #options: KeyMergeOptions;
+  /** The cursor whose key is next comes last. */
+  readonly #queue: Cursor[] = [];
+  /** No key is known to be next until these have a page again. */
+  readonly #drained: Cursor[];
+
+  constructor(options: KeyMergeOptions) {
+    const { ends, limit, range: rest, targets } = options;
+    const pageKeys = Math.max(FIRST_PAGE_KEYS_MIN, Math.ceil(Math.min(limit, FIRST_PAGE_KEYS) / targets.length));
+    this.#options = options;
+    this.#drained = targets.map((target, at) => ({ target, endOffset: ends[at]!, entries: [], rest, pageKeys }));
+  }
+
+  get needsPage(): boolean {
+    return this.#drained.length > 0;
+  }
+
+  async readPage(turn: Turn): Promise<void> {
+    const cursor = this.#drained.pop()!;
+    const page = await cursor.target.withIndex((index) => index.keys(cursor.rest!, cursor.pageKeys, cursor.endOffset));
+    cursor.entries = page.entries.reverse();
+    cursor.rest = page.rest;
+    cursor.pageKeys = Math.min(PAGE_KEYS_MAX, 2 * cursor.pageKeys);
+    this.#enqueue(cursor);
+    if (turn.isOver) await turn.next();
+  }
+
+  /** Null at the end, and while it needs a page. */
+  next(): FoundKey | null {
+    if (this.needsPage || this.#queue.length === 0) return null;
+    let found = this.#take();
+    const key = found.entry[0];
+    // The `partition` option of an append can put a key into several partitions.
+    while (this.#queue.length > 0 && nextKeyOf(this.#queue[this.#queue.length - 1]!) === key) {
+      const other = this.#take();
+      if (other.target === this.#options.routeOf(key)) found = other;
+    }
+    return found;
+  }
+
+  #take(): FoundKey {
+    const cursor = this.#queue.pop()!;
+    const entry = cursor.entries.pop()!;
+    this.#enqueue(cursor);
+    return { target: cursor.target, entry };
+  }
+
+  #enqueue(cursor: Cursor): void {
+    const queue = this.#queue;
+    if (cursor.entries.length === 0) return void (cursor.rest !== null && this.#drained.push(cursor));
+    if (queue.length === 0) return void queue.push(cursor);
+    const [key, { isReverse }] = [nextKeyOf(cursor), this.#options.range];
+    const place = partitionPoint(queue.length, (at) => nextKeyOf(queue[at]!) > key !== isReverse);
+    queue.splice(place, 0, cursor);
+  }
+}
+
+function nextKeyOf({ entries }: Cursor): BinaryKey {
+  return entries[entries.length - 1]![0];
+}

@@ -1,0 +1,68 @@
+import { DataDirectoryError, UsageError } from "../../../core/model/errors.ts";
+import type { Disk } from "../../../io/disk.ts";
+import { prepareRuntime } from "../../../io/runtime/prepare.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
+import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
+import { JOURNAL_DIRECTORY } from "../../../storage/log/directory_names.ts";
+import { describeDamage } from "../../../storage/log/verdict.ts";
+import { createLogEnvironment } from "../../../storage/segment/log_environment.ts";
+import { directoryProblems, findMetadataDir } from "../../../tools/salvage/directory_problems.ts";
+import { recoverDirectory, surveyDirectory } from "../../../tools/salvage/recover_directory.ts";
+import { removalProblems, removedPartitions } from "../../../tools/salvage/removed_partitions.ts";
+import { imageIn, isOnlyCopy } from "../../../tools/salvage/stored_image.ts";
+import { systemMachine } from "../../machine.ts";
+import { requireKnown } from "../../options.ts";
+import { progressOf, requireDirectory, requireFlag } from "../arguments.ts";
+import type { DamagedPartition, DatabaseProblem, ProgressOption, RecoverOptions } from "./api.ts";
+
+export function check(given: string, options: ProgressOption): DatabaseProblem[] {
+  requireDirectory(given, 'checkDatabase("./data")');
+  requireKnown(options, { onProgress: null });
+  prepareRuntime({ writes: null, listens: false });
+  const [disk, report] = [systemDisk({ readOnly: true }), progressOf(options)];
+  const dir = existing(disk, given);
+  const problems = directoryProblems(disk, dir, findMetadataDir(disk, [dir]), {
+    codecs: systemMachine(undefined).codecs,
+    onProgress: ({ bytesDone, bytesTotal }) => report("checking", bytesDone, bytesTotal),
+  });
+  return [...problems, ...removalProblems(disk, dir, [dir])];
+}
+
+export function recover(given: string, options: RecoverOptions): DamagedPartition[] {
+  requireDirectory(given, 'recoverDatabase("./data")');
+  requireKnown(options, { acceptLoss: null, logger: null, onProgress: null });
+  requireFlag("acceptLoss", options.acceptLoss);
+  prepareRuntime({ writes: { dir: given }, listens: false });
+  const [disk, machine, report] = [systemDisk({ readOnly: false }), systemMachine(options.logger), progressOf(options)];
+  const [dir, { acceptLoss = false }] = [existing(disk, given), options];
+  if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {
+    throw new DataDirectoryError("FOREIGN", `${dir} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
+  }
+  const image = acceptLoss ? imageIn(disk, [dir]) : null;
+  if (acceptLoss && image === null) {
+    throw new DataDirectoryError("DAMAGED", `the metadata log of ${dir} cannot be read: restore a backup`);
+  }
+  const damaged: DamagedPartition[] = [];
+  const run = acceptLoss || disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`) ? recoverDirectory : surveyDirectory;
+  run({
+    dir,
+    nodeDirs: [dir],
+    removed: removedPartitions(disk, dir, [dir]),
+    environment: createLogEnvironment({ ...machine, disk }),
+    logger: machine.logger,
+    acceptsLoss: (name) => image !== null && isOnlyCopy(image, name),
+    onProgress: (done, total) => report("reading", done, total),
+    onFinding: ({ found, partition, salvaged, topic }) => {
+      const reason = describeDamage(found.dir, found.damage);
+      // After a later error, the caller gets no result.
+      if (salvaged !== null) machine.logger.warn("records were given up", { reason });
+      damaged.push({ topic, partition, path: found.dir, reason, salvaged });
+    },
+  });
+  return damaged;
+}
+
+function existing(disk: Disk, given: string): string {
+  if (!disk.isDirectory(given)) throw new UsageError(`${given}: there is no such directory`);
+  return disk.realPath(given);
+}

@@ -1,0 +1,24 @@
+import type { Clock } from "../../io/clock.ts";
+import type { Disk } from "../../io/disk.ts";
+import { FileMemo } from "../../io/file_memo.ts";
+import { CLEANER_FILE, LOG_START_FILE, OffsetCheckpoint, parseOffsetCheckpoint } from "./checkpoint_file.ts";
+
+/** The checkpoints that a read of another process's log needs. A missing or damaged file counts as empty. */
+export class ForeignCheckpoints {
+  readonly starts: FileMemo<OffsetCheckpoint>;
+  readonly cleaned: FileMemo<OffsetCheckpoint>;
+
+  constructor(disk: Disk, clock: Clock | null, dir: string) {
+    this.starts = memoOf(disk, clock, `${dir}/${LOG_START_FILE}`);
+    this.cleaned = memoOf(disk, clock, `${dir}/${CLEANER_FILE}`);
+  }
+}
+
+function memoOf(disk: Disk, clock: Clock | null, path: string): FileMemo<OffsetCheckpoint> {
+  const load = (): OffsetCheckpoint => {
+    const bytes = disk.readAll(path);
+    const parsed = bytes && parseOffsetCheckpoint(bytes);
+    return parsed?.ok === true ? parsed.value : new OffsetCheckpoint();
+  };
+  return new FileMemo({ disk, clock, paths: () => [path], load });
+}

@@ -1,0 +1,92 @@
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { IndexState } from "../../../../engine/embed/database/keys/index_state.ts";
+import { Chance } from "../../../support/chance.ts";
+import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+
+afterAll(removeFolders);
+
+const keyOf = (n: number) => String(n).padStart(5, "0");
+
+test.each([
+  [1, "producer"],
+  [3, "gzip"],
+])("entries agree with a map while ranges of keys come and go: %d partitions, %s", async (partitions, codec) => {
+  await using db = await open();
+  const topic = await db.topic<number | null>("t", { partitions, config: { "compression.type": codec } });
+  const [chance, model] = [new Chance(partitions), new Map<string, number | null>()];
+  for (const step of range(0, 150)) {
+    const [from, value] = [chance.below(600), chance.is(0.5) ? null : step];
+    const records = range(from, from + (value === null ? 200 : 3)).map((n) => ({ key: keyOf(n), value }));
+    await topic.append(records);
+    for (const { key } of records) model.set(key, value);
+    const [after, before] = [keyOf(chance.one([0, chance.below(600)])), keyOf(chance.one([999, chance.below(800)]))];
+    const [reverse, limit] = [chance.is(0.5), chance.one([1, 999])];
+    const live = [...model].filter(([key, each]) => each !== null && key > after && key < before).sort();
+    const found = await Array.fromAsync(topic.entries({ after, before, reverse, limit }));
+    expect(found.map((each): unknown => [each.key, each.value])).toEqual(
+      (reverse ? live.reverse() : live).slice(0, limit),
+    );
+  }
+});
+
+test("entries keep a key whose listed record is compacted away", async () => {
+  await using db = await open();
+  const topic = await db.topic("t", { config: COMPACTED });
+  await topic.append(["a", "b", "c"].map((key) => ({ key, value: "old" })));
+  const entries = topic.entries();
+  await entries.next();
+  await topic.append([
+    { key: "b", value: null },
+    { key: "c", value: "new" },
+  ]);
+  await topic.cleanUp();
+  expect(await valuesOf(entries)).toEqual(["new"]);
+});
+
+test.each([false, true])("listings step over deleted keys once, reverse %p", async (reverse) => {
+  await using db = await open();
+  const topic = await db.topic("t");
+  await topic.append(range(0, 20_000).map((n) => ({ key: keyOf(n), value: n === 10_000 ? 1 : null })));
+  const first = () => Array.fromAsync(topic.keys({ reverse, limit: 1 }));
+  await first();
+  using pages = spyOn(IndexState.prototype, "keys");
+  expect(await first()).toEqual(["10000"]);
+  expect(pages.mock.calls.length).toBeLessThan(7);
+});
+
+test.each(["commit", "os"] as const)("a check guards a key that the write leaves alone, flush %s", async (flush) => {
+  await using db = await open(newFolder(), { flush });
+  const [users, posts] = [await db.topic("users", { partitions: 2 }), await db.topic("posts", { partitions: 2 })];
+  const { offset } = await users.append({ key: "ada", value: 1 });
+  const checked = (ifLastOffset: number | null) => db.atomic().check(users, "ada", { ifLastOffset });
+  const post = (last: number | null, value: string) =>
+    codeOf(checked(last).append(posts, [{ value }]).append(posts, [{ value }]).commit());
+  expect([await codeOf(checked(offset).commit()), await codeOf(checked(null).commit())]).toEqual([
+    "nothing",
+    "CONFLICT",
+  ]);
+  const inCallOrder = [
+    post(offset, "a"),
+    codeOf(users.append({ key: "ada", value: null })),
+    post(offset, "b"),
+    post(null, "c"),
+  ];
+  expect(await Promise.all(inCallOrder)).toEqual(["nothing", "nothing", "CONFLICT", "nothing"]);
+  expect((await valuesOf(posts.read())).sort()).toEqual(["a", "a", "c", "c"]);
+  expect(() => checked(undefined as never)).toThrow("or null if it has none");
+});
+
+test("an iterator that outlives its database is a usage error", async () => {
+  const db = await open();
+  const topic = await db.topic("t");
+  await topic.append(range(0, 2_000).map((n) => ({ key: keyOf(n % 50), value: n })));
+  const iterators = [topic.keys(), topic.entries(), topic.read(), topic.readMany(), topic.read({ key: keyOf(1) })];
+  for (const each of iterators) await each.next();
+  await db.close();
+  for (const each of iterators) expect(await codeOf(each.next())).toBe("USAGE");
+});
+
+test('":memory:" is refused', async () => {
+  expect([await codeOf(open(":memory:")), existsSync(":memory:")]).toEqual(["USAGE", false]);
+});

@@ -1,0 +1,77 @@
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { checkDatabase, openDatabase, recoverDatabase, restoreDatabase } from "../../../../engine/embed/index.ts";
+import { until } from "../../../support/programs/until.ts";
+import { codeOf, copyOf, newFolder, open, removeFolders, valuesOf } from "./helpers.ts";
+
+afterAll(removeFolders);
+
+const VALUES = ["first", "second", "third"];
+
+async function filled(): Promise<string> {
+  const dir = newFolder();
+  await using db = await open(dir);
+  for (const value of VALUES) await (await db.topic("t")).append({ value });
+  return dir;
+}
+
+async function valuesIn(dir: string): Promise<unknown[]> {
+  await using db = await open(dir);
+  return await valuesOf((await db.topic("t")).read());
+}
+
+test.each([
+  ["a cut segment", (path: string) => writeFileSync(path, readFileSync(path).subarray(0, -9)), ["first", "second"]],
+  ["a removed partition", (path: string) => rmSync(join(path, ".."), { recursive: true }), []],
+])("the remedy that DAMAGED names works for %s", async (_, damage, kept) => {
+  const dir = await filled();
+  expect(await checkDatabase(dir)).toEqual([]);
+  damage(join(dir, "t-0/00000000000000000000.log"));
+  await expect(valuesIn(dir)).rejects.toMatchObject({
+    code: "DAMAGED",
+    message: expect.stringContaining("recoverDatabase(dir, { acceptLoss: true })"),
+  });
+  expect(await checkDatabase(dir)).toContainEqual(expect.objectContaining({ severity: "error" }));
+  expect(await recoverDatabase(dir)).toMatchObject([{ topic: "t", partition: 0, salvaged: null }]);
+  expect(await recoverDatabase(dir, { acceptLoss: true })).toMatchObject([{ topic: "t", salvaged: {} }]);
+  expect(await valuesIn(dir)).toEqual(kept);
+});
+
+test("recovery refuses an open database, and replays the journal of a killed one", async () => {
+  const dir = newFolder();
+  await using db = await openDatabase(dir);
+  const [one, other] = [await db.topic("t"), await db.topic("other")];
+  await db.atomic().append(one, { value: 1 }).append(other, { value: 2 }).commit();
+  expect(await codeOf(recoverDatabase(dir, { acceptLoss: true }))).toBe("LOCKED");
+  const killed = copyOf(dir);
+  expect([await recoverDatabase(killed), await valuesIn(killed)]).toEqual([[], [1]]);
+});
+
+test("a restore takes the newest backup, a given one, or a time, and overwrites nothing", async () => {
+  const [dir, backups, absent] = [await filled(), newFolder(), join(newFolder(), "absent")];
+  await using db = await open(dir);
+  await db.backup(backups);
+  const toTime = new Date();
+  await until("a later time", () => Date.now() > toTime.getTime());
+  await (await db.topic("t")).append({ value: "late" });
+  await db.backup(backups);
+  const restored = async (options: object) => {
+    const target = newFolder();
+    return [(await restoreDatabase(backups, target, options)).backup, await valuesIn(target)];
+  };
+  expect(await restored({})).toEqual([2, [...VALUES, "late"]]);
+  expect(await restored({ backup: 1 })).toEqual([1, VALUES]);
+  expect(await restored({ toTime })).toEqual([2, VALUES]);
+  const mistakes = [
+    () => restoreDatabase(backups, dir),
+    () => restoreDatabase(newFolder(), absent),
+    () => restoreDatabase(backups, join(backups, "inside")),
+    () => restoreDatabase(backups, absent, { backup: 3 }),
+    () => restoreDatabase(backups, absent, { toTime: Date.now() + 9_999 }),
+    () => checkDatabase(absent),
+    () => recoverDatabase(absent),
+  ];
+  for (const mistake of mistakes) expect(await codeOf(mistake())).toBe("USAGE");
+  expect(existsSync(absent)).toBe(false);
+});

@@ -1,0 +1,140 @@
+/**
+ * A model test for every runtime: `shrinking_log.mjs DIR SEED STEPS`. An owner writes beside real background compaction
+ * and retention. A reader in another process stays open throughout, and backups run meanwhile. The state after each
+ * step follows from the seed, so both are compared with it.
+ */
+import { deepStrictEqual as same, ok } from "node:assert";
+import { spawn } from "node:child_process";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { setImmediate as turn } from "node:timers/promises";
+import { checkDatabase, openDatabase, restoreDatabase } from "millrace";
+
+const [script, base, seed, steps, role] = process.argv.slice(1);
+const [DATA, BACKUPS] = [`${base}/data`, `${base}/backups`];
+const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
+const PROPERTIES = {
+  "log.cleaner.backoff.ms": 20,
+  "log.initial.task.delay.ms": 0,
+  "log.retention.check.interval.ms": 20,
+  "log.segment.delete.delay.ms": 0,
+};
+const COMPACTED = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 100 };
+
+let state = Number(seed);
+const below = (bound) => (state = (state * 48_271) % 2_147_483_647) % bound;
+const changes = Array.from({ length: Number(steps) }, (_, step) => [
+  ...Array.from({ length: 3 }, () => ({ key: KEYS[below(KEYS.length)], value: below(3) === 0 ? null : step })),
+  { key: "step", value: step },
+]);
+const states = [];
+for (const records of changes) states.push(applied(states.at(-1), records));
+
+function applied(before, records) {
+  const all = { ...before, ...Object.fromEntries(records.map(({ key, value }) => [key, value])) };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== null));
+}
+
+const valuesOf = (records) => Array.fromAsync(records, ({ value }) => value);
+const range = (from, to) => Array.from({ length: to - from }, (_, at) => from + at);
+
+/** The owner must not write meanwhile. Resolves to the step and the count of finished jobs. */
+async function verify(db) {
+  const [items, jobs, done] = await Promise.all(["items", "jobs", "done"].map((name) => db.topic(name)));
+  const step = (await items.get("step")).value;
+  same(applied({}, await Array.fromAsync(items.entries())), states[step]);
+  same(applied({}, await Array.fromAsync(items.read())), states[step]);
+  const count = (await done.get("count"))?.value ?? 0;
+  const queued = await valuesOf(jobs.read());
+  same(queued, range(Math.min(count, queued[0] ?? count), step + 1));
+  return { step, count, start: jobs.startOffset() };
+}
+
+async function read() {
+  const db = await openDatabase(DATA, { readOnly: true });
+  const [items, events] = [await db.topic("items"), await db.topic("events")];
+  let isOver = false;
+  const watch = async () => {
+    for (let last = 0; ; await turn()) {
+      if (isOver) return;
+      const key = KEYS[below(KEYS.length)];
+      const [before, found, after] = [await items.get("step"), await items.get(key), await items.get("step")];
+      ok(last <= before.value && before.value <= (last = after.value), "the reader went back");
+      const isPossible = states.slice(before.value, last + 1).some((each) => each[key] === found?.value);
+      ok(isPossible, `${key} was not ${found?.value} in steps ${before.value} to ${last}`);
+    }
+  };
+  const follow = async () => {
+    let last = -1;
+    for await (const { value } of events.follow({ onOutOfRange: "earliest" })) ok(last < (last = value));
+  };
+  const [watching, following] = [watch(), follow()];
+  for await (const _ of createInterface({ input: process.stdin })) console.log(JSON.stringify(await verify(db)));
+  isOver = true;
+  await watching;
+  await db.close();
+  await following;
+}
+
+async function open(logger) {
+  const db = await openDatabase(DATA, { properties: PROPERTIES, logger });
+  const topic = (name, config) => db.topic(name, { config: { "segment.ms": 150, ...config } });
+  const [items, done] = [await topic("items", COMPACTED), await topic("done", COMPACTED)];
+  const [jobs, events] = [await topic("jobs"), await topic("events", { "retention.bytes": 20_000 })];
+  return { db, items, done, jobs, events, position: await jobs.position("worker") };
+}
+
+async function takeStep({ db, done, events, items, jobs, position }, step) {
+  await db.atomic().append(items, changes[step]).append(jobs, { value: step }).append(events, { value: step }).commit();
+  if (below(4) > 0) return;
+  const batch = await Array.fromAsync(jobs.read({ from: position }));
+  const value = ((await done.get("count"))?.value ?? 0) + batch.length;
+  await db.atomic().append(done, { key: "count", value }).save(position, batch).commit();
+  await jobs.deleteBefore(jobs.endOffset());
+}
+
+async function verifyBackup(backup) {
+  const dir = `${base}/restored${backup}`;
+  await restoreDatabase(BACKUPS, dir, { backup });
+  const db = await openDatabase(dir);
+  const [{ count, step }, jobs] = [await verify(db), await db.topic("jobs")];
+  same(await valuesOf(jobs.read({ from: await jobs.position("worker") })), range(count, step + 1));
+  await db.close();
+}
+
+async function own() {
+  const seen = new Set();
+  const note = (message, fields) => seen.add(`${message}: ${fields?.topic}`);
+  const logger = { debug: note, info: note, warn: note, error: note };
+  let owner = await open(logger);
+  await takeStep(owner, 0);
+  const flags = process.versions.deno === undefined ? [] : ["run", "-A"];
+  const stdio = ["pipe", "pipe", "inherit"];
+  const reader = spawn(process.execPath, [...flags, script, base, seed, steps, "reader"], { stdio });
+  const exited = new Promise((resolve) => reader.on("exit", resolve));
+  const answers = createInterface({ input: reader.stdout })[Symbol.asyncIterator]();
+  const backups = [];
+  for (let step = 1; step < changes.length; step++) {
+    await takeStep(owner, step);
+    if (step % 250 === 0) {
+      await backups.at(-1);
+      if (step % 500 === 0) owner = await owner.db.close().then(() => open(logger));
+      backups.push(owner.db.backup(BACKUPS));
+    }
+    if (step > 1 && below(20) > 0) continue;
+    reader.stdin.write("\n");
+    same(JSON.parse((await answers.next()).value), { ...(await verify(owner.db)), step });
+  }
+  reader.stdin.end();
+  same(await exited, 0);
+  await owner.db.close();
+  for (const { id } of await Promise.all(backups)) await verifyBackup(id);
+  same(
+    (await checkDatabase(DATA)).filter(({ severity }) => severity === "error"),
+    [],
+  );
+  for (const event of ["log compacted: items", "old segments deleted: events"]) ok(seen.has(event), event);
+  console.log(`${backups.length} backups agree`);
+}
+
+await (role === "reader" ? read() : own());
