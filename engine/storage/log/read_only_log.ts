@@ -282,8 +282,22 @@ export class ReadOnlyLog {
 
   #list(): boolean {
     const bases = this.#listBases();
-    if (bases !== null) this.#follow(bases);
-    return bases !== null;
+    if (bases === null) return false;
+    // The owner removes the segments that a swap file replaces one by one, and may have been killed in between.
+    const swaps = Array.from(this.#swapped, (base) => ({ base, end: this.#endOfSwap(base) }));
+    this.#follow(bases.filter((each) => !swaps.some(({ base, end }) => each > base && each < end)));
+    return true;
+  }
+
+  #endOfSwap(base: Offset): number {
+    const files = new SegmentFiles(this.disk, this.dir, base, SWAP_SUFFIX);
+    const segment = new ForeignSegment(files, this.#scanner, this.#indexes);
+    try {
+      this.#extendTail(segment);
+      return segment.readableEnd;
+    } finally {
+      segment.close();
+    }
   }
 
   /** Segments may have been rolled, deleted, or replaced under the same name. */

@@ -12,7 +12,7 @@ import {
 } from "./check_metadata.ts";
 import { checkPartitionFiles, firstDifference } from "./check_partition.ts";
 import type { PartitionExtent } from "./check_partition.ts";
-import { CheckReport } from "./check_report.ts";
+import { BECAME_SHORTER, CheckReport } from "./check_report.ts";
 import type { CheckProgress, Problem } from "./check_report.ts";
 import { isUnwritten } from "./unwritten.ts";
 import {
@@ -55,6 +55,7 @@ import { RUN_NOTE_FILE } from "../../storage/directory/run_note.ts";
 import { SCRUB_NOTE_FILE } from "../../storage/segment/scrub_note.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
 import { DAMAGE_NOTE_FILE } from "../../storage/log/damage_note.ts";
+import { unlessGone } from "../../storage/journal/stored_journal.ts";
 
 export interface CheckOptions {
   readonly codecs: Codecs;
@@ -130,10 +131,10 @@ class DirectoryChecker {
     };
     const directories = entries.filter((entry) => entry.isDirectory).map((entry) => entry.name);
     for (const name of directories) {
-      if (isChecked(name)) this.#report.bytesTotal += this.#logBytes(`${this.#dir}/${name}`);
+      if (isChecked(name)) this.#report.bytesTotal += unlessGone(() => this.#logBytes(`${this.#dir}/${name}`)) ?? 0;
     }
     for (const { name, isDirectory } of entries) {
-      if (isDirectory) this.#checkSubdirectory(name, checkpoints);
+      if (isDirectory) this.#checkBesideOwner(name, checkpoints);
       else this.#checkRootFile(name);
     }
     this.#compareCheckpoints(checkpoints);
@@ -216,6 +217,20 @@ class DirectoryChecker {
   #snapshotCheck(path: string, epoch: number) {
     const tools = { native: scans(), codecs: this.#options.codecs };
     return { disk: this.#disk, path, epoch, tools, report: this.#report };
+  }
+
+  /** A running owner may delete the directory, or trim one of its segments, during the check. */
+  #checkBesideOwner(name: string, checkpoints: Checkpoints, attempts = 3): void {
+    const { problems } = this.#report;
+    const [known, isGone] = [problems.length, () => !this.#disk.exists(`${this.#dir}/${name}`)];
+    try {
+      this.#checkSubdirectory(name, checkpoints);
+    } catch (error) {
+      if (!isGone()) throw error;
+    }
+    const mayRepeat = attempts > 1 && problems.slice(known).some(({ message }) => message === BECAME_SHORTER);
+    if (mayRepeat || isGone()) problems.length = known;
+    if (mayRepeat) this.#checkBesideOwner(name, checkpoints, attempts - 1);
   }
 
   #checkSubdirectory(name: string, checkpoints: Checkpoints): void {

@@ -14,6 +14,7 @@ import {
 import type { Scans } from "../../io/scans.ts";
 import { legacyContentReason, legacyFrameReason, mayBeLegacy } from "./check_legacy.ts";
 import { FileWindow } from "./check_window.ts";
+import { BECAME_SHORTER } from "./check_report.ts";
 
 /** A batch in a window of its file: `bytes[start, end)` is where it lies now. */
 export interface CheckedBatch {
@@ -81,7 +82,7 @@ export function frameReason(
 ): string | null {
   const left = to - position;
   if (left < LEGACY_BYTES_MIN) return `${left} bytes are too few for a batch`;
-  if (!window.load(position, Math.min(left, batch.BATCH_HEADER_BYTES))) return "the file became shorter";
+  if (!window.load(position, Math.min(left, batch.BATCH_HEADER_BYTES))) return BECAME_SHORTER;
   const magic = batch.magicOf(window.bytes, window.at);
   if (magic < batch.MAGIC_V2) return legacyFrameReason(window, position, to);
   if (left < batch.BATCH_HEADER_BYTES) return `${left} bytes are too few for a batch`;
@@ -89,7 +90,7 @@ export function frameReason(
   const size = batch.batchBytesOf(window.bytes, window.at);
   if (size < batch.BATCH_HEADER_BYTES) return `a batch cannot have ${size} bytes`;
   if (size > left) return `a batch of ${size} bytes does not fit into the ${left} that are left`;
-  if (!window.load(position, size)) return "the file became shorter";
+  if (!window.load(position, size)) return BECAME_SHORTER;
   const start = window.at;
   const crc = native.crc32c(window.bytes, start + batch.ATTRIBUTES_AT, start + size);
   return crc === batch.crcOf(window.bytes, start) ? null : "CRC-32C of the batch does not match";

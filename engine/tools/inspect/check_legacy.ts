@@ -16,6 +16,7 @@ import type { LegacyRecord } from "../../io/codecs/legacy_message.ts";
 import { BATCH_HEADER_BYTES, CODEC_MASK, baseOffsetOf } from "../../core/model/record_batch.ts";
 import { RecordsError } from "../../core/model/records.ts";
 import type { FileWindow } from "./check_window.ts";
+import { BECAME_SHORTER } from "./check_report.ts";
 
 /** Exceeds any realistic message size. Used only to filter candidates when scanning past corruption. */
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
@@ -26,7 +27,7 @@ export function legacyFrameReason(window: FileWindow, position: number, to: numb
   const size = legacyBytesOf(window.bytes, window.at, window.at + Math.min(left, LEGACY_BYTES_MIN));
   if (size === 0) return "no batch, and no message of an earlier format";
   if (size > left) return `a message of ${size} bytes does not fit into the ${left} that are left`;
-  if (!window.load(position, size)) return "the file became shorter";
+  if (!window.load(position, size)) return BECAME_SHORTER;
   const isWhole = isLegacyMessage(window.bytes, window.at, window.at + size);
   return isWhole ? null : "CRC-32 of the message does not match";
 }

@@ -9,6 +9,9 @@ export interface Problem {
   readonly message: string;
 }
 
+/** The owner trims a segment when it rolls or closes it, so this is a reason to read the partition again. */
+export const BECAME_SHORTER = "the file became shorter";
+
 /** How far a check has come, in bytes of record data. */
 export interface CheckProgress {
   readonly path: string;

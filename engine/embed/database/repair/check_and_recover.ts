@@ -3,7 +3,7 @@ import type { Disk } from "../../../io/disk.ts";
 import { prepareRuntime } from "../../../io/runtime/prepare.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
-import { JOURNAL_DIRECTORY } from "../../../storage/log/directory_names.ts";
+import { JOURNAL_DIRECTORY, LOCK_FILE, RESTORING_DIRECTORY } from "../../../storage/log/directory_names.ts";
 import { describeDamage } from "../../../storage/log/verdict.ts";
 import { createLogEnvironment } from "../../../storage/segment/log_environment.ts";
 import { directoryProblems, findMetadataDir } from "../../../tools/salvage/directory_problems.ts";
@@ -14,6 +14,7 @@ import { systemMachine } from "../../machine.ts";
 import { requireKnown } from "../../options.ts";
 import { progressOf, requireDirectory, requireFlag } from "../arguments.ts";
 import type { DamagedPartition, DatabaseProblem, ProgressOption, RecoverOptions } from "./api.ts";
+import { isOpenInThisProcess } from "../../../io/system/descriptor_targets.ts";
 
 export function check(given: string, options: ProgressOption): DatabaseProblem[] {
   requireDirectory(given, 'checkDatabase("./data")');
@@ -37,6 +38,9 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
   const [dir, { acceptLoss = false }] = [existing(disk, given), options];
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {
     throw new DataDirectoryError("FOREIGN", `${dir} is not a data directory: it has no ${META_PROPERTIES_FILE}`);
+  }
+  if (isOpenInThisProcess(`${dir}/${LOCK_FILE}`)) {
+    throw new DataDirectoryError("LOCKED", `${dir} is open in this process: close the database first`);
   }
   const image = acceptLoss ? imageIn(disk, [dir]) : null;
   if (acceptLoss && image === null) {
@@ -64,5 +68,8 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
 
 function existing(disk: Disk, given: string): string {
   if (!disk.isDirectory(given)) throw new UsageError(`${given}: there is no such directory`);
+  if (disk.isDirectory(`${given}/${RESTORING_DIRECTORY}`)) {
+    throw new DataDirectoryError("DAMAGED", `${given} is only partly restored: call restoreDatabase again`);
+  }
   return disk.realPath(given);
 }

@@ -231,3 +231,21 @@ test("a refresh ends if the owner trims the segment after its size was read", as
   file.read = (...given) => (expect(++reads).toBeLessThan(9), read(...given));
   expect([topic.endOffset(), reads]).toEqual([1, 1]);
 });
+
+test("a reader ignores the segments that an interrupted swap has yet to remove", async () => {
+  const [dir, before] = [newFolder(), newFolder()];
+  const segment = (root: string, base: number) => join(root, `t-0/${String(base).padStart(20, "0")}.log`);
+  {
+    await using db = await open(dir);
+    const topic = await db.topic("t", { config: COMPACTED });
+    await topic.append({ key: "a", value: 0 });
+    await topic.cleanUp();
+    for (const value of [1, 2]) await topic.append({ key: "a", value });
+    cpSync(dir, before, { recursive: true });
+    await topic.cleanUp();
+  }
+  renameSync(segment(dir, 0), `${segment(dir, 0)}.swap`);
+  cpSync(segment(before, 1), segment(dir, 1));
+  await using reader = await readOnly(dir);
+  expect(await valuesOf((await reader.topic("t")).read())).toEqual([2]);
+});

@@ -42,6 +42,7 @@ test("recovery refuses an open database, and replays the journal of a killed one
   const dir = newFolder();
   await using db = await openDatabase(dir);
   const [one, other] = [await db.topic("t"), await db.topic("other")];
+  await expect(recoverDatabase(dir)).rejects.toThrow("close the database first");
   await db.atomic().append(one, { value: 1 }).append(other, { value: 2 }).commit();
   expect(await codeOf(recoverDatabase(dir, { acceptLoss: true }))).toBe("LOCKED");
   const killed = copyOf(dir);
@@ -74,4 +75,24 @@ test("a restore takes the newest backup, a given one, or a time, and overwrites 
   ];
   for (const mistake of mistakes) expect(await codeOf(mistake())).toBe("USAGE");
   expect(existsSync(absent)).toBe(false);
+});
+
+test("a check passes over a partition that its owner deletes meanwhile", async () => {
+  const dir = await filled();
+  {
+    await using db = await open(dir);
+    await (await db.topic("u")).append({ value: 1 });
+  }
+  const later = copyOf(dir);
+  {
+    await using db = await open(later);
+    await db.deleteTopic("u");
+  }
+  const onProgress = () => {
+    rmSync(join(dir, "u-0"), { recursive: true, force: true });
+    for (const name of ["recovery-point", "replication"]) {
+      writeFileSync(join(dir, `${name}-offset-checkpoint`), readFileSync(join(later, `${name}-offset-checkpoint`)));
+    }
+  };
+  expect((await checkDatabase(dir, { onProgress })).filter(({ severity }) => severity === "error")).toEqual([]);
 });
