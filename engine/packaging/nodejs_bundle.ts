@@ -1,12 +1,14 @@
 /**
  * Bundles the engine for Node.js and Deno, which reject TypeScript in node_modules. One CommonJS file serves `import`,
- * `require` and jest. Each file in a `bun` folder is replaced by its counterpart in `nodejs`.
+ * `require` and jest. Each file in a `bun` folder is replaced by its counterpart in `nodejs`. Bun gets a bundle too,
+ * because it starts faster from one.
  */
 import { renameSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { prebuiltName } from "../../native/shim_build.ts";
 import { stampBuild } from "../embed/build_stamp.cjs";
+import { BUN_BUNDLE } from "../embed/bun_bundle.ts";
 import { recordCommit } from "../io/system/commit.ts";
 import { FILES } from "../tools/ui/browser_sources.mjs";
 import { buildScript } from "../tools/ui/page_script.ts";
@@ -62,11 +64,29 @@ export async function bundleForNodejs({ entry, outFile, plugins = [] }: BundleOp
       "process.nextTick": "runtimeNextTick",
       ...Object.fromEntries(LATE_GLOBALS.map((name) => [name, `hostGlobal.${name}`])),
     },
-    plugins: [...plugins, builtWebUi(await buildScript()), twins(dirname(outFile))],
+    plugins: [...plugins, builtWebUi(await buildScript()), TWINS, relativePaths(dirname(outFile))],
   });
   const temporary = `${outFile}.${process.pid}`;
   await Bun.write(temporary, outputs[0]);
   renameSync(temporary, outFile);
+}
+
+/** The transfer thread starts from its source, which Bun can run. */
+async function bundleForBun(entry: string, outdir: string): Promise<void> {
+  const thread = `require("node:path").join(__dirname, ${JSON.stringify(relative(outdir, TRANSFER_ENTRY))})`;
+  await Bun.build({
+    entrypoints: [entry],
+    root: ROOT,
+    outdir,
+    naming: BUN_BUNDLE,
+    target: "bun",
+    format: "cjs",
+    packages: "external",
+    // Parsing takes most of a start. Another version of Bun falls back to the text beside the bytecode.
+    bytecode: true,
+    banner: `"use strict"; const dirOfBundle = __dirname, pathOfThread = ${thread};`,
+    plugins: [builtWebUi(await buildScript()), relativePaths(outdir)],
+  });
 }
 
 /** Only Bun can bundle the web UI's script, so the bundle has the result instead of the sources. */
@@ -86,14 +106,20 @@ function builtWebUi(script: string): BunPlugin {
   };
 }
 
-function twins(outFolder: string): BunPlugin {
+const TWINS: BunPlugin = {
+  name: "twins",
+  setup(building) {
+    building.onResolve({ filter: /^\.\.?\/(.*\/)?bun\/\w+\.ts$/ }, ({ importer, path }) => ({
+      path: join(dirname(importer), path.replace(/\bbun\/(?=\w+\.ts$)/, "nodejs/")),
+    }));
+  },
+};
+
+/** Source paths become relative to the bundle, so they resolve wherever the package is installed. */
+function relativePaths(outFolder: string): BunPlugin {
   return {
-    name: "twins",
+    name: "relative paths",
     setup(building) {
-      building.onResolve({ filter: /^\.\.?\/(.*\/)?bun\/\w+\.ts$/ }, ({ importer, path }) => ({
-        path: join(dirname(importer), path.replace(/\bbun\/(?=\w+\.ts$)/, "nodejs/")),
-      }));
-      // Source paths become relative to the bundle, so they resolve wherever the package is installed.
       building.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         const place = (target: string) =>
           `require("node:path").join(dirOfBundle, ${JSON.stringify(relative(outFolder, target))})`;
@@ -111,6 +137,7 @@ if (import.meta.main) {
   await stampBuild(async () => {
     await bundleForNodejs({ entry: TRANSFER_ENTRY, outFile: join(ROOT, "prebuilt", THREAD_FILE) });
     await bundleForNodejs({ entry, outFile: join(ROOT, "prebuilt/engine.cjs") });
+    await bundleForBun(entry, join(ROOT, "prebuilt"));
   });
   recordCommit();
 }

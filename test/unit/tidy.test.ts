@@ -57,8 +57,8 @@ const ENTRIES = [
   "engine/cluster/tier/transfer/transfer_main.ts",
   "engine/embed/testing/bundle_entry.ts",
   "native/prebuild.mjs",
-  "engine/embed/entry.ts",
-  "engine/embed/testing/entry.ts",
+  "engine/embed/bun.ts",
+  "engine/embed/testing/bun.ts",
 ];
 
 /** Token, where it may stand, and what to write instead. */

@@ -67,6 +67,14 @@ async function serve(runtime: Runtime, dir: string, env: Environment = {}) {
 const lines = (writers: readonly string[]) =>
   writers.flatMap((writer) => CODECS.map((codec) => `${writer} ${codec} true\n`)).join("");
 
+test("Bun loads the library and the test kit from one bundle", async () => {
+  const text = 'import "millrace"; import "millrace/testing"; console.log(Object.keys(require.cache).join());';
+  writeFileSync(join(cwd, "loaded.ts"), text);
+  const { stdout } = await program(BUN, ["loaded.ts"]);
+  expect(stdout).toContain("prebuilt/bun-linux-");
+  expect(stdout).not.toContain("engine/storage/");
+});
+
 test.each([NODE_22, NODE_24])("a program written for 651d1347 runs on $name", async (runtime) => {
   const [promises, outdir] = [join(ROOT, "test/system/promises"), join(cwd, "promises")];
   await Bun.build({
