@@ -16,6 +16,8 @@ export class StoredPosition implements TopicPosition {
   readonly name: string;
   readonly topic: TopicPartitions;
   readonly state: PositionState;
+  /** By partition: the latest consecutive offsets that a read has found to be records, with `to` excluded. */
+  readonly #knownRecords = new Map<number, { readonly from: number; readonly to: number }>();
 
   static async load(topic: TopicPartitions, name: string): Promise<StoredPosition> {
     const { coordinators, store } = topic.session.owner;
@@ -51,6 +53,12 @@ export class StoredPosition implements TopicPosition {
     });
   }
 
+  /** Spares most saves their search for markers. */
+  noteChunk(partition: number, records: readonly { readonly offset: number }[]): void {
+    const [from, to] = [records[0]!.offset, records.at(-1)!.offset + 1];
+    if (to - from === records.length) this.#knownRecords.set(partition, { from, to });
+  }
+
   /** Empty if there are no records. */
   plan(processed: RecordAddress | readonly RecordAddress[], isAtomic: boolean): PositionSave[] {
     const [firsts, offsets] = [new Map<number, number>(), new Map<number, number>()];
@@ -70,7 +78,9 @@ export class StoredPosition implements TopicPosition {
 
   /** A position on a marker would look as if it had missed a record once the marker is deleted. */
   #nextRecord(target: OpenPartition, offset: number): number {
-    const { lastStableOffset, log } = owned(target).partition;
+    const { index, lastStableOffset, log } = owned(target).partition;
+    const known = this.#knownRecords.get(index);
+    if (known !== undefined && offset >= known.from && offset < known.to) return offset;
     try {
       return skipToRecord(log, this.topic.session.owner.store.environment.scanner, offset as Offset, lastStableOffset);
     } catch (error) {

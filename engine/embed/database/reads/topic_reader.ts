@@ -110,6 +110,7 @@ export class TopicReader {
     try {
       for await (const { partition: index, records } of chunks) {
         let at = 0;
+        if (from instanceof StoredPosition && records.length > 0) from.noteChunk(index, records);
         const next = (): AnyRecord | null => {
           if (at === records.length || this.#left === 0 || this.#mustEnd()) return null;
           this.#left--;
