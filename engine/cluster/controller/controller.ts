@@ -144,7 +144,7 @@ export class Controller {
   constructor(options: ControllerOptions) {
     this.#options = options;
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
-    this.#sick = new SickBrokers(options.missesObserver);
+    this.#sick = new SickBrokers((brokerId) => this.#isCutFrom(brokerId));
     this.#inheritedOffset = options.metadata.latest.position.offset;
     this.#logs = new LogReports(this.#sessions, options.settings.sessionMs);
     this.#clocks = new ClockReports(options.clock, options.ownBrokerId ?? null);
@@ -485,6 +485,13 @@ export class Controller {
     const records = planSickHandOvers(this.#view(), this.#health);
     this.#handedOverIn = records.length === 0 ? metadata.latest : null;
     if (records.length > 0) this.#logFailure(this.#append(records));
+  }
+
+  /** Heartbeats are too rare to be missed this soon, but one that arrives shows that the link works. */
+  #isCutFrom(brokerId: number): boolean {
+    const { clock, missesObserver } = this.#options;
+    const sinceMs = (clock.monotonicMs() - SILENCE_MS) as MonotonicMs;
+    return !this.#sessions.wasHeardSince(brokerId, sinceMs) && missesObserver?.(brokerId) === true;
   }
 
   /** As in `declareDead`, the last ISR member of a partition keeps it until its session expires. */

@@ -57,11 +57,11 @@ export class SickBrokers {
   /** Verdicts that had to make room for a later one. */
   readonly #displaced = new Map<number, Verdict>();
   readonly #delays = new Map<number, { readonly delayMs: number; readonly atMs: number }>();
-  readonly #missesObserver: (brokerId: number) => boolean;
+  readonly #isCutFrom: (brokerId: number) => boolean;
   #registered: ReadonlyMap<number, BrokerImage> | null = null;
 
-  constructor(missesObserver: (brokerId: number) => boolean = () => false) {
-    this.#missesObserver = missesObserver;
+  constructor(isCutFrom: (brokerId: number) => boolean = () => false) {
+    this.#isCutFrom = isCutFrom;
   }
 
   get verdicts(): SickBroker[] {
@@ -178,7 +178,7 @@ export class SickBrokers {
   /** A broker that is cut from the controller's machine has one accuser, and only a voter can call an election. */
   #confirmations(accusations: readonly Accusation[]): Accusation[] {
     const silences = accusations.filter(({ symptom }) => symptom === Symptom.SILENT);
-    const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#missesObserver);
+    const missedIds = [...new Set(silences.map(({ brokerId }) => brokerId))].filter(this.#isCutFrom);
     return missedIds.map((brokerId) => ({ accuserId: CONTROLLER, brokerId, symptom: Symptom.SILENT }));
   }
 
