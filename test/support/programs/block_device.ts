@@ -75,7 +75,11 @@ export class LoopFileSystem {
   /** With all that had reached the device. Nothing may run on it. */
   mend(): void {
     unmount(this.mountPoint);
-    mustRunNow("mount", "-o", "loop", join(this.#root, "image"), this.mountPoint);
+    // Another check's mount namespace can keep the dead file system alive, and the same image would get it again.
+    const image = join(this.#root, "image");
+    mustRunNow("cp", "--sparse=always", image, `${image}.copy`);
+    mustRunNow("mv", `${image}.copy`, image);
+    mustRunNow("mount", "-o", "loop", image, this.mountPoint);
   }
 
   remove(): void {
