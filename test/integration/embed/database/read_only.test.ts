@@ -2,11 +2,11 @@ import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { Kafka, logLevel } from "kafkajs";
 import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
 import { TopicHandle } from "../../../../engine/embed/database/topic.ts";
 import { until } from "../../../support/programs/until.ts";
 import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+import { producerAt } from "../../../support/testing/clients.ts";
 
 afterAll(removeFolders);
 
@@ -22,13 +22,11 @@ test("a reader sees neither open nor aborted transactions, live or from the owne
   const followed = [valuesOf(topic.follow({ limit: 2 })), valuesOf(topic.follow({ key: "a", limit: 2 }))];
   {
     await using broker = await startBroker({ dir, port: 0 });
-    const kafka = new Kafka({
-      brokers: [`127.0.0.1:${broker.port}`],
-      logLevel: logLevel.NOTHING,
-      retry: { initialRetryTime: 10 },
+    const producer = await producerAt([`127.0.0.1:${broker.port}`], {
+      transactionalId: "other",
+      idempotent: true,
+      maxInFlightRequests: 1,
     });
-    const producer = kafka.producer({ transactionalId: "other", idempotent: true, maxInFlightRequests: 1 });
-    await producer.connect();
     for (const end of ["abort", "commit"] as const) {
       const transaction = await producer.transaction();
       await transaction.send({ topic: "t", messages: [{ key: "a", value: `"${end}"` }] });
@@ -195,13 +193,11 @@ test("a reader follows compaction at once, also past an abort marker that is gon
   await using reader = await readOnly(dir);
   const read = await reader.topic("t");
   await using broker = await startBroker({ dir, port: 0 });
-  const kafka = new Kafka({
-    brokers: [`127.0.0.1:${broker.port}`],
-    logLevel: logLevel.NOTHING,
-    retry: { initialRetryTime: 10 },
+  const producer = await producerAt([`127.0.0.1:${broker.port}`], {
+    transactionalId: "other",
+    idempotent: true,
+    maxInFlightRequests: 1,
   });
-  const producer = kafka.producer({ transactionalId: "other", idempotent: true, maxInFlightRequests: 1 });
-  await producer.connect();
   for (const end of ["abort", "commit"] as const) {
     const transaction = await producer.transaction();
     await transaction.send({ topic: "t", messages: [{ key: "a", value: `"${end}"` }] });

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Kafka, logLevel } from "kafkajs";
 import { ConflictError, openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
 import { until } from "../../../support/programs/until.ts";
 import { COMPACTED, codeOf, copyOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
+import { producerAt } from "../../../support/testing/clients.ts";
 
 afterAll(removeFolders);
 
@@ -168,13 +168,11 @@ test("a Kafka client's transaction counts only once it commits", async () => {
   await using broker = await startBroker({ dir, port: 0 });
   const topic = await db.topic("t");
   await topic.append({ key: "a", value: 0 });
-  const kafka = new Kafka({
-    brokers: [`127.0.0.1:${broker.port}`],
-    logLevel: logLevel.NOTHING,
-    retry: { initialRetryTime: 10 },
+  const producer = await producerAt([`127.0.0.1:${broker.port}`], {
+    transactionalId: "other",
+    idempotent: true,
+    maxInFlightRequests: 1,
   });
-  const producer = kafka.producer({ transactionalId: "other", idempotent: true, maxInFlightRequests: 1 });
-  await producer.connect();
   try {
     for (const [end, expected] of [
       ["abort", "nothing"],
