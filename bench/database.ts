@@ -1,17 +1,17 @@
 /**
- * Compares `openDatabase` with node:sqlite in WAL mode, both on Node.js 24. The source of
+ * Compares `openDatabase` with bun:sqlite in WAL mode, or with `--node` with node:sqlite on Node.js 24. The source of
  * docs/performance/embedded.md, "The database API".
  *
- *   bun bench/database.ts [--rounds 5] [--only PATTERN] [--project FOLDER] [--json]
+ *   bun bench/database.ts [--rounds 5] [--only PATTERN] [--node] [--project FOLDER] [--json]
  *
- * `--project` names a folder that has the package installed; by default this checkout is packed and installed.
+ * `--project` names a folder that has the package installed; by default it gets this checkout's library-only one.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { median } from "../engine/tools/bench/statistics.ts";
 import { shortNumber } from "../engine/tools/shell/units.ts";
 import { run } from "../test/support/programs/process.ts";
-import { NODE_24, installProject, installRuntimes, pack } from "../test/support/runtimes/runtimes.ts";
+import { BUN, NODE_24, installLibrary, installRuntimes } from "../test/support/runtimes/runtimes.ts";
 import { newDir, removeDir } from "./load/targets.ts";
 import { inRounds, ratioOf } from "./pairs.ts";
 import { markdownTable } from "./release/markdown.ts";
@@ -28,37 +28,54 @@ const ROWS: readonly { title: string; steps: readonly string[]; sides?: readonly
   { title: "The same after a compaction, lookups/s", steps: ["fill", "compacted"] },
   { title: "The same without the page cache, us of CPU", steps: ["fill", "uncached"] },
   { title: "The same without the page cache after a compaction, us of CPU", steps: ["fill", "compacted", "uncached"] },
-  { title: "100 keys by prefix among a million, listings/s", steps: ["fill", "list"] },
+  { title: "100 keys by prefix among a million, us of CPU", steps: ["fill", "keys"] },
+  { title: "100 keys with their values, us of CPU", steps: ["fill", "entries"] },
+  { title: "100 keys with their values, written in no order, us of CPU", steps: ["fill-scattered", "entries"] },
+  { title: "Outbox: store, read, save the position and delete, rounds/s", steps: ["outbox"] },
+  { title: "Outbox without a position, rounds/s", steps: ["outbox-short"] },
   { title: "Projection: 100 records to 100 results and the position, records/s", steps: ["project-each"] },
   { title: "Projection: 100 records to one result and the position, records/s", steps: ["project-one"] },
   { title: "Projection to one result after a warm-up of 5,000 commits, records/s", steps: ["project-one-warm"] },
+  { title: "Process start to the first lookup among 200,000 keys, ms", steps: ["fill-small", "start", "start"] },
   { title: "Reopen with a million keys until the first lookup, ms", steps: ["fill", "reopen"] },
   { title: "Reopen after kill -9, ms", steps: ["fill-and-die", "reopen"] },
   ...[
     { title: "First ten events of a key: CPU with a million over CPU with 1,000", steps: ["first-page"] },
     { title: "Last ten events of a key: the same ratio", steps: ["last-page"] },
     { title: "An append beside 1,000 idle followers of other keys: CPU over CPU alone", steps: ["followers"] },
+    { title: "Disk at rest after overwrites of 1,000 keys, MiB", steps: ["disk-few"], roundsMax: 1 },
+    { title: "Disk at rest: 500,000 keys, MiB", steps: ["disk-many"], roundsMax: 1 },
+    {
+      title: "Disk at rest: 1,000 keys and an atomic write for each record, MiB",
+      steps: ["disk-few-atomic"],
+      roundsMax: 1,
+    },
+    {
+      title: "Disk at rest: 500,000 keys and an atomic write for each record, MiB",
+      steps: ["disk-many-atomic"],
+      roundsMax: 1,
+    },
     { title: "Peak memory with ten million keys: first index, MiB", steps: ["import", "memory"], roundsMax: 1 },
     { title: "Peak memory with ten million keys: open, MiB", steps: ["import", "memory", "memory"], roundsMax: 1 },
   ].map((row) => ({ ...row, sides: ["millrace"] })),
 ];
 
 const text = { type: "string" } as const;
+const flag = { type: "boolean" } as const;
 const { values } = parseArgs({
-  options: { rounds: { ...text, default: "5" }, only: text, project: text, json: { type: "boolean" } },
+  options: { rounds: { ...text, default: "5" }, only: text, project: text, node: flag, json: flag },
 });
 const rounds = Number(values.rounds);
 if (!Number.isInteger(rounds) || rounds < 1) throw new Error(`--rounds ${values.rounds}: give a whole number above 0`);
+const runtime = values.node === true ? NODE_24 : BUN;
 const cwd = values.project ?? newDir(null, "project");
 
 async function measure(side: string, steps: readonly string[]): Promise<number> {
   const dir = newDir(null, "data");
   let figure = NaN;
   for (const step of steps) {
-    const { stderr, stdout } = await run([...NODE_24.command, "database.mjs", side, step, dir], {
-      cwd,
-      timeoutMs: 600_000,
-    });
+    const words = step === "start" ? ["first_get.mjs", side, dir] : ["child.mjs", side, step, dir];
+    const { stderr, stdout } = await run([...runtime.command, ...words], { cwd, timeoutMs: 600_000 });
     figure = parseFloat(stdout);
     if (Number.isNaN(figure)) throw new Error(`${side} ${step}: ${stderr}`);
   }
@@ -66,10 +83,10 @@ async function measure(side: string, steps: readonly string[]): Promise<number> 
   return figure;
 }
 
-await installRuntimes();
-if (values.project === undefined) await installProject(cwd, await pack(cwd));
-const entrypoints = [join(import.meta.dir, "database/child.ts")];
-await Bun.build({ entrypoints, outdir: cwd, naming: "database.mjs", target: "node", packages: "external" });
+if (runtime !== BUN) await installRuntimes();
+if (values.project === undefined) await installLibrary(cwd);
+const entrypoints = ["child.ts", "first_get.ts"].map((name) => join(import.meta.dir, "database", name));
+await Bun.build({ entrypoints, outdir: cwd, naming: "[name].mjs", target: "node", packages: "external" });
 const report = [];
 for (const { roundsMax = rounds, sides = SIDES, steps, title } of ROWS.filter((row) =>
   new RegExp(values.only ?? "", "i").test(row.title),

@@ -1,10 +1,18 @@
-/** The steps of bench/database.ts that compare Millrace with itself at two sizes, or measure its memory. */
+/** The steps of bench/database.ts that compare Millrace with itself at two sizes, or measure its memory and disk use. */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { openDatabase } from "millrace";
 import type { Topic, TopicReadOptions } from "millrace";
 import { median } from "../../engine/tools/bench/statistics.ts";
+import { keyOf } from "./sides.ts";
 
 const MANY_KEYS = 10_000_000;
 const PAIRS = 7;
+/** The first makes the cleaner run, and the others leave it more and more to tolerate. */
+const BURSTS = [2_000_000, 20_000, 300_000, 60_000];
+/** The cleaner starts 30 s after the open, and then looks every 15 s. */
+const REST_MS = 40_000;
 
 /** A permutation, so that keys arrive in no order. */
 const scatteredKey = (n: number): string => `user-${(n * 7_654_321) % MANY_KEYS}`;
@@ -21,9 +29,9 @@ async function cpuRatio(one: () => unknown, other: () => unknown): Promise<numbe
   return median(await Array.fromAsync({ length: PAIRS }, pair));
 }
 
-async function fill(topic: Topic<unknown>, count: number, keyOf: (n: number) => string): Promise<number> {
+async function fill(topic: Topic<unknown>, count: number, keyAt: (n: number) => string): Promise<number> {
   for (let from = 0; from < count; from += 1_000) {
-    await topic.append(Array.from({ length: 1_000 }, (_, at) => ({ key: keyOf(from + at), value: at })));
+    await topic.append(Array.from({ length: 1_000 }, (_, at) => ({ key: keyAt(from + at), value: at })));
   }
   return count;
 }
@@ -43,6 +51,44 @@ function step(
   };
 }
 
+function bytesOnDisk(dir: string): number {
+  const names = readdirSync(dir, { recursive: true, encoding: "utf8" });
+  return names.reduce(
+    (sum, name) => sum + 512 * (statSync(join(dir, name), { throwIfNoEntry: false })?.blocks ?? 0),
+    0,
+  );
+}
+
+/** The MiB that a whole directory takes at most, at rest after each burst of overwrites. It never calls `cleanUp`. */
+function diskAfterOverwrites(keyCount: number, recordsPerWrite: number): (dir: string) => Promise<number> {
+  return async (dir) => {
+    await using db = await openDatabase(dir);
+    const options = { values: "text", config: { "cleanup.policy": "compact" } } as const;
+    const topic = await db.topic("sessions", options);
+    const other = await db.topic("counter", options);
+    let written = 0;
+    const record = () => ({ key: keyOf(written++ % keyCount), value: "v".repeat(100) });
+    const write = (): Promise<unknown> =>
+      recordsPerWrite > 1
+        ? topic.append(Array.from({ length: recordsPerWrite }, record))
+        : db
+            .atomic()
+            .append(topic, record())
+            .append(other, { key: "writes", value: String(written) })
+            .commit();
+    let most = 0;
+    for (const burst of BURSTS) {
+      for (const end = written + burst; written < end;) {
+        await Promise.all(Array.from({ length: 1_000 / recordsPerWrite }, write));
+        await topic.get(keyOf(0));
+      }
+      await sleep(REST_MS);
+      most = Math.max(most, bytesOnDisk(dir));
+    }
+    return most / 2 ** 20;
+  };
+}
+
 export const SCALING: Readonly<Record<string, (dir: string) => Promise<number>>> = {
   "first-page": step((topic) => pageRatio(topic, { limit: 10 })),
   "last-page": step((topic) => pageRatio(topic, { last: 10 })),
@@ -54,6 +100,10 @@ export const SCALING: Readonly<Record<string, (dir: string) => Promise<number>>>
       () => alone.append(record),
     );
   }),
+  "disk-few": diskAfterOverwrites(1_000, 1_000),
+  "disk-many": diskAfterOverwrites(500_000, 1_000),
+  "disk-few-atomic": diskAfterOverwrites(1_000, 1),
+  "disk-many-atomic": diskAfterOverwrites(500_000, 1),
   import: step((topic) => fill(topic, MANY_KEYS, scatteredKey)),
   memory: step(async (topic) => {
     for (let n = 0; n < MANY_KEYS; n += 100)
