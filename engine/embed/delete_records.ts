@@ -32,6 +32,6 @@ export async function deleteRecords(store: Store, partition: Partition, before: 
       `cannot delete before ${before}: ${topic}-${index} ends at ${highWatermark}`,
     );
   }
-  await store.persistLogStarts();
+  await store.persistLogStart(log);
   return start;
 }

@@ -250,6 +250,11 @@ export class Store implements MetadataAccess {
     return this.#parts.directory.persistLogStarts();
   }
 
+  /** The same for one log, which a program may call after each record that it has processed. */
+  persistLogStart(log: Log): Promise<void> {
+    return this.#parts.directory.persistLogStart(log);
+  }
+
   /** See LogCleaner.compact. */
   compact(log: Log): Promise<boolean> {
     return this.#parts.directory.compact(log);

@@ -230,6 +230,13 @@ export class DirectoryUpkeep {
     await this.#options.checkpoints.persistLogStarts();
   }
 
+  /** The same for one log, at a cost that does not grow with the number of open logs. */
+  persistLogStart(log: Log): Promise<void> {
+    if (this.#options.environment.hasPeers || !log.isOpen) return this.persistLogStarts();
+    this.#noteLogStart(log);
+    return this.#options.checkpoints.overwriteLogStarts();
+  }
+
   /** Takes down all offsets of a log that was closed, for the checkpoints of a clean stop. */
   noteOffsets({ log }: UpkeepEntry): void {
     if (log === null) return;

@@ -420,6 +420,10 @@ export class LogDirectories {
     await Promise.all(this.#working().map((directory) => directory.persistLogStarts()));
   }
 
+  persistLogStart(log: Log): Promise<void> {
+    return this.#homeOf(log.topic, log.partition).persistLogStart(log);
+  }
+
   /** `othersClosed` applies only to the first directory, whose metadata log is closed separately. */
   async close(brokerEpoch = NO_BROKER_EPOCH, othersClosed = true): Promise<boolean> {
     const closed = await Promise.all(

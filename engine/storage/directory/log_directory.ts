@@ -179,6 +179,7 @@ export class LogDirectory {
     this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
     // The last run may have renamed a checkpoint file into place, and then died or failed to fsync that.
     if (this.lastStop === "unclean") this.#disk.syncDirectory(this.dir);
+    if (this.lastStop === "unclean") this.#checkpoints.syncLogStarts();
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
     const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);
@@ -810,6 +811,10 @@ export class LogDirectory {
    */
   persistLogStarts(): Promise<void> {
     return this.#upkeep.persistLogStarts();
+  }
+
+  persistLogStart(log: Log): Promise<void> {
+    return this.#upkeep.persistLogStart(log);
   }
 
   /** Whether the disk failed `close`. A stop that only left logs for the next start to recover is none. */

@@ -1,5 +1,6 @@
 import type { Disk } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
+import { withFile } from "../../io/with_file.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
@@ -14,6 +15,7 @@ import {
   formatOffsetCheckpoint,
   parseOffsetCheckpoint,
 } from "./checkpoint_file.ts";
+import { overwriteSector } from "./overwrite_sector.ts";
 
 /** What the checkpoint files said of one partition at start. */
 export interface CheckpointedOffsets {
@@ -222,15 +224,28 @@ export class DirectoryCheckpoints {
     await this.persistLogStarts();
   }
 
+  /**
+   * As `persistLogStarts`, usually with one fsync, for a node without peers. Its high watermark is the end of its log,
+   * so that checkpoint can wait. Other processes read the file with `readCheckpoint`, because it changes in place.
+   */
+  overwriteLogStarts(): Promise<void> {
+    return this.#persist(this.#logStarts, true);
+  }
+
+  /** A run that was killed may have overwritten the file without an fsync. Throws DiskFault. */
+  syncLogStarts(): void {
+    if (this.#logStarts.content.size > 0) withFile(this.#disk, this.#logStarts.path, (file) => file.syncNow());
+  }
+
   /** What was cleaned is on the device when this resolves. Rejects with the DiskFault. */
   async persistCleaned(): Promise<void> {
     await this.#persist(this.#cleaned);
   }
 
-  async #persist(file: CheckpointFile): Promise<void> {
+  async #persist(file: CheckpointFile, mayOverwrite = false): Promise<void> {
     await file.writing; // it may lack the caller's change
     // Another caller may have begun the next write by now, and this one then waits for that.
-    await this.#writeLater(file);
+    await this.#writeLater(file, mayOverwrite);
     if (file.failure !== null) throw file.failure;
   }
 
@@ -250,6 +265,7 @@ export class DirectoryCheckpoints {
     for (const file of this.#files()) {
       await file.writing;
       if (!file.isStale) continue;
+      file.stored = null;
       this.#disk.replaceFile(file.path, formatOffsetCheckpoint(file.content));
       file.isStale = false;
     }
@@ -270,7 +286,8 @@ export class DirectoryCheckpoints {
     const path = `${this.#dir}/${name}`;
     const bytes = this.#disk.readAll(path);
     const content = new OffsetCheckpoint();
-    const empty = { path, content, mayExist: bytes !== null, isStale: true, writing: null, failure: null };
+    const mayExist = bytes !== null;
+    const empty = { path, content, mayExist, isStale: true, stored: null, writing: null, failure: null };
     if (bytes === null) return empty;
     const parsed = parseOffsetCheckpoint(bytes);
     if (parsed.ok) return { ...empty, content: parsed.value, isStale: false };
@@ -279,20 +296,25 @@ export class DirectoryCheckpoints {
   }
 
   /** One write at a time per file: what changes meanwhile is left to the next tick. */
-  #writeLater(file: CheckpointFile): Promise<void> {
+  #writeLater(file: CheckpointFile, mayOverwrite = false): Promise<void> {
     if (file.writing !== null) return file.writing;
     if (!file.isStale) return Promise.resolve();
     file.isStale = false;
     file.mayExist = true;
-    file.writing = this.#write(file).finally(() => {
+    file.writing = this.#write(file, mayOverwrite).finally(() => {
       file.writing = null;
     });
     return file.writing;
   }
 
-  async #write(file: CheckpointFile): Promise<void> {
+  async #write(file: CheckpointFile, mayOverwrite: boolean): Promise<void> {
+    const { path, stored } = file;
+    const bytes = formatOffsetCheckpoint(file.content);
+    file.stored = null;
     try {
-      await this.#disk.replaceFileLater(file.path, formatOffsetCheckpoint(file.content));
+      const isOverwritten = mayOverwrite && stored !== null && (await overwriteSector(this.#disk, path, stored, bytes));
+      if (!isOverwritten) await this.#disk.replaceFileLater(path, bytes);
+      if (file === this.#logStarts) file.stored = bytes;
       file.failure = null;
     } catch (error) {
       file.isStale = true;
@@ -312,6 +334,8 @@ interface CheckpointFile {
   mayExist: boolean;
   /** The file does not say what `content` says. */
   isStale: boolean;
+  /** The bytes that this run has made durable in the file of the log starts. Null: not known. */
+  stored: Uint8Array | null;
   writing: Promise<void> | null;
   /** Why the last write did not succeed. */
   failure: DiskFault | null;

@@ -1,0 +1,43 @@
+import { DiskFault } from "../../core/model/errors.ts";
+import type { Disk } from "../../io/disk.ts";
+
+/** A device writes a sector completely or not at all. Appends to a segment rely on that too. */
+const SECTOR_BYTES = 512;
+
+/**
+ * Changes a file from `stored` to `next` with one fsync, where replacing it would take a new file, a rename and two.
+ * Resolves to false if that cannot be atomic, or has failed without latching the disk: the caller then replaces it.
+ */
+export async function overwriteSector(
+  disk: Disk,
+  path: string,
+  stored: Uint8Array,
+  next: Uint8Array,
+): Promise<boolean> {
+  const start = changedSector(stored, next);
+  if (start === null) return false;
+  const file = disk.file(path);
+  try {
+    await file.writeSoon([next.subarray(start, start + SECTOR_BYTES)], start);
+    await file.sync();
+    return true;
+  } catch (error) {
+    if (error instanceof DiskFault && disk.fault === null) return false;
+    throw error;
+  } finally {
+    file.close();
+  }
+}
+
+/** Where the one sector begins in which the two differ. Null if their lengths differ, or several sectors. */
+export function changedSector(stored: Uint8Array, next: Uint8Array): number | null {
+  if (stored.length !== next.length) return null;
+  let found: number | null = null;
+  for (let at = 0; at < next.length; at++) {
+    if (stored[at] === next[at]) continue;
+    const start = at - (at % SECTOR_BYTES);
+    if (found !== null && found !== start) return null;
+    found = start;
+  }
+  return found ?? 0;
+}
