@@ -79,6 +79,9 @@ const SETTLING_AT_ONCE = 2;
 
 /** Joint commits come from an embedded database, whose journal should stay as small as SQLite's. */
 const JOINT_FILE_BYTES = 8 << 20;
+/** What each of its files keeps after so many idle periods. A file that has to grow again slows its commits down. */
+const IDLE_FILE_BYTES = 1 << 20;
+const IDLE_LOOKS_TO_SHRINK = 5;
 
 export interface JournalOptions {
   readonly disk: Disk;
@@ -147,6 +150,7 @@ export class Journal implements Syncer {
   #isUsed = false;
   /** A joint commit cannot do without the journal, so its files stay while it is idle. */
   #isKept = false;
+  #idleLooks = 0;
   #isClosed = false;
   #isStopped = false;
   /** Syncs that since then several logs wanted at one time, while there is no journal. */
@@ -452,14 +456,21 @@ export class Journal implements Syncer {
   #look(): void {
     const wasUsed = this.#isUsed;
     this.#isUsed = false;
+    this.#idleLooks = wasUsed ? 0 : this.#idleLooks + 1;
     if (wasUsed || this.#isClosed) return;
     this.retire().then(() => this.#alone(() => (this.#removing = this.#remove()))).catch(ignore);
+  }
+
+  async #shrink(): Promise<void> {
+    if (this.#pair === null || this.#idleLooks < IDLE_LOOKS_TO_SHRINK) return;
+    for (const file of [this.#pair.current, this.#pair.other]) await file.shrinkTo(IDLE_FILE_BYTES);
   }
 
   async #remove(): Promise<void> {
     const { dir, disk } = this.#options;
     const pair = this.#pair;
-    if (this.#isStopped || (this.#isKept && !this.#isClosed)) return;
+    if (this.#isStopped) return;
+    if (this.#isKept && !this.#isClosed) return this.#shrink();
     if (pair !== null) {
       if (!pair.current.isVoid || !pair.other.isVoid) return;
       this.#pair = null;

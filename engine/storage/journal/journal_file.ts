@@ -111,6 +111,13 @@ export class JournalFile {
     this.dirs.clear();
   }
 
+  /** Frees the space of a void file beyond `bytes`. */
+  async shrinkTo(bytes: number): Promise<void> {
+    if (!this.#isVoid || this.#writtenBytes <= bytes) return;
+    this.#writtenBytes = bytes;
+    await this.#file.truncateSoon(bytes);
+  }
+
   async remove(): Promise<void> {
     await this.#file.removeLater();
     await this.#receipts.remove();

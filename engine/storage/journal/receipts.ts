@@ -111,7 +111,8 @@ export class ReceiptWriter {
   }
 
   #write(): void {
-    const [pieces, position] = [this.#pending, this.#position];
+    const pieces = this.#pending;
+    const position = this.#position;
     this.#writing = null;
     if (pieces.length === 0) return;
     this.#pending = [];

@@ -29,6 +29,7 @@ export class IndexBuilder {
   #catchingUp: Promise<void> | null = null;
   #rebuilding: Promise<void> | null = null;
   #rebuilt: IndexState | null = null;
+  /** Lookups start no rebuild until the next compaction, because each would fail on the same batch. */
   #hasRebuildFailed = false;
   /** The log's `settledSwapCount` when the latest build began. A stored state predates all swaps. */
   #builtAfterSwaps = 0;
@@ -62,7 +63,10 @@ export class IndexBuilder {
   /** Rebuilds a state that has entries of records which compaction has since removed or moved. Never rejects. */
   async followCompaction(): Promise<void> {
     await this.#rebuilding;
+    // An earlier run may have closed before its merges.
+    this.#state?.runs.maintain();
     if (this.#state !== null && this.#builtAfterSwaps < this.#partition.log.compaction.settledSwapCount) {
+      this.#hasRebuildFailed = false;
       await this.rebuild();
     }
   }

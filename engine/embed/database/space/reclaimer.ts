@@ -15,9 +15,12 @@ import type { OpenPartition } from "../open_partition.ts";
 /** A database's default for log.segment.delete.delay.ms. Kafka's minute is meant for slow consumers. */
 export const DELETE_DELAY_MS = 1_000;
 
+/** Its default for log.cleaner.min.cleanable.ratio. Kafka's 0.5 lets log and index pass three times the live data. */
+export const CLEANABLE_RATIO = 0.4;
+
 const CHECK_MS = 1_000;
-/** The background leaves this much per partition, because a roll takes several fsyncs. */
-const SLACK_BYTES = 8 << 20;
+/** The background leaves this much per partition, because a roll takes several fsyncs. Its key index comes on top. */
+const SLACK_BYTES = 4 << 20;
 const ACTIVE_SHARE_MAX = 1 / 8;
 
 /**
