@@ -13,6 +13,7 @@ export {
   isMainThread,
   memoryAt,
   unzstdUnbounded,
+  utf8Of,
   xxHash3,
   xxHash32,
 } from "./bun/builtins.ts";

@@ -52,6 +52,10 @@ export function unzstdUnbounded(bytes: Uint8Array): Uint8Array {
 /** node:zlib returns views of buffers that it may share, so the collector frees them. */
 export function freeArray(_bytes: Uint8Array): void {}
 
+export function utf8Of(text: string): Uint8Array {
+  return Buffer.from(text);
+}
+
 export function copyBytes(_c: ShimSymbols, bytes: Uint8Array, start: number, end: number): Uint8Array {
   const copy = new Uint8Array(end - start);
   copy.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start));

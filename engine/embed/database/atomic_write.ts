@@ -26,12 +26,9 @@ export class AtomicBuilder implements AtomicWrite {
     options?: TopicAppendOptions,
   ): this {
     return this.#add(() => {
-      const plan = TopicHandle.planAppend(this.#ownTopic("append", topic), records, options);
-      // The caller may reuse a byte array before the commit encodes it.
-      for (const { input, target } of plan.records) {
-        this.#records.push({ target, input: { ...input, value: input.value && Buffer.from(input.value) } });
-      }
-      this.#conditions.push(...plan.conditions);
+      const plan = TopicHandle.planLaterAppend(this.#ownTopic("append", topic), records, options);
+      for (const placed of plan.records) this.#records.push(placed);
+      for (const condition of plan.conditions) this.#conditions.push(condition);
     });
   }
 

@@ -1,4 +1,5 @@
 import { isBytes } from "../../core/base/is_bytes.ts";
+import { utf8Of } from "../../io/small_arrays.ts";
 
 /** JSON.stringify turns each of these into `{}`. The tag also identifies those of another realm. */
 const OPAQUE: ReadonlySet<string> = new Set([
@@ -19,7 +20,7 @@ export function encodeJson(value: unknown): Uint8Array {
   if (isBytes(value)) throw new TypeError('for a Uint8Array, open the topic with values: "bytes"');
   if (text === "{}") refuseKinds(OPAQUE_ALONE, "", value);
   if (text.includes("{}")) JSON.stringify(value, (name, part: unknown) => (refuseKinds(OPAQUE, name, part), part));
-  return Buffer.from(text);
+  return utf8Of(text);
 }
 
 function refuseKinds(kinds: ReadonlySet<string>, name: string, part: unknown): void {

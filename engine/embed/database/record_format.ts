@@ -3,10 +3,19 @@ import { isBytes } from "../../core/base/is_bytes.ts";
 import { isError } from "../../core/base/is_error.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
+import { utf8Of } from "../../io/small_arrays.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
 import { encodeJson } from "./json_codec.ts";
 
-export type AnyCodec = ValueCodec<unknown>;
+export interface AnyCodec extends ValueCodec<unknown> {
+  /** Decodes a value that has been read as text. */
+  readonly parse?: (text: string) => unknown;
+}
+
+/** Its value is a string only for a codec with `parse`. */
+export interface FetchedRecord extends Omit<StoredRecord, "value"> {
+  readonly value: Uint8Array | string | null;
+}
 
 const NO_HEADERS: TopicRecord<unknown>["headers"] = Object.freeze({});
 const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp"]);
@@ -17,8 +26,8 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 const CODECS: Readonly<Record<string, AnyCodec>> = {
-  json: { encode: encodeJson, decode: (bytes) => JSON.parse(decodeText(bytes)) },
-  text: { encode: (value) => encodeText("the value", value), decode: decodeText },
+  json: { encode: encodeJson, decode: (bytes) => JSON.parse(decodeText(bytes)), parse: (text) => JSON.parse(text) },
+  text: { encode: (value) => encodeText("the value", value), decode: decodeText, parse: (text) => text },
   bytes: { encode: (value) => value as Uint8Array, decode: (bytes) => bytes },
 };
 
@@ -27,6 +36,13 @@ export function codecOf(values: string | AnyCodec = "json"): AnyCodec {
   const codec = values as Partial<AnyCodec> | null;
   if (typeof codec?.encode === "function" && typeof codec.decode === "function") return copying(codec as AnyCodec);
   throw new UsageError('values: give "json", "text", "bytes", or an object with encode and decode');
+}
+
+const COPIED_BYTES = copying(CODECS["bytes"]!);
+
+/** Only "bytes" passes on the caller's own arrays. */
+export function withOwnBytes(codec: AnyCodec): AnyCodec {
+  return codec === CODECS["bytes"] ? COPIED_BYTES : codec;
 }
 
 /** Many serializers return a view of one buffer, which their next call overwrites. */
@@ -43,12 +59,18 @@ function copying(codec: AnyCodec): AnyCodec {
 export function encodeText(what: string, text: unknown): Uint8Array {
   if (typeof text !== "string") throw new UsageError(`${what} must be a string, not ${kindOf(text)}`);
   if (!text.isWellFormed()) throw new UsageError(`${what} has a lone surrogate, which UTF-8 cannot store`);
-  return Buffer.from(text);
+  return utf8Of(text);
 }
 
 /** Throws TypeError. */
 export function decodeText(bytes: Uint8Array): string {
   return strictUtf8.decode(bytes);
+}
+
+/** Null if the bytes may be invalid UTF-8, which only `decodeText` can tell. */
+export function plainTextOf(bytes: Buffer, start: number, end: number): string | null {
+  const text = bytes.toString("utf8", start, end);
+  return text.includes("\ufffd") ? null : text;
 }
 
 export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): RecordInput {
@@ -101,7 +123,7 @@ function isPromise(value: unknown): boolean {
 export function decodeRecord(
   topic: string,
   partition: number,
-  { headers, key, offset, timestamp, value }: StoredRecord,
+  { headers, key, offset, timestamp, value }: FetchedRecord,
   codec: AnyCodec,
   knownKey?: string,
 ): TopicRecord<unknown> {
@@ -109,7 +131,7 @@ export function decodeRecord(
   try {
     const keyText = knownKey ?? (key === null ? null : strictUtf8.decode(key));
     advice = "open the topic with the `values` that it was written with";
-    const decoded = value === null ? null : codec.decode(value);
+    const decoded = value === null ? null : typeof value === "string" ? codec.parse!(value) : codec.decode(value);
     return { topic, partition, offset, timestamp, key: keyText, value: decoded, headers: decodeHeaders(headers) };
   } catch (error) {
     const what = `the record at offset ${offset} of ${topic}-${partition} cannot be decoded`;

@@ -1,40 +1,36 @@
 import { UsageError } from "../../core/model/errors.ts";
-import type { StoredRecord } from "../../core/model/records.ts";
 import { deleteRecords } from "../delete_records.ts";
 import { requireKnown } from "../options.ts";
 import type { OptionTable } from "../options.ts";
 import type {
   CheckOptions,
   KeysOptions,
-  NewRecord,
   PartitionOption,
   RecordAddress,
   TopicAppendOptions,
   TopicRecord,
 } from "./api.ts";
-import { listOf, requireCount } from "./arguments.ts";
+import { requireCount } from "./arguments.ts";
 import { SearchKey } from "./keys/index_part.ts";
 import { owned } from "./owned_partition.ts";
-import type { OwnedPartition } from "./owned_partition.ts";
 import { StoredPosition } from "./position.ts";
 import { listEntries, listKeys } from "./reads/list_keys.ts";
 import type { AnyReadOptions } from "./reads/plan_ranges.ts";
 import { TopicReader } from "./reads/topic_reader.ts";
-import { decodeRecord, encodeRecord, encodeText } from "./record_format.ts";
+import { decodeRecord, encodeText, withOwnBytes } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
 import { cleanUp } from "./space/clean_up.ts";
 import { spendReserveIfFull } from "./space/reserve.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
-import { EndOffsetCondition, LastOffsetCondition } from "./writes/conditions.ts";
+import { LastOffsetCondition } from "./writes/conditions.ts";
 import type { PartitionCondition } from "./writes/conditions.ts";
-import type { AppendPlan, PlacedInput } from "./writes/write.ts";
+import { planAppend } from "./writes/plan_append.ts";
+import type { AnyRecords } from "./writes/plan_append.ts";
+import type { AppendPlan } from "./writes/write.ts";
 import type { SourcePartition } from "./source_partition.ts";
 
-type AnyRecords = NewRecord<unknown> | readonly NewRecord<unknown>[];
-
 const PARTITION_OPTION: OptionTable<PartitionOption> = { partition: null };
-const APPEND_OPTIONS: OptionTable<TopicAppendOptions> = { partition: null, ifLastOffset: null, ifEndOffset: null };
 const NO_OPTIONS = {};
 
 /** Implements `Topic` of api.ts, which documents the methods. */
@@ -53,18 +49,9 @@ export class TopicHandle {
     return topic.#partitions;
   }
 
-  /** Encodes, routes and validates the records of an append. */
-  static planAppend(topic: TopicHandle, records: AnyRecords, options: TopicAppendOptions = NO_OPTIONS): AppendPlan {
-    if (options !== NO_OPTIONS) requireKnown(options, APPEND_OPTIONS);
-    const partitions = topic.#partitions;
-    let withoutKey: OwnedPartition | undefined;
-    // The copy has no holes, which `map` would skip.
-    const placed = [...listOf(records)].map((record): PlacedInput => {
-      const input = encodeRecord(record, topic.#codec);
-      if (input.key != null) return { input, target: owned(partitions.ofKey(input.key, options.partition)) };
-      return { input, target: (withoutKey ??= owned(partitions.nextWithoutKey(options.partition))) };
-    });
-    return { records: placed, conditions: options === NO_OPTIONS ? [] : conditionsOf(partitions, placed, options) };
+  /** For a write that is encoded after the call returns, when the caller may have reused its byte arrays. */
+  static planLaterAppend(topic: TopicHandle, records: AnyRecords, options?: TopicAppendOptions): AppendPlan {
+    return planAppend(topic.#partitions, withOwnBytes(topic.#codec), records, options);
   }
 
   static planCheck(topic: TopicHandle, key: string, options: CheckOptions): PartitionCondition {
@@ -85,7 +72,7 @@ export class TopicHandle {
   append(records: AnyRecords, options?: TopicAppendOptions): Promise<RecordAddress | RecordAddress[]> {
     const { session } = this.#partitions;
     const written = session.write(() => {
-      const plan = TopicHandle.planAppend(this, records, options);
+      const plan = planAppend(this.#partitions, this.#codec, records, options);
       const batches = planBatches(plan.records, session.engine.machine.clock.wallMs());
       return { batches, conditions: plan.conditions, saves: [] };
     });
@@ -98,9 +85,8 @@ export class TopicHandle {
     const bytes = encodeText("the key", key);
     const target = this.#partitions.ofKey(bytes, options.partition);
     target.refresh();
-    const found = target.withIndex((index) => index.latest(new SearchKey(bytes, key)));
-    const record: StoredRecord | null =
-      found instanceof Promise ? await found.catch(this.#partitions.session.rethrow) : found;
+    const found = target.withIndex((index) => index.latest(new SearchKey(bytes, key), this.#codec.parse !== undefined));
+    const record = found instanceof Promise ? await found.catch(this.#partitions.session.rethrow) : found;
     return record === null ? null : decodeRecord(this.name, target.partition.index, record, this.#codec, key);
   }
 
@@ -175,33 +161,4 @@ export class TopicHandle {
 
 function first(addresses: readonly RecordAddress[]): RecordAddress {
   return addresses[0]!;
-}
-
-function conditionsOf(
-  topic: TopicPartitions,
-  placed: readonly PlacedInput[],
-  options: TopicAppendOptions,
-): PartitionCondition[] {
-  const conditions: PartitionCondition[] = [];
-  // A condition that is undefined by mistake, as from `record?.offset`, must not become an unconditional append.
-  for (const name of ["ifLastOffset", "ifEndOffset"] as const) {
-    if (!(name in options)) continue;
-    const expected = options[name];
-    if (expected === undefined) {
-      throw new UsageError(`${name} is undefined: leave it out, or for a key without records give ifLastOffset: null`);
-    }
-    if (expected !== null || name === "ifEndOffset") requireCount(name, expected as number);
-    if (placed.length === 0) throw new UsageError(`${name}: a conditional append needs at least one record`);
-    const {
-      input: { key },
-      target,
-    } = placed[0]!;
-    if (name === "ifEndOffset") {
-      const isOneKnown = placed.every((each) => each.target === target && each.input.key != null);
-      conditions.push(new EndOffsetCondition(isOneKnown ? target : owned(topic.at(options.partition)), expected!));
-    } else if (key != null && placed.every(({ input }) => input.key != null && Buffer.compare(input.key, key) === 0)) {
-      conditions.push(new LastOffsetCondition(target, new SearchKey(key), expected));
-    } else throw new UsageError("ifLastOffset: all records of this append must have the same key");
-  }
-  return conditions;
 }

@@ -44,11 +44,19 @@ export interface KeyRange {
 
 export type LatestOfKey = readonly [key: BinaryKey, location: RecordLocation];
 
+/** Visits the keys of one part in the direction of a range. It is valid until the part's next use. */
+export interface KeyWalk {
+  /** Null after the last one. */
+  readonly key: BinaryKey | null;
+  /** Returns the latest location of `key`, and moves to the next key. */
+  take(): RecordLocation;
+}
+
 /** Indexes one range of offsets. A run's methods throw PendingRead and CorruptIndex. */
 export interface IndexPart {
   latest(key: SearchKey): RecordLocation | null;
   /** Adds to `found` until that has `query.count` locations. */
   history(query: HistoryQuery, found: RecordLocation[]): void;
-  /** Begins at the near end of the range, and ignores the other. It is valid until the part's next use. */
-  keys(range: KeyRange): Iterator<LatestOfKey, void>;
+  /** Begins at the near end of the range, and may pass the other. Null if it has no key in the range. */
+  keys(range: KeyRange): KeyWalk | null;
 }

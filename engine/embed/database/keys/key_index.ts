@@ -1,6 +1,5 @@
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
-import type { StoredRecord } from "../../../core/model/records.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { Cancel } from "../../../io/clock.ts";
@@ -9,6 +8,7 @@ import { andThen } from "../../../io/file_steps.ts";
 import { COLD_LOOKS_MAX, PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { Machine } from "../../machine.ts";
+import type { FetchedRecord } from "../record_format.ts";
 import type { SourcePartition } from "../source_partition.ts";
 import { IndexBuilder } from "./index_builder.ts";
 import { IndexFiles } from "./index_files.ts";
@@ -19,6 +19,7 @@ import { PendingKeys } from "./pending_keys.ts";
 import type { Watcher } from "./pending_keys.ts";
 import type { QuickReads } from "./quick_reads.ts";
 import { RecordFetcher } from "./record_fetcher.ts";
+import type { FetchWish } from "./record_fetcher.ts";
 import type { RecordLocation } from "./record_location.ts";
 import { CorruptIndex } from "./runs/run_store.ts";
 
@@ -42,6 +43,8 @@ export interface KeyStatus {
 
 /** New records are indexed together after this time, unless a lookup needs them sooner. */
 const FOLLOW_DELAY_MS = 20;
+
+const NO_KEYS: FetchWish["upcoming"] = [];
 
 /** Finds the records of a key in one partition. It sees every writer in this process, including Kafka clients. */
 export class KeyIndex {
@@ -87,10 +90,10 @@ export class KeyIndex {
   }
 
   /** Null if the key does not exist. */
-  latest(key: SearchKey): Soon<StoredRecord | null> {
+  latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null> {
     // An open transaction can hold back the last stable offset, but a program must still see its own writes.
     const visibleEnd = Math.max(this.#partition.lastStableOffset, this.#host.acknowledgedEnd);
-    return this.#latest(key, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
+    return this.#latest(key, { wantsText, upcoming: NO_KEYS }, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
   }
 
   history(query: HistoryQuery): Soon<HistoryPage> {
@@ -103,10 +106,10 @@ export class KeyIndex {
   }
 
   /** Null if the record has been deleted. */
-  fetch(location: RecordLocation): Soon<StoredRecord | null> {
+  fetch(location: RecordLocation, wish: FetchWish): Soon<FetchedRecord | null> {
     this.#requireOpen();
     const { state } = this.#builder;
-    return this.#fetcher.fetch(location, () => state === this.#builder.state && void this.#builder.rebuild());
+    return this.#fetcher.fetch(location, wish, () => state === this.#builder.state && void this.#builder.rebuild());
   }
 
   /**
@@ -144,15 +147,17 @@ export class KeyIndex {
     return this.#builder.close(keepsFiles);
   }
 
-  #latest(key: SearchKey, endOffset: number, missingOffset: number): Soon<StoredRecord | null> {
+  #latest(key: SearchKey, wish: FetchWish, endOffset: number, missingOffset: number): Soon<FetchedRecord | null> {
     return andThen(
       this.#query(endOffset, (state) => state.latest(key)),
       (location) => {
         if (location === null || location.isTombstone || location.offset === missingOffset) return null;
-        const fetched = this.fetch(location);
+        const fetched = this.fetch(location, wish);
         if (!(fetched instanceof Promise)) return fetched;
         // Compaction removes a record only for a newer one, which may have arrived during the read.
-        return fetched.then((record) => record ?? this.#latest(key, this.#partition.lastStableOffset, location.offset));
+        return fetched.then(
+          (record) => record ?? this.#latest(key, wish, this.#partition.lastStableOffset, location.offset),
+        );
       },
     );
   }

@@ -1,4 +1,5 @@
-import type { BinaryKey, IndexPart, KeyRange, LatestOfKey } from "./index_part.ts";
+import type { BinaryKey, IndexPart, KeyRange, KeyWalk, LatestOfKey } from "./index_part.ts";
+import type { RecordLocation } from "./record_location.ts";
 
 export interface KeyPage {
   readonly entries: LatestOfKey[];
@@ -8,27 +9,53 @@ export interface KeyPage {
 
 /** Looks at up to `count` keys, and returns those that exist. `parts` is oldest first. */
 export function keyPage(parts: readonly IndexPart[], range: KeyRange, count: number, logStartOffset: number): KeyPage {
-  const { from, isReverse, to } = range;
-  const isInRange = (key: BinaryKey): boolean => (isReverse ? key >= from : to === null || key < to);
-  const sources: Iterator<LatestOfKey, void>[] = [];
-  const heads: LatestOfKey[] = [];
-  const advance = (at: number): void => {
-    const head = sources[at]!.next().value;
-    if (head && isInRange(head[0])) return void (heads[at] = head);
-    sources.splice(at, 1);
-    heads.splice(at, 1);
-  };
-  for (const part of parts) advance(sources.push(part.keys(range)) - 1);
+  const { isReverse } = range;
+  /** The walk whose key is next comes last. Of two with the same key, that is the one of the newer part. */
+  const queue: QueuedWalk[] = [];
+  for (let age = 0; age < parts.length; age++) {
+    const walk = parts[age]!.keys(range);
+    if (walk === null || !isInRange(walk.key, range)) continue;
+    queue.push({ walk, age });
+    sink(queue, isReverse);
+  }
   const entries: LatestOfKey[] = [];
-  for (let left = count; heads.length > 0;) {
-    let next = heads[0]!;
-    for (let at = 1; at < heads.length; at++) {
-      if (isReverse ? heads[at]![0] >= next[0] : heads[at]![0] <= next[0]) next = heads[at]!;
-    }
-    const key = next[0];
-    if (!next[1].isTombstone && next[1].offset >= logStartOffset) entries.push(next);
+  for (let left = count; queue.length > 0;) {
+    const key = queue[queue.length - 1]!.walk.key!;
+    const location = advance(queue, range);
+    if (!location.isTombstone && location.offset >= logStartOffset) entries.push([key, location]);
     if (--left === 0) return { entries, rest: isReverse ? { ...range, to: key } : { ...range, from: `${key}\0` } };
-    for (let at = heads.length - 1; at >= 0; at--) if (heads[at]![0] === key) advance(at);
+    while (queue.length > 0 && queue[queue.length - 1]!.walk.key === key) advance(queue, range);
   }
   return { entries, rest: null };
+}
+
+interface QueuedWalk {
+  readonly walk: KeyWalk;
+  readonly age: number;
+}
+
+/** A walk starts inside the near end, so only the far end is compared. */
+function isInRange(key: BinaryKey | null, { from, isReverse, to }: KeyRange): boolean {
+  return key !== null && (isReverse ? key >= from : to === null || key < to);
+}
+
+function advance(queue: QueuedWalk[], range: KeyRange): RecordLocation {
+  const { walk } = queue[queue.length - 1]!;
+  const location = walk.take();
+  if (isInRange(walk.key, range)) sink(queue, range.isReverse);
+  else queue.pop();
+  return location;
+}
+
+/** Moves the last walk to its place. */
+function sink(queue: QueuedWalk[], isReverse: boolean): void {
+  let at = queue.length - 1;
+  const moved = queue[at]!;
+  const key = moved.walk.key!;
+  for (; at > 0; at--) {
+    const { age, walk } = queue[at - 1]!;
+    if (walk.key === key ? moved.age > age : key < walk.key! !== isReverse) break;
+    queue[at] = queue[at - 1]!;
+  }
+  queue[at] = moved;
 }

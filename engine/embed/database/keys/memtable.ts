@@ -1,5 +1,5 @@
 import { partitionPoint } from "../../../core/base/partition_point.ts";
-import type { BinaryKey, HistoryQuery, IndexPart, KeyRange, LatestOfKey, SearchKey } from "./index_part.ts";
+import type { BinaryKey, HistoryQuery, IndexPart, KeyRange, KeyWalk, SearchKey } from "./index_part.ts";
 import type { RecordLocation } from "./record_location.ts";
 
 const FIELDS = 6;
@@ -44,12 +44,19 @@ export class Memtable implements IndexPart {
     }
   }
 
-  *keys({ from, isReverse, to }: KeyRange): Generator<LatestOfKey, void> {
+  keys({ from, isReverse, to }: KeyRange): KeyWalk {
     const sorted = this.#sortedKeys();
-    const first = isReverse ? (to === null ? sorted.length : this.#countBelow(to)) - 1 : this.#countBelow(from);
-    for (let at = first; at >= 0 && at < sorted.length; at += isReverse ? -1 : 1) {
-      yield [sorted[at]!, this.latest({ binary: sorted[at]! })!];
-    }
+    let at = isReverse ? (to === null ? sorted.length : this.#countBelow(to)) - 1 : this.#countBelow(from);
+    const walk = {
+      key: sorted[at] ?? null,
+      take: (): RecordLocation => {
+        const location = this.latest({ binary: walk.key! })!;
+        at += isReverse ? -1 : 1;
+        walk.key = sorted[at] ?? null;
+        return location;
+      },
+    };
+    return walk;
   }
 
   /** In the order of a run. */

@@ -1,10 +1,6 @@
-import { writeInt32 } from "../../../core/base/int64.ts";
 import { partitionPoint } from "../../../core/base/partition_point.ts";
 import type { Codecs } from "../../../core/model/compression.ts";
 import { DiskFault } from "../../../core/model/errors.ts";
-import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
-import { BATCH_HEADER_BYTES, RECORDS_COUNT_AT } from "../../../core/model/record_batch.ts";
-import { RecordCursor } from "../../../core/model/records.ts";
 import type { StoredRecord } from "../../../core/model/records.ts";
 import { scans } from "../../../io/scans.ts";
 import { newBytes } from "../../../io/small_arrays.ts";
@@ -13,13 +9,20 @@ import { PendingRead } from "../../../storage/segment/pending_read.ts";
 import type { ReadableSegment } from "../../../storage/segment/segment.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { SourcePartition } from "../source_partition.ts";
+import type { FetchedRecord } from "../record_format.ts";
+import type { LatestOfKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
 import type { QuickReads } from "./quick_reads.ts";
 import type { RecordLocation } from "./record_location.ts";
+import { SegmentWindow } from "./segment_window.ts";
+import { recordOf, textRecordOf } from "./single_record.ts";
 
-/** Lets a RecordCursor decode a single record, whose offset and timestamp come from its location. */
-const ONE_RECORD = new Uint8Array(BATCH_HEADER_BYTES);
-writeInt32(ONE_RECORD, RECORDS_COUNT_AT, 1);
+export interface FetchWish {
+  /** The value may come as a string, which saves a copy. */
+  readonly wantsText: boolean;
+  /** See SegmentWindow.load. */
+  readonly upcoming: readonly LatestOfKey[];
+}
 
 interface DecodedBatch {
   /** The log's segments when the batch was read. */
@@ -36,6 +39,7 @@ export class RecordFetcher {
   readonly #reader: LogReader;
   readonly #codecs: Codecs;
   readonly #reads: QuickReads;
+  readonly #window: SegmentWindow;
   /** Consecutive records of a key are often in the same compressed batch. */
   #lastBatch: DecodedBatch | null = null;
 
@@ -44,27 +48,48 @@ export class RecordFetcher {
     this.#reader = reader;
     this.#codecs = codecs;
     this.#reads = reads;
+    this.#window = new SegmentWindow(reads);
   }
 
   /** Null if the record has been deleted. `onStale` is called if compaction has moved or removed it. */
-  fetch(location: RecordLocation, onStale: () => void): Soon<StoredRecord | null> {
-    const { checksum, length, offset, position } = location;
+  fetch(location: RecordLocation, wish: FetchWish, onStale: () => void): Soon<FetchedRecord | null> {
+    const { length, offset } = location;
     const { logStartOffset, readableSegments: segments } = this.#partition.log;
     if (offset < logStartOffset) return null;
-    const segment = segments[partitionPoint(segments.length, (at) => segments[at]!.baseOffset <= offset) - 1];
+    const segment = segmentOf(segments, offset);
     if (length === 0 || segment === undefined) return this.#fetchByOffset(location, false, onStale);
-    const bytes = newBytes(length);
     try {
-      const isInside = position + length <= segment.readableBytes;
-      const isRead = isInside && this.#reads.read(segment.file, bytes, length, position) === length;
-      if (isRead && scans().crc32c(bytes, 0, length) === checksum) return recordOf(bytes, location);
-      return this.#fetchByOffset(location, true, onStale);
+      const isSmall = SegmentWindow.holds(location);
+      const record = isSmall ? this.#readSmall(segment, location, wish) : this.#readLarge(segment, location);
+      return record ?? this.#fetchByOffset(location, true, onStale);
     } catch (error) {
       // The reader reports a fault, unless the segment was merely replaced.
       if (error instanceof DiskFault) return this.#fetchByOffset(location, false, onStale);
       if (!(error instanceof PendingRead)) throw error;
-      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, onStale)));
+      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, wish, onStale)));
     }
+  }
+
+  /** Null if the record is not where its hint says. */
+  #readSmall(segment: ReadableSegment, location: RecordLocation, wish: FetchWish): FetchedRecord | null {
+    const start = this.#window.load(segment, location, wish.upcoming);
+    const { bytes } = this.#window;
+    const end = start + location.length;
+    if (start < 0 || scans().crc32c(bytes, start, end) !== location.checksum) {
+      this.#window.forget();
+      return null;
+    }
+    return (
+      (wish.wantsText ? textRecordOf(bytes, start, location) : null) ?? recordOf(copyOf(bytes, start, end), location)
+    );
+  }
+
+  /** Null if the record is not where its hint says. */
+  #readLarge({ file, readableBytes }: ReadableSegment, location: RecordLocation): FetchedRecord | null {
+    const { checksum, length, position } = location;
+    const bytes = new Uint8Array(length);
+    const isRead = position + length <= readableBytes && this.#reads.read(file, bytes, length, position) === length;
+    return isRead && scans().crc32c(bytes, 0, length) === checksum ? recordOf(bytes, location) : null;
   }
 
   async #fetchByOffset(location: RecordLocation, hasMoved: boolean, onStale: () => void): Promise<StoredRecord | null> {
@@ -89,16 +114,23 @@ export class RecordFetcher {
   }
 }
 
+function segmentOf(segments: readonly ReadableSegment[], offset: number): ReadableSegment | undefined {
+  const last = segments[segments.length - 1];
+  if (last === undefined || last.baseOffset <= offset) return last;
+  return segments[partitionPoint(segments.length, (at) => segments[at]!.baseOffset <= offset) - 1];
+}
+
 function recordIn(batch: DecodedBatch | null, location: RecordLocation): StoredRecord | null {
   if (batch === null) return null;
   const { places, region } = batch;
   const at = 3 * partitionPoint(places.length / 3, (record) => places[3 * record]! < location.offset);
   if (places[at] !== location.offset) return null;
-  // The caller may keep or modify the value, so it gets a copy.
-  return recordOf(new Uint8Array(region.subarray(places[at + 1], places[at + 2])), location);
+  return recordOf(copyOf(region, places[at + 1]!, places[at + 2]!), location);
 }
 
-function recordOf(bytes: Uint8Array, { offset, timestamp }: RecordLocation): StoredRecord {
-  const { headers, key, value } = new RecordCursor(ONE_RECORD, 0, bytes).next()!;
-  return { offset: offset as Offset, timestamp: timestamp as TimestampMs, key, value, headers };
+/** The caller may keep or modify the value, so it gets a copy. */
+function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const copy = newBytes(end - start);
+  copy.set(bytes.subarray(start, end));
+  return copy;
 }

@@ -12,6 +12,8 @@ const PAGE_KEYS_MAX = 512;
 export interface FoundKey {
   readonly target: OpenPartition;
   readonly entry: LatestOfKey;
+  /** The rest of its page, with the next key last. */
+  readonly upcoming: readonly LatestOfKey[];
 }
 
 interface Cursor {
@@ -67,7 +69,11 @@ export class KeyMerge {
     let found = this.#take();
     const key = found.entry[0];
     // The `partition` option of an append can put a key into several partitions.
-    while (this.#queue.length > 0 && nextKeyOf(this.#queue[this.#queue.length - 1]!) === key) {
+    while (
+      this.#options.targets.length > 1 &&
+      this.#queue.length > 0 &&
+      nextKeyOf(this.#queue[this.#queue.length - 1]!) === key
+    ) {
       const other = this.#take();
       if (other.target === this.#options.routeOf(key)) found = other;
     }
@@ -75,10 +81,11 @@ export class KeyMerge {
   }
 
   #take(): FoundKey {
-    const cursor = this.#queue.pop()!;
-    const entry = cursor.entries.pop()!;
-    this.#enqueue(cursor);
-    return { target: cursor.target, entry };
+    const queue = this.#queue;
+    const { entries, target } = queue[queue.length - 1]!;
+    const entry = entries.pop()!;
+    if (queue.length > 1 || entries.length === 0) this.#enqueue(queue.pop()!);
+    return { target, entry, upcoming: entries };
   }
 
   #enqueue(cursor: Cursor): void {

@@ -10,12 +10,10 @@ import type { BinaryKey, KeyRange } from "../keys/index_part.ts";
 import { decodeRecord, decodeText, encodeText } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
 import { stableEnds } from "./plan_ranges.ts";
-import type { StoredRecord } from "../../../core/model/records.ts";
 import type { Soon } from "../../../io/disk.ts";
-import { andThen } from "../../../io/file_steps.ts";
 import { RecordIterator } from "../../record_iterator.ts";
 import type { RecordSource } from "../../record_iterator.ts";
-import type { AnyCodec } from "../record_format.ts";
+import type { AnyCodec, FetchedRecord } from "../record_format.ts";
 import { KeyMerge } from "./key_merge.ts";
 import type { FoundKey } from "./key_merge.ts";
 
@@ -41,21 +39,27 @@ export function listEntries(
   codec: AnyCodec,
   options: KeysOptions,
 ): Listing<TopicRecord<unknown>> {
+  const wantsText = codec.parse !== undefined;
+  const decode = ({ entry, target }: FoundKey, record: FetchedRecord | null): TopicRecord<unknown> | null =>
+    record && decodeRecord(topic.name, target.partition.index, record, codec, textOfKey(entry[0], topic.name));
   const entryOf = (found: FoundKey): Soon<TopicRecord<unknown> | null> => {
-    const [key, { index }] = [textOfKey(found.entry[0], topic.name), found.target.partition];
-    return andThen(recordOf(found), (record) => record && decodeRecord(topic.name, index, record, codec, key));
+    const record = recordOf(found, wantsText);
+    return record instanceof Promise ? record.then((late) => decode(found, late)) : decode(found, record);
   };
   return new RecordIterator(sourcesOf(topic, options, entryOf));
 }
 
 /** The record may have been overwritten and compacted since the page was read. */
-function recordOf({ entry, target }: FoundKey): Soon<StoredRecord | null> {
-  const current = (): Soon<StoredRecord | null> => {
-    target.refresh();
-    return target.withIndex((index) => index.latest(new SearchKey(bytesOf(entry[0]))));
-  };
-  const fetched = target.withIndex((index) => index.fetch(entry[1]));
-  return fetched instanceof Promise ? fetched.then((record) => record ?? current()) : (fetched ?? current());
+function recordOf(found: FoundKey, wantsText: boolean): Soon<FetchedRecord | null> {
+  const { entry, target, upcoming } = found;
+  const fetched = target.withIndex((index) => index.fetch(entry[1], { wantsText, upcoming }));
+  if (fetched instanceof Promise) return fetched.then((record) => record ?? currentRecordOf(found));
+  return fetched ?? currentRecordOf(found);
+}
+
+function currentRecordOf({ entry, target }: FoundKey): Soon<FetchedRecord | null> {
+  target.refresh();
+  return target.withIndex((index) => index.latest(new SearchKey(bytesOf(entry[0])), false));
 }
 
 /** Each source ends where the listing has to wait. `itemOf` returns null for a key that no longer exists. */

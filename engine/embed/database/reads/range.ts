@@ -1,7 +1,7 @@
-import type { StoredRecord } from "../../../core/model/records.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { SearchKey } from "../keys/index_part.ts";
 import type { OpenPartition } from "../open_partition.ts";
+import type { FetchedRecord } from "../record_format.ts";
 
 /** The committed records of one partition in [from, to). */
 export interface Range {
@@ -20,7 +20,7 @@ export interface Range {
 /** Consecutive records of one partition, in the order of the read. Only `followRanges` yields empty ones. */
 export interface Chunk {
   readonly partition: number;
-  readonly records: readonly StoredRecord[];
+  readonly records: readonly FetchedRecord[];
 }
 
 export type Chunks = AsyncGenerator<Chunk, void, undefined>;

@@ -2,10 +2,12 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import { KafkaError } from "../../../core/model/errors.ts";
 import { Turn } from "../../../io/async/turn.ts";
 import type { SearchKey } from "../keys/index_part.ts";
+import type { FetchWish } from "../keys/record_fetcher.ts";
 import type { Chunks, Range } from "./range.ts";
 
 const FIRST_PAGE_RECORDS = 16;
 const PAGE_RECORDS_MAX = 1_024;
+const AS_BYTES: FetchWish = { wantsText: false, upcoming: [] };
 
 /** Reads the records of one key through the index, a page at a time. */
 export async function* readKey(range: Range, key: SearchKey, isReverse: boolean): Chunks {
@@ -24,7 +26,7 @@ export async function* readKey(range: Range, key: SearchKey, isReverse: boolean)
     const { forgottenBelow, locations } = await target.withIndex((index) => index.history(query));
     if (from < forgottenBelow) missed(from);
     for (const location of locations) {
-      const fetched = target.withIndex((index) => index.fetch(location));
+      const fetched = target.withIndex((index) => index.fetch(location, AS_BYTES));
       const record = fetched instanceof Promise ? await fetched : fetched;
       if (record !== null) yield { partition, records: [record] };
       else if (location.offset < log.logStartOffset) missed(location.offset);

@@ -1,5 +1,5 @@
 /** Reads ranges forwards or backwards. */
-import type { StoredRecord } from "../../../core/model/records.ts";
+import type { FetchedRecord } from "../record_format.ts";
 import type { Chunk, Chunks, Range } from "./range.ts";
 import { readKey } from "./read_key.ts";
 
@@ -38,7 +38,7 @@ async function* readBackwards(range: Range, bufferBytes: number): Chunks {
     const start = range.skipsDeleted ? Math.max(range.from, partition.log.logStartOffset) : range.from;
     if (to <= start) return;
     const from = Math.max(start, to - window);
-    const kept: { readonly records: readonly StoredRecord[]; readonly bytes: number }[] = [];
+    const kept: { readonly records: readonly FetchedRecord[]; readonly bytes: number }[] = [];
     let [keptBytes, isWhole] = [0, true];
     for await (const { records } of readForwards({ ...range, from, to }, bufferBytes)) {
       const bytes = records.reduce((sum, record) => sum + sizeOf(record), 0);
@@ -54,7 +54,7 @@ async function* readBackwards(range: Range, bufferBytes: number): Chunks {
   }
 }
 
-function sizeOf({ headers, key, value }: StoredRecord): number {
+function sizeOf({ headers, key, value }: FetchedRecord): number {
   const fieldBytes = (key?.length ?? 0) + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   return headers.reduce((sum, header) => sum + (header.value?.length ?? 0), fieldBytes);
 }

@@ -21,27 +21,33 @@ const TIMESTAMP_BYTES_MAX = 10;
 /** Incompressible records grow a little when they are compressed. */
 const COMPRESSED_SHARE = 0.8;
 
+/** The records of one batch, before they are encoded. */
+interface Draft {
+  readonly target: OwnedPartition;
+  readonly inputs: RecordInput[];
+  readonly resultIndexes: number[];
+  freeBytes: number;
+}
+
 /** Groups records by partition, in order, and splits them into batches that their topic accepts. */
 export function planBatches(records: readonly PlacedInput[], nowMs: TimestampMs): PlannedBatch[] {
   if (records.length === 1) return [encodeBatch(records[0]!.target, [records[0]!.input], [0], nowMs)];
-  const batches: PlannedBatch[] = [];
-  for (const [target, indexes] of Map.groupBy(records.keys(), (index) => records[index]!.target)) {
-    const bytesMax = recordBytesMax(target.partition.log.config);
-    let [inputs, resultIndexes, bytes]: [RecordInput[], number[], number] = [[], [], 0];
-    for (const index of indexes) {
-      const { input } = records[index]!;
-      const size = sizeOfRecord(input, inputs.length) + TIMESTAMP_BYTES_MAX;
-      if (inputs.length > 0 && bytes + size > bytesMax) {
-        batches.push(encodeBatch(target, inputs, resultIndexes, nowMs));
-        [inputs, resultIndexes, bytes] = [[], [], 0];
-      }
-      inputs.push(input);
-      resultIndexes.push(index);
-      bytes += size;
+  const drafts: Draft[] = [];
+  const latest = new Map<OwnedPartition, Draft>();
+  for (let index = 0; index < records.length; index++) {
+    const { input, target } = records[index]!;
+    let draft = latest.get(target);
+    const size = sizeOfRecord(input, draft?.inputs.length ?? 0) + TIMESTAMP_BYTES_MAX;
+    if (draft === undefined || size > draft.freeBytes) {
+      draft = { target, inputs: [], resultIndexes: [], freeBytes: recordBytesMax(target.partition.log.config) };
+      latest.set(target, draft);
+      drafts.push(draft);
     }
-    batches.push(encodeBatch(target, inputs, resultIndexes, nowMs));
+    draft.inputs.push(input);
+    draft.resultIndexes.push(index);
+    draft.freeBytes -= size;
   }
-  return batches;
+  return drafts.map(({ inputs, resultIndexes, target }) => encodeBatch(target, inputs, resultIndexes, nowMs));
 }
 
 function recordBytesMax({ compressionType, maxMessageBytes, segmentBytes }: LogConfig): number {

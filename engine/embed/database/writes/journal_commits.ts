@@ -132,7 +132,8 @@ export class JournalCommits {
   }
 
   #begin(): JointCommit {
-    const [previous, joint] = [this.#newest, new JointCommit(this.#syncer)];
+    const previous = this.#newest;
+    const joint = new JointCommit(this.#syncer);
     previous?.seal();
     const seal = (): void => joint.seal();
     (previous?.done ?? Promise.resolve()).then(seal, seal);

@@ -1,5 +1,6 @@
 /** The work of an operation, counted in disk calls and bytes. */
 import { expect, test } from "bun:test";
+import type { Database } from "../../../../engine/embed/database/api.ts";
 import { sleep } from "../../../../engine/io/async/wait.ts";
 import { simulatedDisk } from "../../../support/log_harness.ts";
 import type { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
@@ -30,6 +31,61 @@ test("an atomic write takes one fsync, also after an idle time, and concurrent o
       await Promise.all(range(0, count).map(write));
       expect(synced).toEqual([expect.stringContaining("millrace.journal")]);
     }
+  });
+});
+
+test("deleteBefore takes one fsync, however many partitions are open", async () => {
+  const disk = simulatedDisk();
+  await withDatabase(disk, async (db) => {
+    const topic = await db.topic("t".repeat(40), { partitions: 30 });
+    for (const partition of range(0, 30)) {
+      await topic.append(
+        range(0, 30).map((value) => ({ value })),
+        { partition },
+      );
+      await topic.deleteBefore(10, { partition });
+    }
+    for (const partition of range(0, 30)) {
+      const synced: string[] = [];
+      disk.plan = ({ kind, path }) => (kind.startsWith("sync") && synced.push(path), "go");
+      await topic.deleteBefore(11, { partition });
+      expect(synced).toEqual([expect.stringMatching(/log-start-offset-checkpoint$/)]);
+    }
+  });
+});
+
+test("an idle database gives back most of its journal, and the next commits survive a power cut", async () => {
+  const disk = simulatedDisk();
+  const value = "x".repeat(500_000);
+  const write = async (db: Database) =>
+    db
+      .atomic()
+      .append(await db.topic("left"), { value })
+      .append(await db.topic("right"), { value })
+      .commit();
+  const crashed = await withDatabase(disk, async (db, clock, { dir }) => {
+    const journalBytes = () => disk.fileSize(`${dir}/millrace.journal/0`) + disk.fileSize(`${dir}/millrace.journal/1`);
+    for (const _ of range(0, 12)) await write(db);
+    expect(journalBytes()).toBeGreaterThan(10 << 20);
+    for (const _ of range(0, 10)) await sleep(clock, 1_000).then(() => new Promise(setImmediate));
+    expect(journalBytes()).toBe(2 << 20);
+    for (const _ of range(0, 3)) await write(db);
+    return disk.crash({});
+  });
+  await withDatabase(crashed, async (db) => expect(await valuesOf((await db.topic("right")).read())).toHaveLength(15));
+});
+
+test.each([false, true])("entries that were written in order share their reads (reverse: %p)", async (reverse) => {
+  const disk = simulatedDisk();
+  await withDatabase(disk, async (db) => {
+    const topic = await db.topic("t");
+    await topic.append(range(1_000, 2_000).map((value) => ({ key: `k${value}`, value })));
+    await topic.get("k1000");
+    let reads = 0;
+    disk.planRead = (path) => (path.endsWith(".log") && reads++, null);
+    const values = await valuesOf(topic.entries({ prefix: "k15", reverse }));
+    expect(reverse ? values.reverse() : values).toEqual(range(1_500, 1_600));
+    expect(reads).toBe(1);
   });
 });
 

@@ -90,3 +90,24 @@ test("an iterator that outlives its database is a usage error", async () => {
 test('":memory:" is refused', async () => {
   expect([await codeOf(open(":memory:")), existsSync(":memory:")]).toEqual(["USAGE", false]);
 });
+
+test("get and entries return text as it was written, whatever its size, and refuse invalid UTF-8", async () => {
+  await using db = await open();
+  const topic = await db.topic("t", { values: "text" });
+  const texts = ["", "\ufeffbom", "\ufffd", "é😀\0", "x".repeat(32_750), "y".repeat(40_000), "last"];
+  await topic.append(texts.map((value, at) => ({ key: `k${at}`, value, ...(at === 6 && { headers: { h: "1" } }) })));
+  const entries = await Array.fromAsync(topic.entries());
+  expect<unknown>(entries).toEqual(await Array.fromAsync(topic.read()));
+  expect(entries.map(({ value }) => value)).toEqual(texts);
+  expect<unknown>(await Array.fromAsync(texts.keys(), (at) => topic.get(`k${at}`))).toEqual(entries);
+  await (await db.topic("t", { values: "bytes" })).append({ key: "k3", value: Uint8Array.of(0x61, 0xc3) });
+  expect([await codeOf(topic.get("k3")), await codeOf(Array.fromAsync(topic.entries()))]).toEqual(["USAGE", "USAGE"]);
+});
+
+test("byte values of a listing stay as they are after later reads", async () => {
+  await using db = await open();
+  const topic = await db.topic("t", { values: "bytes" });
+  const values = range(0, 200).map((at) => new Uint8Array(500).fill(at));
+  await topic.append(values.map((value, at) => ({ key: `k${1_000 + at}`, value })));
+  expect(await valuesOf(topic.entries())).toEqual(values);
+});

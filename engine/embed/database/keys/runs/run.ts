@@ -5,8 +5,7 @@
  *
  * Only the fences and the filter stay in memory.
  */
-import { bytesOf } from "../index_part.ts";
-import type { HistoryQuery, IndexPart, KeyRange, LatestOfKey, SearchKey } from "../index_part.ts";
+import type { BinaryKey, HistoryQuery, IndexPart, KeyRange, KeyWalk, SearchKey } from "../index_part.ts";
 import type { RecordLocation } from "../record_location.ts";
 import type { Block } from "./block.ts";
 import { BloomFilter } from "./bloom_filter.ts";
@@ -14,6 +13,7 @@ import { RunCursor } from "./run_cursor.ts";
 import type { Extent, RunStore } from "./run_store.ts";
 import { BlockCache } from "./block_cache.ts";
 import { Fences } from "./fences.ts";
+import { BackwardWalk, ForwardWalk } from "./run_walks.ts";
 
 export interface RunSummary {
   readonly firstOffset: number;
@@ -34,6 +34,8 @@ export class Run implements IndexPart {
   readonly #cacheAddresses: Float64Array;
   /** Lookups are synchronous, so they can share it. */
   readonly #cursor: RunCursor;
+  /** The first and the last key. The first listing reads them. */
+  #span: readonly [BinaryKey, BinaryKey] | null = null;
 
   /** Throws as RunStore.read. */
   constructor(store: RunStore, summary: RunSummary) {
@@ -66,8 +68,15 @@ export class Run implements IndexPart {
     }
   }
 
-  keys({ from, isReverse, to }: KeyRange): Iterator<LatestOfKey, void> {
-    return isReverse ? this.#keysBefore(to) : this.#keysFrom(from);
+  keys({ from, isReverse, to }: KeyRange): KeyWalk | null {
+    const span = (this.#span ??= this.#readSpan());
+    if (from > span[1] || (to !== null && to <= span[0])) return null;
+    return isReverse ? new BackwardWalk(this.#cursor, to) : new ForwardWalk(this.#cursor, from);
+  }
+
+  #readSpan(): [BinaryKey, BinaryKey] {
+    this.#cursor.seekLast();
+    return [this.#fences.keyOf(0), this.#cursor.key];
   }
 
   /** Valid until the next lookup in any run. Scans bypass the cache, so that they do not flush it. */
@@ -83,29 +92,5 @@ export class Run implements IndexPart {
     this.#cursor.seekEndOf(index);
     this.#cacheAddresses[index] = cache.add(block.bytes.subarray(0, length));
     return block;
-  }
-
-  *#keysFrom(from: KeyRange["from"]): Generator<LatestOfKey, void> {
-    const cursor = this.#cursor;
-    for (let key = this.#keyIf(cursor.seek(bytesOf(from), 0)); key !== null;) {
-      const { location } = cursor;
-      const next = this.#keyIf(cursor.next());
-      if (next === key) cursor.seekBefore(bytesOf(key), Infinity);
-      else yield [key, location];
-      key = next;
-    }
-  }
-
-  *#keysBefore(to: KeyRange["to"]): Generator<LatestOfKey, void> {
-    const cursor = this.#cursor;
-    for (let key = this.#keyIf(to === null ? cursor.seekLast() : cursor.seekBefore(bytesOf(to), 0)); key !== null;) {
-      yield [key, cursor.location];
-      const previous = this.#keyIf(cursor.previous());
-      key = previous === key ? this.#keyIf(cursor.seekBefore(bytesOf(key), 0)) : previous;
-    }
-  }
-
-  #keyIf(isValid: boolean): string | null {
-    return isValid ? this.#cursor.block.keyOf(this.#cursor.entry) : null;
   }
 }

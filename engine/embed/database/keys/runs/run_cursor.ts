@@ -1,3 +1,4 @@
+import type { BinaryKey } from "../index_part.ts";
 import type { RecordLocation } from "../record_location.ts";
 import { Block } from "./block.ts";
 import type { RunStore } from "./run_store.ts";
@@ -15,6 +16,10 @@ export class RunCursor {
   constructor(store: RunStore, fences: Fences) {
     this.#store = store;
     this.#fences = fences;
+  }
+
+  get key(): BinaryKey {
+    return this.block.keyOf(this.entry);
   }
 
   get location(): RecordLocation {
