@@ -3,7 +3,7 @@ import type { Disk, PathFacts } from "./disk.ts";
 
 /** Two changes within one tick of the file system's clock leave the same mtime. FAT's tick is the longest. */
 const [TICK_MS, TICK_MS_COARSE] = [30, 2_100];
-/** Bounds the effect of an mtime that says nothing, as with a file server whose clock is behind. */
+/** Bounds the effect of an mtime that says nothing, as when the file system's clock is set back. */
 const TRUST_MS = 1_000;
 
 type Facts = readonly (PathFacts | null)[];
@@ -21,6 +21,8 @@ export interface FileMemoOptions<Value> {
 export class FileMemo<Value> {
   readonly #options: FileMemoOptions<Value>;
   #known: { readonly value: Value; readonly facts: Facts; readonly untilMs: number } | null = null;
+  /** The last facts, and when the tick of their mtimes is over. A file server's clock need not agree with ours. */
+  #seen: { readonly facts: Facts; readonly settledMs: number } | null = null;
 
   constructor(options: FileMemoOptions<Value>) {
     this.#options = options;
@@ -30,10 +32,7 @@ export class FileMemo<Value> {
   get isCurrent(): boolean {
     const known = this.#known;
     if (known === null || this.#options.clock!.monotonicMs() >= known.untilMs) return false;
-    const isSame = (now: PathFacts | null, at: number): boolean =>
-      now?.modifiedMs === known.facts[at]?.modifiedMs && now?.sizeBytes === known.facts[at]?.sizeBytes;
-    const facts = this.#stat();
-    return facts.length === known.facts.length && facts.every(isSame);
+    return areSame(this.#stat(), known.facts);
   }
 
   /** Throws DiskFault, and whatever `load` throws. */
@@ -42,11 +41,13 @@ export class FileMemo<Value> {
     if (clock === null) return load();
     if (this.isCurrent) return this.#known!.value;
     this.forget();
-    const [wallMs, untilMs, facts] = [clock.wallMs(), clock.monotonicMs() + TRUST_MS, this.#stat()];
-    const isSettled = (each: PathFacts | null): boolean =>
-      each === null || wallMs - each.modifiedMs > (each.modifiedMs % 1_000 === 0 ? TICK_MS_COARSE : TICK_MS);
+    const facts = this.#stat();
+    if (this.#seen === null || !areSame(facts, this.#seen.facts)) {
+      this.#seen = { facts, settledMs: clock.monotonicMs() + tickMsOf(facts) };
+    }
+    const isSettled = clock.monotonicMs() >= this.#seen.settledMs;
     const value = load();
-    if (facts.every(isSettled)) this.#known = { value, facts, untilMs };
+    if (isSettled) this.#known = { value, facts, untilMs: clock.monotonicMs() + TRUST_MS };
     return value;
   }
 
@@ -57,4 +58,16 @@ export class FileMemo<Value> {
   #stat(): Facts {
     return this.#options.paths().map((path) => this.#options.disk.stat(path));
   }
+}
+
+function areSame(one: Facts, other: Facts): boolean {
+  const isSame = (each: PathFacts | null, at: number): boolean =>
+    each?.modifiedMs === other[at]?.modifiedMs && each?.sizeBytes === other[at]?.sizeBytes;
+  return one.length === other.length && one.every(isSame);
+}
+
+function tickMsOf(facts: Facts): number {
+  const existing = facts.filter((each) => each !== null);
+  if (existing.length === 0) return 0;
+  return existing.some(({ modifiedMs }) => modifiedMs % 1_000 === 0) ? TICK_MS_COARSE : TICK_MS;
 }
