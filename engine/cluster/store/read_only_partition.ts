@@ -3,6 +3,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import { isOutOfRange } from "../../storage/segment/read_plan.ts";
+import { HeldBackRecords } from "../../storage/log/read_only_held_back.ts";
 import { ReadOnlyLog } from "../../storage/log/read_only_log.ts";
 import type { TimestampHit } from "../../storage/log/timestamp_lookup.ts";
 import type { Codecs } from "../../core/model/compression.ts";
@@ -38,6 +39,7 @@ export class ReadOnlyPartition {
   readonly index: number;
   readonly log: ReadOnlyLog;
   readonly #transactions: ReadOnlyTransactions;
+  readonly #heldBack: HeldBackRecords;
   readonly #isRefreshManual: boolean;
   readonly #directory: ForeignDirectory;
   readonly #waiters = new Set<PartitionWaiter>();
@@ -81,6 +83,7 @@ export class ReadOnlyPartition {
     this.index = options.index;
     this.log = log;
     this.#transactions = new ReadOnlyTransactions(log);
+    this.#heldBack = new HeldBackRecords(log, this.#transactions);
     this.#isRefreshManual = options.isRefreshManual === true;
     this.#directory = options.directory;
   }
@@ -97,6 +100,11 @@ export class ReadOnlyPartition {
 
   get lastStableOffset(): Offset {
     return this.isGone ? this.log.logEndOffset : this.#transactions.lastStableOffset;
+  }
+
+  /** No record from here on is plain or committed. An open transaction can keep the last stable offset below it. */
+  get decidedEnd(): Offset {
+    return this.isGone ? this.log.logEndOffset : this.#heldBack.endOffset;
   }
 
   /** The topic was deleted. Looks at the files. */
@@ -116,7 +124,7 @@ export class ReadOnlyPartition {
     const isCommitted = isolation === "committed";
     const plan = this.log.planRead(from, maxBytes, minOneBatch, isCommitted ? this.lastStableOffset : Infinity);
     if (isOutOfRange(plan)) return { ...NOTHING, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE };
-    const abortedTransactions = isCommitted ? this.#transactions.abortedIn(from, plan.endOffset) : null;
+    const abortedTransactions = isCommitted ? this.#transactions.abortedIn(from, plan) : null;
     return { ...NOTHING, ranges: plan.ranges, byteCount: plan.byteCount, abortedTransactions };
   }
 

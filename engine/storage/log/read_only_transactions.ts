@@ -1,3 +1,4 @@
+import { partitionPoint } from "../../core/base/partition_point.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -6,8 +7,10 @@ import { replayProducers } from "../producers/producer_replay.ts";
 import { parseProducerSnapshot } from "../producers/producer_snapshot.ts";
 import { ProducerState } from "../producers/producer_state.ts";
 import { HeaderScanner } from "../segment/header_scanner.ts";
+import type { ReadPlan } from "../segment/read_plan.ts";
 import { SNAPSHOT_SUFFIX, TXN_INDEX_SUFFIX, parseSegmentFileName, segmentPath } from "../segment/segment_names.ts";
 import { collectAborted } from "../segment/txn_index.ts";
+import type { SegmentFileName } from "../segment/segment_names.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { ReadOnlyLog } from "./read_only_log.ts";
 
@@ -21,8 +24,10 @@ export class ReadOnlyTransactions {
   readonly #log: ReadOnlyLog;
   readonly #scanner = new HeaderScanner();
   #producers: ProducerState | null = null;
-  /** By the offset of the abort marker. An entry stays while a file that compaction has replaced can still be read. */
-  readonly #aborted = new Map<Offset, AbortedTransaction>();
+  /** In the order of their markers. Each load replaces them, so they shrink with the transaction indexes. */
+  #aborted: AbortedTransaction[] = [];
+  /** The log's `settledSwapCount` at the last load. */
+  #loadedAfterSwaps = 0;
 
   constructor(log: ReadOnlyLog) {
     this.#log = log;
@@ -35,22 +40,47 @@ export class ReadOnlyTransactions {
     return Math.min(logEndOffset, Math.max(firstUnstable ?? Infinity, logStartOffset)) as Offset;
   }
 
-  /** Those that overlap [from, upTo), below the last stable offset. Compaction may have removed their markers. */
-  abortedIn(from: Offset, upTo: Offset): (AbortedTransaction & { readonly markerOffset: Offset })[] {
-    return [...this.#aborted.values()]
-      .filter(({ firstOffset, lastOffset }) => lastOffset >= from && firstOffset < upTo)
-      .map((aborted) => ({ ...aborted, markerOffset: aborted.lastOffset }));
+  /** Whether the marker at this offset aborts a transaction that has records. */
+  isAbortAt(offset: Offset): boolean {
+    const all = this.#aborted;
+    return all[partitionPoint(all.length, (each) => all[each]!.lastOffset < offset)]?.lastOffset === offset;
+  }
+
+  /** Those that overlap a read from `from`, below the last stable offset. Compaction may have removed their markers. */
+  abortedIn(from: Offset, plan: ReadPlan): (AbortedTransaction & { readonly markerOffset: Offset })[] {
+    const all = this.#aborted;
+    const first = partitionPoint(all.length, (each) => all[each]!.lastOffset < from);
+    if (first === all.length) return [];
+    const upTo = this.#endOf(plan);
+    const found = [];
+    for (let at = first; at < all.length; at++) {
+      const aborted = all[at]!;
+      if (aborted.firstOffset < upTo) found.push({ ...aborted, markerOffset: aborted.lastOffset });
+      if (aborted.lastStableOffset >= upTo) break;
+    }
+    return found;
+  }
+
+  /** The offset after the plan's last whole batch. Its own `endOffset` can be the end of the segment. */
+  #endOf({ endOffset, ranges }: ReadPlan): number {
+    const last = ranges.at(-1);
+    if (last === undefined) return endOffset;
+    let end: number = endOffset;
+    this.#scanner.start(last.file, last.position, last.position + last.length);
+    while (this.#scanner.next()) end = this.#scanner.lastOffset + 1;
+    return end;
   }
 
   #current(): ProducerState {
     const known = this.#producers;
-    const { logEndOffset, readableSegments } = this.#log;
-    if (known?.endOffset === logEndOffset) return known;
+    const { compaction, logEndOffset, readableSegments } = this.#log;
+    const isOutdated = this.#aborted.length > 0 && compaction.settledSwapCount > this.#loadedAfterSwaps;
+    if (known?.endOffset === logEndOffset && !isOutdated) return known;
     this.#producers = null;
     // Retention and compaction can remove markers from sealed segments.
     const canContinue =
       known !== null && known.endOffset >= readableSegments.at(-1)!.baseOffset && known.endOffset < logEndOffset;
-    if (canContinue && this.#replay(known)) return (this.#producers = known);
+    if (canContinue && !isOutdated && this.#replay(known)) return (this.#producers = known);
     for (let loads = 0; loads < LOADS_MAX; loads++) {
       const loaded = this.#load();
       if (loaded !== null && this.#replay(loaded)) return (this.#producers = loaded);
@@ -69,13 +99,15 @@ export class ReadOnlyTransactions {
   /** Null if the owner has renamed a file meanwhile. */
   #load(): ProducerState | null {
     const { dir, disk } = this.#log;
-    const files = disk.list(dir).flatMap((name) => parseSegmentFileName(name) ?? []);
+    const files = this.#listFiles();
     const found: AbortedTransaction[] = [];
     for (const { baseOffset, kind, state } of files.filter((file) => file.kind === TXN_INDEX_SUFFIX)) {
       const bytes = disk.readAll(segmentPath(dir, baseOffset, kind) + state);
       if (bytes === null) return null;
       collectAborted(bytes, 0 as Offset, Infinity as Offset, found);
     }
+    // A listing can miss a file that is being renamed.
+    if (indexNamesIn(this.#listFiles()) !== indexNamesIn(files)) return null;
     const { logEndOffset } = this.#log;
     // An open file may have aborted records that compaction has since dropped together with their index entries.
     this.#log.reopen();
@@ -83,11 +115,17 @@ export class ReadOnlyTransactions {
       ({ baseOffset, kind, state }) => kind === SNAPSHOT_SUFFIX && state === "" && baseOffset <= logEndOffset,
     );
     const producers = this.#fromSnapshot(snapshots.map(({ baseOffset }) => baseOffset));
-    for (const offset of this.#aborted.keys()) {
-      if (offset < this.#log.logStartOffset || offset >= producers.endOffset) this.#aborted.delete(offset);
-    }
-    found.filter(({ lastOffset }) => lastOffset < producers.endOffset).forEach(this.#addAborted);
+    // During a swap, the old and the new index have the same entries.
+    const byMarker = new Map(found.map((aborted) => [aborted.lastOffset, aborted]));
+    this.#aborted = [...byMarker.values()]
+      .filter(({ lastOffset }) => lastOffset >= this.#log.logStartOffset && lastOffset < producers.endOffset)
+      .sort((one, other) => one.lastOffset - other.lastOffset);
+    this.#loadedAfterSwaps = this.#log.compaction.settledSwapCount;
     return producers;
+  }
+
+  #listFiles(): SegmentFileName[] {
+    return this.#log.disk.list(this.#log.dir).flatMap((name) => parseSegmentFileName(name) ?? []);
   }
 
   #fromSnapshot(offsets: readonly Offset[]): ProducerState {
@@ -104,5 +142,13 @@ export class ReadOnlyTransactions {
     return producers;
   }
 
-  readonly #addAborted = (aborted: AbortedTransaction): void => void this.#aborted.set(aborted.lastOffset, aborted);
+  readonly #addAborted = (aborted: AbortedTransaction): void => void this.#aborted.push(aborted);
+}
+
+function indexNamesIn(files: readonly SegmentFileName[]): string {
+  const indexes = files.filter(({ kind }) => kind === TXN_INDEX_SUFFIX);
+  return indexes
+    .map(({ baseOffset, state }) => baseOffset + state)
+    .sort()
+    .join();
 }
