@@ -9,6 +9,7 @@ import type { TopicPartitions } from "./topic_partitions.ts";
 import type { PositionSave } from "./writes/write.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { skipToRecord } from "../../storage/log/next_record.ts";
+import { hasMissedNothing } from "../../storage/log/skipped_front.ts";
 import { owned } from "./owned_partition.ts";
 
 /** Implements `TopicPosition` of api.ts, which documents the methods. */
@@ -51,6 +52,16 @@ export class StoredPosition implements TopicPosition {
       const offsets = new Map(targets.map((target) => [target.partition.index, resetOffset(target, to)]));
       return { batches: [], conditions: [], saves: [this.state.planReset(offsets)] };
     });
+  }
+
+  /** Where a read continues. Undefined stands for the oldest record. */
+  resumeOffset(target: OpenPartition): number | undefined {
+    const { index, log } = owned(target).partition;
+    const saved = this.state.savedOffset(index);
+    if (saved === undefined || saved >= log.logStartOffset) return saved;
+    return hasMissedNothing(log, this.topic.session.owner.store.environment.scanner, saved)
+      ? log.logStartOffset
+      : saved;
   }
 
   /** Spares most saves their search for markers. */

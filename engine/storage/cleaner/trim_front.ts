@@ -4,6 +4,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES, leaderEpochOf, maxTimestampOf, stampBatch } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
+import { noteSkippedFront } from "../log/skipped_front.ts";
 import { emptyBatch } from "../segment/empty_batch.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
@@ -37,6 +38,8 @@ export async function trimFront(
   if (!log.isOpen || old === undefined || offset <= old.baseOffset || offset >= old.nextOffset) return;
   const position = positionOf(old, offset, environment.scanner);
   if (position <= 0) return;
+  await noteSkippedFront(log, environment.scanner, environment.scanner.baseOffset);
+  guard(old);
   const { codecs, unpackedBytesMax } = environment;
   const reader = new CleanReader({
     native: scans(),

@@ -6,6 +6,7 @@ import type { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import type { LogSegments } from "./log_segments.ts";
 import type { RecoveryAids } from "./recovery_aids.ts";
+import type { FrontedLog } from "./skipped_front.ts";
 import type { StepQueue } from "./step_queue.ts";
 
 /** The internals that a Log shares with its retention, compaction, damage, tiering and upkeep interfaces. */
@@ -30,7 +31,7 @@ export interface ReplicaCheckpoints {
   persistPurgedBelow(offset: Offset): Promise<void>;
 }
 
-interface LogState {
+interface LogState extends FrontedLog {
   readonly topic: string;
   readonly partition: number;
   readonly config: LogConfig;

@@ -7,6 +7,7 @@ import { type Steps, waitFor } from "../../io/file_steps.ts";
 import type { LogFront } from "./log_front.ts";
 import type { LogParts } from "./log_parts.ts";
 import type { LogTiering } from "./log_tiering.ts";
+import { noteSkippedFront } from "./skipped_front.ts";
 
 /** Deletes whole segments according to retention.ms, retention.bytes and the log start offset. */
 export class LogRetention {
@@ -75,12 +76,18 @@ export class LogRetention {
     if (movesFirst) this.#expireBelow(segments.all[due]!.baseOffset);
     if (count === 0) return due;
     if (movesFirst) yield* waitFor(this.#persistStart());
+    else if (!wasOffloaded) yield* this.#noteSkipped(segments.all[count]!.baseOffset);
     if (!log.isOpen) return 0;
     this.#parts.changes++;
     yield* segments.deleteOldest(count, log.config.fileDeleteDelayMs, () => {
       if (!wasOffloaded || !isOffloaded(log.config)) this.#parts.moveStart(segments.all[0]!.baseOffset);
     });
     return due;
+  }
+
+  *#noteSkipped(end: Offset): Steps {
+    const noting = noteSkippedFront(this.#parts.log, this.#parts.environment.scanner, end);
+    if (noting !== null) yield* waitFor(noting);
   }
 
   #expireBelow(offset: Offset): void {

@@ -5,7 +5,7 @@ import type { HeaderScanner } from "../segment/header_scanner.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import type { Log } from "./log.ts";
 
-type SearchedLog = Pick<Log, "abortedTransactions" | "readableSegments">;
+export type SearchedLog = Pick<Log, "abortedTransactions" | "readableSegments">;
 
 /** The search reads on the event loop. */
 const BATCHES_MAX = 10_000;
@@ -21,7 +21,7 @@ export function skipToRecord(log: SearchedLog, scanner: HeaderScanner, from: Off
     if (position < 0) return offset;
     // The scanner now stands on the batch that it has found.
     do {
-      if (scanner.baseOffset !== offset || offset >= stableOffset || left-- === 0) return offset;
+      if (scanner.baseOffset > offset || offset >= stableOffset || left-- === 0) return offset;
       if ((scanner.attributes & CONTROL_BIT) === 0 && !isAborted(log, scanner)) return offset;
       offset = (scanner.lastOffset + 1) as Offset;
     } while (scanner.next());

@@ -54,6 +54,7 @@ import { LOST_NOTE_FILE } from "../../storage/directory/lost_note.ts";
 import { RUN_NOTE_FILE } from "../../storage/directory/run_note.ts";
 import { SCRUB_NOTE_FILE } from "../../storage/segment/scrub_note.ts";
 import { LOG_SUFFIX } from "../../storage/segment/segment_names.ts";
+import { SKIPPED_NOTE_FILE } from "../../storage/log/skipped_note.ts";
 import { DAMAGE_NOTE_FILE } from "../../storage/log/damage_note.ts";
 import { unlessGone } from "../../storage/journal/stored_journal.ts";
 
@@ -267,7 +268,8 @@ class DirectoryChecker {
       // Coordinators write their own logs, and number nothing there.
       checkSequences: !topic.startsWith("__"),
       isKnownFile: (file) =>
-        [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE].includes(file) || file.startsWith(KEY_INDEX_FILE),
+        [PARTITION_METADATA_FILE, DAMAGE_NOTE_FILE, SKIPPED_NOTE_FILE].includes(file) ||
+        file.startsWith(KEY_INDEX_FILE),
     });
     this.#extents.set(name, extent);
   }

@@ -80,7 +80,7 @@ async function startOf(
   if (!isPosition && from !== undefined && !Number.isSafeInteger(from)) {
     throw new UsageError(`from: give an offset, "end", or a position of topic ${topic.name}`);
   }
-  const offset = isPosition ? from.state.savedOffset(target.partition.index) : (from as number | undefined);
+  const offset = isPosition ? from.resumeOffset(target) : (from as number | undefined);
   const { highWatermark, log } = target.partition;
   if (offset === undefined || (offset >= log.logStartOffset && offset <= highWatermark)) return offset;
   if (onOutOfRange === "earliest") return undefined;
