@@ -4,6 +4,7 @@ import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { SILENT_LOGGER } from "../../io/logger.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts";
@@ -26,6 +27,7 @@ export class ForeignDirectory {
   readonly stored: FileMemo<{ readonly verdicts: StoredVerdicts; readonly checkpoints: DirectoryCheckpoints }>;
   /** For an open partition. */
   readonly checkpoints: ForeignCheckpoints;
+  readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #polls = new Set<() => void>();
   #stopPolling: Cancel[] = [];
@@ -44,7 +46,13 @@ export class ForeignDirectory {
     this.image = new FileMemo({ disk, clock, paths, load: () => readImage(disk, dir) });
     this.stored = new FileMemo({ disk, clock, paths: () => [dir], load });
     this.checkpoints = new ForeignCheckpoints(disk, clock, dir);
+    this.#disk = disk;
     this.#clock = clock;
+  }
+
+  /** Its last owner has closed it. One that was killed leaves no such evidence. */
+  get isClosed(): boolean {
+    return this.#disk.exists(`${this.dir}/${CLEAN_SHUTDOWN_FILE}`);
   }
 
   /** All polls share a timer, because a wake-up costs more than a check. They keep the process alive. */

@@ -104,7 +104,7 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
 
   /** Resolves early if `signal` is aborted. */
   async untilStable(offset: number, signal?: Pick<AbortSignal, "aborted">): Promise<void> {
-    if (!this.#isStable(offset)) await keepingAlive(this.#waitUntilStable(offset, signal));
+    if (!this.isStable(offset)) await keepingAlive(this.#waitUntilStable(offset, signal));
   }
 
   async close(): Promise<void> {
@@ -112,7 +112,7 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
     await this.#index?.close(true);
   }
 
-  #isStable(offset: number): boolean {
+  protected isStable(offset: number): boolean {
     return this.partition.lastStableOffset >= Math.min(offset, this.partition.log.logEndOffset);
   }
 
@@ -120,7 +120,7 @@ export class OpenPartition<Source extends SourcePartition = SourcePartition> imp
     const { machine, partition } = this;
     const { lifetime, transactionMsMax } = this.#context;
     let [seenOffset, silence] = [partition.lastStableOffset, new AwakeTime(machine.clock)];
-    while (!this.#isStable(offset) && signal?.aborted !== true) {
+    while (!this.isStable(offset) && signal?.aborted !== true) {
       this.requireServed();
       if (partition.log.disk.fault !== null) throw partition.log.disk.fault;
       if (partition.lastStableOffset > seenOffset)

@@ -8,7 +8,8 @@ import type { Disk } from "../../io/disk.ts";
 import type { Machine } from "../machine.ts";
 import { lossOf } from "../read_only_loss.ts";
 import type { Engine } from "./engine.ts";
-import { OpenPartition } from "./open_partition.ts";
+import { ForeignPartition } from "./foreign_partition.ts";
+import type { OpenPartition } from "./open_partition.ts";
 import { ForeignDirectory } from "../../cluster/store/foreign_directory.ts";
 
 const SWEEP_MS = 1_000;
@@ -27,7 +28,7 @@ export class ReadOnlyEngine implements Engine {
   readonly #disk: Disk;
   readonly #directory: ForeignDirectory;
   readonly #lifetime: Lifetime;
-  readonly #partitions = new Map<string, OpenPartition<ReadOnlyPartition>>();
+  readonly #partitions = new Map<string, ForeignPartition>();
   #nextMetadataMs = 0;
 
   constructor(disk: Disk, dir: string, machine: Machine) {
@@ -110,7 +111,7 @@ export class ReadOnlyEngine implements Engine {
     }
   }
 
-  #open(topic: string, index: number): OpenPartition<ReadOnlyPartition> {
+  #open(topic: string, index: number): ForeignPartition {
     const [disk, directory, { machine }] = [this.#disk, this.#directory, this];
     const partition = ReadOnlyPartition.open(
       { ...machine, disk, directory, topic, index, isRefreshManual: true },
@@ -118,6 +119,6 @@ export class ReadOnlyEngine implements Engine {
     );
     const loss = lossOf(directory, partition);
     if (loss !== null) throw new DataDirectoryError("DAMAGED", loss);
-    return new OpenPartition(partition, { machine, lifetime: this.#lifetime, transactionMsMax: 0 });
+    return new ForeignPartition(partition, directory, machine, this.#lifetime);
   }
 }

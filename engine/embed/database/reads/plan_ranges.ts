@@ -6,6 +6,7 @@ import { keepingAlive } from "../../../io/keep_alive.ts";
 import { requireKnown, requireOneOf, requireSignal } from "../../options.ts";
 import type { BatchSizeOption, TopicReadOptions } from "../api.ts";
 import { millisecondsOf, requireAtMostOne, requireCount, requireFlag } from "../arguments.ts";
+import { ForeignPartition } from "../foreign_partition.ts";
 import { SearchKey } from "../keys/index_part.ts";
 import type { OpenPartition } from "../open_partition.ts";
 import { StoredPosition } from "../position.ts";
@@ -18,6 +19,7 @@ export type AnyReadOptions = TopicReadOptions & BatchSizeOption;
 
 const OF_FOLLOW = ["partition", "key", "from", "since", "last", "limit", "onOutOfRange", "signal"];
 const OF_READ = [...OF_FOLLOW, "to", "until", "reverse"];
+const NO_WAIT = { aborted: true };
 
 export function requireReadOptions(options: AnyReadOptions, isFollowing: boolean, isMany: boolean): void {
   const names = [...(isFollowing ? OF_FOLLOW : OF_READ), ...(isMany ? ["batchSize"] : [])];
@@ -48,12 +50,16 @@ export async function planRanges(
   topic: TopicPartitions,
   options: AnyReadOptions,
   signal: Pick<AbortSignal, "aborted">,
+  isFollowing = false,
 ): Promise<Range[]> {
   const { from, last, partition, to } = options;
   const key = options.key === undefined ? null : new SearchKey(encodeText("key", options.key), options.key);
   const isOfOne = partition !== undefined || typeof from === "number" || to !== undefined;
   const targets = key !== null ? [topic.ofKey(key.bytes, partition)] : isOfOne ? [topic.at(partition)] : topic.all;
-  const ends = await stableEnds(topic, targets, signal);
+  // Such a follower gets held-back records later, so it can outwait an owner that is not running.
+  const needsNoEnd = isFollowing && from !== "end" && last === undefined && options.since === undefined;
+  const isForeign = targets[0] instanceof ForeignPartition;
+  const ends = await stableEnds(topic, targets, needsNoEnd && isForeign ? NO_WAIT : signal);
   const ranges = await Array.fromAsync(targets, async (target, at): Promise<Range> => {
     const end = ends[at]!;
     const reader = topic.session.readerOf(target);
