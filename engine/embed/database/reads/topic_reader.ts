@@ -94,7 +94,7 @@ export class TopicReader {
     requireReadOptions(options, this.#isFollowing, isMany);
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
     if (this.#mustEnd()) return;
-    const ranges = await planRanges(topic, options, this).catch((error: unknown) => {
+    const ranges = await planRanges(topic, options, this, this.#isFollowing).catch((error: unknown) => {
       if (this.#mustEnd()) return [];
       throw error;
     });
