@@ -36,6 +36,8 @@ import type { Planner, Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
 import { OnDemandTopics, createOwnTopics } from "./topic_creation.ts";
 import type { CreateTopics } from "./topic_creation.ts";
+import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { deletedByLastRun } from "./interrupted_deletions.ts";
 import { reconcileFolders, warnOfLostFolders } from "./reconcile_folders.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
@@ -119,7 +121,10 @@ export class Store implements MetadataAccess {
       this.#topics.follow(image, delta);
       for (const listener of this.#listeners) listener(image, delta);
     });
-    reconcileFolders(directory, metadata.image, this.nodeId);
+    // After a clean stop, a deleted topic's directory is there only if somebody has put it back.
+    const wasInterrupted = this.peers === null && !directory.wasCleanlyClosed;
+    reconcileFolders(directory, metadata.image, this.nodeId, () =>
+      wasInterrupted ? deletedByLastRun(options.disk, `${options.dir}/${METADATA_LOG_DIRECTORY}`) : new Set());
     this.lost = this.peers === null ? new LostPartitions(this, directory, logger) : null;
     if (this.lost === null) warnOfLostFolders(directory, logger);
     else this.lost.load();
