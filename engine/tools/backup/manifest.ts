@@ -1,6 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { sha256 } from "../../io/crypto/sha256.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
+import type { SkippedRange } from "../../storage/log/skipped_note.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
 import { topicNameInvalidReason } from "../../core/model/topic_name.ts";
 import type { History } from "../../cluster/raft/history/history.ts";
@@ -44,6 +45,8 @@ export interface SavedLog {
   readonly startOffset: number;
   /** The log started here at the backup time, but deleted these records before they were copied. */
   readonly lostFrom?: number;
+  /** From the partition's `millrace.skipped`. */
+  readonly skipped?: SkippedRange | undefined;
   /** Set only for tiered topics. */
   readonly remote?: RemoteFront | undefined;
   /** Records below this offset were written before the backup time, regardless of their timestamps. */
@@ -93,6 +96,8 @@ export interface Manifest {
   readonly store?: StoreLocation;
   /** The earlier backups that have data which this node has lost or never had. See lineage.ts. */
   readonly lacks?: readonly number[];
+  /** The topics that existed at the backup time, but were deleted before the copy ended. */
+  readonly deletedTopics?: readonly string[];
 }
 
 /** Znodes need their own version: a release without znode support would not restore them and would delete chunks. */
@@ -157,4 +162,9 @@ export function endOfLog({ segments }: Pick<SavedLog, "segments">): number {
 
 export function nameOf({ partition, topic }: Pick<SavedLog, "topic" | "partition">): string {
   return partitionDirectoryName(topic, partition);
+}
+
+/** Includes the remote part. */
+export function logStartOf({ remote, startOffset }: SavedLog): number {
+  return remote?.logStartOffset ?? startOffset;
 }

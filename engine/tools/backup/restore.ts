@@ -3,6 +3,7 @@ import { snapshotFileName } from "../../cluster/raft/snapshots/snapshot_file.ts"
 import { METADATA_TOPIC_ID, ZERO_UUID } from "../../core/base/uuid.ts";
 import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
 import type { AppendResult } from "../../storage/log/append_result.ts";
+import { SKIPPED_NOTE_FILE, formatSkippedNote } from "../../storage/log/skipped_note.ts";
 import { Log } from "../../storage/log/log.ts";
 import { META_PROPERTIES_FILE, formatMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/log/partition_metadata.ts";
@@ -157,7 +158,11 @@ class Restore {
       await writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
       disk.setModifiedMs(path, segment.modifiedMs); // retention uses the mtime if records have no timestamp
     }
-    const { remote } = planned;
+    const { remote, skipped } = planned;
+    // The offsets after the restore point are assigned again.
+    if (skipped !== undefined && skipped.to <= planned.endOffset) {
+      await writeFile(disk, `${dir}/${SKIPPED_NOTE_FILE}`, [formatSkippedNote(skipped)]);
+    }
     if (remote?.producers != null) {
       const path = segmentPath(dir, remote.localStartOffset as Offset, SNAPSHOT_SUFFIX);
       await writeFile(disk, path, [Buffer.from(remote.producers, "base64")]);

@@ -5,7 +5,7 @@ import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_n
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./truncation_points.ts";
-import { batchChunksOf, bytesOf, endOfLog, endOfSegment, nameOf } from "./manifest.ts";
+import { batchChunksOf, bytesOf, endOfLog, endOfSegment, logStartOf, nameOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { batchesOf, isCommit } from "./saved_batches.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
@@ -91,7 +91,7 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     logs: saved,
     losses,
   } = point.timeMs === null
-    ? { image: newest, logs: manifest.logs, losses: [] as string[] }
+    ? { image: newest, logs: manifest.logs, losses: (manifest.deletedTopics ?? []).map(deletedText) }
     : await pastOf(tools, { id, manifest, newest }, point.timeMs);
   const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
   const { isCommitted, timeMs } = transactions;
@@ -111,8 +111,8 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     }
     const endOffset = point.offsets.get(nameOf(log)) ?? atTime;
     if (endOffset !== atTime) losses.push(...(await lossesOfTruncation(tools, log, endOffset, atTime)));
-    if ((log.lostFrom ?? Infinity) < log.startOffset) {
-      losses.push(`${nameOf(log)}: offsets ${log.lostFrom} to ${log.startOffset - 1} were deleted during the backup`);
+    if ((log.lostFrom ?? Infinity) < logStartOf(log)) {
+      losses.push(`${nameOf(log)}: offsets ${log.lostFrom} to ${logStartOf(log) - 1} were deleted during the backup`);
     }
     const goesBack = point.timeMs !== null || endOffset !== atTime;
     if (goesBack && endOffset < Math.min(log.cleanedOffset ?? 0, endOfLog(log))) {
@@ -123,6 +123,10 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
   });
   const ofCluster = manifest.isMember ? lossesOfMember(newest, manifest.nodeId) : [];
   return { id, manifest, timeMs, image, newest, logs, transactions, losses: [...losses, ...ofCluster] };
+}
+
+function deletedText(topic: string): string {
+  return `topic ${topic} was deleted during the backup, and is left out`;
 }
 
 async function chooseBackup({ repository }: Tools, timeMs: number | null): Promise<number> {

@@ -38,7 +38,7 @@ import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { readOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
-import { readFronts, withFront } from "./log_fronts.ts";
+import { deletedSince, readFronts, withFront, withTieredFront } from "./log_fronts.ts";
 
 export interface BackupOptions {
   /** Trust no earlier backup: read everything, and compare it with what is stored. */
@@ -140,12 +140,14 @@ class Backup {
         .map((log) => ({ ...log, topicId: image.topic(log.topic)!.id }))
         .map((log) => (isTiered(image, log.topic) ? log : { ...log, remote: undefined }));
       this.#refuseShort(image, found);
-      const logs = await Array.fromAsync(found, (log) =>
-        log.remote === undefined ? withFront(this.#tools, log, fronts.get(nameOf(log)), before.get(nameOf(log))) : log,
-      );
-      const hasLost =
-        logs.some(({ lostFrom }) => lostFrom !== undefined) ||
-        [...before.values()].some((log) => isKnown(beforeImage, log) && !isKnown(image, log));
+      const logs = await Array.fromAsync(found, (log) => {
+        const withStart = isTiered(image, log.topic) ? withTieredFront : withFront;
+        return withStart(this.#tools, log, fronts.get(nameOf(log)), before.get(nameOf(log)));
+      });
+      const earlier = beforeImage;
+      const imagesBefore = async () => [earlier, await imageAt(this.#tools, metadata, timeMs)];
+      const deletedTopics = await deletedSince(fronts, image, imagesBefore);
+      const hasLost = deletedTopics.length > 0 || logs.some(({ lostFrom }) => lostFrom !== undefined);
       const isLossAvoidable = hasLost && pass < FRONT_PASSES_MAX;
       const isOvertaken = (log: SavedLog) => this.#isOvertaken(log, before.get(nameOf(log)), timeMs);
       if (!isLossAvoidable && !(await Array.fromAsync(found, isOvertaken)).includes(true)) {
@@ -154,7 +156,16 @@ class Backup {
           files: await this.#copyFiles(one.path, NODE_FILES),
         }));
         const znodes = await retryUntilConsistent(() => this.#copyZnodes());
-        const manifest = { timeMs, clusterId, nodeId, isMember, directories, metadata, logs };
+        const manifest = {
+          timeMs,
+          clusterId,
+          nodeId,
+          isMember,
+          directories,
+          metadata,
+          logs,
+          ...(deletedTopics.length > 0 && { deletedTopics }),
+        };
         const store = readOwnerFile(this.#node.disk, directories[0]!.path)?.location;
         const restoredFrom = readRestoredFrom(this.#node.disk, directories[0]!.path);
         return { image, restoredFrom, manifest: { ...manifest, ...(znodes && { znodes }), ...(store && { store }) } };

@@ -1,7 +1,7 @@
 /** The broker writes just after the backup's point in time, so only some of the copied logs have the change. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { cpSync, readdirSync, rmSync } from "node:fs";
-import { openDatabase } from "../../../../engine/embed/index.ts";
+import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { openDatabase, restoreDatabase } from "../../../../engine/embed/index.ts";
 import { LiveNode } from "../../../../engine/tools/backup/live_node.ts";
 import { takeBackup } from "../../../../engine/tools/backup/take_backup.ts";
 import { withBackups } from "../../../../engine/cli/backup/backup_tools.ts";
@@ -111,4 +111,47 @@ test.each([
   );
   await using copy = await restored(backups, path());
   expect(copy.values("t")).toEqual([...kept]);
+});
+
+test.each([
+  ["records", "t-0: offsets 30 to 32 were deleted during the backup"],
+  ["a topic", "topic d10 was deleted during the backup, and is left out"],
+])("a backup that loses every race with the deletion of %s says what it lacks", async (what, loss) => {
+  const [dir, live, backups] = [path(), path(), path()];
+  const record = { value: "x".repeat(999) };
+  const rounds = Array.from({ length: 11 }, (_, round) => round);
+  {
+    await using db = await openDatabase(live, { flush: "os" });
+    for (const round of rounds) await (await db.topic(`d${round}`)).append({ value: round });
+    await (await db.topic("t")).append(record);
+  }
+  cpSync(live, dir, { recursive: true });
+  const stages: string[] = [];
+  for (const round of rounds) {
+    {
+      await using db = await openDatabase(live, { flush: "os" });
+      const topic = await db.topic("t");
+      await topic.append([record, record]);
+      const { offset } = await topic.append(record);
+      // A segment that is mostly deleted is rewritten, so the previous pass cannot supply its front.
+      if (what === "records") await topic.deleteBefore(offset).then(() => topic.cleanUp());
+      else await db.deleteTopic(`d${round}`);
+    }
+    stages.push(path());
+    cpSync(live, stages.at(-1)!, { recursive: true });
+  }
+  const wallMs = () => {
+    // The old files stay, so that no new one gets the inode of one.
+    renameSync(dir, path());
+    renameSync(stages.shift()!, dir);
+    return Date.now();
+  };
+  const clock = Object.assign(new SystemClock(), { wallMs });
+  const source = new LiveNode(systemDisk({ readOnly: true }), [dir]);
+  await withBackups(backups, "write", SILENT, (tools) =>
+    takeBackup({ ...tools, clock }, source, { isFull: false, keep: 1 }),
+  );
+  expect(stages).toEqual([]);
+  await expect(restoreDatabase(backups, path())).rejects.toThrow(loss);
+  expect((await restoreDatabase(backups, path(), { force: true })).warnings).toEqual([loss]);
 });
