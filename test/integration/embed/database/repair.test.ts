@@ -1,7 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkDatabase, openDatabase, recoverDatabase, restoreDatabase } from "../../../../engine/embed/index.ts";
+import { systemMachine } from "../../../../engine/embed/machine.ts";
+import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
+import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { until } from "../../../support/programs/until.ts";
 import { codeOf, copyOf, newFolder, open, removeFolders, valuesOf } from "./helpers.ts";
 
@@ -95,4 +98,25 @@ test("a check passes over a partition that its owner deletes meanwhile", async (
     }
   };
   expect((await checkDatabase(dir, { onProgress })).filter(({ severity }) => severity === "error")).toEqual([]);
+});
+
+test("a check reads a partition again if its owner trims a segment meanwhile", async () => {
+  const dir = newFolder();
+  {
+    await using db = await open(dir);
+    for (let count = 0; count < 4; count++) await (await db.topic("t")).append({ value: "x".repeat(600_000) });
+  }
+  const segment = join(dir, "t-0/00000000000000000000.log");
+  const { size } = statSync(segment);
+  truncateSync(segment, size + (1 << 20));
+  const disk = systemDisk({ readOnly: true });
+  const fileAt = disk.file.bind(disk);
+  disk.file = (path) => {
+    const file = fileAt(path);
+    const read = file.read.bind(file);
+    if (path === segment) file.read = (...given) => (truncateSync(segment, size), read(...given));
+    return file;
+  };
+  expect(checkDirectory(disk, dir, { codecs: systemMachine(undefined).codecs })).toEqual([]);
+  expect(statSync(segment).size).toBe(size);
 });
