@@ -1,14 +1,15 @@
 /**
  * A model test for every runtime: `shrinking_log.mjs DIR SEED STEPS`. An owner writes beside real background compaction
- * and retention. A reader in another process stays open throughout, and backups run meanwhile. The state after each
- * step follows from the seed, so both are compared with it.
+ * and retention, and a Kafka client aborts transactions in the same topics. A reader in another process stays open
+ * throughout, and backups run meanwhile. The state after each step follows from the seed, so both are compared with it.
  */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { spawn } from "node:child_process";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { setImmediate as turn } from "node:timers/promises";
-import { checkDatabase, openDatabase, restoreDatabase } from "millrace";
+import { checkDatabase, openDatabase, openLog, restoreDatabase, startBroker } from "millrace";
+import { abortingClient } from "./aborting_client.mjs";
 
 const [script, base, seed, steps, role] = process.argv.slice(1);
 const [DATA, BACKUPS] = [`${base}/data`, `${base}/backups`];
@@ -20,6 +21,7 @@ const PROPERTIES = {
   "log.segment.delete.delay.ms": 0,
 };
 const COMPACTED = { "cleanup.policy": "compact", "min.cleanable.dirty.ratio": 0.01, "delete.retention.ms": 100 };
+const ABORTED = "aborted";
 
 let state = Number(seed);
 const below = (bound) => (state = (state * 48_271) % 2_147_483_647) % bound;
@@ -66,7 +68,8 @@ async function read() {
   };
   const follow = async () => {
     let last = -1;
-    for await (const { value } of events.follow({ onOutOfRange: "earliest" })) ok(last < (last = value));
+    for await (const { value } of events.follow({ onOutOfRange: "earliest" }))
+      ok(last < (last = value), `event ${value}`);
   };
   const [watching, following] = [watch(), follow()];
   for await (const _ of createInterface({ input: process.stdin })) console.log(JSON.stringify(await verify(db)));
@@ -81,16 +84,44 @@ async function open(logger) {
   const topic = (name, config) => db.topic(name, { config: { "segment.ms": 150, ...config } });
   const [items, done] = [await topic("items", COMPACTED), await topic("done", COMPACTED)];
   const [jobs, events] = [await topic("jobs"), await topic("events", { "retention.bytes": 20_000 })];
-  return { db, items, done, jobs, events, position: await jobs.position("worker") };
+  const broker = await startBroker({ dir: DATA, port: 0 });
+  const client = await abortingClient(broker.port, "aborting");
+  const log = await openLog({ dir: DATA, topic: "items" });
+  const close = async () => {
+    client.close();
+    for (const each of [log, broker, db]) await each.close();
+  };
+  return { db, items, done, jobs, events, client, log, close, position: await jobs.position("worker") };
 }
 
-async function takeStep({ db, done, events, items, jobs, position }, step) {
+/** Opens a transaction in each topic that the steps write to, and resolves to the offset of its record in `items`. */
+async function beginDoomed({ client, log }) {
+  for (const topic of ["items", "jobs", "events"]) await client.send(topic, KEYS[below(KEYS.length)], ABORTED);
+  return (await abortedOffsets(log)).at(-1);
+}
+
+/** The coordinator writes the markers after its response. */
+async function abortLast({ client, events, items, jobs }) {
+  const ends = new Map([items, jobs, events].map((topic) => [topic, topic.endOffset()]));
+  await client.abort();
+  while ([...ends].some(([topic, end]) => topic.endOffset() === end)) await turn();
+}
+
+async function abortedOffsets(log) {
+  const records = await Array.fromAsync(log.read({ onOutOfRange: "earliest" }));
+  return records
+    .filter(({ value }) => value !== null && new TextDecoder().decode(value) === `"${ABORTED}"`)
+    .map(({ offset }) => offset);
+}
+
+async function write({ db, events, items, jobs }, step) {
   await db.atomic().append(items, changes[step]).append(jobs, { value: step }).append(events, { value: step }).commit();
-  if (below(4) > 0) return;
+}
+
+async function finishJobs({ db, done, jobs, position }) {
   const batch = await Array.fromAsync(jobs.read({ from: position }));
   const value = ((await done.get("count"))?.value ?? 0) + batch.length;
   await db.atomic().append(done, { key: "count", value }).save(position, batch).commit();
-  await jobs.deleteBefore(jobs.endOffset());
 }
 
 async function verifyBackup(backup) {
@@ -107,27 +138,46 @@ async function own() {
   const note = (message, fields) => seen.add(`${message}: ${fields?.topic}`);
   const logger = { debug: note, info: note, warn: note, error: note };
   let owner = await open(logger);
-  await takeStep(owner, 0);
+  await write(owner, 0);
   const flags = process.versions.deno === undefined ? [] : ["run", "-A"];
   const stdio = ["pipe", "pipe", "inherit"];
   const reader = spawn(process.execPath, [...flags, script, base, seed, steps, "reader"], { stdio });
   const exited = new Promise((resolve) => reader.on("exit", resolve));
   const answers = createInterface({ input: reader.stdout })[Symbol.asyncIterator]();
   const backups = [];
+  const aborted = [];
+  const ask = () => (reader.stdin.write("\n"), answers.next());
+  const compare = async (answer, step) => same(JSON.parse((await answer).value), { ...(await verify(owner.db)), step });
   for (let step = 1; step < changes.length; step++) {
-    await takeStep(owner, step);
+    const isBehindTransaction = below(15) === 0;
+    if (isBehindTransaction) aborted.push(await beginDoomed(owner));
+    await write(owner, step);
+    if (isBehindTransaction) {
+      const answer = ask();
+      await owner.client.abort();
+      await compare(answer, step);
+    }
+    if (below(4) === 0) {
+      await finishJobs(owner);
+      if (below(4) === 0) {
+        aborted.push(await beginDoomed(owner));
+        await abortLast(owner);
+      }
+      await owner.jobs.deleteBefore(owner.jobs.endOffset());
+    }
     if (step % 250 === 0) {
       await backups.at(-1);
-      if (step % 500 === 0) owner = await owner.db.close().then(() => open(logger));
+      if (step % 500 === 0) owner = await owner.close().then(() => open(logger));
       backups.push(owner.db.backup(BACKUPS));
     }
-    if (step > 1 && below(20) > 0) continue;
-    reader.stdin.write("\n");
-    same(JSON.parse((await answers.next()).value), { ...(await verify(owner.db)), step });
+    if (step === 1 || below(20) === 0) await compare(ask(), step);
   }
   reader.stdin.end();
   same(await exited, 0);
-  await owner.db.close();
+  const left = await abortedOffsets(owner.log);
+  const compacted = aborted.filter((offset) => offset !== undefined && !left.includes(offset));
+  ok(compacted.length > 0, `none of ${aborted.length} aborted records was compacted`);
+  await owner.close();
   for (const { id } of await Promise.all(backups)) await verifyBackup(id);
   same(
     (await checkDatabase(DATA)).filter(({ severity }) => severity === "error"),

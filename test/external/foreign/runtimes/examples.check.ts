@@ -73,7 +73,9 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
   });
 
   test("keeps a long-lived reader and live backups right while the log shrinks", async () => {
-    cpSync(join(ROOT, "test/support/programs/shrinking_log.mjs"), join(cwd, "shrinking_log.mjs"));
+    for (const name of ["shrinking_log.mjs", "aborting_client.mjs"]) {
+      cpSync(join(ROOT, "test/support/programs", name), join(cwd, name));
+    }
     const flags = command === DENO.command ? ["--allow-run"] : [];
     const options = { cwd, env: RUNTIME_ENV, timeoutMs: 600_000 };
     const { stdout } = await mustRun([...command, ...flags, "shrinking_log.mjs", newDir(), "2", "2000"], options);
