@@ -1,4 +1,5 @@
-import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
+import { DiskFault } from "../../core/model/errors.ts";
+import { PartitionDamaged } from "../../core/model/partition_damaged.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
 import type { Logger } from "../../io/logger.ts";
@@ -72,8 +73,7 @@ export class LostPartitions {
 
   /** Throws DataDirectoryError if it is lost. */
   refuse(topic: string, partition: number): void {
-    if (this.isLost(topic, partition))
-      throw new DataDirectoryError("DAMAGED", lossText(this.#node.dir, { topic, partition }));
+    if (this.isLost(topic, partition)) throw new PartitionDamaged(lossText(this.#node.dir, { topic, partition }));
   }
 
   /** For a log that was opened empty, because its directory was removed after the start. */

@@ -1,6 +1,7 @@
 import type { MetadataImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { ReadOnlyPartition } from "../../cluster/store/read_only_partition.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
+import { PartitionDamaged } from "../../core/model/partition_damaged.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel } from "../../io/clock.ts";
@@ -118,7 +119,7 @@ export class ReadOnlyEngine implements Engine {
       this.image,
     );
     const loss = lossOf(directory, partition);
-    if (loss !== null) throw new DataDirectoryError("DAMAGED", loss);
+    if (loss !== null) throw new PartitionDamaged(loss);
     return new ForeignPartition(partition, directory, machine, this.#lifetime);
   }
 }

@@ -1,6 +1,6 @@
 /** Decides what missing or invalid bytes in a log mean. Recovery, the Raft logs and the tools all ask here. */
 import { shellWords } from "../../core/base/shell_words.ts";
-import { DataDirectoryError } from "../../core/model/errors.ts";
+import { PartitionDamaged } from "../../core/model/partition_damaged.ts";
 
 /** The first place where a log does not continue with the next valid batch. */
 export interface LogBreak {
@@ -71,7 +71,7 @@ export function describeDamage(dir: string, { broken, durableOffset, endOffset, 
 }
 
 /** A log that is not opened, because it would lack records that it had. */
-export class LogDamaged extends DataDirectoryError {
+export class LogDamaged extends PartitionDamaged {
   readonly dir: string;
   readonly damage: Damage;
 
@@ -79,7 +79,7 @@ export class LogDamaged extends DataDirectoryError {
   constructor(dir: string, damage: Damage, nodeDirs: readonly string[] = [dir.slice(0, dir.lastIndexOf("/"))]) {
     const command = `millrace recover --accept-loss ${shellWords(nodeDirs)}`;
     const remedy = `restore a backup, or keep the readable records with \`${command}\``;
-    super("DAMAGED", `${describeDamage(dir, damage)}. Unless another replica has the records, ${remedy}`);
+    super(`${describeDamage(dir, damage)}. Unless another replica has the records, ${remedy}`);
     this.dir = dir;
     this.damage = damage;
   }

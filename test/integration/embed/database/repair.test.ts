@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkDatabase, openDatabase, recoverDatabase, restoreDatabase } from "../../../../engine/embed/index.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
@@ -77,6 +77,7 @@ test("a restore takes the newest backup, a given one, or a time, and overwrites 
     () => recoverDatabase(absent),
   ];
   for (const mistake of mistakes) expect(await codeOf(mistake())).toBe("USAGE");
+  await expect(restoreDatabase(backups, absent, { toTime: Date.now() + 9_999 })).rejects.toThrow(/^toTime: backup 2 /);
   expect(existsSync(absent)).toBe(false);
 });
 
@@ -119,4 +120,10 @@ test("a check reads a partition again if its owner trims a segment meanwhile", a
   };
   expect(checkDirectory(disk, dir, { codecs: systemMachine(undefined).codecs })).toEqual([]);
   expect(statSync(segment).size).toBe(size);
+});
+
+test("the remedy depends on an error's type, and not on a path in its message", async () => {
+  const dir = join(newFolder(), "accept-loss");
+  mkdirSync(dir, { recursive: true });
+  await expect(openDatabase(dir, { readOnly: true })).rejects.toMatchObject({ code: "FOREIGN" });
 });
