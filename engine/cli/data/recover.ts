@@ -11,11 +11,10 @@ import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts
 import { UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
-import { recoverDirectory, surveyDirectory } from "../../tools/salvage/recover_directory.ts";
+import { recoverOrSurvey } from "../../tools/salvage/recover.ts";
 import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
 import { Progress } from "../../tools/shell/progress.ts";
 import { findingLines, lossAcceptedBy } from "./accepted_loss.ts";
-import { removedPartitions } from "../../tools/salvage/removed_partitions.ts";
 
 /** `millrace recover`: what a killed broker left in its journal goes to the files of the logs. */
 export const recoverCommand: Command = {
@@ -56,15 +55,13 @@ function recoverOne(
   const [disk, dir] = [systemDisk({ readOnly: false }), resolve(given)];
   const [clock, random, codecs] = [new SystemClock(), new SystemRandom(), new NativeCodecs()];
   const say = (text: string): void => terminal[flags.switch("json") ? "error" : "out"](`${given}: ${text}\n`);
-  const hasJournal = disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`);
   const progress = new Progress(`reading ${given}`, terminal, clock);
   const findings: Finding[] = [];
-  const run = hasJournal || flags.switch("accept-loss") ? recoverDirectory : surveyDirectory;
+  let hasJournal: boolean;
   try {
-    run({
+    hasJournal = recoverOrSurvey({
       ...node,
       dir,
-      removed: removedPartitions(disk, dir, node.nodeDirs),
       environment: createLogEnvironment({ disk, clock, random, codecs }),
       logger: {
         ...SILENT_LOGGER,
@@ -73,7 +70,7 @@ function recoverOne(
       },
       onProgress: (done, total) => progress.update(done, total, "partitions"),
       onFinding: (finding) => findings.push({ ...finding, found: finding.found.onNode(node.nodeDirs) }),
-    });
+    }, flags.switch("accept-loss")).hadJournal;
   } finally {
     // What was given up before an error must not go unreported.
     progress.end();

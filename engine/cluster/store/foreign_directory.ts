@@ -3,11 +3,9 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
-import { SILENT_LOGGER } from "../../io/logger.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
-import { DirectoryCheckpoints } from "../../storage/log/directory_checkpoints.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { ForeignCheckpoints } from "../../storage/log/foreign_checkpoints.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -24,7 +22,7 @@ export class ForeignDirectory {
   readonly dir: string;
   readonly image: FileMemo<MetadataImage>;
   /** For opening a partition. The owner replaces these files by renaming, which changes the directory's mtime. */
-  readonly stored: FileMemo<{ readonly verdicts: StoredVerdicts; readonly checkpoints: DirectoryCheckpoints }>;
+  readonly stored: FileMemo<StoredVerdicts>;
   /** For an open partition. */
   readonly checkpoints: ForeignCheckpoints;
   readonly #disk: Disk;
@@ -39,12 +37,8 @@ export class ForeignDirectory {
       folder,
       ...(disk.isDirectory(folder) ? disk.list(folder) : []).map((name) => `${folder}/${name}`),
     ];
-    const load = () => ({
-      verdicts: new StoredVerdicts(disk, dir),
-      checkpoints: new DirectoryCheckpoints(disk, dir, SILENT_LOGGER),
-    });
     this.image = new FileMemo({ disk, clock, paths, load: () => readImage(disk, dir) });
-    this.stored = new FileMemo({ disk, clock, paths: () => [dir], load });
+    this.stored = new FileMemo({ disk, clock, paths: () => [dir], load: () => new StoredVerdicts(disk, dir) });
     this.checkpoints = new ForeignCheckpoints(disk, clock, dir);
     this.#disk = disk;
     this.#clock = clock;

@@ -62,7 +62,7 @@ export class ReadOnlyPartition {
           : `topic ${name} has ${count} partitions, numbered from 0: there is no partition ${index}`,
       );
     }
-    const damage = directory.stored.get().verdicts.damageOf(name, index, "kill");
+    const damage = directory.stored.get().damageOf(name, index, "kill");
     if (damage !== null) throw damage;
     return new ReadOnlyPartition(options, topic.id, new ReadOnlyLog({
       clock: options.clock,

@@ -26,10 +26,10 @@ export interface StoredLog extends SurveyedLog {
 
 /** The verdicts on the logs of a data directory, for readers that do not open them. Errors: DiskFault. */
 export class StoredVerdicts {
+  readonly checkpoints: Pick<DirectoryCheckpoints, "of" | "cleanedUpTo">;
   readonly #disk: Disk;
   readonly #dir: string;
   readonly #scanner = new HeaderScanner();
-  readonly #checkpoints: DirectoryCheckpoints;
   readonly #isOrdered: boolean;
   readonly #held: LogVerdicts | undefined;
 
@@ -39,7 +39,7 @@ export class StoredVerdicts {
     this.#disk = disk;
     this.#dir = dir;
     this.#isOrdered = held?.isOrdered ?? disk.exists(`${dir}/${CLEAN_SHUTDOWN_FILE}`);
-    this.#checkpoints = new DirectoryCheckpoints(disk, dir, SILENT_LOGGER);
+    this.checkpoints = new DirectoryCheckpoints(disk, dir, SILENT_LOGGER);
   }
 
   /** Null: the log is whole, ends in a torn tail, or is being changed by the directory's owner. */
@@ -60,11 +60,11 @@ export class StoredVerdicts {
   logOf(topic: string, partition: number): StoredLog | null {
     const folder = partitionDirectoryName(topic, partition);
     const [disk, dir] = [this.#disk, `${this.#dir}/${folder}`];
-    const { logStartOffset, recoveryPoint } = this.#checkpoints.of(topic, partition);
+    const { logStartOffset, recoveryPoint } = this.checkpoints.of(topic, partition);
     const durableOffset = Math.max(recoveryPoint, this.#held?.journalEndOf(folder) ?? 0);
     const known = { startOffset: logStartOffset, durableOffset, isOrdered: this.#isOrdered };
     const evidence = withDamageNote<Evidence>(disk, dir, known);
-    const isCompacted = this.#checkpoints.cleanedUpTo(topic, partition) !== null;
+    const isCompacted = this.checkpoints.cleanedUpTo(topic, partition) !== null;
     const names = segmentNames(disk, dir);
     const hasNote = evidence !== known;
     return names && { ...names, disk, dir, scanner: this.#scanner, isCompacted, evidence, recoveryPoint, hasNote };

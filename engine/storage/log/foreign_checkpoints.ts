@@ -3,7 +3,7 @@ import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { CLEANER_FILE, LOG_START_FILE, OffsetCheckpoint, parseOffsetCheckpoint } from "./checkpoint_file.ts";
 
-/** The checkpoints that a read of another process's log needs. A missing or damaged file counts as empty. */
+/** The checkpoints that a read of another process's log needs. */
 export class ForeignCheckpoints {
   readonly starts: FileMemo<OffsetCheckpoint>;
   readonly cleaned: FileMemo<OffsetCheckpoint>;
@@ -15,10 +15,12 @@ export class ForeignCheckpoints {
 }
 
 function memoOf(disk: Disk, clock: Clock | null, path: string): FileMemo<OffsetCheckpoint> {
-  const load = (): OffsetCheckpoint => {
-    const bytes = disk.readAll(path);
-    const parsed = bytes && parseOffsetCheckpoint(bytes);
-    return parsed?.ok === true ? parsed.value : new OffsetCheckpoint();
-  };
-  return new FileMemo({ disk, clock, paths: () => [path], load });
+  return new FileMemo({ disk, clock, paths: () => [path], load: () => readForeignCheckpoint(disk, path) });
+}
+
+/** A missing or damaged file counts as empty, as it does at startup. Throws DiskFault. */
+export function readForeignCheckpoint(disk: Disk, path: string): OffsetCheckpoint {
+  const bytes = disk.readAll(path);
+  const parsed = bytes && parseOffsetCheckpoint(bytes);
+  return parsed?.ok === true ? parsed.value : new OffsetCheckpoint();
 }

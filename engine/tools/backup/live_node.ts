@@ -6,6 +6,7 @@ import {
   ZNODE_LOG_DIRECTORY,
   parsePartitionDirectory,
 } from "../../storage/log/directory_names.ts";
+import { readForeignCheckpoint } from "../../storage/log/foreign_checkpoints.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../../storage/log/partition_metadata.ts";
@@ -92,16 +93,12 @@ export class LiveNode {
     return parsed?.ok === true ? parsed.value.topicId : null;
   }
 
-  /** Returns one entry per directory. An unparsable file counts as empty, as it does at startup. */
+  /** Returns one entry per directory. */
   checkpoints(): Checkpoints[] {
-    const read = (path: string) => {
-      const parsed = checkpoint.parseOffsetCheckpoint(this.disk.readAll(path) ?? new Uint8Array());
-      return parsed.ok ? parsed.value : new checkpoint.OffsetCheckpoint();
-    };
     return this.directories.map(({ path }) => ({
-      synced: read(`${path}/${checkpoint.RECOVERY_POINT_FILE}`),
-      starts: read(`${path}/${checkpoint.LOG_START_FILE}`),
-      cleaned: read(`${path}/${checkpoint.CLEANER_FILE}`),
+      synced: readForeignCheckpoint(this.disk, `${path}/${checkpoint.RECOVERY_POINT_FILE}`),
+      starts: readForeignCheckpoint(this.disk, `${path}/${checkpoint.LOG_START_FILE}`),
+      cleaned: readForeignCheckpoint(this.disk, `${path}/${checkpoint.CLEANER_FILE}`),
     }));
   }
 

@@ -19,6 +19,8 @@ export interface RestorePoint {
   /** Null selects the newest backup, or the first that covers `timeMs`. */
   readonly backup: number | null;
   readonly timeMs: number | null;
+  /** What messages call `timeMs`. The default is the command's flag. */
+  readonly timeOption?: string;
   /** The first offset to omit, by partition name. */
   readonly offsets: ReadonlyMap<string, number>;
   /** Restores a cluster member as a single node. */
@@ -54,6 +56,7 @@ export async function planRestore(tools: Tools, point: RestorePoint): Promise<Re
   if (rejoins && (point.timeMs !== null || point.offsets.size > 0)) {
     throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
   }
+  requireReach(id, manifest, point);
   const plan =
     manifest.clusterId === ENSEMBLE_ID
       ? planWithoutTopics(id, manifest, point)
@@ -69,14 +72,13 @@ type TopicsPlan = Omit<RestorePlan, "znodes">;
 
 function planWithoutTopics(id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
   if (point.offsets.size > 0) throw new UsageError(`--to-offset: backup ${id} has only znodes`);
-  requireReach(id, manifest, point.timeMs ?? 0);
   const [image, timeMs] = [EMPTY_IMAGE, point.timeMs ?? manifest.timeMs];
   return { id, manifest, timeMs, image, newest: image, logs: [], transactions: null, losses: [] };
 }
 
-function requireReach(id: number, manifest: Manifest, timeMs: number): void {
-  if (timeMs <= manifest.timeMs) return;
-  throw new UsageError(`--to-time: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
+function requireReach(id: number, manifest: Manifest, { timeMs, timeOption = "--to-time" }: RestorePoint): void {
+  if ((timeMs ?? 0) <= manifest.timeMs) return;
+  throw new UsageError(`${timeOption}: backup ${id} ends at ${isoTime(manifest.timeMs)}: give an earlier time`);
 }
 
 async function planTopics(tools: Tools, id: number, manifest: Manifest, point: RestorePoint): Promise<TopicsPlan> {
@@ -140,7 +142,6 @@ type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
 
 /** Reconstructs the topics at an earlier time. Data deleted since then comes from the previous backup. */
 async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
-  requireReach(id, manifest, timeMs);
   const image = await imageAt(tools, manifest.metadata, timeMs);
   if (!image.brokers.has(manifest.nodeId)) {
     throw new UsageError(`--to-time: the broker did not exist at ${isoTime(timeMs)}: give a later time`);

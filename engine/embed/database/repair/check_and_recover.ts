@@ -3,12 +3,12 @@ import type { Disk } from "../../../io/disk.ts";
 import { prepareRuntime } from "../../../io/runtime/prepare.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
-import { JOURNAL_DIRECTORY, LOCK_FILE, RESTORING_DIRECTORY } from "../../../storage/log/directory_names.ts";
+import { LOCK_FILE, RESTORING_DIRECTORY } from "../../../storage/log/directory_names.ts";
 import { describeDamage } from "../../../storage/log/verdict.ts";
 import { createLogEnvironment } from "../../../storage/segment/log_environment.ts";
 import { directoryProblems, findMetadataDir } from "../../../tools/salvage/directory_problems.ts";
-import { recoverDirectory, surveyDirectory } from "../../../tools/salvage/recover_directory.ts";
-import { removalProblems, removedPartitions } from "../../../tools/salvage/removed_partitions.ts";
+import { recoverOrSurvey } from "../../../tools/salvage/recover.ts";
+import { removalProblems } from "../../../tools/salvage/removed_partitions.ts";
 import { imageIn, isOnlyCopy } from "../../../tools/salvage/stored_image.ts";
 import { systemMachine } from "../../machine.ts";
 import { requireKnown } from "../../options.ts";
@@ -47,22 +47,23 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
     throw new DataDirectoryError("DAMAGED", `the metadata log of ${dir} cannot be read: restore a backup`);
   }
   const damaged: DamagedPartition[] = [];
-  const run = acceptLoss || disk.isDirectory(`${dir}/${JOURNAL_DIRECTORY}`) ? recoverDirectory : surveyDirectory;
-  run({
-    dir,
-    nodeDirs: [dir],
-    removed: removedPartitions(disk, dir, [dir]),
-    environment: createLogEnvironment({ ...machine, disk }),
-    logger: machine.logger,
-    acceptsLoss: (name) => image !== null && isOnlyCopy(image, name),
-    onProgress: (done, total) => report("reading", done, total),
-    onFinding: ({ found, partition, salvaged, topic }) => {
-      const reason = describeDamage(found.dir, found.damage);
-      // After a later error, the caller gets no result.
-      if (salvaged !== null) machine.logger.warn("records were given up", { reason });
-      damaged.push({ topic, partition, path: found.dir, reason, salvaged });
+  recoverOrSurvey(
+    {
+      dir,
+      nodeDirs: [dir],
+      environment: createLogEnvironment({ ...machine, disk }),
+      logger: machine.logger,
+      acceptsLoss: (name) => image !== null && isOnlyCopy(image, name),
+      onProgress: (done, total) => report("reading", done, total),
+      onFinding: ({ found, partition, salvaged, topic }) => {
+        const reason = describeDamage(found.dir, found.damage);
+        // After a later error, the caller gets no result.
+        if (salvaged !== null) machine.logger.warn("records were given up", { reason });
+        damaged.push({ topic, partition, path: found.dir, reason, salvaged });
+      },
     },
-  });
+    acceptLoss,
+  );
   return damaged;
 }
 

@@ -6,7 +6,7 @@ import { makePrivateDirectory, realPathOf } from "../../../io/system/local_paths
 import { FolderPlace } from "../../../tools/backup/folder_place.ts";
 import { Repository } from "../../../tools/backup/repository.ts";
 import { requirePlaces, restore } from "../../../tools/backup/restore.ts";
-import { isoTime, planRestore } from "../../../tools/backup/restore_plan.ts";
+import { planRestore } from "../../../tools/backup/restore_plan.ts";
 import type { RestorePlan } from "../../../tools/backup/restore_plan.ts";
 import type { Tools } from "../../../tools/backup/tools.ts";
 import { systemMachine } from "../../machine.ts";
@@ -48,13 +48,11 @@ async function planOf(tools: Tools, { backup, force, toTime }: RestoreOptions): 
   const ids = await repository.ids();
   if (ids.length === 0)
     throw new UsageError(`${repository.name} has no backups: name the folder of \`db.backup\` first`);
-  const last = backup ?? ids.at(-1)!;
-  if (!ids.includes(last)) throw new UsageError(`backup ${last}: ${repository.name} has ${ids.join(", ")}`);
+  if (backup !== undefined && !ids.includes(backup))
+    throw new UsageError(`backup ${backup}: ${repository.name} has ${ids.join(", ")}`);
   const timeMs = toTime === undefined ? null : millisecondsOf("toTime", toTime);
-  const endMs = (await repository.soundManifest(last))?.timeMs ?? Infinity;
-  if ((timeMs ?? 0) > endMs)
-    throw new UsageError(`toTime: backup ${last} ends at ${isoTime(endMs)}: give an earlier time`);
-  const plan = await planRestore(tools, { backup: backup ?? null, timeMs, offsets: new Map(), isStandalone: true });
+  const point = { backup: backup ?? null, timeMs, timeOption: "toTime", offsets: new Map(), isStandalone: true };
+  const plan = await planRestore(tools, point);
   if (plan.losses.length === 0 || force === true) return plan;
   throw new UsageError(`nothing was restored: ${plan.losses.join("; ")}. Take another backup, or pass force: true`);
 }
