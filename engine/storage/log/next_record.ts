@@ -2,10 +2,14 @@ import { partitionPoint } from "../../core/base/partition_point.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
+import type { ReadableSegment } from "../segment/segment.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
-import type { Log } from "./log.ts";
+import type { AbortedTransaction } from "../segment/txn_index.ts";
 
-export type SearchedLog = Pick<Log, "abortedTransactions" | "readableSegments">;
+export interface SearchedLog {
+  readonly readableSegments: readonly ReadableSegment[];
+  abortedTransactions(from: Offset, upTo: Offset): readonly AbortedTransaction[];
+}
 
 /** The search reads on the event loop. */
 const BATCHES_MAX = 10_000;

@@ -3,15 +3,21 @@ import { partitionPoint } from "../../core/base/partition_point.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
-import type { Log } from "./log.ts";
 import { skipToRecord } from "./next_record.ts";
 import type { SearchedLog } from "./next_record.ts";
 import { SKIPPED_NOTE_FILE, formatSkippedNote, readSkippedNote } from "./skipped_note.ts";
 import type { SkippedRange } from "./skipped_note.ts";
 
-export type FrontedLog = SearchedLog & Pick<Log, "dir" | "disk" | "flush" | "isOpen" | "logStartOffset">;
+export interface FrontedLog extends SearchedLog {
+  readonly dir: string;
+  readonly disk: Disk;
+  readonly isOpen: boolean;
+  readonly logStartOffset: Offset;
+  flush(): Promise<void>;
+}
 
 /** The binary search works on 32 bits. */
 const OFFSETS_MAX = 2 ** 30;

@@ -1,6 +1,7 @@
 /**
- * The file `millrace.skipped` in a partition's directory. It names the last deleted offsets if they had only transaction
- * markers and aborted records, which proves that a position among them has missed nothing. Apache Kafka ignores it.
+ * The file `millrace.skipped` in a partition's directory. It names the last deleted offsets if they had only
+ * transaction markers and aborted records, which proves that a position among them has missed nothing. Apache Kafka
+ * ignores it.
  */
 import type { Disk } from "../../io/disk.ts";
 

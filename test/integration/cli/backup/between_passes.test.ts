@@ -117,7 +117,9 @@ test.each([
   ["records", "t-0: offsets 30 to 32 were deleted during the backup"],
   ["a topic", "topic d10 was deleted during the backup, and is left out"],
 ])("a backup that loses every race with the deletion of %s says what it lacks", async (what, loss) => {
-  const [dir, live, backups] = [path(), path(), path()];
+  const dir = path();
+  const live = path();
+  const backups = path();
   const record = { value: "x".repeat(999) };
   const rounds = Array.from({ length: 11 }, (_, round) => round);
   {

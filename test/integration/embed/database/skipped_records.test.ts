@@ -54,7 +54,9 @@ const DELETIONS: Record<string, (db: Database) => Promise<void>> = {
 
 describe.each(Object.entries(DELETIONS))("after %s", (_, remove) => {
   test("only a position that has missed no record resumes, also after a restart and a restore", async () => {
-    const [dir, backups, restored] = [newFolder(), newFolder(), newFolder()];
+    const dir = newFolder();
+    const backups = newFolder();
+    const restored = newFolder();
     {
       await using db = await withPositions(dir);
       for (let round = 0; round < 2; round++) {
@@ -92,7 +94,8 @@ test("a position resumes after the front of a segment is trimmed, unless the evi
 test("the deletion of committed transactions writes no note", async () => {
   const dir = newFolder();
   await using db = await open(dir);
-  const [topic, other] = [await db.topic("t"), await db.topic("other")];
+  const topic = await db.topic("t");
+  const other = await db.topic("other");
   await db.atomic().append(topic, { value: 1 }).append(other, { value: 1 }).commit();
   await DELETIONS.retention!(db);
   expect([topic.startOffset(), existsSync(join(dir, "t-0/millrace.skipped"))]).toEqual([2, false]);
