@@ -226,7 +226,7 @@ export class DirectoryCheckpoints {
 
   /**
    * As `persistLogStarts`, usually with one fsync, for a node without peers. Its high watermark is the end of its log,
-   * so that checkpoint can wait. Other processes read the file with `readCheckpoint`, because it changes in place.
+   * so that checkpoint can wait. Other processes read the file with `readUntorn`, because it changes in place.
    */
   overwriteLogStarts(): Promise<void> {
     return this.#persist(this.#logStarts, true);

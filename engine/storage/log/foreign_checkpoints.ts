@@ -2,6 +2,7 @@ import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { FileMemo } from "../../io/file_memo.ts";
 import { CLEANER_FILE, LOG_START_FILE, OffsetCheckpoint, parseOffsetCheckpoint } from "./checkpoint_file.ts";
+import { readUntorn } from "./overwrite_sector.ts";
 
 /** The checkpoints that a read of another process's log needs. */
 export class ForeignCheckpoints {
@@ -20,7 +21,7 @@ function memoOf(disk: Disk, clock: Clock | null, path: string): FileMemo<OffsetC
 
 /** A missing or damaged file counts as empty, as it does at startup. Throws DiskFault. */
 export function readForeignCheckpoint(disk: Disk, path: string): OffsetCheckpoint {
-  const bytes = disk.readAll(path);
+  const bytes = readUntorn(disk, path);
   const parsed = bytes && parseOffsetCheckpoint(bytes);
   return parsed?.ok === true ? parsed.value : new OffsetCheckpoint();
 }

@@ -3,6 +3,7 @@ import type { Disk } from "../../io/disk.ts";
 
 /** A device writes a sector completely or not at all. Appends to a segment rely on that too. */
 const SECTOR_BYTES = 512;
+const READS_MAX = 100;
 
 /**
  * Changes a file from `stored` to `next` with one fsync, where replacing it would take a new file, a rename and two.
@@ -27,6 +28,21 @@ export async function overwriteSector(
   } finally {
     file.close();
   }
+}
+
+/**
+ * Reads a file that another process may be overwriting. The kernel does not order a read and a write, so one read can
+ * mix the digits of two offsets. Throws DiskFault.
+ */
+export function readUntorn(disk: Disk, path: string): Uint8Array | null {
+  let bytes = disk.readAll(path);
+  // An fsync lies between two writes, so a few reads suffice.
+  for (let left = READS_MAX; bytes !== null && left > 0; left--) {
+    const again = disk.readAll(path);
+    if (again !== null && Buffer.compare(bytes, again) === 0) break;
+    bytes = again;
+  }
+  return bytes;
 }
 
 /** Where the one sector begins in which the two differ. Null if their lengths differ, or several sectors. */

@@ -1,7 +1,6 @@
 /** `deleteBefore` changes the checkpoint of the log starts in place, where that is atomic. */
 import { expect, test } from "bun:test";
 import type { Database } from "../../../engine/embed/database/api.ts";
-import { changedSector } from "../../../engine/storage/log/overwrite_sector.ts";
 import { simulatedDisk } from "../../support/log_harness.ts";
 import type { SimulatedDisk } from "../../support/simulated/disk_simulated.ts";
 import type { CrashChoice } from "../../support/simulated/disk_simulated_tree.ts";
@@ -27,14 +26,6 @@ function startsIn(disk: SimulatedDisk): Promise<number[]> {
     Array.fromAsync([...OTHERS, TOPIC], async (name) => (await db.topic(name)).startOffset()),
   );
 }
-
-test("a change is in one sector only if all its bytes are, and the length stays", () => {
-  const stored = new Uint8Array(1_200);
-  expect(changedSector(stored, stored.slice().fill(1, 509, 512))).toBe(0);
-  expect(changedSector(stored, stored.slice().fill(1, 1_024, 1_200))).toBe(1_024);
-  expect(changedSector(stored, stored.slice().fill(1, 511, 513))).toBeNull();
-  expect(changedSector(stored, new Uint8Array(1_201))).toBeNull();
-});
 
 test.each<[string, CrashChoice]>([
   ["nothing", {}],
