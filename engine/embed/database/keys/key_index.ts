@@ -10,6 +10,7 @@ import type { LogReader } from "../../log_reader.ts";
 import type { Machine } from "../../machine.ts";
 import type { FetchedRecord } from "../record_format.ts";
 import type { SourcePartition } from "../source_partition.ts";
+import { HeldBackKeys } from "./held_back_keys.ts";
 import { IndexBuilder } from "./index_builder.ts";
 import { IndexFiles } from "./index_files.ts";
 import type { HistoryQuery, KeyRange, SearchKey } from "./index_part.ts";
@@ -55,6 +56,8 @@ export class KeyIndex {
   readonly #builder: IndexBuilder;
   readonly #fetcher: RecordFetcher;
   readonly #pending: PendingKeys;
+  /** Null in the owner. */
+  readonly #heldBack: HeldBackKeys | null;
   #isFollowPlanned = false;
 
   constructor(host: IndexedPartition) {
@@ -68,6 +71,7 @@ export class KeyIndex {
     this.#builder = new IndexBuilder(partition, reader, machine, files);
     this.#fetcher = new RecordFetcher(partition, reader, machine.codecs, files.reads);
     this.#pending = new PendingKeys(machine.codecs, isOwner ? partition.log.logEndOffset : Infinity);
+    this.#heldBack = isOwner ? null : new HeldBackKeys(partition, reader, machine.codecs);
     this.#lifetime = new Lifetime(machine.clock);
     this.#lifetime.onStop(() => closed.abort());
     if (!isOwner) return;
@@ -91,9 +95,16 @@ export class KeyIndex {
 
   /** Null if the key does not exist. */
   latest(key: SearchKey, wantsText: boolean): Soon<FetchedRecord | null> {
+    const { acknowledgedEnd } = this.#host;
+    const { lastStableOffset } = this.#partition;
+    const wish = { wantsText, upcoming: NO_KEYS };
+    if (this.#heldBack !== null && acknowledgedEnd > lastStableOffset) {
+      const keyEnd = this.#heldBack.endOf(key, acknowledgedEnd);
+      return keyEnd.then((end) => this.#latest(key, wish, Math.max(end, lastStableOffset), -1));
+    }
     // An open transaction can hold back the last stable offset, but a program must still see its own writes.
-    const visibleEnd = Math.max(this.#partition.lastStableOffset, this.#host.acknowledgedEnd);
-    return this.#latest(key, { wantsText, upcoming: NO_KEYS }, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
+    const visibleEnd = Math.max(lastStableOffset, acknowledgedEnd);
+    return this.#latest(key, wish, Math.min(visibleEnd, this.#pending.endOf(key)), -1);
   }
 
   history(query: HistoryQuery): Soon<HistoryPage> {

@@ -65,7 +65,7 @@ test("a reader of a closed database says what an open transaction hides, and a f
   {
     await using db = await open(dir);
     const topic = await db.topic("t");
-    await topic.append({ value: "early" });
+    await topic.append({ key: "unaffected", value: "early" });
     await using client = await transactionsIn(dir);
     await client.begin(["open"]);
     await topic.append({ key: "a", value: "late" });
@@ -75,6 +75,7 @@ test("a reader of a closed database says what an open transaction hides, and a f
   const message = expect.stringMatching(/open transaction at offset 1 of t-0 .* the database is closed/);
   await expect(read.get("a")).rejects.toMatchObject({ code: "REQUEST_TIMED_OUT", message });
   expect(await codeOf(valuesOf(read.read()))).toBe("REQUEST_TIMED_OUT");
+  expect([(await read.get("unaffected"))?.value, await read.get("unknown")]).toEqual(["early", null]);
   const follower = read.follow({ limit: 2 });
   expect((await follower.next()).value?.value).toBe("early");
   await using _db = await open(dir);
