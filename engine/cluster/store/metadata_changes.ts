@@ -30,6 +30,12 @@ export interface MetadataAccess {
   createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]>;
   /** Absent: this node has no partitions. */
   deletionsDone?(): Promise<unknown>;
+  readonly deletionGuard?: DeletionGuard | null;
+}
+
+/** An embedded database, whose commits span topics. It calls `remove` once none of them involves these. */
+export interface DeletionGuard {
+  deleting<Result>(topics: readonly string[], remove: () => Promise<Result>): Promise<Result>;
 }
 
 export async function deleteTopics(
@@ -40,7 +46,9 @@ export async function deleteTopics(
     const disabled = refused(ErrorCode.TOPIC_DELETION_DISABLED, "Topic deletion is disabled.");
     return references.map((reference) => ({ ...reference, ...disabled }));
   }
-  const deleted = await metadata.change((context) => planDeleteTopics(context, references));
+  const remove = () => metadata.change((context) => planDeleteTopics(context, references));
+  const names = references.flatMap(({ name, topicId }) => name ?? metadata.image.topicById(topicId)?.name ?? []);
+  const deleted = await (metadata.deletionGuard?.deleting(names, remove) ?? remove());
   await metadata.deletionsDone?.();
   return deleted;
 }

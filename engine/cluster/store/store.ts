@@ -29,7 +29,7 @@ import { replicaCopies, storedElsewhereFrom } from "./replica_copies.ts";
 import { ReplicaMoves } from "./replica_moves.ts";
 import type { Witness } from "./replica_roles.ts";
 import { ServedTopics } from "./served_topics.ts";
-import type { MetadataAccess } from "./metadata_changes.ts";
+import type { DeletionGuard, MetadataAccess } from "./metadata_changes.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { CHANGE } from "./store_metadata.ts";
 import type { Planner, Validation } from "./store_metadata.ts";
@@ -80,6 +80,7 @@ export class Store implements MetadataAccess {
   readonly tier: Tiers.Tier | null;
   /** What is wrong now. */
   readonly problems = new Problems();
+  deletionGuard: DeletionGuard | null = null;
   readonly #parts: StoreParts;
   readonly #topics: ServedTopics;
   readonly #producerIds: ProducerIds;

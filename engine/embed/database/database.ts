@@ -26,7 +26,7 @@ import { TopicHandle } from "./topic.ts";
 import { TopicPartitions } from "./topic_partitions.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { ReadOnlyEngine } from "./read_only_engine.ts";
-import { DELETE_DELAY_MS } from "./space/reclaimer.ts";
+import { SPACE_DEFAULTS } from "./space/reclaimer.ts";
 import { spendReserveIfFull } from "./space/reserve.ts";
 import type { TopicImage } from "../../cluster/metadata/image.ts";
 import type { Engine } from "./engine.ts";
@@ -41,7 +41,7 @@ export async function open(dir: string, options: DatabaseOptions): Promise<Datab
   const keepsRecords = !RETENTION_PROPERTIES.some((name) => options.properties?.[name] !== undefined);
   const machine = systemMachine(options.logger);
   // The property protects existing topics while the database is open, and the config protects new ones for good.
-  const defaults = { "log.segment.delete.delay.ms": DELETE_DELAY_MS, ...(keepsRecords && { "log.retention.ms": -1 }) };
+  const defaults = { ...SPACE_DEFAULTS, ...(keepsRecords && { "log.retention.ms": -1 }) };
   const config = configOf({ ...directory, properties: { ...defaults, ...options.properties } }, {});
   spendReserveIfFull({ dir, disk: systemDisk({ readOnly: false }) });
   const store = await keepingAlive(openStore(directory, config, machine));
@@ -115,9 +115,9 @@ class DatabaseHandle {
   deleteTopic(name: string): Promise<boolean> {
     return this.#session.run(async () => {
       requireOwnName(name);
-      const { store, writer } = this.#session.owner;
+      const { store } = this.#session.owner;
       spendReserveIfFull(store);
-      const [deleted] = await writer.deleting(name, () => deleteTopics(store, [{ name, topicId: ZERO_UUID }]));
+      const [deleted] = await deleteTopics(store, [{ name, topicId: ZERO_UUID }]);
       if (deleted!.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return false;
       throwRefusal(`topic ${name}`, deleted!);
       return true;

@@ -48,6 +48,7 @@ export class SharedEngine implements Engine {
     this.coordinators = Coordinators.of({ ...machine, store });
     this.coordinators.start();
     this.writer = new Writer(store, this.coordinators);
+    store.deletionGuard = this.writer;
     const checkMs = config.number("transaction.abort.timed.out.transaction.cleanup.interval.ms");
     const transactionMsMax = config.number("transaction.max.timeout.ms") + 2 * checkMs;
     this.#context = { machine, transactionMsMax, lifetime: new Lifetime(machine.clock) };
@@ -121,6 +122,7 @@ export class SharedEngine implements Engine {
       await this.#context.lifetime.idle();
       await Promise.all(Array.from(this.#partitions.values(), (partition) => partition.close()));
     } finally {
+      this.store.deletionGuard = null;
       this.coordinators.stop();
       ENGINES.delete(this.store);
     }

@@ -9,14 +9,18 @@ import { deletedBytesOf } from "../../../storage/cleaner/trim_front.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import { enforceAndTell } from "../../../storage/log/logged_retention.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
+import type { ConfigValues } from "../../options.ts";
 import { keepReserve } from "./reserve.ts";
 import type { OpenPartition } from "../open_partition.ts";
 
 /** A database's default for log.segment.delete.delay.ms. Kafka's minute is meant for slow consumers. */
 export const DELETE_DELAY_MS = 1_000;
 
-/** Its default for log.cleaner.min.cleanable.ratio. Kafka's 0.5 lets log and index pass three times the live data. */
-export const CLEANABLE_RATIO = 0.4;
+export const SPACE_DEFAULTS: ConfigValues = {
+  "log.segment.delete.delay.ms": DELETE_DELAY_MS,
+  // With Kafka's 0.5, a log and its key index can take more than three times the live data.
+  "log.cleaner.min.cleanable.ratio": 0.4,
+};
 
 const CHECK_MS = 1_000;
 /** The background leaves this much per partition, because a roll takes several fsyncs. Its key index comes on top. */

@@ -1,3 +1,4 @@
+import type { DeletionGuard } from "../../../cluster/store/metadata_changes.ts";
 import type { Store } from "../../../cluster/store/store.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { keepProcessAlive } from "../../../io/keep_alive.ts";
@@ -30,14 +31,14 @@ interface Appended {
  *      they hide it from other processes
  *  W6  a topic is deleted only while no commit that other writes share has a part in it
  */
-export class Writer {
+export class Writer implements DeletionGuard {
   /** Resolves when the transaction that is committing has ended. Null if there is none. */
   committing: Promise<void> | null = null;
   readonly #store: Store;
   readonly #journal: JournalCommits;
   readonly #producer: TransactionalProducer;
-  /** The topics that are being deleted. A name is listed once for each call. */
-  readonly #leaving: string[] = [];
+  /** The topics of each deletion that is under way. */
+  readonly #leaving = new Set<readonly string[]>();
   #transaction: SharedTransaction | null = null;
   /** Resolves when the producer is free. */
   #producerFree: Promise<void> = Promise.resolve();
@@ -69,13 +70,13 @@ export class Writer {
   }
 
   /** W6 */
-  async deleting<Result>(topic: string, remove: () => Promise<Result>): Promise<Result> {
-    this.#leaving.push(topic);
+  async deleting<Result>(topics: readonly string[], remove: () => Promise<Result>): Promise<Result> {
+    this.#leaving.add(topics);
     try {
       await Promise.all([this.#journal.idle(), this.#producerFree]);
       return await remove();
     } finally {
-      this.#leaving.splice(this.#leaving.indexOf(topic), 1);
+      this.#leaving.delete(topics);
     }
   }
 
@@ -142,15 +143,21 @@ export class Writer {
     if (batches.length + saves.length <= 1) {
       return ending(write, addresses, whenVisible(write, this.#appendAlone(write, addresses)));
     }
-    const leaving = this.#leaving.find((name) => batches.some(({ target }) => target.partition.topic === name));
-    if (leaving !== undefined) {
-      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${leaving} is being deleted`); // W6
-    }
+    if (this.#leaving.size > 0) this.#refuseLeaving(write);
     this.#check(write);
     const plan = this.#journal.plan(write);
     if (plan === null) return "needs the coordinator";
     if (!this.#journal.isInitialized) return "needs a producer id";
     return ending(write, addresses, whenVisible(write, this.#journal.commit(write, plan, addresses)));
+  }
+
+  /** W6 */
+  #refuseLeaving({ batches }: Write): void {
+    for (const { target } of batches) {
+      const { topic } = target.partition;
+      if (!this.#leaving.values().some((topics) => topics.includes(topic))) continue;
+      throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic} is being deleted`);
+    }
   }
 
   #joinTransaction(): SharedTransaction {

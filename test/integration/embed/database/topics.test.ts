@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { partitionOfKey } from "../../../../engine/cluster/client/partitioner.ts";
-import { openDatabase, openLog } from "../../../../engine/embed/index.ts";
+import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
 import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
 
@@ -151,8 +151,18 @@ test("close waits for pending writes, and leaves other handles open", async () =
   expect(await valuesOf((await again.topic("t")).read())).toHaveLength(11);
 });
 
-test.each(["commit", "os"] as const)("deleteTopic fails no write to other topics, flush %s", async (flush) => {
-  await using db = await open(newFolder(), { flush });
+test.each([
+  ["deleteTopic", "commit"],
+  ["deleteTopic", "os"],
+  ["a Kafka client", "commit"],
+  ["a Kafka client", "os"],
+] as const)("%s fails no write to other topics, flush %s", async (deleter, flush) => {
+  const dir = newFolder();
+  await using db = await open(dir, { flush });
+  await using broker = await startBroker({ dir, port: 0 });
+  const byClient = ["topics", "--delete", "--topic", "tenant", "--bootstrap-server", `127.0.0.1:${broker.port}`];
+  const remove = async () =>
+    deleter === "deleteTopic" ? db.deleteTopic("tenant") : expect(await millrace(byClient)).toMatchObject({ code: 0 });
   const [audit, other] = [await db.topic("audit"), await db.topic("other")];
   const write = (topic: typeof audit) => db.atomic().append(topic, { value: 1 }).append(audit, { value: 1 }).commit();
   const outcomes = new Set<unknown>();
@@ -163,7 +173,7 @@ test.each(["commit", "os"] as const)("deleteTopic fails no write to other topics
       while (db.listTopics().includes("tenant"))
         outcomes.add((await Promise.all([tenant, other].map(write).map(codeOf)))[1]);
     };
-    await Promise.all([loop(), write(other).then(loop), db.deleteTopic("tenant")]);
+    await Promise.all([loop(), write(other).then(loop), remove()]);
   }
   expect([...outcomes]).toEqual(["nothing"]);
 });
