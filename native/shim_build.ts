@@ -42,7 +42,7 @@ export class ShimUnavailable extends Error {
   override readonly name = "ShimUnavailable";
 }
 
-/** By processor. The bundle for Node.js and Deno sets it, so that it needs no sources to find its library. */
+/** By processor. The library's bundles set it, so that they need no sources to find the native library. */
 declare const packedLibraries: Readonly<Record<string, string>> | undefined;
 
 const COMPILERS = ["cc", "gcc", "clang"] as const;

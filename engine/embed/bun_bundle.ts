@@ -2,13 +2,13 @@
 export const BUN_BUNDLE = `bun-${process.platform}-${process.arch}.cjs`;
 
 /**
- * Loads the engine from bytecode. Null where Bun must run the sources: in a clone, whose build may be stale; in an
- * application's own bundle; under --hot; and in a package without that file.
+ * Loads the engine from bytecode. Null where Bun must run entry.ts: in a clone, whose build may be stale; in an
+ * application's own bundle; and on another kind of machine.
  */
 export function prebuiltEngine(): unknown {
   const isInstalled = /[\\/]node_modules[\\/].*[\\/]bun_bundle\.ts$/.test(import.meta.path);
-  if (!isInstalled || process.execArgv.includes("--hot")) return null;
-  // The path is computed, so that a bundler takes only the sources.
+  if (!isInstalled) return null;
+  // The path is computed, so that a bundler takes only entry.ts.
   const path = `${import.meta.dir}/../../prebuilt/${BUN_BUNDLE}`;
   try {
     require.resolve(path);

@@ -7,13 +7,16 @@ import { systemDisk } from "../io/system/disk_system.ts";
 
 export type KeptModules = ReadonlyMap<string, unknown>;
 
+/** The library's own bundles set it, and give `import.meta` the paths of the sources. */
+declare const dirOfBundle: string | undefined;
+
 const LATE_IMPORT = /\brequire\(\s*"(\.[^"]+\.ts)"/g;
 
-/** Returns the exports of each module that is loaded on first use, by path. Empty unless the process reloads. */
+/** Returns the exports of each module that is loaded on first use, by path. Empty unless sources are reloaded. */
 export function loadLateModules(): KeptModules {
   const kept = new Map<string, unknown>();
   const root = import.meta.path.replace(/engine[\\/]embed[\\/]hot_modules\.ts$/, "");
-  const isBundled = root === import.meta.path;
+  const isBundled = root === import.meta.path || typeof dirOfBundle !== "undefined";
   if (process.versions.bun === undefined || !process.execArgv.includes("--hot") || isBundled) return kept;
   const disk = systemDisk({ readOnly: true });
   const keep = (path: string): void => {

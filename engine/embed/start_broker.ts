@@ -3,9 +3,9 @@ import { chosenListener, partAdvertised } from "../core/config/chosen_listener.t
 import { PORT_MAX } from "../core/config/listener.ts";
 import { UsageError } from "../core/model/errors.ts";
 import { prepareRuntime } from "../io/runtime/prepare.ts";
-import { systemPlatform } from "../io/runtime/system_platform.ts";
+import type * as Platforms from "../io/runtime/system_platform.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
-import { startNode } from "../node/start_node.ts";
+import type * as Nodes from "../node/start_node.ts";
 import { DIRECTORY_OPTIONS, configOf, openStore } from "./machine.ts";
 import type { DirectoryOptions } from "./machine.ts";
 import { configTexts, requireOptions } from "./options.ts";
@@ -48,6 +48,9 @@ const DEFAULT_PORT = 9092;
 export async function startBroker(options: StartBrokerOptions): Promise<EmbeddedBroker> {
   requireOptions(options, OPTIONS);
   prepareRuntime({ writes: options, listens: true });
+  // Programs that serve no clients start without this code.
+  const { systemPlatform } = require("../io/runtime/system_platform.ts") as typeof Platforms;
+  const { startNode } = require("../node/start_node.ts") as typeof Nodes;
   const platform = systemPlatform();
   const logger = options.logger ?? SILENT_LOGGER;
   const config = configOf(options, listenerOf(options));

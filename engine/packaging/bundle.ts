@@ -24,17 +24,19 @@ import { TRANSFER_ENTRY, withTransferEntryAt } from "./transfer_entry.ts";
 const ROOT = join(import.meta.dir, "../..");
 /** Its sources are imported as texts. */
 const BROWSER = join(ROOT, "engine/tools/ui/browser/");
+/** It is loaded by no other command, and with it all that is lent. */
+const BROKER = join(ROOT, "engine/cli/serve/serve.ts");
 const MAIN = 'await import.meta.require("./serve.js").mayCollect;\n';
 
 async function bundle(folder: string): Promise<void> {
   const work = `${folder}.${process.pid}`;
-  const later = new LaterPart(ROOT);
+  const later = new LaterPart(ROOT, BROKER, "later.js");
   const entry = join(import.meta.dir, "../cli/serve_main.ts");
   const { metafile } = await build(entry, work, "serve.js", later.marking, false);
   const laterEntry = join(work, "entry.js");
   writeFileSync(laterEntry, later.entry(Object.keys(metafile!.inputs)));
-  await build(laterEntry, work, "later.js", later.sharing);
-  await build(entry, work, "serve.js", later.lending);
+  await build(laterEntry, work, "later.js", { ...later.sharing, banner: later.banner });
+  await build(entry, work, "serve.js", { ...later.lending, banner: later.banner });
   await build(join(import.meta.dir, "../cli/main.ts"), work, "all.js", {});
   await build(TRANSFER_ENTRY, work, "thread.js", {});
   rmSync(laterEntry);
@@ -51,7 +53,7 @@ async function build(
   source: string,
   folder: string,
   name: string,
-  rules: PartRules,
+  rules: PartRules & { readonly banner?: string },
   bytecode = true,
 ): Promise<BuildOutput> {
   const result = await Bun.build({
@@ -62,6 +64,7 @@ async function build(
     packages: "external",
     minify: { whitespace: true, syntax: true },
     metafile: true,
+    banner: rules.banner ?? "",
     // Saves parsing: a third of the processor time to the ready line. Bytecode wants CommonJS, and falls
     // back to the source beside it under another version of Bun.
     format: "cjs",

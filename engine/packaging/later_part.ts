@@ -13,9 +13,11 @@ export interface PartRules {
  * later.js. A start reads and holds that much less (bench/load, scenario "life").
  *
  *   serve.js   modules = { "engine/storage/log/log.ts": () => ({ Log }), ... }      lent
- *      |       require("./handlers/join_group.ts")   ->   require("./later.js")["..."]()
+ *      |       require("./handlers/join_group.ts")   ->   loadLaterPart()["..."]()
  *      v
  *   later.js   import { Log } from ".../log.ts"   ->   const { Log } = modules["engine/storage/log/log.ts"]()
+ *
+ * The library's bundle for Bun is split in the same way (bun_bundles.ts).
  *
  * So each module is there once, wherever it is used. What a module exports is read when later.js is loaded,
  * after all of serve.js has run: no source exports a variable that changes.
@@ -24,6 +26,9 @@ export interface PartRules {
  */
 export class LaterPart {
   readonly #root: string;
+  readonly #lender: string;
+  /** Both parts must start with this. */
+  readonly banner: string;
   /** Sources that are required. */
   readonly #targets = new Set<string>();
   /** Sources in serve.js. */
@@ -31,8 +36,13 @@ export class LaterPart {
   /** Those of them that later.js uses, with what they export. */
   readonly #lent = new Map<string, readonly string[]>();
 
-  constructor(root: string) {
+  /** `lender`: the source that loads all that is lent. `file`: the later part, which lies beside the first. */
+  constructor(root: string, lender: string, file: string) {
     this.#root = root;
+    this.#lender = lender;
+    // The first part keeps the later one itself, because `bun --hot` empties the module cache.
+    const load = `laterPart ??= require(${JSON.stringify(`./${file}`)})(${MODULES})`;
+    this.banner = `let ${MODULES}, laterPart; const loadLaterPart = () => (${load});`;
   }
 
   /** For a first serve.js, which tells what is in it. */
@@ -49,7 +59,7 @@ export class LaterPart {
     this.#present = new Set(present.map((path) => resolve(path)));
     const lines = [...this.#targets].map((path) =>
       `${JSON.stringify(this.#nameOf(path))}: () => require(${JSON.stringify(path)}),`);
-    return `module.exports = {\n${lines.join("\n")}\n};\n`;
+    return `module.exports = (modules) => (${MODULES} = modules, {\n${lines.join("\n")}\n});\n`;
   }
 
   /** For later.js. */
@@ -66,9 +76,11 @@ export class LaterPart {
   /** For the serve.js that stays. */
   readonly lending: PartRules = {
     change: (path, text) => {
-      const changed = text.replaceAll(/\brequire\("(\.[^"]+)"\)/g, (_, target: string) =>
-        `require(String("./later.js"))[${JSON.stringify(this.#nameOf(join(dirname(path), target)))}]()`);
-      return path === join(this.#root, BROKER) ? `${changed}\n${this.#lending()}` : changed;
+      const changed = text.replaceAll(/\brequire\("(\.[^"]+)"\)/g, (_, name: string) => {
+        const target = join(dirname(path), name);
+        return `${this.#present.has(target) ? MODULES : "loadLaterPart()"}[${JSON.stringify(this.#nameOf(target))}]()`;
+      });
+      return path === this.#lender ? `${changed}\n${this.#lending()}` : changed;
     },
   };
 
@@ -90,6 +102,4 @@ export class LaterPart {
   }
 }
 
-/** It is loaded by no other command, and with it all that is lent. */
-const BROKER = "engine/cli/serve/serve.ts";
-const MODULES = 'globalThis[Symbol.for("millrace.modules")]';
+const MODULES = "lentModules";

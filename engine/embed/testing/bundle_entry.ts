@@ -1,7 +1,6 @@
-/** Both APIs in the one bundle for Node.js and Deno, so that they share an engine and its errors. */
+/** Both APIs in one bundle, so that they share an engine and its errors. */
 import { acrossJestFiles } from "../jest_files.ts";
-import type { TestBrokerOptions } from "./api.ts";
-import type * as TestBrokers from "./test_broker.ts";
+import * as kit from "./entry.ts";
 
 export {
   AppendAborted,
@@ -19,6 +18,4 @@ export {
   startBroker,
 } from "../entry.ts";
 
-export const testBroker: typeof TestBrokers.testBroker = acrossJestFiles((options?: TestBrokerOptions) =>
-  (require("./test_broker.ts") as typeof TestBrokers).testBroker(options),
-);
+export const testBroker: typeof kit.testBroker = acrossJestFiles(kit.testBroker);

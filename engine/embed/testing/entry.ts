@@ -1,5 +1,5 @@
 /**
- * The entry point of `import "millrace/testing"` under Bun. As in ../entry.ts, a `bun --hot` reload keeps the first
+ * The entry point of `import "millrace/testing"`. As in ../entry.ts, a `bun --hot` reload keeps the first
  * copy of the engine. A test broker of an earlier load is closed when the program asks for its port again.
  */
 import { version } from "../../../package.json";
@@ -8,19 +8,23 @@ import type * as Api from "./index.ts";
 import type { TestBroker, TestBrokerOptions } from "./index.ts";
 
 interface Loads {
+  /** Loads the test kit of the running engine. After a reload, a bundle holds a second copy of both. */
+  readonly api: () => typeof Api;
   count: number;
   /** The latest test broker on each port that a program chose. */
   readonly byPort: Map<number, { readonly load: number; readonly broker: Promise<TestBroker> }>;
 }
 
-// Unlike an import, this gets the module that ../entry.ts has restored.
-const api = require("./index.ts") as typeof Api;
-
 const LOADS_KEY = Symbol.for(`millrace/testing ${version}`);
-const loads = ((globalThis as { [LOADS_KEY]?: Loads })[LOADS_KEY] ??= { count: 0, byPort: new Map() });
+const loads = ((globalThis as { [LOADS_KEY]?: Loads })[LOADS_KEY] ??= {
+  api: () => require("./index.ts") as typeof Api,
+  count: 0,
+  byPort: new Map(),
+});
 const load = ++loads.count;
 
 export function testBroker(options?: TestBrokerOptions): Promise<TestBroker> {
+  const api = loads.api();
   const port = options?.port ?? 0;
   if (port === 0) return api.testBroker(options);
   const before = loads.byPort.get(port);

@@ -29,6 +29,9 @@ function node(major: number): Runtime {
 const deno = join(PACKAGES, `@deno/linux-${process.arch}-glibc/deno`);
 
 export const BUN: Runtime = { name: "Bun", binary: process.execPath, command: [process.execPath] };
+const oldestBun = join(PACKAGES, `bun-oldest-${process.arch}/bin/bun`);
+/** The oldest version that the library supports, which cannot use the package's bytecode. */
+export const OLDEST_BUN: Runtime = { name: "Bun 1.4.0", binary: oldestBun, command: [oldestBun] };
 export const NODE_22 = node(22);
 export const NODE_24 = node(24);
 export const DENO: Runtime = { name: "Deno", binary: deno, command: [deno, "run", ...DENO_PERMISSIONS] };

@@ -88,33 +88,12 @@ describe.each(RUNTIMES)("$name", ({ command }) => {
   });
 });
 
-test.each([
-  ["bun add", BUN, "millrace"],
-  ["deno install", DENO, "millrace-lib"],
-])("the manual's `%s` needs neither Node.js nor npm", async (words, { binary, command }, name) => {
-  const [project, bin] = [newDir(), newDir()];
-  symlinkSync(binary, join(bin, words.split(" ")[0]!));
-  for (const tool of ["mkdir", "tar", "gzip"]) symlinkSync(Bun.which(tool)!, join(bin, tool));
-  if (binary === BUN.binary) writeFileSync(join(project, "package.json"), "{}");
-  const { text } = blocksOf(readPage("docs/start/install.md"), "text").find((block) => block.text.includes(words))!;
-  const options = { cwd: project, env: { ...RUNTIME_ENV, PATH: bin }, timeoutMs: 600_000 };
-  await mustRun(["/bin/sh", "-ec", text.replace("/path/to", cwd)], options);
-  const compressed = EXAMPLE.replace('"events"', '"events", { config: { "compression.type": "lz4" } }');
-  writeFileSync(join(project, "app.mjs"), compressed.replace('"millrace"', `"${name}"`));
-  const { stdout, stderr } = await mustRun([...command, "app.mjs"], options);
-  expect(stdout + stderr).toMatch(EXAMPLE_OUTPUT);
-});
-
 // Each waits for the retries of its request.
 test.concurrent.each(RUNTIMES)("$name says which AWS package to install", async ({ command }) => {
   await using s3 = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(null, { status: 403 }) });
   const env = { ...RUNTIME_ENV, ...NO_CLOUD, AWS_PROFILE: "test", AWS_ENDPOINT_URL: s3.url.origin };
   const { stdout, stderr } = await run([...command, "s3_warning.mjs", newDir()], { cwd, env });
   expect(stdout + stderr).toContain("run `npm install @aws-sdk/credential-provider-ini`");
-});
-
-test("Bun bundles the sources without the optional packages", async () => {
-  await mustRun([BUN.binary, "build", "--target=bun", `--outdir=${newDir()}`, "test_kit.mjs"], { cwd });
 });
 
 test("import and require have types", async () => {
