@@ -3,7 +3,7 @@
  * bun nor a compiler, and where this is root also without libc's headers and link libraries.
  */
 import { afterEach, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { blocksOf, onPort, readPage } from "../../support/docs/pages.ts";
@@ -11,6 +11,7 @@ import { writeManifest } from "../../support/programs/manifest.ts";
 import { problemsIn } from "../../support/programs/millrace.ts";
 import { hasProgram, Program, type RunResult, run } from "../../support/programs/process.ts";
 import { until } from "../../support/programs/until.ts";
+import { DENO, RUNTIME_ENV, installRuntimes } from "../../support/runtimes/runtimes.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const TIMEOUT_MS = 600_000;
@@ -161,21 +162,67 @@ describe.skipIf(WHY_NOT !== null)("a machine with Node.js and npm alone", () => 
 });
 
 describe.skipIf(WHY_NOT !== null)("a machine with Bun alone", () => {
-  test("bun start and bun run test in a fresh clone", async () => {
+  /** The commands in the README's list that start with `bun`, without their comments. */
+  const [start, millrace, runTests, packLibrary] = blocksOf(readPage("README.md"), "text")[0]!.text
+    .trim().split("\n").map((line) => line.split("#")[0]!.trim().split(" "));
+  const EXAMPLE = blocksOf(readPage("README.md"), "ts")[0]!.text;
+  const EXAMPLE_OUTPUT = '0 {\n  type: "signed up",\n}\n';
+
+  /** Deno trusts the machine's own certificate authorities only through these variables. */
+  const trust = Object.entries(process.env).filter(([name]) => /^(DENO_CERT|DENO_TLS_CA_STORE|NODE_EXTRA_CA_CERTS)$/.test(name));
+  const DENO_ENV = { ...RUNTIME_ENV, ...(Object.fromEntries(trust) as Record<string, string>) };
+
+  function newBunRoot(): string {
     const root = newRoot();
     symlinkSync(process.execPath, join(root, "bin/bun"));
     symlinkSync(process.execPath, join(root, "bin/bunx"));
     offer(root, "sh");
+    return root;
+  }
+
+  async function outputOf(root: string, script: string, cwd: string): Promise<string> {
+    const result = await runBare(root, ["/bin/sh", "-e", "-c", script], { cwd, env: DENO_ENV });
+    expect(result.code, `${script}\n${result.stderr}`).toBe(0);
+    return result.stdout;
+  }
+
+  test("the README's commands for Bun in a fresh clone", async () => {
+    const root = newBunRoot();
     const cwd = await clone(root);
-    const program = Program.start(
-      onBareMachine(root, ["bun", "start", "--port", "0", "--dir", "./data"]),
-      { cwd },
-    );
-    await program.waitFor(READY, TIMEOUT_MS);
+    writeFileSync(join(cwd, "app.mjs"), EXAMPLE);
+    expect(await outputOf(root, /`(bun app\.mjs)`/.exec(readPage("README.md"))![1]!, cwd)).toBe(EXAMPLE_OUTPUT);
+    const program = Program.start(onBareMachine(root, [...start!, "--port", "0", "--dir", "./data"]), { cwd });
+    const [, port] = await program.waitFor(READY, TIMEOUT_MS);
+    const firstRecord = onPort(blocksOf(readPage("README.md"), "sh")[1]!.text, port!);
+    expect(await outputOf(root, firstRecord.replaceAll("npx millrace", millrace!.join(" ")), cwd)).toBe("hello\n");
     expect(await program.stop(), program.output).toBe(0);
     expect(existsSync(join(cwd, "data/.kafka_cleanshutdown"))).toBe(true);
-    const tested = await runBare(root, ["bun", "run", "test", "./test/unit/core/model"], { cwd });
+    const tested = await runBare(root, [...runTests!, "./test/unit/core/model"], { cwd });
     expect(tested.code, tested.stderr.slice(-3_000)).toBe(0);
     expect(tested.stderr).toContain("0 fail");
+    expect(existsSync((await outputOf(root, packLibrary!.join(" "), cwd)).trim())).toBe(true);
+  }, TIMEOUT_MS * 2);
+
+  test("the manual's steps pack the library, and install it for Bun and for Deno", async () => {
+    const stepsWith = (words: string): string =>
+      blocksOf(readPage("docs/start/install.md"), "text").find(({ text }) => text.includes(words))!.text;
+    const root = newBunRoot();
+    const cwd = await clone(root);
+    await outputOf(root, stepsWith("bun run pack:lib"), cwd);
+    expect((await run(["git", "status", "--porcelain"], { cwd })).stdout).toBe("");
+
+    await installRuntimes();
+    symlinkSync(DENO.binary, join(root, "bin/deno"));
+    offer(root, "mkdir", "tar", "gzip");
+    const ways = [["bun add", "millrace", "bun"], ["deno install", "millrace-lib", DENO.command.join(" ")]] as const;
+    for (const [words, name, command] of ways) {
+      const project = mkdtempSync(join(root, "project-"));
+      if (command === "bun") writeFileSync(join(project, "package.json"), "{}");
+      await outputOf(root, stepsWith(words).replace("/path/to", cwd), project);
+      // This codec is a dependency, so the installation must have fetched it.
+      const compressed = EXAMPLE.replace('"events"', '"events", { config: { "compression.type": "lz4" } }');
+      writeFileSync(join(project, "app.mjs"), compressed.replace('"millrace"', `"${name}"`));
+      expect(await outputOf(root, `${command} app.mjs`, project)).toMatch(/^0 \{\s+type: "signed up",?\s\}\n$/);
+    }
   }, TIMEOUT_MS * 2);
 });
