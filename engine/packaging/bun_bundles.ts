@@ -49,7 +49,10 @@ export async function bundleInPlaceOfSources(outdir: string): Promise<void> {
   // An ES module keeps `import.meta`, whereas the next bundler would make `__dirname` a path on its own machine.
   const { outputs } = await build(LIBRARY_ENTRY, lending, { format: "esm", banner });
   // That bundler finds the codecs only through a plain `require`, which Bun does not give a file with its pragma.
-  const text = (await outputs[0]!.text()).replace("// @bun\n", "").replaceAll(/\b__require\("/g, 'require("');
+  const text = (await outputs[0]!.text())
+    .replace("// @bun\n", "")
+    .replace("var __require=import.meta.require;", "")
+    .replaceAll(/\b__require\b/g, "require");
   await Bun.write(join(outdir, PLAIN_FIRST_FILE), text);
 }
 

@@ -21,15 +21,18 @@ const BYTECODE_USED = "Cache hit";
 const APPLICATION = `
   import { UsageError, openDatabase } from "millrace";
   import { testBroker } from "millrace/testing";
-  await using db = await openDatabase(process.argv[2]);
-  for (const codec of ["gzip", "snappy", "lz4", "zstd"]) {
-    const topic = await db.topic(codec, { config: { "compression.type": codec } });
-    await topic.append({ key: "k", value: codec.repeat(1000) });
-    console.log((await topic.get("k")).value === codec.repeat(1000));
+  async function main() {
+    await using db = await openDatabase(process.argv[2]);
+    for (const codec of ["gzip", "snappy", "lz4", "zstd"]) {
+      const topic = await db.topic(codec, { config: { "compression.type": codec } });
+      await topic.append({ key: "k", value: codec.repeat(1000) });
+      console.log((await topic.get("k")).value === codec.repeat(1000));
+    }
+    await using broker = await testBroker({ topics: { t: ["served"] } });
+    const [{ value }] = await broker.records("t");
+    console.log(value, await broker.records("missing").catch((error) => error instanceof UsageError));
   }
-  await using broker = await testBroker({ topics: { t: ["served"] } });
-  const [{ value }] = await broker.records("t");
-  console.log(value, await broker.records("missing").catch((error) => error instanceof UsageError));`;
+  main();`;
 const APPLICATION_OUTPUT = `${"true\n".repeat(4)}served true\n`;
 
 /** Offloads a segment to a folder. A warning tells if the transfer thread cannot start. */
@@ -165,6 +168,7 @@ test.each([
     [...BUN.command, "./app.js"],
   ],
   [["--compile", "--outfile=out/app"], ["./app"]],
+  [["--compile", "--bytecode", "--outfile=out/app"], ["./app"]],
 ])("`bun build` with %j makes an application that needs no node_modules", async (flags, command) => {
   const [project, cwd] = [copyOfProject(), newDir()];
   await mustRun([BUN.binary, "build", ...flags, "app.mjs"], { cwd: project });
