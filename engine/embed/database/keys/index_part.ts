@@ -8,6 +8,11 @@ export function binaryOf(bytes: Uint8Array): BinaryKey {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
 
+/** `bytes` is the UTF-8 of `text`. ASCII needs no conversion. */
+export function binaryOfText(text: string, bytes: Uint8Array): BinaryKey {
+  return text.length === bytes.length ? text : binaryOf(bytes);
+}
+
 export function bytesOf(key: BinaryKey): Uint8Array {
   return Buffer.from(key, "latin1");
 }
@@ -18,10 +23,10 @@ export class SearchKey {
   readonly binary: BinaryKey;
   readonly hash: number;
 
-  /** `text`, of which `bytes` is the UTF-8, saves a conversion if it is ASCII. */
+  /** `bytes` is the UTF-8 of `text`. */
   constructor(bytes: Uint8Array, text?: string) {
     this.bytes = bytes;
-    this.binary = text?.length === bytes.length ? text : binaryOf(bytes);
+    this.binary = text === undefined ? binaryOf(bytes) : binaryOfText(text, bytes);
     this.hash = hashKey(bytes, 0, bytes.length);
   }
 }
@@ -58,5 +63,5 @@ export interface IndexPart {
   /** Adds to `found` until that has `query.count` locations. */
   history(query: HistoryQuery, found: RecordLocation[]): void;
   /** Begins at the near end of the range, and may pass the other. Null if it has no key in the range. */
-  keys(range: KeyRange): KeyWalk | null;
+  keys(range: KeyRange, fillsCache: boolean): KeyWalk | null;
 }

@@ -1,6 +1,9 @@
 import type { BinaryKey, IndexPart, KeyRange, KeyWalk, LatestOfKey } from "./index_part.ts";
 import type { RecordLocation } from "./record_location.ts";
 
+/** A listing begins with a page of at most this size, and its later ones are larger. */
+export const SHORT_PAGE_KEYS = 128;
+
 export interface KeyPage {
   readonly entries: LatestOfKey[];
   /** Null if the range has no more keys. */
@@ -13,7 +16,7 @@ export function keyPage(parts: readonly IndexPart[], range: KeyRange, count: num
   /** The walk whose key is next comes last. Of two with the same key, that is the one of the newer part. */
   const queue: QueuedWalk[] = [];
   for (let age = 0; age < parts.length; age++) {
-    const walk = parts[age]!.keys(range);
+    const walk = parts[age]!.keys(range, count <= SHORT_PAGE_KEYS);
     if (walk === null || !isInRange(walk.key, range)) continue;
     queue.push({ walk, age });
     sink(queue, isReverse);

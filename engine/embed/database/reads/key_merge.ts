@@ -1,11 +1,10 @@
 import { partitionPoint } from "../../../core/base/partition_point.ts";
 import type { Turn } from "../../../io/async/turn.ts";
 import type { BinaryKey, KeyRange, LatestOfKey } from "../keys/index_part.ts";
+import { SHORT_PAGE_KEYS } from "../keys/key_pages.ts";
 import type { OpenPartition } from "../open_partition.ts";
 
 const FIRST_PAGE_KEYS_MIN = 16;
-/** Of all partitions together. */
-const FIRST_PAGE_KEYS = 128;
 const PAGE_KEYS_MAX = 512;
 
 /** A key's latest record in one partition. */
@@ -44,7 +43,7 @@ export class KeyMerge {
 
   constructor(options: KeyMergeOptions) {
     const { ends, limit, range: rest, targets } = options;
-    const pageKeys = Math.max(FIRST_PAGE_KEYS_MIN, Math.ceil(Math.min(limit, FIRST_PAGE_KEYS) / targets.length));
+    const pageKeys = Math.max(FIRST_PAGE_KEYS_MIN, Math.ceil(Math.min(limit, SHORT_PAGE_KEYS) / targets.length));
     this.#options = options;
     this.#drained = targets.map((target, at) => ({ target, endOffset: ends[at]!, entries: [], rest, pageKeys }));
   }

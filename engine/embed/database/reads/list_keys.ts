@@ -5,7 +5,7 @@ import { requireKnown, requireSignal } from "../../options.ts";
 import type { OptionTable } from "../../options.ts";
 import type { KeysOptions, TopicRecord } from "../api.ts";
 import { requireCount, requireFlag } from "../arguments.ts";
-import { SearchKey, binaryOf, bytesOf } from "../keys/index_part.ts";
+import { SearchKey, binaryOfText, bytesOf } from "../keys/index_part.ts";
 import type { BinaryKey, KeyRange } from "../keys/index_part.ts";
 import { decodeRecord, decodeText, encodeText } from "../record_format.ts";
 import type { TopicPartitions } from "../topic_partitions.ts";
@@ -110,9 +110,9 @@ function rangeOf(options: KeysOptions): KeyRange {
   requireCount("limit", options.limit);
   requireFlag("reverse", options.reverse);
   requireSignal(options.signal);
-  const [prefix = "", after, before] = (["prefix", "after", "before"] as const).map((name) =>
-    options[name] === undefined ? undefined : binaryOf(encodeText(name, options[name])),
-  );
+  const prefix = boundOf("prefix", options.prefix) ?? "";
+  const after = boundOf("after", options.after);
+  const before = boundOf("before", options.before);
   // UTF-8 never uses the byte 0xff, so the last byte of a prefix has a successor.
   const end =
     prefix === "" ? null : prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
@@ -121,6 +121,10 @@ function rangeOf(options: KeysOptions): KeyRange {
     to: before !== undefined && (end === null || before < end) ? before : end,
     isReverse: options.reverse === true,
   };
+}
+
+function boundOf(name: string, text: string | undefined): BinaryKey | undefined {
+  return text === undefined ? undefined : binaryOfText(text, encodeText(name, text));
 }
 
 function textOfKey(key: BinaryKey, topic: string): string {

@@ -11,8 +11,8 @@ import type { Block } from "./block.ts";
 import { BloomFilter } from "./bloom_filter.ts";
 import { RunCursor } from "./run_cursor.ts";
 import type { Extent, RunStore } from "./run_store.ts";
-import { BlockCache } from "./block_cache.ts";
 import { Fences } from "./fences.ts";
+import { RunBlocks } from "./run_blocks.ts";
 import { BackwardWalk, ForwardWalk } from "./run_walks.ts";
 
 export interface RunSummary {
@@ -30,8 +30,7 @@ export class Run implements IndexPart {
   readonly summary: RunSummary;
   readonly #fences: Fences;
   readonly #filter: BloomFilter;
-  /** By block. */
-  readonly #cacheAddresses: Float64Array;
+  readonly #blocks: RunBlocks;
   /** Lookups are synchronous, so they can share it. */
   readonly #cursor: RunCursor;
   /** The first and the last key. The first listing reads them. */
@@ -45,12 +44,12 @@ export class Run implements IndexPart {
     this.#fences = new Fences(store, fences);
     this.#filter = new BloomFilter(filter.length);
     store.read(filter, this.#filter.bytes);
-    this.#cacheAddresses = new Float64Array(this.#fences.count);
+    this.#blocks = new RunBlocks(store, this.#fences);
     this.#cursor = this.newCursor();
   }
 
   newCursor(): RunCursor {
-    return new RunCursor(this.store, this.#fences);
+    return new RunCursor(this.#blocks);
   }
 
   latest({ bytes, hash }: SearchKey): RecordLocation | null {
@@ -61,6 +60,7 @@ export class Run implements IndexPart {
   history({ count, from, isReverse, key, to }: HistoryQuery, found: RecordLocation[]): void {
     if (from > this.summary.lastOffset || to <= this.summary.firstOffset || !this.#filter.mayHave(key.hash)) return;
     const cursor = this.#cursor;
+    cursor.fillsCache = false;
     let isValid = isReverse ? cursor.seekBefore(key.bytes, to) : cursor.seek(key.bytes, from);
     for (; isValid && cursor.isOn(key.bytes); isValid = isReverse ? cursor.previous() : cursor.next()) {
       const { location } = cursor;
@@ -68,7 +68,8 @@ export class Run implements IndexPart {
     }
   }
 
-  keys({ from, isReverse, to }: KeyRange): KeyWalk | null {
+  keys({ from, isReverse, to }: KeyRange, fillsCache: boolean): KeyWalk | null {
+    this.#cursor.fillsCache = fillsCache;
     const span = (this.#span ??= this.#readSpan());
     if (from > span[1] || (to !== null && to <= span[0])) return null;
     return isReverse ? new BackwardWalk(this.#cursor, to) : new ForwardWalk(this.#cursor, from);
@@ -79,18 +80,12 @@ export class Run implements IndexPart {
     return [this.#fences.keyOf(0), this.#cursor.key];
   }
 
-  /** Valid until the next lookup in any run. Scans bypass the cache, so that they do not flush it. */
+  /** Valid until the next lookup in any run. */
   #cachedBlock(index: number): Block {
-    const cache = BlockCache.shared;
-    const { length } = this.#fences.locationOf(index);
-    const start = cache.startOf(this.#cacheAddresses[index]!);
-    if (start >= 0) {
-      cache.block.open(length, start);
-      return cache.block;
-    }
-    const { block } = this.#cursor;
+    const cached = this.#blocks.cached(index);
+    if (cached !== null) return cached;
+    this.#cursor.fillsCache = true;
     this.#cursor.seekEndOf(index);
-    this.#cacheAddresses[index] = cache.add(block.bytes.subarray(0, length));
-    return block;
+    return this.#cursor.block;
   }
 }

@@ -1,21 +1,22 @@
 import type { BinaryKey } from "../index_part.ts";
 import type { RecordLocation } from "../record_location.ts";
 import { Block } from "./block.ts";
-import type { RunStore } from "./run_store.ts";
 import type { Fences } from "./fences.ts";
+import type { RunBlocks } from "./run_blocks.ts";
 
 /** A place among the entries of a run. Each move returns whether it is on an entry, and throws as RunStore.read. */
 export class RunCursor {
   readonly block = new Block();
   entry = -1;
-  readonly #store: RunStore;
+  fillsCache = false;
+  readonly #blocks: RunBlocks;
   readonly #fences: Fences;
   #blockIndex = -1;
   #bufferedIndex = -1;
 
-  constructor(store: RunStore, fences: Fences) {
-    this.#store = store;
-    this.#fences = fences;
+  constructor(blocks: RunBlocks) {
+    this.#blocks = blocks;
+    this.#fences = blocks.fences;
   }
 
   get key(): BinaryKey {
@@ -67,11 +68,8 @@ export class RunCursor {
     this.#blockIndex = index;
     if (index < 0 || index >= this.#fences.count) return false;
     if (index === this.#bufferedIndex) return true;
-    const extent = this.#fences.locationOf(index);
     this.#bufferedIndex = -1;
-    this.block.reserve(extent.length);
-    this.#store.read(extent, this.block.bytes);
-    this.block.open(extent.length);
+    this.#blocks.readInto(this.block, index, this.fillsCache);
     this.#bufferedIndex = index;
     return true;
   }
