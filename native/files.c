@@ -15,6 +15,34 @@ EXPORT double mr_pwritev(double fd, union piece_slot *table, double count, doubl
   return (double)call(SYS_PWRITEV, (i32)fd, (i64)pieces, (i32)count, (i64)position, 0, 0);
 }
 
+#if defined(__x86_64__)
+#define O_DIRECT 040000
+#else
+#define O_DIRECT 0200000
+#endif
+#define F_GETFL 3
+#define F_SETFL 4
+#define ERR_NOSPC 28
+
+/* Returns 0 or the errno. Falls back to a buffered write if the file system rejects O_DIRECT. */
+static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 zeros, i64 position) {
+  struct piece pieces[2] = {pages, {zero_bytes, zeros}};
+  i32 count = zeros > 0 ? 2 : 1;
+  i64 result, flags = call(SYS_FCNTL, fd, F_GETFL, 0, 0, 0, 0); /* O_NOATIME must stay */
+  if (flags < 0) return -flags;
+  call(SYS_FCNTL, fd, F_SETFL, flags | O_DIRECT, 0, 0, 0);
+  result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
+  call(SYS_FCNTL, fd, F_SETFL, flags & ~O_DIRECT, 0, 0, 0);
+  if (result == -ERR_INVAL) result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
+  if (result < 0) return -result;
+  return result < pages.size + zeros ? ERR_NOSPC : 0;
+}
+
+EXPORT double mr_write_directly(double fd, const u8 *bytes, double length, double position) {
+  struct piece pages = {bytes, (i64)length};
+  return (double)-write_directly((i32)fd, pages, bytes, 0, (i64)position);
+}
+
 EXPORT double mr_fdatasync(double fd) { return (double)call(SYS_FDATASYNC, (i32)fd, 0, 0, 0, 0, 0); }
 
 EXPORT double mr_fsync(double fd) { return (double)call(SYS_FSYNC, (i32)fd, 0, 0, 0, 0, 0); }

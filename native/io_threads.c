@@ -56,29 +56,8 @@ static i64 read_clock(void) {
   return now[0] * 1000000000 + now[1];
 }
 
-#if defined(__x86_64__)
-#define O_DIRECT 040000
-#else
-#define O_DIRECT 0200000
-#endif
-#define F_GETFL 3
 #define O_CLOEXEC 02000000
 #define AT_FDCWD -100
-#define ERR_NOSPC 28
-
-/* Returns 0 or the errno. Falls back to a buffered write if the file system rejects O_DIRECT. */
-static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 zeros, i64 position) {
-  struct piece pieces[2] = {pages, {zero_bytes, zeros}};
-  i32 count = zeros > 0 ? 2 : 1;
-  i64 result, flags = call(SYS_FCNTL, fd, F_GETFL, 0, 0, 0, 0); /* O_NOATIME must stay */
-  if (flags < 0) return -flags;
-  call(SYS_FCNTL, fd, F_SETFL, flags | O_DIRECT, 0, 0, 0);
-  result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
-  call(SYS_FCNTL, fd, F_SETFL, flags & ~O_DIRECT, 0, 0, 0);
-  if (result == -ERR_INVAL) result = call(SYS_PWRITEV, fd, (i64)pieces, count, position, 0, 0);
-  if (result < 0) return -result;
-  return result < pages.size + zeros ? ERR_NOSPC : 0;
-}
 
 /* As `describe` in page_work.ts lays it out. */
 struct page_work {

@@ -60,6 +60,8 @@ export interface Native {
   ): number;
   /** Bytes written, all pieces in order; one system call up to 16 pieces. Fewer: a short write. */
   pwritev(fd: number, pieces: readonly Uint8Array[], position: number): number;
+  /** Writes all `pages`, with O_DIRECT where the file system allows it. Returns 0 or -errno. See DirectWrite. */
+  writeDirectly(fd: number, pages: Uint8Array, position: number): number;
   fdatasync(fd: number): number;
   /**
    * The same beside the event loop: `done` hears its result, later and once; until then the descriptor stays

@@ -92,6 +92,10 @@ export class PortableNative {
     });
   }
 
+  writeDirectly(): number {
+    return -ENOSYS;
+  }
+
   fdatasyncBeside(): boolean {
     return false;
   }

@@ -153,6 +153,12 @@ export class ShimNative {
     return written;
   }
 
+  writeDirectly(fd: number, pages: Uint8Array, position: number): number {
+    assertFd(fd);
+    assertCount(position);
+    return this.#c.mr_write_directly(fd, pages, pages.length, position);
+  }
+
   fdatasync(fd: number): number {
     assertFd(fd);
     return this.#c.mr_fdatasync(fd);

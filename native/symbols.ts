@@ -1,7 +1,7 @@
 import type { Library } from "bun:ffi";
 
 /** Equal to ABI_VERSION in shim.c: raised together with every change of a signature below. */
-export const ABI_VERSION = 24;
+export const ABI_VERSION = 25;
 
 /**
  * The C functions as bun:ffi calls them. Every number travels as a double, which carries each integer up
@@ -16,6 +16,7 @@ export const SHIM_SYMBOLS = {
   mr_pread_cached: { args: ["f64", "ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_pwrite: { args: ["f64", "ptr", "f64", "f64", "f64"], returns: "f64" },
   mr_pwritev: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },
+  mr_write_directly: { args: ["f64", "ptr", "f64", "f64"], returns: "f64" },
   mr_fdatasync: { args: ["f64"], returns: "f64" },
   mr_fsync: { args: ["f64"], returns: "f64" },
   mr_syncfs: { args: ["f64"], returns: "f64" },

@@ -77,7 +77,6 @@ static void join_thread(thread_id id) { pthread_join(id, 0); }
 #define AF_UNIX 1
 #define SOCK_STREAM 1
 #define SOCK_CLOEXEC 02000000
-#define F_SETFL 4
 #define O_NONBLOCK 04000
 
 /* By which threads tell the event loop of results: ends[0] is read there, ends[1] is written by them. */

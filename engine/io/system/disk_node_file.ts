@@ -1,10 +1,11 @@
 import * as fs from "node:fs";
 import { afterDriveFlush } from "../../../native/drive_cache.ts";
-import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
+import { EAGAIN, ENOSYS, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import { FADVISE_DONTNEED, FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
 import type { DirectWrite } from "../../../native/io_threads.ts";
+import { isUnavailable } from "../../../native/refusals.ts";
 import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { FILE_CLOSED, WriteFault } from "../disk.ts";
@@ -275,8 +276,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
         descriptors.unpin(slot);
         settleSync(latch, slot.path, error, resolve, reject);
       };
-      // Timers and sockets get their turn between two inline fsyncs.
-      if (isInline) setImmediate(done, this.#syncInline(fd, write));
+      if (isInline) pace.afterInline(done, this.#syncInline(fd, write), startedMs);
       else if (write === undefined) syncBeside(native, fd, bytes, done);
       else this.#writeAndSync(fd, write, done);
     });
@@ -284,13 +284,20 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
 
   /** Returns the error, or null. */
   #syncInline(fd: number, write: DirectWrite | undefined): unknown {
-    const { latch, native } = this.#context;
     try {
-      if (write !== undefined) writeWhole(native, latch, this.#buffered(fd, write));
+      if (write !== undefined) this.#writeInline(fd, write);
     } catch (error) {
       return error;
     }
-    return errorOf(native.fdatasync(fd));
+    return errorOf(this.#context.native.fdatasync(fd));
+  }
+
+  #writeInline(fd: number, write: DirectWrite): void {
+    const { latch, native } = this.#context;
+    const whole = this.#buffered(fd, write);
+    const result = write.zeroBytes === 0 ? native.writeDirectly(fd, write.pages, write.position) : -ENOSYS;
+    if (isUnavailable(result)) writeWhole(native, latch, whole);
+    else if (result < 0) throw new WriteFault(this.path, errnoName(result), 0);
   }
 
   #buffered(fd: number, { pages, position, work, zeroBytes }: DirectWrite): Parameters<typeof writeWhole>[2] {

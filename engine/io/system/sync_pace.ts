@@ -15,6 +15,8 @@ const QUICK_MS_MAX = 1;
 /** After a quick round, a few may take this long. A garbage collection does not make a disk slow or a caller idle. */
 const OUTLIER_MS_MAX = 5;
 const OUTLIERS_MAX = 3;
+/** Timers and sockets get their turn after inline fsyncs of this much time. */
+const TURN_MS_MAX = 1;
 
 /** The consecutive writes to one file since its last fsync. */
 export class DirtyRun {
@@ -33,6 +35,7 @@ export class SyncPace {
   readonly #nowMs: () => number;
   #lastTookMs = Infinity;
   #endedMs = -Infinity;
+  #turnMs = -Infinity;
   #writtenBackMs = -Infinity;
   #running = 0;
   /** Consecutive rounds in which the fsync, or the pause after it, was not quick. */
@@ -54,6 +57,13 @@ export class SyncPace {
     this.#wasAlone = this.#running++ === 0;
     const isQuick = bytes > 0 && bytes <= QUICK_BYTES_MAX && this.#outliers <= OUTLIERS_MAX;
     return this.mayBlock && isInLoop && isQuick;
+  }
+
+  /** Calls `done` asynchronously. A turn of the event loop costs a tenth of a quick commit, so several share one. */
+  afterInline(done: (error: unknown) => void, error: unknown, beganMs: number): void {
+    if (beganMs - this.#turnMs < TURN_MS_MAX) return void Promise.resolve(error).then(done);
+    this.#turnMs = beganMs;
+    setImmediate(done, error);
   }
 
   end(beganMs: number, nowMs: number): void {
