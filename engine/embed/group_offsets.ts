@@ -89,7 +89,8 @@ export class GroupOffsets {
 
   /** Throws KafkaError if the group refuses the commit. */
   plan(offsets: NewOffsets, metadata: string | null): readonly StateRecord[] {
-    const [groupId, { id, name }] = [this.#groupId, this.#topic];
+    const groupId = this.#groupId;
+    const { id, name } = this.#topic;
     const partitions = [...offsets].map(([partition, offset]) => ({
       partition,
       offset: offset ?? -1,

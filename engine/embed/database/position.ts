@@ -72,16 +72,33 @@ export class StoredPosition implements TopicPosition {
 
   /** Empty if there are no records. */
   plan(processed: RecordAddress | readonly RecordAddress[], isAtomic: boolean): PositionSave[] {
-    const [firsts, offsets] = [new Map<number, number>(), new Map<number, number>()];
+    const firsts = new Map<number, number>();
+    const offsets = new Map<number, number>();
     const { all, name } = this.topic;
-    for (const record of listOf(processed)) {
-      const end = all[record?.partition]?.partition.highWatermark ?? 0;
-      if (record?.topic !== name || !Number.isSafeInteger(record.offset) || record.offset < 0 || record.offset >= end) {
-        throw new UsageError(`position ${this.name}: save the processed records, as they were read from topic ${name}`);
-      }
-      const { offset, partition } = record;
-      if (offset < (firsts.get(partition) ?? Infinity)) firsts.set(partition, offset);
-      if (offset >= (offsets.get(partition) ?? 0)) offsets.set(partition, offset + 1);
+    const records = listOf(processed);
+    for (let at = 0; at < records.length;) {
+      // A read yields many consecutive records of one partition, which share the lookups.
+      const partition = records[at]?.partition as number;
+      const end = all[partition]?.partition.highWatermark ?? 0;
+      let first = firsts.get(partition) ?? Infinity;
+      let next = offsets.get(partition) ?? 0;
+      do {
+        const record = records[at];
+        if (
+          record?.topic !== name ||
+          !Number.isSafeInteger(record.offset) ||
+          record.offset < 0 ||
+          record.offset >= end
+        ) {
+          throw new UsageError(
+            `position ${this.name}: save the processed records, as they were read from topic ${name}`,
+          );
+        }
+        first = Math.min(first, record.offset);
+        next = Math.max(next, record.offset + 1);
+      } while (++at < records.length && records[at]?.partition === partition);
+      firsts.set(partition, first);
+      offsets.set(partition, next);
     }
     for (const [index, offset] of offsets) offsets.set(index, this.#nextRecord(all[index]!, offset));
     return offsets.size === 0 ? [] : [this.state.planSave(offsets, isAtomic ? firsts : null)];

@@ -20,7 +20,7 @@ import { TopicReader } from "./reads/topic_reader.ts";
 import { decodeRecord, encodeText, withOwnBytes } from "./record_format.ts";
 import type { AnyCodec } from "./record_format.ts";
 import { cleanUp } from "./space/clean_up.ts";
-import { spendReserveIfFull } from "./space/reserve.ts";
+import { spendReserveIfFull, withReserve } from "./space/reserve.ts";
 import type { TopicPartitions } from "./topic_partitions.ts";
 import { planBatches } from "./writes/batches.ts";
 import { LastOffsetCondition } from "./writes/conditions.ts";
@@ -131,8 +131,8 @@ export class TopicHandle {
     return session.run(async () => {
       requireKnown(options, PARTITION_OPTION);
       const { store } = session.owner;
-      spendReserveIfFull(store);
-      await deleteRecords(store, owned(this.#partitions.at(options.partition)).partition, offset);
+      const { partition } = owned(this.#partitions.at(options.partition));
+      await withReserve(store, () => deleteRecords(store, partition, offset));
     });
   }
 

@@ -1,5 +1,6 @@
 /** Opening a directory and deleting records both write a little. An empty file keeps that room for a full disk. */
 import type { Store } from "../../../cluster/store/store.ts";
+import { DiskFault } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { reserveBlocks } from "../../../io/reserve_blocks.ts";
 import { RESERVE_FILE } from "../../../storage/log/directory_names.ts";
@@ -26,4 +27,16 @@ export function spendReserveIfFull({ dir, disk }: Pick<Store, "dir" | "disk">): 
   if (!disk.isDirectory(dir) || disk.freeBytes(dir) >= RESERVE_BYTES || !disk.isWritable(dir)) return;
   if (disk.remove(path)) disk.syncDirectory(dir); // a file system may free the blocks only at its next commit
   KEPT.delete(disk);
+}
+
+/** For frequent work that can be repeated: it asks for the free space only if there is a sign of a full disk. */
+export async function withReserve<Result>(store: Store, work: () => Promise<Result>): Promise<Result> {
+  if (store.environment.gate.reason !== null) spendReserveIfFull(store);
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof DiskFault) || store.disk.fault !== null) throw error;
+    spendReserveIfFull(store);
+    return work();
+  }
 }

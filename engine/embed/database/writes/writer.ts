@@ -3,6 +3,9 @@ import type { Store } from "../../../cluster/store/store.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { keepProcessAlive } from "../../../io/keep_alive.ts";
 import type { Coordinators } from "../../../server/kafka/coordinators.ts";
+import type { Log } from "../../../storage/log/log.ts";
+import type { Partition } from "../../../storage/partition/partition.ts";
+import { EarlyWriter } from "../../early_writer.ts";
 import type { RecordAddress } from "../api.ts";
 import { appendBatch, compress, makeTransactional, needsCompression, validate } from "./batches.ts";
 import type { Condition } from "./conditions.ts";
@@ -39,6 +42,8 @@ export class Writer implements DeletionGuard {
   readonly #producer: TransactionalProducer;
   /** The topics of each deletion that is under way. */
   readonly #leaving = new Set<readonly string[]>();
+  /** For the logs of positions. */
+  readonly #earlyWriters = new WeakMap<Log, EarlyWriter>();
   #transaction: SharedTransaction | null = null;
   /** Resolves when the producer is free. */
   #producerFree: Promise<void> = Promise.resolve();
@@ -178,8 +183,17 @@ export class Writer implements DeletionGuard {
     const [batch] = write.batches;
     batch?.target.requireServed();
     verify(write);
-    if (batch === undefined) return write.saves[0]?.append(null, this.#store.clock.wallMs()) ?? Promise.resolve();
-    return batch.target.earlyWriter.appended(appendBatch(batch, addresses));
+    if (batch !== undefined) return batch.target.earlyWriter.appended(appendBatch(batch, addresses));
+    const [save] = write.saves;
+    if (save === undefined) return Promise.resolve();
+    const durable = save.append(null, this.#store.clock.wallMs());
+    return this.#earlyWriterOf(save.planned().partition).appended(durable);
+  }
+
+  #earlyWriterOf({ log }: Partition): EarlyWriter {
+    const writer = this.#earlyWriters.get(log) ?? new EarlyWriter(log, this.#store.clock);
+    this.#earlyWriters.set(log, writer);
+    return writer;
   }
 
   /** W2 */
