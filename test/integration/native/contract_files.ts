@@ -12,6 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
+import { alignedBytes } from "../../../native/builtins.ts";
 import { join } from "node:path";
 import { EAGAIN, EINVAL, ENOSYS, errnoName } from "../../../native/errno.ts";
 import {
@@ -319,6 +320,17 @@ export function filesContract(native: Native): void {
         expect(native.close(second)).toBe(0);
         expect(readSync(fd, new Uint8Array(10), 0, 10, 0)).toBe(10);
         expect(native.dup(CLOSED_FD)).toBe(-EBADF);
+      });
+    });
+
+    test("a direct write stores aligned and unaligned pages, or says that it is not available", () => {
+      withFile(patternBytes(8192), (fd, path) => {
+        const isNative = native.capabilities.sendfile;
+        expect(native.writeDirectly(fd, alignedBytes(4096, 4096).fill(7), 4096)).toBe(isNative ? 0 : -ENOSYS);
+        expect(native.writeDirectly(fd, new Uint8Array(3).fill(9), 1)).toBe(isNative ? 0 : -ENOSYS);
+        const expected = isNative ? patternBytes(8192).fill(7, 4096).fill(9, 1, 4) : patternBytes(8192);
+        expect(readFileSync(path).equals(expected)).toBe(true);
+        expect(native.writeDirectly(CLOSED_FD, new Uint8Array(1), 0)).toBe(isNative ? -EBADF : -ENOSYS);
       });
     });
 

@@ -43,6 +43,17 @@ test("a few outliers keep fsyncs on the event loop, but a slow disk or one stall
   expect(places(0.2, 6, 2, 0.2, 0.2).join()).toBe("thread,loop,thread,thread,loop");
 });
 
+test("inline fsyncs give the event loop a turn after each millisecond", async () => {
+  const pace = new SyncPace(true);
+  const hadTurn = async (beganMs: number) => {
+    let hasTurned = false;
+    setImmediate(() => (hasTurned = true));
+    await new Promise((done) => pace.afterInline(done, null, beganMs));
+    return hasTurned;
+  };
+  expect(await Array.fromAsync([0, 0.4, 0.8, 1.2, 1.6, 2.4], hadTurn)).toEqual([true, false, false, true, false, true]);
+});
+
 test("small writebacks come one at a time with pauses, and large ones at once", () => {
   let nowMs = 0;
   const pace = new SyncPace(false, () => nowMs);
