@@ -15,7 +15,7 @@ import { startsLegacy, upgradedRun } from "../io/codecs/legacy_upgrade.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import * as batch from "../core/model/record_batch.ts";
 import { RecordsError } from "../core/model/records.ts";
-import type { Crc32c, StoredRecord, TakeField } from "../core/model/records.ts";
+import type { Crc32c, RecordOf, StoredRecord, TakeField } from "../core/model/records.ts";
 import type { FileRange } from "../storage/segment/read_plan.ts";
 import type { Isolation } from "../storage/partition/partition.ts";
 import { ReadMemory } from "./read_memory.ts";
@@ -123,19 +123,25 @@ export class LogReader {
 
   /** Up to the high watermark of the moment of the first `next()`, or on and on. */
   records(options: ReadOptions, forever: boolean): AsyncGenerator<StoredRecord, void, undefined> {
-    return iterate(forever, (stop) => new RecordIterator(this.#recordsOfRuns(options, stop)));
+    return iterate(forever, (stop) => new RecordIterator(this.#recordsOfRuns(options, stop, asBytes)));
   }
 
   /** Those that are there already come together. */
   recordsTogether(options: ReadOptions, forever: boolean): AsyncGenerator<StoredRecord[], void, undefined> {
-    return iterate(forever, (stop) => this.#recordsTogether(options, stop));
+    return iterate(forever, (stop) => this.#recordsTogether(options, stop, asBytes));
   }
 
-  async *#recordsTogether(
+  /** Like `recordsTogether`, for a caller that decodes every field as UTF-8. Some fields come as strings. */
+  textsTogether(options: ReadOptions): AsyncGenerator<RecordOf<string>[], void, undefined> {
+    return this.#recordsTogether(options, null, (memory) => memory.textOrField);
+  }
+
+  async *#recordsTogether<Field>(
     options: ReadOptions,
     stop: FollowStop | null,
-  ): AsyncGenerator<StoredRecord[], void, undefined> {
-    for await (const source of this.#recordsOfRuns(options, stop)) {
+    takeFrom: (memory: ReadMemory) => TakeField<Field>,
+  ): AsyncGenerator<RecordOf<Field>[], void, undefined> {
+    for await (const source of this.#recordsOfRuns(options, stop, takeFrom)) {
       for (;;) {
         const { failure, records } = upTo(source, RECORDS_TOGETHER_MAX);
         if (records.length > 0) yield records;
@@ -146,16 +152,17 @@ export class LogReader {
   }
 
   /** Of one run after the other; what takes long to unpack is unpacked in between, off the loop. */
-  async *#recordsOfRuns(
+  async *#recordsOfRuns<Field>(
     options: ReadOptions,
     stop: FollowStop | null,
-  ): AsyncGenerator<RecordSource, void, undefined> {
+    takeFrom: (memory: ReadMemory) => TakeField<Field>,
+  ): AsyncGenerator<RecordSource<RecordOf<Field>>, void, undefined> {
     const request = this.#begin(options, stop);
     const memory = new ReadMemory(this.#parts.copy);
-    const reading: RunReading = {
+    const reading: RunReading<Field> = {
       from: request.from,
       codecs: this.#parts.codecs,
-      takeField: memory.field,
+      takeField: takeFrom(memory),
       isOver: () => this.#isOver(request),
       damaged: (offset, reason, cause) => this.#damaged(offset, reason, cause),
     };
@@ -395,6 +402,10 @@ export class LogReader {
   }
 }
 
+function asBytes(memory: ReadMemory): TakeField {
+  return memory.field;
+}
+
 function iterate<Item>(
   forever: boolean,
   begin: (stop: FollowStop | null) => AsyncGenerator<Item, void, undefined>,
@@ -412,14 +423,14 @@ function loadedOf({ ranges }: RecordsPlan, memory: ReadMemory | null): Uint8Arra
   return bytes;
 }
 
-interface Taken {
-  readonly records: StoredRecord[];
+interface Taken<Item> {
+  readonly records: Item[];
   /** What came in place of the next record. */
   readonly failure: { readonly error: unknown } | null;
 }
 
-function upTo(source: RecordSource, count: number): Taken {
-  const records: StoredRecord[] = [];
+function upTo<Item>(source: RecordSource<Item>, count: number): Taken<Item> {
+  const records: Item[] = [];
   try {
     while (records.length < count) {
       const record = source.next();

@@ -1,5 +1,6 @@
 import type { TakeField } from "../core/model/records.ts";
 import { BLOCK_BYTES } from "../io/small_arrays.ts";
+import { plainTextOf } from "../io/utf8.ts";
 
 /**
  * Fields up to this size are copied out of the read buffer. The runtime allocates such small typed arrays on its own
@@ -43,6 +44,10 @@ export class ReadMemory {
     this.#isHeld = true;
     return bytes.subarray(start, end);
   };
+
+  /** Like `field`, but a short text comes as a string, which saves its copy. */
+  readonly textOrField: TakeField<string> = (bytes, start, end) =>
+    (end - start <= COPIED_BYTES_MAX ? plainTextOf(bytes, start, end) : null) ?? this.field(bytes, start, end);
 
   #inBlock(bytes: Uint8Array, start: number, end: number): Uint8Array {
     if (bytes !== this.#blockSource || start < this.#blockStart || end > this.#blockEnd) {

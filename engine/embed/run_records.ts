@@ -5,7 +5,7 @@ import type { Codecs } from "../core/model/compression.ts";
 import type { Offset } from "../core/model/offsets.ts";
 import * as batch from "../core/model/record_batch.ts";
 import { RecordCursor, RecordsError } from "../core/model/records.ts";
-import type { StoredRecord, TakeField } from "../core/model/records.ts";
+import type { RecordOf, TakeField } from "../core/model/records.ts";
 import type { RecordSource } from "./record_iterator.ts";
 
 /** Whole batches of one read from disk, those of aborted transactions left out. */
@@ -14,12 +14,12 @@ export interface Run {
   readonly spans: readonly BatchSpan[];
 }
 
-export interface RunReading {
+export interface RunReading<Field> {
   /** A batch may begin before the offset that was asked for. */
   readonly from: Offset;
   readonly codecs: Codecs;
   /** Extracts fields of uncompressed batches. Decompressed batches own their memory, so their fields are views. */
-  readonly takeField: TakeField;
+  readonly takeField: TakeField<Field>;
   /** Whether the reader has stopped. */
   readonly isOver: () => boolean;
   /** Creates the error for the corrupt batch at `offset`. */
@@ -37,14 +37,14 @@ const SYNC_DECOMPRESS_BYTES_MAX = 32 * 1024;
  *
  *   next() ... next() null | unpackOffLoop() | next() ... next() null, isAtEnd
  */
-export class RunRecords implements RecordSource {
+export class RunRecords<Field> implements RecordSource<RecordOf<Field>> {
   readonly #run: Run;
-  readonly #reading: RunReading;
+  readonly #reading: RunReading<Field>;
   /** The batch whose records come after those of #records. */
   #at = 0;
-  #records: RecordCursor | null = null;
+  #records: RecordCursor<Field> | null = null;
 
-  constructor(run: Run, reading: RunReading) {
+  constructor(run: Run, reading: RunReading<Field>) {
     this.#run = run;
     this.#reading = reading;
   }
@@ -59,7 +59,7 @@ export class RunRecords implements RecordSource {
   }
 
   /** Returns null at the end of the run, or at a batch that must be decompressed off the event loop. */
-  next(): StoredRecord | null {
+  next(): RecordOf<Field> | null {
     const { from, isOver } = this.#reading;
     try {
       while (!isOver()) {
@@ -104,7 +104,7 @@ export class RunRecords implements RecordSource {
     return false;
   }
 
-  #open({ start }: BatchSpan, decompressed: Uint8Array, takeField?: TakeField): void {
+  #open({ start }: BatchSpan, decompressed: Uint8Array, takeField?: TakeField<Field>): void {
     this.#records = new RecordCursor(this.#run.bytes, start, decompressed, takeField);
   }
 

@@ -1,7 +1,5 @@
 import { POOL_BYTES } from "../../native/builtins.ts";
 
-export { utf8Of } from "../../native/builtins.ts";
-
 /** 0 where a small array is cheap. Else small arrays are views of blocks of this size. */
 export const BLOCK_BYTES: number = POOL_BYTES;
 

@@ -218,7 +218,16 @@ export class RecordsError extends Error {
 }
 
 /** Makes a field of bytes[start, end): a view, or a copy for whoever uses `bytes` again. */
-export type TakeField = (bytes: Uint8Array, start: number, end: number) => Uint8Array;
+export type TakeField<Field = Uint8Array> = (bytes: Uint8Array, start: number, end: number) => Field | Uint8Array;
+
+/** A StoredRecord whose fields may have been taken in another form. */
+export interface RecordOf<Field> {
+  readonly offset: Offset;
+  readonly timestamp: TimestampMs;
+  readonly key: Field | Uint8Array | null;
+  readonly value: Field | Uint8Array | null;
+  readonly headers: readonly { readonly key: string; readonly value: Field | Uint8Array | null }[];
+}
 
 /**
  * The records of the batch whose header stands at `start` of `header`, one after the other; `unpacked` is its
@@ -228,9 +237,9 @@ export type TakeField = (bytes: Uint8Array, start: number, end: number) => Uint8
  * VarintCursor (bench/micro/embed.bench.ts). A byte behind the last one reads as undefined, which counts as
  * 0; but the place moves on, and then differs from the end of the record.
  */
-export class RecordCursor {
+export class RecordCursor<Field = Uint8Array> {
   readonly #bytes: Uint8Array;
-  readonly #take: TakeField;
+  readonly #take: TakeField<Field>;
   readonly #long: VarintCursor;
   readonly #logAppendTime: boolean;
   readonly #baseOffset: number;
@@ -240,7 +249,7 @@ export class RecordCursor {
   #index = 0;
   #at = 0;
 
-  constructor(header: Uint8Array, start: number, unpacked: Uint8Array, take: TakeField = viewOf) {
+  constructor(header: Uint8Array, start: number, unpacked: Uint8Array, take: TakeField<Field> = viewOf) {
     this.#bytes = unpacked;
     this.#take = take;
     this.#long = new VarintCursor(unpacked, 0, unpacked.length);
@@ -261,7 +270,7 @@ export class RecordCursor {
   }
 
   /** Null behind the last one. */
-  next(): StoredRecord | null {
+  next(): RecordOf<Field> | null {
     const bytes = this.#bytes;
     let at = this.#at;
     if (this.#index >= this.#count) {
@@ -290,7 +299,7 @@ export class RecordCursor {
       at = this.#at;
     }
     offsetDelta = (offsetDelta >>> 1) ^ -(offsetDelta & 1);
-    let key: Uint8Array | null = null;
+    let key: Field | Uint8Array | null = null;
     raw = bytes[at++]!;
     if (raw >= 0x80) {
       raw = this.#rest(raw, at);
@@ -302,7 +311,7 @@ export class RecordCursor {
       if ((raw & 1) !== 0 || at > end) throw this.#damaged("key");
       key = this.#take(bytes, start, at);
     }
-    let value: Uint8Array | null = null;
+    let value: Field | Uint8Array | null = null;
     raw = bytes[at++]!;
     if (raw >= 0x80) {
       raw = this.#rest(raw, at);
@@ -314,7 +323,7 @@ export class RecordCursor {
       if ((raw & 1) !== 0 || at > end) throw this.#damaged("value");
       value = this.#take(bytes, start, at);
     }
-    let headers = EMPTY_HEADERS;
+    let headers: RecordOf<Field>["headers"] = EMPTY_HEADERS;
     if (bytes[at] === 0) {
       at++;
     } else {
@@ -357,7 +366,7 @@ export class RecordCursor {
     return value;
   }
 
-  #headers(at: number, end: number): readonly RecordHeader[] {
+  #headers(at: number, end: number): RecordOf<Field>["headers"] {
     const long = this.#long;
     long.at = at;
     long.end = end;
@@ -394,7 +403,7 @@ function viewOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return bytes.subarray(start, end);
 }
 
-function readField(cursor: VarintCursor, take: TakeField): Uint8Array | null {
+function readField<Field = Uint8Array>(cursor: VarintCursor, take: TakeField<Field>): Field | Uint8Array | null {
   const length = cursor.readVarint();
   if (length < 0) {
     if (length !== -1) cursor.bad = true;
@@ -409,7 +418,7 @@ function readField(cursor: VarintCursor, take: TakeField): Uint8Array | null {
   return take(cursor.bytes, start, start + length);
 }
 
-function readHeaders(cursor: VarintCursor, take: TakeField): readonly RecordHeader[] {
+function readHeaders<Field>(cursor: VarintCursor, take: TakeField<Field>): RecordOf<Field>["headers"] {
   const count = cursor.readVarint();
   if (count === 0) return EMPTY_HEADERS;
   // A header takes at least two bytes; more than that cannot be there.
@@ -417,7 +426,7 @@ function readHeaders(cursor: VarintCursor, take: TakeField): readonly RecordHead
     cursor.bad = true;
     return EMPTY_HEADERS;
   }
-  const headers: RecordHeader[] = [];
+  const headers: RecordOf<Field>["headers"][number][] = [];
   for (let index = 0; index < count && !cursor.bad; index++) {
     const key = readField(cursor, viewOf);
     if (key === null) cursor.bad = true;

@@ -2,8 +2,8 @@
 import { isBytes } from "../../core/base/is_bytes.ts";
 import { isError } from "../../core/base/is_error.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import type { RecordHeader, RecordInput, StoredRecord } from "../../core/model/records.ts";
-import { utf8Of } from "../../io/small_arrays.ts";
+import type { RecordHeader, RecordInput, RecordOf } from "../../core/model/records.ts";
+import { utf8Of } from "../../io/utf8.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
 import { encodeJson } from "./json_codec.ts";
 
@@ -12,10 +12,8 @@ export interface AnyCodec extends ValueCodec<unknown> {
   readonly parse?: (text: string) => unknown;
 }
 
-/** Its value is a string only for a codec with `parse`. */
-export interface FetchedRecord extends Omit<StoredRecord, "value"> {
-  readonly value: Uint8Array | string | null;
-}
+/** Its fields are strings only for a codec with `parse`. */
+export type FetchedRecord = RecordOf<string>;
 
 const NO_HEADERS: TopicRecord<unknown>["headers"] = Object.freeze({});
 const FIELDS: ReadonlySet<string> = new Set(["key", "value", "headers", "timestamp"]);
@@ -65,12 +63,6 @@ export function encodeText(what: string, text: unknown): Uint8Array {
 /** Throws TypeError. */
 export function decodeText(bytes: Uint8Array): string {
   return strictUtf8.decode(bytes);
-}
-
-/** Null if the bytes may be invalid UTF-8, which only `decodeText` can tell. */
-export function plainTextOf(bytes: Buffer, start: number, end: number): string | null {
-  const text = bytes.toString("utf8", start, end);
-  return text.includes("\ufffd") ? null : text;
 }
 
 export function encodeRecord(record: NewRecord<unknown>, codec: AnyCodec): RecordInput {
@@ -129,7 +121,7 @@ export function decodeRecord(
 ): TopicRecord<unknown> {
   let advice = "its key is not UTF-8 text: read it with openLog";
   try {
-    const keyText = knownKey ?? (key === null ? null : strictUtf8.decode(key));
+    const keyText = knownKey ?? textOf(key, strictUtf8);
     advice = "open the topic with the `values` that it was written with";
     const decoded = value === null ? null : typeof value === "string" ? codec.parse!(value) : codec.decode(value);
     return { topic, partition, offset, timestamp, key: keyText, value: decoded, headers: decodeHeaders(headers) };
@@ -139,9 +131,13 @@ export function decodeRecord(
   }
 }
 
-function decodeHeaders(headers: readonly RecordHeader[]): TopicRecord<unknown>["headers"] {
+function textOf(field: FetchedRecord["value"], decoder: typeof strictUtf8): string | null {
+  return field === null || typeof field === "string" ? field : decoder.decode(field);
+}
+
+function decodeHeaders(headers: FetchedRecord["headers"]): TopicRecord<unknown>["headers"] {
   if (headers.length === 0) return NO_HEADERS;
-  return Object.fromEntries(headers.map(({ key, value }) => [key, value === null ? null : lenientUtf8.decode(value)]));
+  return Object.fromEntries(headers.map(({ key, value }) => [key, textOf(value, lenientUtf8)]));
 }
 
 function kindOf(value: unknown): string {

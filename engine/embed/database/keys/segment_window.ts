@@ -13,7 +13,7 @@ const GAP_BYTES_MAX = 2 << 10;
  * gets many of them with one read. The caller validates each record by its checksum.
  */
 export class SegmentWindow {
-  bytes: Buffer = Buffer.alloc(0);
+  bytes = new Uint8Array(0);
   readonly #reads: QuickReads;
   #segment: ReadableSegment | null = null;
   #from = 0;
@@ -57,7 +57,7 @@ export class SegmentWindow {
       to = Math.max(to, end);
     }
     const length = Math.max(0, Math.min(to, readableBytes) - from);
-    if (length > this.bytes.length) this.bytes = Buffer.alloc(Math.min(2 * length, KEPT_BYTES_MAX));
+    if (length > this.bytes.length) this.bytes = new Uint8Array(Math.min(2 * length, KEPT_BYTES_MAX));
     this.#segment = null;
     this.#from = from;
     this.#to = from + (length === 0 ? 0 : this.#reads.read(segment.file, this.bytes, length, from));

@@ -5,7 +5,7 @@ import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES, RECORDS_COUNT_AT } from "../../../core/model/record_batch.ts";
 import { RecordCursor } from "../../../core/model/records.ts";
 import type { RecordHeader, StoredRecord } from "../../../core/model/records.ts";
-import { plainTextOf } from "../record_format.ts";
+import { plainTextOf } from "../../../io/utf8.ts";
 import type { FetchedRecord } from "../record_format.ts";
 import type { RecordLocation } from "./record_location.ts";
 
@@ -19,7 +19,7 @@ export function recordOf(bytes: Uint8Array, { offset, timestamp }: RecordLocatio
 }
 
 /** Leaves out the key, which the caller has looked up. Null unless the record has a text value and no headers. */
-export function textRecordOf(bytes: Buffer, start: number, location: RecordLocation): FetchedRecord | null {
+export function textRecordOf(bytes: Uint8Array, start: number, location: RecordLocation): FetchedRecord | null {
   const end = start + location.length;
   const cursor = new VarintCursor(bytes, start, end);
   cursor.readUvarint(); // length

@@ -15,6 +15,8 @@ export interface Range {
   readonly end: number;
   /** Whether a read skips records that are deleted before it reaches them, instead of failing. */
   readonly skipsDeleted: boolean;
+  /** Fields may come as strings. */
+  readonly wantsText?: boolean;
 }
 
 /** Consecutive records of one partition, in the order of the read. Only `followRanges` yields empty ones. */

@@ -7,12 +7,12 @@ import type { Chunks, Range } from "./range.ts";
 
 const FIRST_PAGE_RECORDS = 16;
 const PAGE_RECORDS_MAX = 1_024;
-const AS_BYTES: FetchWish = { wantsText: false, upcoming: [] };
 
 /** Reads the records of one key through the index, a page at a time. */
 export async function* readKey(range: Range, key: SearchKey, isReverse: boolean): Chunks {
   const { skipsDeleted, target } = range;
   const { index: partition, log } = target.partition;
+  const wish: FetchWish = { wantsText: range.wantsText === true, upcoming: [] };
   const turn = new Turn(target.machine.clock);
   const missed = (offset: number): void => {
     if (isReverse || skipsDeleted) return;
@@ -26,7 +26,7 @@ export async function* readKey(range: Range, key: SearchKey, isReverse: boolean)
     const { forgottenBelow, locations } = await target.withIndex((index) => index.history(query));
     if (from < forgottenBelow) missed(from);
     for (const location of locations) {
-      const fetched = target.withIndex((index) => index.fetch(location, AS_BYTES));
+      const fetched = target.withIndex((index) => index.fetch(location, wish));
       const record = fetched instanceof Promise ? await fetched : fetched;
       if (record !== null) yield { partition, records: [record] };
       else if (location.offset < log.logStartOffset) missed(location.offset);

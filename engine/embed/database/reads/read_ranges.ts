@@ -19,11 +19,13 @@ export function readRanges(ranges: readonly Range[], isReverse: boolean): Chunks
   return sources.length === 1 ? sources[0]! : mergeByTimestamp(sources, isReverse);
 }
 
-async function* readForwards({ from, reader, skipsDeleted, target, to }: Range, bufferBytes: number): Chunks {
+async function* readForwards(range: Range, bufferBytes: number): Chunks {
+  const { from, reader, skipsDeleted, target, to, wantsText = false } = range;
   if (from >= to) return;
   const maxBytes = Math.min(bufferBytes, Math.max(BUFFER_BYTES_MIN, (to - from) * 1_024));
   const onOutOfRange = skipsDeleted ? "earliest" : "error";
-  for await (const all of reader.recordsTogether({ from, maxBytes, onOutOfRange, isolation: "committed" }, false)) {
+  const options = { from, maxBytes, onOutOfRange, isolation: "committed" } as const;
+  for await (const all of wantsText ? reader.textsTogether(options) : reader.recordsTogether(options, false)) {
     const lastOffset = all.at(-1)!.offset;
     const records = lastOffset < to ? all : all.filter(({ offset }) => offset < to);
     if (records.length > 0) yield { partition: target.partition.index, records };

@@ -94,10 +94,11 @@ export class TopicReader {
     requireReadOptions(options, this.#isFollowing, isMany);
     const { from, key, limit = Infinity, partition, reverse = false, signal } = options;
     if (this.#mustEnd()) return;
-    const ranges = await planRanges(topic, options, this, this.#isFollowing).catch((error: unknown) => {
+    const planned = await planRanges(topic, options, this, this.#isFollowing).catch((error: unknown) => {
       if (this.#mustEnd()) return [];
       throw error;
     });
+    const ranges = planned.map((range) => ({ ...range, wantsText: this.#codec.parse !== undefined }));
     this.#left = limit;
     if (this.#mustEnd() || limit === 0) return;
     const isOfAll = key === undefined && partition === undefined && typeof from !== "number";
