@@ -10,9 +10,9 @@ import { keyOf } from "./sides.ts";
 const MANY_KEYS = 10_000_000;
 const PAIRS = 7;
 /** The first makes the cleaner run, and the others leave it more and more to tolerate. */
-const BURSTS = [2_000_000, 20_000, 300_000, 60_000];
-/** The cleaner starts 30 s after the open, and then looks every 15 s. */
-const REST_MS = 40_000;
+const BURSTS = [1_000_000, 15_000, 280_000, 60_000];
+/** The cleaner looks every 15 s. */
+const REST_MS = 17_000;
 
 /** A permutation, so that keys arrive in no order. */
 const scatteredKey = (n: number): string => `user-${(n * 7_654_321) % MANY_KEYS}`;
@@ -59,6 +59,14 @@ function bytesOnDisk(dir: string): number {
   );
 }
 
+async function bytesAtRest(dir: string): Promise<number> {
+  for (let before = -1; ; await sleep(REST_MS)) {
+    const bytes = bytesOnDisk(dir);
+    if (bytes === before) return bytes;
+    before = bytes;
+  }
+}
+
 /** The MiB that a whole directory takes at most, at rest after each burst of overwrites. It never calls `cleanUp`. */
 function diskAfterOverwrites(keyCount: number, recordsPerWrite: number): (dir: string) => Promise<number> {
   return async (dir) => {
@@ -82,8 +90,7 @@ function diskAfterOverwrites(keyCount: number, recordsPerWrite: number): (dir: s
         await Promise.all(Array.from({ length: 1_000 / recordsPerWrite }, write));
         await topic.get(keyOf(0));
       }
-      await sleep(REST_MS);
-      most = Math.max(most, bytesOnDisk(dir));
+      most = Math.max(most, await bytesAtRest(dir));
     }
     return most / 2 ** 20;
   };

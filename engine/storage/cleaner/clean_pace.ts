@@ -5,6 +5,12 @@ import { SLICE_MS } from "../../io/async/turn.ts";
 /** A debt of less is not worth a timer. */
 const DEBT_MS_MIN = 5;
 
+/**
+ * How long a cleaning may hold the loop in return for a program's own long turns. With short slices alone, a program
+ * that writes a thousand records in each turn would fill the disk faster than the cleaner frees it.
+ */
+export const MATCHED_SLICE_MS_MAX = 100;
+
 /** The cleaning was called off: its log goes away, or changed under it. Nothing is wrong with the log. */
 export class CleaningAborted extends Error {
   override readonly name = "CleaningAborted";
@@ -42,14 +48,19 @@ export class CleaningBudget {
 export class CleaningPace {
   readonly #clock: Clock;
   readonly #budget: CleaningBudget;
-  readonly #sliceMs: number;
+  readonly #cleaningsAtOnce: number;
+  readonly #sliceMsMax: number;
+  #sliceMs: number;
   #sliceEndMs: number;
   #isAborted = false;
   #wake: (() => void) | null = null;
   /** The longest that the loop was held, for benchmarks. */
   longestSliceMs = 0;
 
-  constructor(clock: Clock, budget: CleaningBudget, cleaningsAtOnce = 1) {
+  /** A slice is as long as others have held the loop before it, up to `sliceMsMax`. */
+  constructor(clock: Clock, budget: CleaningBudget, cleaningsAtOnce = 1, sliceMsMax = SLICE_MS) {
+    this.#cleaningsAtOnce = cleaningsAtOnce;
+    this.#sliceMsMax = sliceMsMax;
     this.#clock = clock;
     this.#budget = budget;
     this.#sliceMs = SLICE_MS / cleaningsAtOnce; // all cleanings of a directory together take one
@@ -78,8 +89,10 @@ export class CleaningPace {
   async rest(): Promise<void> {
     this.#endSlice();
     this.check();
+    const { debtMs } = this.#budget;
+    const dueMs = this.#clock.monotonicMs() + debtMs;
     await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(this.#budget.debtMs, resolve);
+      const cancel = this.#clock.after(debtMs, resolve);
       this.#wake = () => {
         cancel();
         resolve();
@@ -87,7 +100,9 @@ export class CleaningPace {
     });
     this.#wake = null;
     this.check();
-    this.#sliceEndMs = this.#clock.monotonicMs() + this.#sliceMs;
+    const nowMs = this.#clock.monotonicMs();
+    this.#sliceMs = Math.min(this.#sliceMsMax, Math.max(SLICE_MS, nowMs - dueMs)) / this.#cleaningsAtOnce;
+    this.#sliceEndMs = nowMs + this.#sliceMs;
   }
 
   /** Waits for what happens off the loop. Rejects with its error, or CleaningAborted once it is over. */

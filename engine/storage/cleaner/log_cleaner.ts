@@ -11,7 +11,8 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { cleanLog } from "./clean_log.ts";
 import type { CleaningResult, CleaningSettings } from "./clean_log.ts";
-import { CleaningAborted, CleaningBudget, CleaningPace } from "./clean_pace.ts";
+import { CleaningAborted, CleaningBudget, CleaningPace, MATCHED_SLICE_MS_MAX } from "./clean_pace.ts";
+import { SLICE_MS } from "../../io/async/turn.ts";
 import { dirtiest, dirtyRange, isDirtyEnough } from "./clean_selection.ts";
 import type { CleanableSegment, DirtyRange } from "./clean_selection.ts";
 import type { DirectoryCheckpoints } from "../log/directory_checkpoints.ts";
@@ -163,7 +164,7 @@ export class LogCleaner {
   /** See trim_front.ts. Resolves to false if the log is busy, or changes meanwhile. Rejects with KafkaError. */
   async trimFront(log: Log, offset: Offset): Promise<boolean> {
     const { environment } = this.#options;
-    const pace = new CleaningPace(environment.clock, this.#budget);
+    const pace = this.#newPace(1);
     try {
       await this.#asWorker(this.exclusively(log, pace, () => trimFront(log, offset, environment, pace)));
       return true;
@@ -182,7 +183,6 @@ export class LogCleaner {
 
   /** A pass ends early when its offset map is full, so several may be needed. */
   async #compactFully(log: Log): Promise<void> {
-    const { clock } = this.#options.environment;
     const { activeBaseOffset: endOffset, partition, topic } = log;
     for (let isFirst = true; ; isFirst = false) {
       this.#postponed.delete(log);
@@ -190,7 +190,7 @@ export class LogCleaner {
       if (isFree && !this.#uncleanable.has(log)) {
         const range = this.#rangeOf(log, log.expiryMs);
         if (range.dirtyBytes === 0 || range.firstDirtyOffset >= Math.min(endOffset, range.endOffset)) return;
-        const pace = new CleaningPace(clock, this.#budget, Math.max(1, this.#settings.threads));
+        const pace = this.#newPace(Math.max(1, this.#settings.threads));
         this.#running.set(log, pace);
         await this.#clean({ log, config: log.config, range, pace });
         if (!this.#uncleanable.has(log) && !this.#postponed.has(log)) continue;
@@ -239,6 +239,12 @@ export class LogCleaner {
     this.#whenFree.delete(log);
   }
 
+  /** A disk has threads while a broker serves it, whose clients must not wait behind long slices. */
+  #newPace(cleaningsAtOnce: number): CleaningPace {
+    const { clock, disk } = this.#options.environment;
+    return new CleaningPace(clock, this.#budget, cleaningsAtOnce, disk.hasThreads ? SLICE_MS : MATCHED_SLICE_MS_MAX);
+  }
+
   #wait(): void {
     const { clock } = this.#options.environment;
     this.#cancelWait();
@@ -281,7 +287,7 @@ export class LogCleaner {
       if (this.#uncleanable.has(log) || this.#postponed.has(log) || this.#left.has(log)) return;
       if (log.front.missingBelow !== null) return; // its tombstones and markers are needed for what is restored
       try {
-        const pace = new CleaningPace(environment.clock, this.#budget, this.#settings.threads);
+        const pace = this.#newPace(this.#settings.threads);
         candidates.push({ log, config: log.config, range: this.#rangeOf(log, nowMs), pace });
       } catch (error) {
         this.#leaveAlone(log, error);
