@@ -1,6 +1,6 @@
 import type { TakeField } from "../core/model/records.ts";
 import { BLOCK_BYTES } from "../io/small_arrays.ts";
-import { plainTextOf } from "../io/utf8.ts";
+import { plainTextOf } from "../io/text_bytes.ts";
 
 /**
  * Fields up to this size are copied out of the read buffer. The runtime allocates such small typed arrays on its own

@@ -1,5 +1,5 @@
 import { isBytes } from "../../core/base/is_bytes.ts";
-import { utf8Of } from "../../io/utf8.ts";
+import { utf8Of } from "../../io/text_bytes.ts";
 
 /** JSON.stringify turns each of these into `{}`. The tag also identifies those of another realm. */
 const OPAQUE: ReadonlySet<string> = new Set([

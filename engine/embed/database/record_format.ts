@@ -3,7 +3,7 @@ import { isBytes } from "../../core/base/is_bytes.ts";
 import { isError } from "../../core/base/is_error.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { RecordHeader, RecordInput, RecordOf } from "../../core/model/records.ts";
-import { utf8Of } from "../../io/utf8.ts";
+import { utf8Of } from "../../io/text_bytes.ts";
 import type { NewRecord, TopicRecord, ValueCodec } from "./api.ts";
 import { encodeJson } from "./json_codec.ts";
 

@@ -1,15 +1,12 @@
+import { latin1Of } from "../../../io/text_bytes.ts";
 import { hashKey } from "./key_hash.ts";
 import type { RecordLocation } from "./record_location.ts";
 
 /** The bytes of a key as Latin-1 characters. Such strings sort like the bytes, and can be the keys of a Map. */
 export type BinaryKey = string;
 
-const SHORT_KEY_BYTES = 64;
-
 export function binaryOf(bytes: Uint8Array): BinaryKey {
-  // Asking a short array for its buffer would move it out of the JavaScript heap.
-  if (bytes.length <= SHORT_KEY_BYTES) return String.fromCharCode.apply(null, bytes as unknown as number[]);
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  return latin1Of(bytes, 0, bytes.length);
 }
 
 /** `bytes` is the UTF-8 of `text`. ASCII needs no conversion. */

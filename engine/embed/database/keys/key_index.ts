@@ -69,7 +69,7 @@ export class KeyIndex {
     this.#partition = partition;
     this.#reads = files.reads;
     this.#builder = new IndexBuilder(partition, reader, machine, files);
-    this.#fetcher = new RecordFetcher(partition, reader, machine.codecs, files.reads);
+    this.#fetcher = new RecordFetcher(partition, reader, machine.codecs, files.reads, this.#builder);
     this.#pending = new PendingKeys(machine.codecs, isOwner ? partition.log.logEndOffset : Infinity);
     this.#heldBack = isOwner ? null : new HeldBackKeys(partition, reader, machine.codecs);
     this.#lifetime = new Lifetime(machine.clock);
@@ -119,8 +119,7 @@ export class KeyIndex {
   /** Null if the record has been deleted. */
   fetch(location: RecordLocation, wish: FetchWish): Soon<FetchedRecord | null> {
     this.#requireOpen();
-    const { state } = this.#builder;
-    return this.#fetcher.fetch(location, wish, () => state === this.#builder.state && void this.#builder.rebuild());
+    return this.#fetcher.fetch(location, wish);
   }
 
   /**

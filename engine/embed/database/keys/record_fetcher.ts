@@ -10,6 +10,7 @@ import type { ReadableSegment } from "../../../storage/segment/segment.ts";
 import type { LogReader } from "../../log_reader.ts";
 import type { SourcePartition } from "../source_partition.ts";
 import type { FetchedRecord } from "../record_format.ts";
+import type { IndexBuilder } from "./index_builder.ts";
 import type { LatestOfKey } from "./index_part.ts";
 import { KeyCursor } from "./key_cursor.ts";
 import type { QuickReads } from "./quick_reads.ts";
@@ -39,11 +40,14 @@ export class RecordFetcher {
   readonly #reader: LogReader;
   readonly #codecs: Codecs;
   readonly #reads: QuickReads;
+  /** It rebuilds the index once a record turns out to have been moved or removed by compaction. */
+  readonly #builder: IndexBuilder;
   readonly #window: SegmentWindow;
   /** Consecutive records of a key are often in the same compressed batch. */
   #lastBatch: DecodedBatch | null = null;
 
-  constructor(partition: SourcePartition, reader: LogReader, codecs: Codecs, reads: QuickReads) {
+  constructor(partition: SourcePartition, reader: LogReader, codecs: Codecs, reads: QuickReads, builder: IndexBuilder) {
+    this.#builder = builder;
     this.#partition = partition;
     this.#reader = reader;
     this.#codecs = codecs;
@@ -51,22 +55,22 @@ export class RecordFetcher {
     this.#window = new SegmentWindow(reads);
   }
 
-  /** Null if the record has been deleted. `onStale` is called if compaction has moved or removed it. */
-  fetch(location: RecordLocation, wish: FetchWish, onStale: () => void): Soon<FetchedRecord | null> {
+  /** Null if the record has been deleted. */
+  fetch(location: RecordLocation, wish: FetchWish): Soon<FetchedRecord | null> {
     const { length, offset } = location;
     const { logStartOffset, readableSegments: segments } = this.#partition.log;
     if (offset < logStartOffset) return null;
     const segment = segmentOf(segments, offset);
-    if (length === 0 || segment === undefined) return this.#fetchByOffset(location, false, onStale);
+    if (length === 0 || segment === undefined) return this.#fetchByOffset(location, false);
     try {
       const isSmall = SegmentWindow.holds(location);
       const record = isSmall ? this.#readSmall(segment, location, wish) : this.#readLarge(segment, location);
-      return record ?? this.#fetchByOffset(location, true, onStale);
+      return record ?? this.#fetchByOffset(location, true);
     } catch (error) {
       // The reader reports a fault, unless the segment was merely replaced.
-      if (error instanceof DiskFault) return this.#fetchByOffset(location, false, onStale);
+      if (error instanceof DiskFault) return this.#fetchByOffset(location, false);
       if (!(error instanceof PendingRead)) throw error;
-      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, wish, onStale)));
+      return error.load().then(() => this.#reads.blocking(() => this.fetch(location, wish)));
     }
   }
 
@@ -92,11 +96,13 @@ export class RecordFetcher {
     return isRead && scans().crc32c(bytes, 0, length) === checksum ? recordOf(bytes, location) : null;
   }
 
-  async #fetchByOffset(location: RecordLocation, hasMoved: boolean, onStale: () => void): Promise<StoredRecord | null> {
+  async #fetchByOffset(location: RecordLocation, hasMoved: boolean): Promise<StoredRecord | null> {
     const { log } = this.#partition;
+    const { state } = this.#builder;
     const cached = this.#lastBatch?.segments === log.readableSegments ? recordIn(this.#lastBatch, location) : null;
     const record = cached ?? recordIn((this.#lastBatch = await this.#readBatch(location.offset)), location);
-    if ((hasMoved || record === null) && location.offset >= log.logStartOffset) onStale();
+    const isStale = (hasMoved || record === null) && location.offset >= log.logStartOffset;
+    if (isStale && state === this.#builder.state) void this.#builder.rebuild();
     return record;
   }
 

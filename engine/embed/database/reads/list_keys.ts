@@ -44,7 +44,7 @@ export function listEntries(
     record && decodeRecord(topic.name, target.partition.index, record, codec, textOfKey(entry[0], topic.name));
   const entryOf = (found: FoundKey): Soon<TopicRecord<unknown> | null> => {
     const record = recordOf(found, wantsText);
-    return record instanceof Promise ? record.then((late) => decode(found, late)) : decode(found, record);
+    return record instanceof Promise ? record.then(decode.bind(null, found)) : decode(found, record);
   };
   return new RecordIterator(sourcesOf(topic, options, entryOf));
 }
@@ -52,9 +52,13 @@ export function listEntries(
 /** The record may have been overwritten and compacted since the page was read. */
 function recordOf(found: FoundKey, wantsText: boolean): Soon<FetchedRecord | null> {
   const { entry, target, upcoming } = found;
-  const fetched = target.withIndex((index) => index.fetch(entry[1], { wantsText, upcoming }));
-  if (fetched instanceof Promise) return fetched.then((record) => record ?? currentRecordOf(found));
-  return fetched ?? currentRecordOf(found);
+  const fetched = target.index?.fetch(entry[1], { wantsText, upcoming }) ?? null;
+  return fetched instanceof Promise ? lateRecordOf(found, fetched) : (fetched ?? currentRecordOf(found));
+}
+
+/** If `dropIndex` has interrupted the read, the lookup succeeds. It meets any other error again. */
+async function lateRecordOf(found: FoundKey, fetched: Promise<FetchedRecord | null>): Promise<FetchedRecord | null> {
+  return (await fetched.catch(() => null)) ?? currentRecordOf(found);
 }
 
 function currentRecordOf({ entry, target }: FoundKey): Soon<FetchedRecord | null> {

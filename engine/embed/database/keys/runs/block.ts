@@ -4,6 +4,7 @@
  *   block   entry ... | u32 start of each entry | u32 end of the last entry
  *   entry   f64 offset | f64 timestamp | u32 position | u32 length (top bit: tombstone) | u32 checksum | key
  */
+import { latin1Of } from "../../../../io/text_bytes.ts";
 import type { BinaryKey } from "../index_part.ts";
 import type { RecordLocation } from "../record_location.ts";
 
@@ -70,7 +71,7 @@ export class Block extends GrowingBuffer {
   }
 
   keyOf(entry: number): BinaryKey {
-    return this.bytes.toString("latin1", this.keyStart(entry), this.keyEnd(entry));
+    return latin1Of(this.bytes, this.keyStart(entry), this.keyEnd(entry));
   }
 
   compareKey(entry: number, key: Uint8Array): number {
