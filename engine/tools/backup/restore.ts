@@ -36,7 +36,7 @@ import { writeFile } from "./folder_place.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
 import { restoredFromLine } from "./restored_from.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
-import { batchesOfChunk, truncateBatch } from "./saved_batches.ts";
+import { batchesOfChunk, requireRisingOffsets, truncateBatch } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
@@ -189,6 +189,7 @@ class Restore {
     for await (const bytes of this.#tools.repository.readEach(segment.chunks)) {
       for (const batch of batchesOfChunk(bytes)) {
         if (batch.endOffset > endOffset) {
+          requireRisingOffsets(bytes);
           const rest = truncateBatch(this.#tools, batch, endOffset);
           if (rest.length > 0) written.endOffset = endOffset;
           yield* [bytes.subarray(0, batch.start), rest];

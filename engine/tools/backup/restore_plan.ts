@@ -94,7 +94,7 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     losses,
   } = point.timeMs === null
     ? { image: newest, logs: manifest.logs, losses: (manifest.deletedTopics ?? []).map(deletedText) }
-    : await pastOf(tools, { id, manifest, newest }, point.timeMs);
+    : await pastOf(tools, { id, manifest, newest }, point.timeMs, point.timeOption);
   const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
   const { isCommitted, timeMs } = transactions;
   const unknown = [...point.offsets.keys()].find((name) => !saved.some((log) => nameOf(log) === name));
@@ -141,10 +141,10 @@ async function chooseBackup({ repository }: Tools, timeMs: number | null): Promi
 type Chosen = Pick<RestorePlan, "id" | "manifest" | "newest">;
 
 /** Reconstructs the topics at an earlier time. Data deleted since then comes from the previous backup. */
-async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number) {
+async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: number, timeOption = "--to-time") {
   const image = await imageAt(tools, manifest.metadata, timeMs);
   if (!image.brokers.has(manifest.nodeId)) {
-    throw new UsageError(`--to-time: the broker did not exist at ${isoTime(timeMs)}: give a later time`);
+    throw new UsageError(`${timeOption}: the broker did not exist at ${isoTime(timeMs)}: give a later time`);
   }
   const losses: string[] = [];
   const { timestamp } = image.position;

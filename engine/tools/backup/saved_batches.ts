@@ -4,6 +4,7 @@ import { finish } from "../../storage/cleaner/clean_batch.ts";
 import { endTransactionMarker } from "../../storage/segment/control_record.ts";
 import { UNPACKED_BYTES_MAX, packedRecordsOf, recordsOfBatch } from "../../core/model/batch_run.ts";
 import { describeLegacy } from "../../io/codecs/legacy_message.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import * as format from "../../core/model/record_batch.ts";
 import { readRecords } from "../../core/model/records.ts";
@@ -42,6 +43,18 @@ export function* batchesOfChunk(bytes: Uint8Array): Generator<SavedBatch> {
       timeMs: format.maxTimestampOf(header, at),
       producerId: format.producerIdOf(header, at),
     };
+  }
+}
+
+/** A backup of an earlier release can hold a batch with a corrupt base offset. Throws DataDirectoryError. */
+export function requireRisingOffsets(bytes: Uint8Array): void {
+  let endOffset = 0;
+  for (const batch of batchesOfChunk(bytes)) {
+    if (batch.baseOffset < endOffset) {
+      const text = `the backup has a batch at offset ${batch.baseOffset} after one that ends at ${endOffset}`;
+      throw new DataDirectoryError("DAMAGED", `${text}: its source was corrupt, so use an earlier backup`);
+    }
+    ({ endOffset } = batch);
   }
 }
 

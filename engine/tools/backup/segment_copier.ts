@@ -21,7 +21,7 @@ interface ListedSegment {
   readonly baseOffset: number;
 }
 
-/** Complete batches with valid checksums. */
+/** Complete batches with valid checksums, whose offsets rise. */
 interface Run {
   readonly bytes: Buffer;
   readonly lastBatchAt: number;
@@ -95,8 +95,13 @@ export class SegmentCopier {
       const again = listSegments(this.#disk, dir);
       if (!files.every((file, at) => file.path === again[at]?.path && isInPlace(file))) throw changing();
       const segments: SavedSegment[] = [];
+      let isSwap = false;
       for (const [at, { baseOffset }] of listed.entries()) {
-        if (baseOffset < endOfLog({ segments })) continue; // the preceding swap file replaces this segment
+        if (baseOffset < endOfLog({ segments })) {
+          if (isSwap) continue; // the preceding swap file replaces this segment
+          throw new Unsteady(`the segment before ${files[at]!.path} has offsets beyond its end`);
+        }
+        isSwap = files[at]!.path.endsWith(SWAP_SUFFIX);
         segments.push(await this.#copySegment(log, files[at]!, baseOffset, at === files.length - 1));
       }
       // Truncation removes the last segment first. If it is gone, earlier segments may have been rewritten.
@@ -115,7 +120,8 @@ export class SegmentCopier {
     let lastBatch = canResume ? known.lastBatch : null;
     let position = bytesOf(chunks);
     this.#onBytes(position);
-    for (let run = this.#readRun(file, position); run !== null; run = this.#readRun(file, position)) {
+    const nextRun = (): Run | null => this.#readRun(file, position, chunks.at(-1)?.endOffset ?? 0);
+    for (let run = nextRun(); run !== null; run = nextRun()) {
       const { bytes, endOffset, lastBatchAt } = run;
       if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} keeps being truncated`);
       chunks.push({ ...(await this.#repository.put(bytes)), endOffset });
@@ -129,29 +135,35 @@ export class SegmentCopier {
     const segment = { baseOffset, chunks, modifiedMs, identity, lastBatch };
     this.#known.set(`${log} ${identity}`, segment);
     if (mayEndAt(file, position, isLast)) return segment;
-    if (isLast && this.#readRun(file, position) !== null) return segment; // it has grown
+    if (isLast && nextRun() !== null) return segment; // it has grown
     throw new Unsteady(`${file.path} is damaged at byte ${position}`);
   }
 
-  /** Returns null if no valid batch starts at `position`. */
-  #readRun(file: PinnedFile, position: number, length = CHUNK_BYTES): Run | null {
+  /** Returns null if no valid batch starts at `position`. The batches before it end at `startOffset`. */
+  #readRun(file: PinnedFile, position: number, startOffset: number, length = CHUNK_BYTES): Run | null {
     if (isZeros(file.read(position, BATCH_HEADER_BYTES))) return null;
     const scan = this.#scan;
     const bytes = file.read(position, length);
-    let [end, lastBatchAt, endOffset] = [0, 0, 0];
+    let [end, lastBatchAt, endOffset] = [0, 0, startOffset];
     let result: number = SCAN_FULL;
     while (result === SCAN_FULL && end < bytes.length) {
       result = scanStored(scans(), bytes.subarray(end), bytes.length - end, scan);
       if (scan.count === 0) break;
+      // No checksum covers a base offset, and a restore would stop at a wrong one.
+      for (let row = 0; row < scan.count; row++) {
+        if (scan.baseOffset[row]! < endOffset) {
+          throw new Unsteady(`${file.path} has offsets out of order at byte ${position + end + scan.position[row]!}`);
+        }
+        endOffset = scan.lastOffset[row]! + 1;
+      }
       lastBatchAt = end + scan.position[scan.count - 1]!;
-      endOffset = scan.lastOffset[scan.count - 1]! + 1;
       end += scan.stoppedAt;
     }
     const next = bytes.subarray(end, end + BATCH_HEADER_BYTES);
     const isBeforeZeros = next.length === BATCH_HEADER_BYTES && isZeros(next);
     if (end > 0) return { bytes: bytes.subarray(0, end), lastBatchAt, endOffset, isBeforeZeros };
     const isLarger = result === SCAN_PARTIAL && scan.neededBytes > length;
-    return isLarger ? this.#readRun(file, position, scan.neededBytes) : null;
+    return isLarger ? this.#readRun(file, position, startOffset, scan.neededBytes) : null;
   }
 }
 
