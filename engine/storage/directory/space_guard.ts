@@ -67,7 +67,8 @@ export class SpaceGuard {
     this.#gate.reservableBytes = (free - 2 * this.#gate.neededBytes) * RESERVABLE_SHARE;
     this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
-      this.#gate.reason = `the disk is nearly full: ${free} bytes are left in ${this.#dir}`;
+      const neededMib = Math.ceil(this.#gate.neededBytes / 2 ** 20);
+      this.#gate.reason = `the disk is nearly full: ${this.#dir} needs ${neededMib} MiB of free space to accept records`;
       this.#logger.error("disk is nearly full: records are refused until space is freed", {
         dir: this.#dir,
         freeBytes: free,
