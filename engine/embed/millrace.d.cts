@@ -255,6 +255,8 @@ export interface CheckOptions extends PartitionOption {
 export interface DatabaseBackupOptions {
     /** Deletes all but the newest `keep` backups afterwards (default: keeps all). */
     readonly keep?: number;
+    /** Lets `keep` also delete the backups with data that this database lacks. */
+    readonly takeOver?: boolean;
 }
 
 export interface DatabaseBackup {
@@ -262,6 +264,8 @@ export interface DatabaseBackup {
     readonly id: number;
     /** The bytes that earlier backups did not already hold. */
     readonly addedBytes: number;
+    /** Names the older backups with data that this database lacks, as after a loss or a restore. `keep` spares them. */
+    readonly warnings: readonly string[];
 }
 
 /** Verifies every batch, index and checkpoint. It changes nothing and takes no lock, but blocks the event loop. */

@@ -8,6 +8,7 @@ import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_st
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { ForeignCheckpoints } from "../../storage/log/foreign_checkpoints.ts";
+import { refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { loadMetadata } from "../metadata/log/metadata_reader.ts";
 
@@ -65,5 +66,6 @@ function readImage(disk: Disk, dir: string): MetadataImage {
   if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
     throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
   }
+  refuseLost(dir, topicsWithoutMetadata(disk, dir));
   return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
 }

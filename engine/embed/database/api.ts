@@ -211,6 +211,8 @@ export interface AtomicWrite {
 export interface DatabaseBackupOptions {
   /** Deletes all but the newest `keep` backups afterwards (default: keeps all). */
   readonly keep?: number;
+  /** Lets `keep` also delete the backups with data that this database lacks. */
+  readonly takeOver?: boolean;
 }
 
 export interface DatabaseBackup {
@@ -218,4 +220,6 @@ export interface DatabaseBackup {
   readonly id: number;
   /** The bytes that earlier backups did not already hold. */
   readonly addedBytes: number;
+  /** Names the older backups with data that this database lacks, as after a loss or a restore. `keep` spares them. */
+  readonly warnings: readonly string[];
 }

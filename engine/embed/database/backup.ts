@@ -1,14 +1,17 @@
-import { UsageError } from "../../core/model/errors.ts";
+import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
+import { PartitionDamaged } from "../../core/model/partition_damaged.ts";
 import { scans } from "../../io/scans.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { isInside, makePrivateDirectory, realPathOf } from "../../io/system/local_paths.ts";
 import { FolderPlace } from "../../tools/backup/folder_place.ts";
 import { LiveNode } from "../../tools/backup/live_node.ts";
+import type { Manifest } from "../../tools/backup/manifest.ts";
 import { Repository } from "../../tools/backup/repository.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
+import { Unsteady } from "../../tools/backup/unsteady.ts";
 import { requireKnown } from "../options.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
-import { requireCount } from "./arguments.ts";
+import { requireCount, requireFlag } from "./arguments.ts";
 import type { SharedEngine } from "./shared_engine.ts";
 
 export async function backUp(
@@ -16,7 +19,8 @@ export async function backUp(
   folder: string,
   options: DatabaseBackupOptions,
 ): Promise<DatabaseBackup> {
-  requireKnown(options, { keep: null });
+  requireKnown(options, { keep: null, takeOver: null });
+  requireFlag("takeOver", options.takeOver);
   requireCount("keep", options.keep, 1);
   const path = backupFolder("backup", folder, store.dir);
   // Records and metadata can hold secrets.
@@ -26,16 +30,27 @@ export async function backUp(
     const repository = new Repository(place);
     const tools = { ...machine, repository, crc32c: scans().crc32c, onProgress() {} };
     const node = new LiveNode(systemDisk({ readOnly: true }), [store.dir]);
-    const { id, manifest } = await takeBackup(tools, node, { isFull: false, keep: options.keep ?? Infinity });
+    const how = { isFull: false, keep: options.keep ?? Infinity, takesOver: options.takeOver === true };
+    const { id, manifest } = await takeBackup(tools, node, how).catch(withRepairAdvice);
     if (manifest.lacks !== undefined) {
       const text =
         "older backups have data that this database lacks, and are kept: see docs/reference/backup.md#backup";
       machine.logger.warn(text, { backups: manifest.lacks.join() });
     }
-    return { id, addedBytes: repository.addedBytes };
+    return { id, addedBytes: repository.addedBytes, warnings: lackWarnings(id, manifest) };
   } finally {
     place.close();
   }
+}
+
+export function lackWarnings(id: number, { lacks = [] }: Manifest): string[] {
+  return lacks.map((older) => `backup ${older} has data that backup ${id} lacks`);
+}
+
+/** The database is open, so files that stay inconsistent are corrupt, and the session names the library's remedy. */
+function withRepairAdvice(error: unknown): never {
+  if (!(error instanceof DataDirectoryError && error.cause instanceof Unsteady)) throw error;
+  throw new PartitionDamaged(`${error.cause.message}. No backup was made`);
 }
 
 /** Returns the real path of `folder`. Throws UsageError. */

@@ -80,7 +80,8 @@ export function inspectDirectory(
 /** Throws DataDirectoryError where a restore has not come to its end. */
 function refuseRestoring(dir: string, entries: readonly DirectoryEntry[]): void {
   if (!entries.some(({ name }) => name === RESTORING_DIRECTORY)) return;
-  throw new DataDirectoryError("DAMAGED", `${dir} is only partly restored: run \`millrace restore\` again`);
+  const text = `${dir} is only partly restored: run \`millrace restore\` again, or call restoreDatabase again`;
+  throw new DataDirectoryError("DAMAGED", text);
 }
 
 function listEntries(disk: Disk, dir: string): DirectoryEntry[] {

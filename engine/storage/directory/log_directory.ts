@@ -180,6 +180,7 @@ export class LogDirectory {
     // The last run may have renamed a checkpoint file into place, and then died or failed to fsync that.
     if (this.lastStop === "unclean") this.#disk.syncDirectory(this.dir);
     if (this.lastStop === "unclean") this.#checkpoints.syncLogStarts();
+    if (this.lastStop === "clean") this.#checkpoints.warnIfLogStartsMissing();
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
     const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);

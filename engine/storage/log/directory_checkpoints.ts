@@ -232,6 +232,13 @@ export class DirectoryCheckpoints {
     return this.#persist(this.#logStarts, true);
   }
 
+  /** A clean stop writes the file, so somebody has removed it. */
+  warnIfLogStartsMissing(): void {
+    const { mayExist, path } = this.#logStarts;
+    if (mayExist || this.#recoveryPoints.content.size === 0) return;
+    this.#logger.warn("checkpoint file is missing: deleted records that are still on disk are served again", { path });
+  }
+
   /** A run that was killed may have overwritten the file without an fsync. Throws DiskFault. */
   syncLogStarts(): void {
     if (this.#logStarts.content.size > 0) withFile(this.#disk, this.#logStarts.path, (file) => file.syncNow());

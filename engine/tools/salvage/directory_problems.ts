@@ -24,7 +24,7 @@ export function directoryProblems(
   disk: Disk,
   dir: string,
   metadataDir: string | null,
-  options: Pick<CheckOptions, "codecs" | "onProgress">,
+  options: Pick<CheckOptions, "codecs" | "onProgress"> & { readonly isWholeNode?: boolean },
   nodeDirs: readonly string[] = [dir],
 ): Problem[] {
   const topics = new TopicIds(disk, metadataDir ?? dir);
@@ -42,7 +42,10 @@ export function directoryProblems(
   if (metadataDir === null && topicsWithoutMetadata(disk, dir).length > 0) {
     const elsewhere = "unless another directory in log.dirs has it";
     const message = `missing, so that no broker knows the topics, ${elsewhere}: ${LOST_METADATA_ADVICE}`;
-    problems.push({ severity: "warning", path: `${dir}/${METADATA_LOG_DIRECTORY}`, message });
+    const path = `${dir}/${METADATA_LOG_DIRECTORY}`;
+    if (options.isWholeNode !== true) problems.push({ severity: "warning", path, message });
+    else
+      problems.push({ severity: "error", path, message: "missing, so that the topics are unknown: restore a backup" });
   }
   return problems;
 }

@@ -231,7 +231,9 @@ export class KeyIndex {
 
   #requireOpen(): void {
     if (this.#isOpen) return;
-    const text = `the key index of ${this.#host.name} was closed or dropped, or its topic deleted`;
+    const { isGone, topic } = this.#partition;
+    if (isGone) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic} was deleted`);
+    const text = `the key index of ${this.#host.name} was closed or dropped`;
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text);
   }
 }

@@ -24,6 +24,7 @@ export function check(given: string, options: ProgressOption): DatabaseProblem[]
   const dir = existing(disk, given);
   const problems = directoryProblems(disk, dir, findMetadataDir(disk, [dir]), {
     codecs: systemMachine(undefined).codecs,
+    isWholeNode: true,
     onProgress: ({ bytesDone, bytesTotal }) => report("checking", bytesDone, bytesTotal),
   });
   return [...problems, ...removalProblems(disk, dir, [dir])];

@@ -12,7 +12,7 @@ import type { Tools } from "../../../tools/backup/tools.ts";
 import { systemMachine } from "../../machine.ts";
 import { requireKnown } from "../../options.ts";
 import { millisecondsOf, progressOf, requireCount, requireDirectory, requireFlag } from "../arguments.ts";
-import { backupFolder } from "../backup.ts";
+import { backupFolder, lackWarnings } from "../backup.ts";
 import type { RestoreOptions, RestoredDatabase } from "./api.ts";
 
 export async function restoreInto(folder: string, given: string, options: RestoreOptions): Promise<RestoredDatabase> {
@@ -36,8 +36,11 @@ export async function restoreInto(folder: string, given: string, options: Restor
     // Records and metadata can hold secrets.
     makePrivateDirectory(dir);
     await restore(tools, plan, places);
-    const older = (plan.manifest.lacks ?? []).map((id) => `backup ${id} has data that backup ${plan.id} lacks`);
-    return { backup: plan.id, timestamp: plan.timeMs, warnings: [...plan.losses, ...older] };
+    return {
+      backup: plan.id,
+      timestamp: plan.timeMs,
+      warnings: [...plan.losses, ...lackWarnings(plan.id, plan.manifest)],
+    };
   } finally {
     place.close();
   }

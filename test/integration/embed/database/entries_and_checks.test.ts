@@ -111,3 +111,15 @@ test("byte values of a listing stay as they are after later reads", async () => 
   await topic.append(values.map((value, at) => ({ key: `k${1_000 + at}`, value })));
   expect(await valuesOf(topic.entries())).toEqual(values);
 });
+
+test("a listing of a topic that is deleted meanwhile says so", async () => {
+  await using db = await open();
+  const topic = await db.topic("t");
+  await topic.append(range(0, 300).map((value) => ({ key: keyOf(value), value })));
+  const listings = [topic.keys(), topic.entries()];
+  for (const listing of listings) await listing.next();
+  await db.deleteTopic("t");
+  for (const listing of listings) {
+    expect(await codeOf(Array.fromAsync<unknown>(listing))).toBe("UNKNOWN_TOPIC_OR_PARTITION");
+  }
+});

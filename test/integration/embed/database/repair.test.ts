@@ -1,10 +1,20 @@
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { checkDatabase, openDatabase, recoverDatabase, restoreDatabase } from "../../../../engine/embed/index.ts";
 import { systemMachine } from "../../../../engine/embed/machine.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
+import { requireRisingOffsets } from "../../../../engine/tools/backup/saved_batches.ts";
 import { until } from "../../../support/programs/until.ts";
 import { codeOf, copyOf, newFolder, open, removeFolders, valuesOf } from "./helpers.ts";
 
@@ -126,4 +136,74 @@ test("the remedy depends on an error's type, and not on a path in its message", 
   const dir = join(newFolder(), "accept-loss");
   mkdirSync(dir, { recursive: true });
   await expect(openDatabase(dir, { readOnly: true })).rejects.toMatchObject({ code: "FOREIGN" });
+});
+
+/** Twenty batches, of which the first ten are in a sealed segment. */
+async function twoSegments(): Promise<{ dir: string; sealed: string; batchBytes: number }> {
+  const dir = newFolder();
+  {
+    await using db = await open(dir);
+    const topic = await db.topic("t", { config: { "segment.bytes": 1 << 20 } });
+    for (let count = 0; count < 20; count++) await topic.append({ value: "x".repeat(100_000) });
+  }
+  const sealed = join(dir, "t-0/00000000000000000000.log");
+  expect(readdirSync(join(dir, "t-0"))).toContain("00000000000000000010.log");
+  return { dir, sealed, batchBytes: statSync(sealed).size / 10 };
+}
+
+test.each([
+  ["raised far", 4, 4, 0x80],
+  ["raised by one", 4, 7, 1],
+  ["lowered", 5, 7, 1],
+  ["raised at the end of a segment", 9, 7, 4],
+])("a backup refuses a base offset that is %s, and the remedy works", async (_, batch, byte, bit) => {
+  const { batchBytes, dir, sealed } = await twoSegments();
+  const bytes = readFileSync(sealed);
+  bytes[batch * batchBytes + byte]! ^= bit;
+  writeFileSync(sealed, bytes);
+  expect(() => requireRisingOffsets(Buffer.concat([bytes, readFileSync(sealed.replace("00.log", "10.log"))]))).toThrow(
+    "its source was corrupt",
+  );
+  const backups = newFolder();
+  const backUp = async () => {
+    await using db = await open(dir);
+    return await db.backup(backups);
+  };
+  await expect(backUp()).rejects.toMatchObject({ code: "DAMAGED", message: expect.stringContaining("acceptLoss") });
+  await recoverDatabase(dir, { acceptLoss: true });
+  await backUp();
+  const restored = newFolder();
+  await restoreDatabase(backups, restored);
+  expect((await valuesIn(restored)).length).toBe((await valuesIn(dir)).length);
+  expect((await valuesIn(restored)).length).toBeGreaterThanOrEqual(19);
+});
+
+test("a backup names the older ones that have lost data, and takeOver lets them go", async () => {
+  const [dir, backups] = [await filled(), newFolder()];
+  const backUp = async (options: object) => {
+    await using db = await open(dir);
+    return (await db.backup(backups, options)).warnings;
+  };
+  expect(await backUp({ keep: 1 })).toEqual([]);
+  rmSync(join(dir, "t-0"), { recursive: true });
+  expect(await backUp({ keep: 1 })).toEqual(["backup 1 has data that backup 2 lacks"]);
+  expect(await backUp({ keep: 1, takeOver: true })).toEqual([]);
+  await expect(restoreDatabase(backups, newFolder(), { backup: 1 })).rejects.toThrow(/has 3$/);
+});
+
+test("a removed metadata log is an error to a check and to a reader", async () => {
+  const dir = await filled();
+  rmSync(join(dir, "__cluster_metadata-0"), { recursive: true });
+  const path = expect.stringContaining("__cluster_metadata-0");
+  expect(await checkDatabase(dir)).toContainEqual(expect.objectContaining({ severity: "error", path }));
+  expect(await codeOf(openDatabase(dir, { readOnly: true }))).toBe("DAMAGED");
+});
+
+test("an open warns if the checkpoint of the log starts was removed", async () => {
+  const dir = await filled();
+  rmSync(join(dir, "log-start-offset-checkpoint"));
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
+  for (let count = 0; count < 2; count++) await (await open(dir, { logger })).close();
+  expect(warnings).toEqual([expect.stringContaining("checkpoint file is missing")]);
 });
