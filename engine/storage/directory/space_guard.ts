@@ -68,7 +68,7 @@ export class SpaceGuard {
     this.#gate.isExhausted = free < this.#floorBytes * (1 - COPYING_SHARE);
     if (!this.isLow && free < this.#floorBytes) {
       const neededMib = Math.ceil(this.#gate.neededBytes / 2 ** 20);
-      this.#gate.reason = `the disk is nearly full: ${this.#dir} needs ${neededMib} MiB of free space to accept records`;
+      this.#gate.reason = `the disk is nearly full: ${this.#dir} needs ${neededMib} MiB free to accept records`;
       this.#logger.error("disk is nearly full: records are refused until space is freed", {
         dir: this.#dir,
         freeBytes: free,
