@@ -20,9 +20,6 @@ EXPORT double mr_pwritev(double fd, union piece_slot *table, double count, doubl
 #else
 #define O_DIRECT 0200000
 #endif
-#define F_GETFL 3
-#define F_SETFL 4
-#define ERR_NOSPC 28
 
 /* Returns 0 or the errno. Falls back to a buffered write if the file system rejects O_DIRECT. */
 static i64 write_directly(i32 fd, struct piece pages, const u8 *zero_bytes, i64 zeros, i64 position) {

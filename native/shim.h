@@ -29,8 +29,12 @@ typedef long i64;
 #define ERR_AGAIN 11
 #define ERR_FAULT 14
 #define ERR_INVAL 22
+#define ERR_NOSPC 28
 #define ERR_NOSYS 38
 #define ERR_OPNOTSUPP 95
+
+#define F_GETFL 3
+#define F_SETFL 4
 
 #define PROT_READ_WRITE 3
 #define MAP_PRIVATE_ANONYMOUS 0x22
