@@ -2,6 +2,7 @@
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES, leaderEpochOf, maxTimestampOf, stampBatch } from "../../core/model/record_batch.ts";
+import { runSoon } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import type { Log } from "../log/log.ts";
 import { noteSkippedFront } from "../log/skipped_front.ts";
@@ -38,7 +39,7 @@ export async function trimFront(
   if (!log.isOpen || old === undefined || offset <= old.baseOffset || offset >= old.nextOffset) return;
   const position = positionOf(old, offset, environment.scanner);
   if (position <= 0) return;
-  await noteSkippedFront(log, environment.scanner, environment.scanner.baseOffset);
+  await runSoon(noteSkippedFront(log, environment.scanner, environment.scanner.baseOffset));
   guard(old);
   const { codecs, unpackedBytesMax } = environment;
   const reader = new CleanReader({

@@ -76,7 +76,7 @@ export class LogRetention {
     if (movesFirst) this.#expireBelow(segments.all[due]!.baseOffset);
     if (count === 0) return due;
     if (movesFirst) yield* waitFor(this.#persistStart());
-    else if (!wasOffloaded) yield* this.#noteSkipped(segments.all[count]!.baseOffset);
+    else if (!wasOffloaded) yield* this.#noteSkipped(count);
     if (!log.isOpen) return 0;
     this.#parts.changes++;
     yield* segments.deleteOldest(count, log.config.fileDeleteDelayMs, () => {
@@ -85,9 +85,17 @@ export class LogRetention {
     return due;
   }
 
-  *#noteSkipped(end: Offset): Steps {
-    const noting = noteSkippedFront(this.#parts.log, this.#parts.environment.scanner, end);
-    if (noting !== null) yield* waitFor(noting);
+  /** For the oldest `count` segments. */
+  *#noteSkipped(count: number): Steps {
+    const { environment, log, segments } = this.#parts;
+    const end = segments.all[count]!.baseOffset;
+    try {
+      yield* segments.sealed[count - 1]!.open(environment.disk);
+    } catch (error) {
+      if (error instanceof DiskFault) return; // an unreadable segment must still be deleted
+      throw error;
+    }
+    yield* noteSkippedFront(log, environment.scanner, end);
   }
 
   #expireBelow(offset: Offset): void {

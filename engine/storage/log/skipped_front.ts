@@ -4,7 +4,10 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT } from "../../core/model/record_batch.ts";
 import type { Disk } from "../../io/disk.ts";
+import { waitFor } from "../../io/file_steps.ts";
+import type { Steps } from "../../io/file_steps.ts";
 import type { HeaderScanner } from "../segment/header_scanner.ts";
+import { COLD_LOOKS_MAX, PendingRead } from "../segment/pending_read.ts";
 import { positionOf } from "../segment/segment_lookup.ts";
 import { skipToRecord } from "./next_record.ts";
 import type { SearchedLog } from "./next_record.ts";
@@ -30,16 +33,37 @@ export function hasMissedNothing(log: FrontedLog, scanner: HeaderScanner, offset
 }
 
 /**
- * Called before the batches below `end` leave the disk. Returns null if there is nothing to note. Neither damage nor a
- * full disk may hold up a deletion, so those only cost the note.
+ * Called before the batches below `end` leave the disk. Neither damage nor a full disk may hold up a deletion, so those
+ * only cost the note.
  */
-export function noteSkippedFront(log: FrontedLog, scanner: HeaderScanner, end: Offset): Promise<void> | null {
+export function* noteSkippedFront(log: FrontedLog, scanner: HeaderScanner, end: Offset): Steps {
   try {
-    const range = skippedRangeBefore(log, scanner, end);
-    return range && writeNote(log, range).catch(ignoreKafkaError);
+    for (let looks = 0; log.isOpen; looks++) {
+      const found = lookAtFront(log, scanner, end, looks >= COLD_LOOKS_MAX);
+      if (found === null) return;
+      if (!(found instanceof PendingRead)) return yield* waitFor(writeNote(log, found));
+      yield* waitFor(found.load());
+    }
   } catch (error) {
-    ignoreKafkaError(error);
-    return null;
+    if (!(error instanceof KafkaError)) throw error;
+  }
+}
+
+/** A broker's retention comes here too, and must not make the event loop wait for the disk. */
+function lookAtFront(
+  log: FrontedLog,
+  scanner: HeaderScanner,
+  end: Offset,
+  mayWait: boolean,
+): SkippedRange | PendingRead | null {
+  scanner.mayWait = mayWait;
+  try {
+    return skippedRangeBefore(log, scanner, end);
+  } catch (error) {
+    if (error instanceof PendingRead) return error;
+    throw error;
+  } finally {
+    scanner.mayWait = true;
   }
 }
 
@@ -65,8 +89,4 @@ async function writeNote(log: FrontedLog, range: SkippedRange): Promise<void> {
   // Otherwise a power loss could give these offsets to other records.
   await log.flush();
   if (log.isOpen) await log.disk.replaceFileLater(`${log.dir}/${SKIPPED_NOTE_FILE}`, formatSkippedNote(range));
-}
-
-function ignoreKafkaError(error: unknown): void {
-  if (!(error instanceof KafkaError)) throw error;
 }
