@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { partitionOfKey } from "../../../../engine/cluster/client/partitioner.ts";
 import { openDatabase, openLog, startBroker } from "../../../../engine/embed/index.ts";
 import { millrace } from "../../../support/programs/millrace.ts";
+import { adminAt } from "../../../support/testing/clients.ts";
 import { COMPACTED, codeOf, newFolder, open, range, removeFolders, valuesOf } from "./helpers.ts";
 
 afterAll(removeFolders);
@@ -160,9 +161,9 @@ test.each([
   const dir = newFolder();
   await using db = await open(dir, { flush });
   await using broker = await startBroker({ dir, port: 0 });
-  const byClient = ["topics", "--delete", "--topic", "tenant", "--bootstrap-server", `127.0.0.1:${broker.port}`];
-  const remove = async () =>
-    deleter === "deleteTopic" ? db.deleteTopic("tenant") : expect(await millrace(byClient)).toMatchObject({ code: 0 });
+  await using admin = await adminAt([`127.0.0.1:${broker.port}`]);
+  const remove = () =>
+    deleter === "deleteTopic" ? db.deleteTopic("tenant") : admin.deleteTopics({ topics: ["tenant"] });
   const [audit, other] = [await db.topic("audit"), await db.topic("other")];
   const write = (topic: typeof audit) => db.atomic().append(topic, { value: 1 }).append(audit, { value: 1 }).commit();
   const outcomes = new Set<unknown>();
