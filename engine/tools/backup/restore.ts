@@ -36,7 +36,8 @@ import { writeFile } from "./folder_place.ts";
 import type { PlannedLog, RestorePlan } from "./restore_plan.ts";
 import { restoredFromLine } from "./restored_from.ts";
 import { restoredEpoch, restoredRecords } from "./restored_metadata.ts";
-import { batchesOfChunk, requireRisingOffsets, truncateBatch } from "./saved_batches.ts";
+import { batchesOfChunk, boundsOfChunks, requireRisingOffsets, truncateBatch } from "./saved_batches.ts";
+import type { OffsetBounds } from "./saved_batches.ts";
 import { repairsOf } from "./state_repairs.ts";
 import type { Tools } from "./tools.ts";
 import { RESTORED_OWNER, writeOwnerFile } from "../../cluster/tier/ownership/owner_file.ts";
@@ -153,9 +154,10 @@ class Restore {
     const written: Written = { endOffset: 0, markerTimes: new Map() };
     disk.makeDirectory(dir);
     await writeFile(disk, `${dir}/${PARTITION_METADATA_FILE}`, [formatPartitionMetadata({ topicId })]);
+    const bounds = boundsOfChunks(planned);
     for (const segment of planned.segments.filter(({ baseOffset }) => baseOffset <= planned.endOffset)) {
       const path = segmentPath(dir, segment.baseOffset as Offset, LOG_SUFFIX);
-      await writeFile(disk, path, this.#piecesOf(segment, planned.endOffset, written));
+      await writeFile(disk, path, this.#piecesOf(segment, bounds, planned.endOffset, written));
       disk.setModifiedMs(path, segment.modifiedMs); // retention uses the mtime if records have no timestamp
     }
     const { remote, skipped } = planned;
@@ -184,12 +186,18 @@ class Restore {
     throw new DataDirectoryError("DAMAGED", `${dir} ends at ${log.logEndOffset}, not ${written.endOffset}`);
   }
 
-  async *#piecesOf(segment: SavedSegment, endOffset: number, written: Written): AsyncGenerator<Uint8Array> {
+  async *#piecesOf(
+    segment: SavedSegment,
+    bounds: ReadonlyMap<string, OffsetBounds>,
+    endOffset: number,
+    written: Written,
+  ): AsyncGenerator<Uint8Array> {
     written.endOffset = segment.baseOffset;
+    let index = 0;
     for await (const bytes of this.#tools.repository.readEach(segment.chunks)) {
+      requireRisingOffsets(bytes, bounds.get(segment.chunks[index++]!.hash)!);
       for (const batch of batchesOfChunk(bytes)) {
         if (batch.endOffset > endOffset) {
-          requireRisingOffsets(bytes);
           const rest = truncateBatch(this.#tools, batch, endOffset);
           if (rest.length > 0) written.endOffset = endOffset;
           yield* [bytes.subarray(0, batch.start), rest];

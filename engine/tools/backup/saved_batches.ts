@@ -46,12 +46,28 @@ export function* batchesOfChunk(bytes: Uint8Array): Generator<SavedBatch> {
   }
 }
 
+/** The offsets that a chunk's neighbours leave to it. */
+export interface OffsetBounds {
+  readonly from: number;
+  readonly upTo: number;
+}
+
+/** Keyed by the chunk's hash. */
+export function boundsOfChunks(log: Pick<SavedLog, "segments">): Map<string, OffsetBounds> {
+  const chunks = batchChunksOf(log);
+  const boundsAt = (at: number): OffsetBounds => ({
+    from: chunks[at - 1]?.endOffset ?? 0,
+    upTo: chunks[at + 1]?.endOffset ?? Infinity,
+  });
+  return new Map(chunks.map(({ hash }, at) => [hash, boundsAt(at)]));
+}
+
 /** A backup of an earlier release can hold a batch with a corrupt base offset. Throws DataDirectoryError. */
-export function requireRisingOffsets(bytes: Uint8Array): void {
-  let endOffset = 0;
+export function requireRisingOffsets(bytes: Uint8Array, { from, upTo }: OffsetBounds): void {
+  let endOffset = from;
   for (const batch of batchesOfChunk(bytes)) {
-    if (batch.baseOffset < endOffset) {
-      const text = `the backup has a batch at offset ${batch.baseOffset} after one that ends at ${endOffset}`;
+    if (batch.baseOffset < endOffset || batch.endOffset > upTo) {
+      const text = `the backup has a batch at offset ${batch.baseOffset} that is out of order`;
       throw new DataDirectoryError("DAMAGED", `${text}: its source was corrupt, so use an earlier backup`);
     }
     ({ endOffset } = batch);

@@ -1,17 +1,24 @@
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import { batchChunksOf, bytesOf, chunksOf } from "./manifest.ts";
+import { bytesOf, chunksOf } from "./manifest.ts";
 import type { Chunk } from "./manifest.ts";
-import { requireRisingOffsets } from "./saved_batches.ts";
+import { boundsOfChunks, requireRisingOffsets } from "./saved_batches.ts";
+import type { OffsetBounds } from "./saved_batches.ts";
 import type { Tools } from "./tools.ts";
 
 /** Reads every chunk once. Returns an error message for each corrupt or unreadable chunk, keyed by hash. */
 export async function damagedChunks({ onProgress, repository }: Tools): Promise<Map<string, string>> {
   const chunks = new Map<string, Chunk>();
-  const withBatches = new Set<string>();
+  const allBounds = new Map<string, OffsetBounds>();
   for (const id of await repository.ids()) {
     const manifest = await repository.soundManifest(id);
     for (const chunk of manifest === null ? [] : chunksOf(manifest)) chunks.set(chunk.hash, chunk);
-    for (const { hash } of manifest?.logs.flatMap(batchChunksOf) ?? []) withBatches.add(hash);
+    for (const log of manifest?.logs ?? []) {
+      for (const [hash, { from, upTo }] of boundsOfChunks(log)) {
+        // Backups share chunks, and each may give one other neighbours.
+        const known = allBounds.get(hash) ?? { from, upTo };
+        allBounds.set(hash, { from: Math.max(from, known.from), upTo: Math.min(upTo, known.upTo) });
+      }
+    }
   }
   const total = bytesOf([...chunks.values()]);
   const damaged = new Map<string, string>();
@@ -19,7 +26,8 @@ export async function damagedChunks({ onProgress, repository }: Tools): Promise<
   for (const chunk of chunks.values()) {
     try {
       const bytes = await repository.read(chunk);
-      if (withBatches.has(chunk.hash)) requireRisingOffsets(bytes);
+      const bounds = allBounds.get(chunk.hash);
+      if (bounds !== undefined) requireRisingOffsets(bytes, bounds);
     } catch (error) {
       if (!(error instanceof DataDirectoryError || error instanceof DiskFault)) throw error;
       damaged.set(chunk.hash, error.message);
