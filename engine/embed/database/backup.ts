@@ -8,7 +8,7 @@ import { LiveNode } from "../../tools/backup/live_node.ts";
 import type { Manifest } from "../../tools/backup/manifest.ts";
 import { Repository } from "../../tools/backup/repository.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
-import { Unsteady } from "../../tools/backup/unsteady.ts";
+import { Overtaken, Unsteady } from "../../tools/backup/unsteady.ts";
 import { requireKnown } from "../options.ts";
 import type { DatabaseBackup, DatabaseBackupOptions } from "./api.ts";
 import { requireCount, requireFlag } from "./arguments.ts";
@@ -49,8 +49,10 @@ export function lackWarnings(id: number, { lacks = [] }: Manifest): string[] {
 
 /** The database is open, so files that stay inconsistent are corrupt, and the session names the library's remedy. */
 function withRepairAdvice(error: unknown): never {
-  if (!(error instanceof DataDirectoryError && error.cause instanceof Unsteady)) throw error;
-  throw new PartitionDamaged(`${error.cause.message}. No backup was made`);
+  const cause = error instanceof DataDirectoryError ? error.cause : null;
+  if (cause instanceof Unsteady) throw new PartitionDamaged(`${cause.message}. No backup was made`);
+  if (cause instanceof Overtaken) throw new UsageError(`${cause.message}. No backup was made: try again`);
+  throw error;
 }
 
 /** Returns the real path of `folder`. Throws UsageError. */

@@ -15,7 +15,7 @@ import { UsageError } from "../../core/model/errors.ts";
 import { hasMetadataFiles } from "../../cluster/store/lost_metadata.ts";
 import { nameOf } from "./manifest.ts";
 import type { SavedDirectory, SavedLog } from "./manifest.ts";
-import { Unsteady } from "./unsteady.ts";
+import { Overtaken } from "./unsteady.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 
 export type Place = Pick<SavedLog, "topic" | "partition">;
@@ -78,13 +78,13 @@ export class LiveNode {
     return [...byName.values()];
   }
 
-  /** Returns null if the partition was deleted. Throws Unsteady. */
+  /** Returns null if the partition was deleted. Throws Overtaken. */
   find(place: Place): { readonly directory: number; readonly path: string } | null {
     const paths = this.directories.map(({ path }) => `${path}/${nameOf(place)}`);
     const directory = this.directories.findIndex(({ path }) => this.#hasFolder(path, nameOf(place)));
     if (directory >= 0) return { directory, path: paths[directory]! };
     if (paths.length === 1 || !this.places().some((other) => nameOf(other) === nameOf(place))) return null;
-    throw new Unsteady(`${nameOf(place)} is half-way between two directories`);
+    throw new Overtaken(`${nameOf(place)} is half-way between two directories`);
   }
 
   topicIdIn(folder: string): Uuid | null {

@@ -8,7 +8,7 @@ import { scans } from "../../io/scans.ts";
 import { bytesOf, endOfLog } from "./manifest.ts";
 import type { SavedSegment } from "./manifest.ts";
 import type { Repository } from "./repository.ts";
-import { Unsteady } from "./unsteady.ts";
+import { Overtaken, Unsteady } from "./unsteady.ts";
 import type { JournaledRun } from "../../storage/segment/journaled_run.ts";
 import { journaledRuns } from "../../storage/journal/journaled_runs.ts";
 import { isZeros } from "../../core/base/zeros.ts";
@@ -33,7 +33,7 @@ interface Run {
  * SegmentCopier: copies the segments of logs that another process writes, rolls, compacts and truncates.
  *
  * It opens all files of a log before reading any, so retention and compaction cannot remove data mid-copy. For a
- * previously copied file, it reads only the newly appended bytes. Errors: Unsteady, DiskFault.
+ * previously copied file, it reads only the newly appended bytes. Errors: Overtaken, Unsteady, DiskFault.
  */
 export class SegmentCopier {
   readonly #disk: Disk;
@@ -83,7 +83,7 @@ export class SegmentCopier {
   async copy(log: string, dir: string): Promise<SavedSegment[]> {
     const listed = listSegments(this.#disk, dir);
     if (listed.length === 0) return [];
-    const changing = () => new Unsteady(`the segments of ${dir} change faster than they can be read`);
+    const changing = () => new Overtaken(`the segments of ${dir} change faster than they can be read`);
     const files: PinnedFile[] = [];
     try {
       for (const { path } of listed) {
@@ -123,7 +123,7 @@ export class SegmentCopier {
     const nextRun = (): Run | null => this.#readRun(file, position, chunks.at(-1)?.endOffset ?? 0);
     for (let run = nextRun(); run !== null; run = nextRun()) {
       const { bytes, endOffset, lastBatchAt } = run;
-      if (!stillHas(file, lastBatch)) throw new Unsteady(`${file.path} keeps being truncated`);
+      if (!stillHas(file, lastBatch)) throw new Overtaken(`${file.path} keeps being truncated`);
       chunks.push({ ...(await this.#repository.put(bytes)), endOffset });
       const header = bytes.toString("base64", lastBatchAt, lastBatchAt + BATCH_HEADER_BYTES);
       lastBatch = { position: position + lastBatchAt, header };

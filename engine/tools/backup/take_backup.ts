@@ -32,7 +32,7 @@ import { imageAt, isKnown } from "./saved_metadata.ts";
 import { znodesAt } from "./saved_znodes.ts";
 import { SegmentCopier, listSegments } from "./segment_copier.ts";
 import type { Tools } from "./tools.ts";
-import { Unsteady, retryUntilConsistent } from "./unsteady.ts";
+import { Overtaken, Unsteady, retryUntilConsistent } from "./unsteady.ts";
 import { REMOTE_METADATA_TOPIC } from "../../core/model/topic_name.ts";
 import { isTiered } from "../../cluster/metadata/configs/tiered_topics.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -298,7 +298,7 @@ class Backup {
     const { directory, path } = found;
     const topicId = this.#node.topicIdIn(path);
     const segments = await this.#copier.copy(`${topicId} ${nameOf(place)}`, path);
-    if (topicId !== this.#node.topicIdIn(path)) throw new Unsteady(`${path} keeps being recreated`);
+    if (topicId !== this.#node.topicIdIn(path)) throw new Overtaken(`${path} keeps being recreated`);
     if (segments.length === 0) return null;
     const { cleaned, starts, synced } = checkpoints[directory]!;
     // The cleaner updates its checkpoint only after a compaction finishes.

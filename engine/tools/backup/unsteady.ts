@@ -7,6 +7,11 @@ export class Unsteady extends Error {
   override readonly name = "Unsteady";
 }
 
+/** The node changed the files while they were read. That says nothing about their health, however often it happens. */
+export class Overtaken extends Error {
+  override readonly name = "Overtaken";
+}
+
 /** The backoff grows by 1 ms per attempt, for a total of 1.2 s. */
 const ATTEMPTS_MAX = 50;
 
@@ -17,7 +22,7 @@ export async function retryUntilConsistent<Result>(read: (isRetry: boolean) => S
       return await read(attempt > 0);
     } catch (error) {
       const isGone = error instanceof DiskFault && error.systemCode === "ENOENT";
-      if (!isGone && !(error instanceof Unsteady)) throw error;
+      if (!isGone && !(error instanceof Unsteady || error instanceof Overtaken)) throw error;
       if (attempt === ATTEMPTS_MAX) {
         const advice = "After a crash start the broker first; else see `millrace check`";
         throw new DataDirectoryError("DAMAGED", `${error.message}. No backup was made. ${advice}`, error);
