@@ -19,6 +19,10 @@ export async function overwriteSector(
   if (start === null) return false;
   const file = disk.file(path);
   try {
+    // An operator may have put another file there, and one sector of ours would corrupt it.
+    const found = new Uint8Array(stored.length + 1);
+    const count = file.readCached(found, 0, found.length, 0);
+    if (count !== stored.length || Buffer.compare(found.subarray(0, count), stored) !== 0) return false;
     await file.writeSoon([next.subarray(start, start + SECTOR_BYTES)], start);
     await file.sync();
     return true;

@@ -6,6 +6,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -14,7 +15,10 @@ import { checkDatabase, openDatabase, recoverDatabase, restoreDatabase } from ".
 import { systemMachine } from "../../../../engine/embed/machine.ts";
 import { systemDisk } from "../../../../engine/io/system/disk_system.ts";
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
-import { requireRisingOffsets } from "../../../../engine/tools/backup/saved_batches.ts";
+import { FolderPlace } from "../../../../engine/tools/backup/folder_place.ts";
+import { Repository } from "../../../../engine/tools/backup/repository.ts";
+import { damagedChunks } from "../../../../engine/tools/backup/verify.ts";
+import { nextOffsetOf } from "../../../../engine/core/model/record_batch.ts";
 import { until } from "../../../support/programs/until.ts";
 import { codeOf, copyOf, newFolder, open, removeFolders, valuesOf } from "./helpers.ts";
 
@@ -151,32 +155,70 @@ async function twoSegments(): Promise<{ dir: string; sealed: string; batchBytes:
   return { dir, sealed, batchBytes: statSync(sealed).size / 10 };
 }
 
-test.each([
+const WRONG_OFFSETS: [string, number, number, number][] = [
   ["raised far", 4, 4, 0x80],
   ["raised by one", 4, 7, 1],
   ["lowered", 5, 7, 1],
   ["raised at the end of a segment", 9, 7, 4],
-])("a backup refuses a base offset that is %s, and the remedy works", async (_, batch, byte, bit) => {
+];
+
+test.each(WRONG_OFFSETS)("an older release's backup with an offset %s is refused", async (_, batch, byte, bit) => {
   const { batchBytes, dir, sealed } = await twoSegments();
+  const backups = newFolder();
+  {
+    await using db = await open(dir);
+    await db.backup(backups);
+  }
   const bytes = readFileSync(sealed);
   bytes[batch * batchBytes + byte]! ^= bit;
-  writeFileSync(sealed, bytes);
-  expect(() => requireRisingOffsets(Buffer.concat([bytes, readFileSync(sealed.replace("00.log", "10.log"))]))).toThrow(
-    "its source was corrupt",
-  );
-  const backups = newFolder();
-  const backUp = async () => {
-    await using db = await open(dir);
-    return await db.backup(backups);
-  };
-  await expect(backUp()).rejects.toMatchObject({ code: "DAMAGED", message: expect.stringContaining("acceptLoss") });
-  await recoverDatabase(dir, { acceptLoss: true });
-  await backUp();
-  const restored = newFolder();
-  await restoreDatabase(backups, restored);
-  expect((await valuesIn(restored)).length).toBe((await valuesIn(dir)).length);
-  expect((await valuesIn(restored)).length).toBeGreaterThanOrEqual(19);
+  const place = new FolderPlace(systemDisk({ readOnly: false }), backups);
+  const repository = new Repository(place);
+  const manifest = await repository.manifest(1);
+  // With one batch in each chunk, no chunk is out of order by itself.
+  const chunks = await Array.fromAsync({ length: 10 }, async (_none, at) => ({
+    ...(await repository.put(bytes.subarray(at * batchBytes, (at + 1) * batchBytes))),
+    endOffset: nextOffsetOf(bytes, at * batchBytes),
+  }));
+  Object.assign(manifest.logs.find(({ topic }) => topic === "t")!.segments[0]!, { chunks });
+  await repository.commit(manifest);
+  const damaged = await damagedChunks({ repository, onProgress() {} } as never);
+  place.close();
+  expect([...damaged.values()]).toContainEqual(expect.stringContaining("its source was corrupt"));
+  await expect(restoreDatabase(backups, newFolder())).rejects.toThrow("its source was corrupt");
 });
+
+test("a backup that loses every race with the owner does not advise to accept a loss", async () => {
+  const [dir, backups] = [await filled(), newFolder()];
+  await using db = await open(dir);
+  // A link without a target is listed and cannot be opened, like a segment that retention has just deleted.
+  const link = join(dir, "t-0/00000000000000000009.log");
+  symlinkSync(join(dir, "absent"), link);
+  const error = await db.backup(backups).catch((reason) => reason);
+  rmSync(link);
+  expect(error.message).toEndWith("No backup was made: try again");
+});
+
+test.each(WRONG_OFFSETS)(
+  "a backup refuses a base offset that is %s, and the remedy works",
+  async (_, batch, byte, bit) => {
+    const { batchBytes, dir, sealed } = await twoSegments();
+    const bytes = readFileSync(sealed);
+    bytes[batch * batchBytes + byte]! ^= bit;
+    writeFileSync(sealed, bytes);
+    const backups = newFolder();
+    const backUp = async () => {
+      await using db = await open(dir);
+      return await db.backup(backups);
+    };
+    await expect(backUp()).rejects.toMatchObject({ code: "DAMAGED", message: expect.stringContaining("acceptLoss") });
+    await recoverDatabase(dir, { acceptLoss: true });
+    await backUp();
+    const restored = newFolder();
+    await restoreDatabase(backups, restored);
+    expect((await valuesIn(restored)).length).toBe((await valuesIn(dir)).length);
+    expect((await valuesIn(restored)).length).toBeGreaterThanOrEqual(19);
+  },
+);
 
 test("a backup names the older ones that have lost data, and takeOver lets them go", async () => {
   const [dir, backups] = [await filled(), newFolder()];
@@ -206,4 +248,15 @@ test("an open warns if the checkpoint of the log starts was removed", async () =
   const logger = { debug() {}, info() {}, error() {}, warn: (message: string) => void warnings.push(message) };
   for (let count = 0; count < 2; count++) await (await open(dir, { logger })).close();
   expect(warnings).toEqual([expect.stringContaining("checkpoint file is missing")]);
+});
+
+test("deleteBefore replaces a checkpoint that somebody has changed, and does not mix the two", async () => {
+  const dir = await filled();
+  await using db = await open(dir);
+  const topic = await db.topic("t");
+  const path = join(dir, "log-start-offset-checkpoint");
+  await topic.deleteBefore(1);
+  writeFileSync(path, "0\n2\nanother-topic 0 7\nt 0 1\n");
+  await topic.deleteBefore(2);
+  expect(readFileSync(path, "utf8")).toBe("0\n1\nt 0 2\n");
 });
