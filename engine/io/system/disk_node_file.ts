@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { afterDriveFlush } from "../../../native/drive_cache.ts";
-import { EAGAIN, ENOSYS, NativeError, errnoName } from "../../../native/errno.ts";
+import { EAGAIN, NativeError, errnoName } from "../../../native/errno.ts";
 import type { MappedFile } from "../../../native/mapped_file.ts";
 import { FADVISE_DONTNEED, FALLOC_FL_KEEP_SIZE, FALLOCATE_GROW } from "../../../native/native.ts";
 import type { Native } from "../../../native/native.ts";
@@ -294,14 +294,20 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
 
   #writeInline(fd: number, write: DirectWrite): void {
     const { latch, native } = this.#context;
-    const whole = this.#buffered(fd, write);
-    const result = write.zeroBytes === 0 ? native.writeDirectly(fd, write.pages, write.position) : -ENOSYS;
-    if (isUnavailable(result)) writeWhole(native, latch, whole);
-    else if (result < 0) throw new WriteFault(this.path, errnoName(result), 0);
+    this.#finishPages(write);
+    if (write.zeroBytes === 0) {
+      const result = native.writeDirectly(fd, write.pages, write.position);
+      if (result >= 0) return;
+      if (!isUnavailable(result)) throw new WriteFault(this.path, errnoName(result), 0);
+    }
+    writeWhole(native, latch, this.#buffered(fd, write));
   }
 
-  #buffered(fd: number, { pages, position, work, zeroBytes }: DirectWrite): Parameters<typeof writeWhole>[2] {
+  #finishPages({ pages, work }: DirectWrite): void {
     if (work !== undefined) finishPages(pages, work, this.#context.native.crc32c);
+  }
+
+  #buffered(fd: number, { pages, position, zeroBytes }: DirectWrite): Parameters<typeof writeWhole>[2] {
     const pieces = zeroBytes === 0 ? [pages] : [pages, new Uint8Array(zeroBytes)];
     return { fd, path: this.path, pieces, position };
   }
@@ -314,6 +320,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
       else done(errorOf(result));
     }, write);
     if (isTaken) return;
+    this.#finishPages(write);
     const whole = this.#buffered(fd, write);
     const sync = (fault: unknown): void => (fault === null ? fs.fdatasync(fd, afterDriveFlush(fd, done)) : done(fault));
     if (threads !== null) return writeWholeBeside(threads, latch, whole, sync);

@@ -276,17 +276,9 @@ class LogCleaning {
     await runSoon(segment.open(disk));
     for (let looks = 0; ; looks++) {
       this.#guard([segment]);
-      scanner.mayWait = looks >= COLD_LOOKS_MAX;
-      let cold: PendingRead;
-      try {
-        return positionOf(segment, offset, scanner);
-      } catch (error) {
-        if (!(error instanceof PendingRead)) throw error;
-        cold = error;
-      } finally {
-        scanner.mayWait = true;
-      }
-      await pace.during(cold.load());
+      const found = scanner.look(looks >= COLD_LOOKS_MAX, () => positionOf(segment, offset, scanner));
+      if (!(found instanceof PendingRead)) return found;
+      await pace.during(found.load());
     }
   }
 

@@ -39,31 +39,14 @@ export function hasMissedNothing(log: FrontedLog, scanner: HeaderScanner, offset
 export function* noteSkippedFront(log: FrontedLog, scanner: HeaderScanner, end: Offset): Steps {
   try {
     for (let looks = 0; log.isOpen; looks++) {
-      const found = lookAtFront(log, scanner, end, looks >= COLD_LOOKS_MAX);
+      // A broker's retention comes here too, and must not make the event loop wait for the disk.
+      const found = scanner.look(looks >= COLD_LOOKS_MAX, () => skippedRangeBefore(log, scanner, end));
       if (found === null) return;
       if (!(found instanceof PendingRead)) return yield* waitFor(writeNote(log, found));
       yield* waitFor(found.load());
     }
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
-  }
-}
-
-/** A broker's retention comes here too, and must not make the event loop wait for the disk. */
-function lookAtFront(
-  log: FrontedLog,
-  scanner: HeaderScanner,
-  end: Offset,
-  mayWait: boolean,
-): SkippedRange | PendingRead | null {
-  scanner.mayWait = mayWait;
-  try {
-    return skippedRangeBefore(log, scanner, end);
-  } catch (error) {
-    if (error instanceof PendingRead) return error;
-    throw error;
-  } finally {
-    scanner.mayWait = true;
   }
 }
 

@@ -61,6 +61,19 @@ export class HeaderScanner {
     return (this.#bookmarks ??= new Bookmarks());
   }
 
+  /** Runs a walk that waits for the disk only if it `mayWait`. Returns the PendingRead that it meets otherwise. */
+  look<Result>(mayWait: boolean, walk: () => Result): Result | PendingRead {
+    this.mayWait = mayWait;
+    try {
+      return walk();
+    } catch (error) {
+      if (error instanceof PendingRead) return error;
+      throw error;
+    } finally {
+      this.mayWait = true;
+    }
+  }
+
   /**
    * Starts a walk at a batch boundary; bytes from `end` on do not exist for it. `recordsBytes`: so
    * much of the records will be asked for, too (`loaded`).
