@@ -312,7 +312,7 @@ export class LogTail implements StagedTail, JointMember {
 
   /** Whether what is written must be synced before it is acknowledged. */
   get #wantsSync(): boolean {
-    if (durabilityOf(this.#config).syncsBeforeAck) return true;
+    if (durabilityOf(this.#config).syncsBeforeAck || this.#segments.active?.file.tail != null) return true;
     const unsynced = this.#commit.writtenOffset - this.#commit.syncedOffset;
     return unsynced >= this.#config.flushMessages;
   }
