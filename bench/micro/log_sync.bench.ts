@@ -14,6 +14,7 @@ import { NodeDisk } from "../../engine/io/system/disk_node.ts";
 import { SystemRandom } from "../../engine/io/random.ts";
 import { METADATA_TOPIC_ID } from "../../engine/core/base/uuid.ts";
 import { Log } from "../../engine/storage/log/log.ts";
+import { DATA_LOG } from "../../engine/storage/log/log_policy.ts";
 import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../engine/core/config/log_config.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../engine/core/model/offsets.ts";
@@ -42,6 +43,7 @@ let logs = 0;
 function openLog(): Log {
   const partition = logs++;
   return Log.open({
+    policy: DATA_LOG,
     environment,
     dir: join(dir, `bench-${partition}`),
     topic: "bench",

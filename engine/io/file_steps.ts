@@ -3,6 +3,7 @@
  * the event loop (`runSoon`). A failed step throws inside the generator. Other code may run at every `yield*`.
  */
 import { assert } from "../core/base/assert.ts";
+import { KafkaError } from "../core/model/errors.ts";
 import type { Disk, DiskFile, PathFacts, Soon } from "./disk.ts";
 
 export interface Step<Result = unknown> {
@@ -79,6 +80,15 @@ export function attempt<A>(work: () => Soon<A>, failed: (error: unknown) => void
   }
 }
 
+/** For work whose failure is reported elsewhere: by the appends that it rejects, or by the disk's latch. */
+export function unattended(work: Soon<void>): void {
+  if (work instanceof Promise) work.catch(throwIfUnexpected);
+}
+
+function throwIfUnexpected(error: unknown): void {
+  if (!(error instanceof KafkaError)) throw error;
+}
+
 function* step<Result>(now: () => Result, soon: () => Soon<Result>): Steps<Result> {
   return (yield { now, soon }) as Result;
 }
@@ -94,13 +104,6 @@ export function waitFor<Result>(work: Soon<Result>): Steps<Result> {
     return work;
   };
   return step(now, () => work);
-}
-
-export function fail(error: unknown): Steps {
-  const call = (): never => {
-    throw error;
-  };
-  return step(call, call);
 }
 
 export function create(file: DiskFile, ifThere: "refuse" | "keep"): Steps {

@@ -16,6 +16,7 @@ import { Journal } from "../../engine/storage/journal/journal.ts";
 import type { JournalSettings } from "../../engine/storage/journal/journal.ts";
 import { replayJournal } from "../../engine/storage/journal/journal_replay.ts";
 import { Log } from "../../engine/storage/log/log.ts";
+import { policyOfTopic } from "../../engine/storage/log/log_policy.ts";
 import { formatMetaProperties } from "../../engine/storage/directory/meta_properties.ts";
 import { createLogEnvironment } from "../../engine/storage/segment/log_environment.ts";
 import type { LogEnvironment } from "../../engine/storage/segment/log_environment.ts";
@@ -134,6 +135,7 @@ export function openLog(opening: Opening = {}): OpenedLog {
     topic: opening.topic ?? "t",
     partition: 0,
     topicId: TOPIC_ID,
+    policy: policyOfTopic(opening.topic ?? "t"),
     config: { ...LOG_CONFIG_DEFAULTS, ...opening.config },
     cleanStop: opening.cleanStop ?? false,
     isRemembered: opening.isRemembered ?? false,

@@ -36,9 +36,8 @@ import { isRegistryTopic } from "../../cluster/metadata/registry_topic.ts";
 import { SCHEMAS_TOPIC } from "../../core/model/topic_name.ts";
 import { Router } from "./router.ts";
 import { ReplicationThrottle } from "./replication_throttle.ts";
-import { Settlements } from "./settlements.ts";
 import { sweepTokens } from "./token_sweep.ts";
-import { WriteQueues } from "./write_queues.ts";
+import { ProduceQueues } from "./produce_queues.ts";
 import { peersOf, standingOf } from "./peer_connections.ts";
 import { firstTargetOf } from "../../core/wire/produce_request.ts";
 import type { LaneKey } from "../net/request_memory.ts";
@@ -90,8 +89,7 @@ export class Broker implements Services {
   readonly logger: GatheringLogger;
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
-  readonly settlements = new Settlements();
-  readonly writes: WriteQueues;
+  readonly writes: ProduceQueues;
   readonly deletedTopics: DeletedTopics<Call>;
   readonly apis: readonly ServedApi[];
   readonly scratch = new Uint8Array(FETCH_GATHER_BYTES_MAX);
@@ -142,11 +140,10 @@ export class Broker implements Services {
       standingOf: (connection) => standingOf(connection, this.access, store.config),
       onSweep: (nowMs) => {
         for (const queue of this.writes.all) queue.sweep(nowMs, stallMs);
-        this.settlements.sweep(nowMs);
         logger.sweep();
       },
     });
-    this.writes = new WriteQueues(this.memory.budget.requestBytes, store.directories.length);
+    this.writes = new ProduceQueues(this.memory.budget.requestBytes, store.directories.length);
     this.#followQuotas(store.image);
     const watches = [
       store.onImage((image) => this.#followQuotas(image)),

@@ -22,7 +22,7 @@ import type { saslAuthenticateResponse } from "../../core/wire/api/36_sasl_authe
 import type { Fields, InputOf, InputOfFields, Message, ValueOfFields } from "../../core/wire/schema.ts";
 import { WireError } from "../../core/wire/wire_error.ts";
 import type { Writer } from "../../core/wire/writer.ts";
-import type { Exchange } from "../net/exchange.ts";
+import type { Exchange, Expiry } from "../net/exchange.ts";
 import type { Rights } from "../security/authorizer.ts";
 import type { DeletedTopics } from "./deleted_topics.ts";
 import type { FetchSessionCache } from "./fetch_session.ts";
@@ -30,8 +30,7 @@ import { refusalIn } from "./refusal_lines.ts";
 import type { RegistryService } from "./registry_service.ts";
 import type { ListenerTls } from "../security/listener_tls.ts";
 import type { ReplicationThrottle } from "./replication_throttle.ts";
-import type { Settlements } from "./settlements.ts";
-import type { WriteQueues } from "./write_queues.ts";
+import type { ProduceQueues } from "./produce_queues.ts";
 import type { LaneKey } from "../net/request_memory.ts";
 import type { ServerMemory } from "../net/server.ts";
 
@@ -65,8 +64,7 @@ export interface Services extends NodeServices {
   readonly codecs: Codecs;
   readonly sessions: FetchSessionCache;
   readonly replicationThrottle: ReplicationThrottle;
-  readonly settlements: Settlements;
-  readonly writes: WriteQueues;
+  readonly writes: ProduceQueues;
   readonly memory: ServerMemory;
   /** Partitions that parked fetches watch. */
   parkedPartitions: number;
@@ -212,6 +210,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
   /** Set by a handler that waits: answer now with what there is; and: the client is gone, let go. */
   onHurry: (() => void) | null = null;
   onAbandoned: (() => void) | null = null;
+  expiry: Expiry | null = null;
   /** What the client is told to wait, in milliseconds. */
   throttleMs = 0;
   #reply: Reply | null = null;
@@ -256,6 +255,7 @@ export class Call<S extends NodeServices = Services> implements Exchange {
     this.#reply = reply;
     this.onHurry = null;
     this.onAbandoned = null;
+    this.expiry = null;
     this.caller.answered(this);
   }
 

@@ -362,6 +362,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
    * of a request or of an answer is idle as well, and has as long: a process may be halted, a machine asleep.
    */
   sweep(now: MonotonicMs, idleMsMax: number): void {
+    if (this.inFlight > 0) for (const { expiry } of this.calls) expiry?.onSweep(now);
     const isPending = (this.#socket.pendingBytes ?? 0) > 0;
     if (this.#endedAt !== null && !isPending) {
       if (now - this.#endedAt > LINGER_MS_MAX) this.close();

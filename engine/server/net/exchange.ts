@@ -26,7 +26,13 @@ export interface Exchange {
   readonly onHurry: (() => void) | null;
   /** The connection has closed. */
   readonly onAbandoned: (() => void) | null;
+  readonly expiry?: Expiry | null;
   writeAnswer(writer: Writer): void;
+}
+
+/** A handler that waits until a deadline, and needs no timer of its own because its connection is swept anyway. */
+export interface Expiry {
+  onSweep(now: MonotonicMs): void;
 }
 
 /** The reply of a request that has no response at all (acks=0). */

@@ -110,10 +110,11 @@ export class CleanedOutput {
 
   flush(): Soon<void> {
     const segment = this.#segment;
-    if (!segment.hasStaged) return;
-    segment.stage([this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)]);
+    const { readableBytes: from, sizeBytes: to } = segment;
+    if (from === to) return;
+    const pieces = [this.#buffer.subarray(0, this.#buffered), ...this.#beyond.splice(0)];
     this.#buffered = 0;
-    return step.runSoon(segment.write(segment.takeStaged()));
+    return segment.write({ pieces, from, to, accounts: segment.accounts(), route: "file" }, this.#environment, false);
   }
 
   /**

@@ -25,6 +25,7 @@ import { DirectoryUpkeep } from "./directory_upkeep.ts";
 import type { DirectorySettings, PartitionSource, UpkeepEntry } from "./directory_upkeep.ts";
 import { replayJournal } from "../journal/journal_replay.ts";
 import { Log } from "../log/log.ts";
+import { policyOfTopic } from "../log/log_policy.ts";
 import { LogCleaner } from "../cleaner/log_cleaner.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { keepSegments } from "./kept_segments.ts";
@@ -399,6 +400,7 @@ export class LogDirectory {
       dir: `${this.dir}/${partitionDirectoryName(topic, partition)}`,
       topic,
       partition,
+      policy: policyOfTopic(topic),
       wasCompacted: this.wasCompacted(topic, partition),
       ...(this.#environment.hasPeers && {
         replica: new ReplicaEntries(this.#checkpoints, topic, partition),

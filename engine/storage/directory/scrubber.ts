@@ -1,5 +1,5 @@
-import { attempt } from "../../io/file_steps.ts";
-import { StepQueue } from "../log/step_queue.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen, attempt, runSoon } from "../../io/file_steps.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
@@ -75,7 +75,8 @@ export class Scrubber {
   #repairer: Repairer | null = null;
   #running: Promise<unknown> = Promise.resolve();
   #note: ScrubNote = NO_SCRUB_NOTE;
-  readonly #noteWrites = new StepQueue();
+  /** The last write of the note, which begins when the one before it has ended. */
+  #noteWrite: Soon<void> = undefined;
   #notedAtMs = 0;
   #totalBytes = 0;
   #readBytes = 0;
@@ -174,7 +175,7 @@ export class Scrubber {
     this.#repairer?.stop();
     this.#fronts.stop();
     await this.#running;
-    await this.#noteWrites.idle();
+    await this.#noteWrite;
   }
 
   async #run(): Promise<void> {
@@ -342,8 +343,8 @@ export class Scrubber {
     this.#notedAtMs = clock.monotonicMs();
     const damaged = [...this.#note.damaged, ...this.#findings.all.map(placeOf)];
     const steps = writeScrubNote(disk, dir, { ...this.#note, damaged });
-    void attempt(
-      () => this.#noteWrites.run(steps),
+    this.#noteWrite = attempt(
+      () => andThen(this.#noteWrite, () => runSoon(steps)),
       (error) => {
         if (!(error instanceof DiskFault)) throw error; // a restart repeats more of the pass
       },

@@ -1,6 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
 import { probe } from "../../core/base/probes.ts";
-import { METADATA_TOPIC_ID } from "../../core/base/uuid.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
@@ -189,9 +188,7 @@ export class Journal implements Syncer {
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
     const { tail } = job;
-    // A Raft log proves from its own directory what it had, so none of its records may depend on the journal.
-    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax ||
-      tail.log.topicId === METADATA_TOPIC_ID;
+    const isForFiles = tail === null || tail.to - tail.from > this.#settings.entryBytesMax;
     if (isForFiles || this.#isClosed) return this.#files.sync(job, waiter);
     this.#waiting.push({ job, tail, waiter });
     this.#wake();

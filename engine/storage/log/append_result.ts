@@ -1,5 +1,8 @@
 import type { ErrorCode } from "../../core/model/error_code.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { LogAcks } from "./write/log_acks.ts";
+import type { AckWaiter } from "./write/offset_waiters.ts";
+import type { Write } from "./write/write.ts";
 
 /**
  * Who sends the records: "client" is checked in full; "coordinator" (the broker's own group and
@@ -10,11 +13,9 @@ export type AppendSource = "client" | "coordinator" | "raft";
 
 export type AppendResult = Appended | AppendRefused;
 
-/** The `settled` of what may be acknowledged already: nobody need wait for the promise to say so. */
-export const SETTLED: Promise<void> = Promise.resolve();
-
-export interface Appended {
-  readonly ok: true;
+/** A batch that has its offsets, and the way to wait until this replica may acknowledge it. */
+export class Appended {
+  readonly ok = true;
   readonly baseOffset: Offset;
   readonly lastOffset: Offset;
   /** The stamped time on LogAppendTime topics, else -1. */
@@ -22,13 +23,47 @@ export interface Appended {
   readonly logStartOffset: Offset;
   /** The batch was here already; offsets are those of the first time. */
   readonly duplicate: boolean;
+  readonly #acks: LogAcks;
+  readonly #write: Write | null;
+
+  constructor(batch: Pick<Appended, Described>, acks: LogAcks, write: Write | null) {
+    this.baseOffset = batch.baseOffset;
+    this.lastOffset = batch.lastOffset;
+    this.logAppendTimeMs = batch.logAppendTimeMs;
+    this.logStartOffset = batch.logStartOffset;
+    this.duplicate = batch.duplicate;
+    this.#acks = acks;
+    this.#write = write;
+  }
+
+  get endOffset(): Offset {
+    return (this.lastOffset + 1) as Offset;
+  }
+
+  /** Null for a duplicate of a batch that is settled. */
+  get write(): Write | null {
+    return this.#write;
+  }
+
+  get isPending(): boolean {
+    return this.#acks.outcomeOf(this.endOffset, this.#write) === "pending";
+  }
+
   /**
-   * Resolves when the batch may be acknowledged: written (mode "os") or on the device (mode
-   * "commit"). By then the stable offset has moved. Rejects with a DiskFault when the write or the sync
-   * failed, or a KafkaError when the log went away. Shared by the appends of one write.
+   * Tells the waiter when the batch is written (mode "os") or on the device (mode "commit"). By then the stable offset
+   * has moved. The error is a DiskFault if the write or the fsync failed, or a KafkaError if the log went away.
    */
-  readonly settled: Promise<void>;
+  whenSettled(waiter: AckWaiter): void {
+    this.#acks.wait(waiter, this.#write);
+  }
+
+  /** `whenSettled` as a promise, which the appends of one write share. */
+  get settled(): Promise<void> {
+    return this.#acks.promiseFor(this.endOffset, this.#write);
+  }
 }
+
+type Described = "baseOffset" | "lastOffset" | "logAppendTimeMs" | "logStartOffset" | "duplicate";
 
 export interface AppendRefused {
   readonly ok: false;

@@ -4,7 +4,7 @@ import type { Offset } from "../../core/model/offsets.ts";
 import { runNow } from "../../io/file_steps.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { EpochFile } from "./epoch_file.ts";
-import type { GroupCommit } from "./group_commit.ts";
+import type { GroupCommit } from "./write/group_commit.ts";
 import type { PartitionFiles } from "./partition_files.ts";
 import type { RecoveredLog } from "./recovery.ts";
 import { rewriteUnproven } from "./unwritten_pages.ts";

@@ -13,17 +13,16 @@ import {
   MAGIC_AT,
   stampBatch,
 } from "../../core/model/record_batch.ts";
-import { METADATA_TOPIC_NAME, isInternalTopic } from "../../core/model/topic_name.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, attempt, inOrder, waitFor } from "../../io/file_steps.ts";
+import { andThen, attempt, inOrder, unattended, waitFor } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
-import { SETTLED } from "./append_result.ts";
-import type { AppendRefused, AppendResult, AppendSource, Appended } from "./append_result.ts";
+import { Appended } from "./append_result.ts";
+import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
 import { preparationOf, prepareBatch, prepareNow } from "./batch_preparation.ts";
 import type { Prepared } from "./batch_preparation.ts";
 import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts";
@@ -32,7 +31,6 @@ import { planCopy } from "./copy_plan.ts";
 import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
-import { GroupCommit, WriteGroup } from "./group_commit.ts";
 import { findOriginal } from "./late_retry.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
@@ -45,7 +43,7 @@ import { LogRetention } from "./log_retention.ts";
 import { LogTiering } from "./log_tiering.ts";
 import { LogUpkeep } from "./log_upkeep.ts";
 import type { LogParts, ReplicaCheckpoints } from "./log_parts.ts";
-import { LogTail } from "./log_tail.ts";
+import type { LogPolicy } from "./log_policy.ts";
 import { PartitionFiles } from "./partition_files.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
 import type {
@@ -59,7 +57,6 @@ import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { RecoveryAids } from "./recovery_aids.ts";
 import { rewriteHeader } from "./rewrite_header.ts";
-import { StepQueue, unattended } from "./step_queue.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
@@ -69,7 +66,12 @@ import type { Writeback } from "./unwritten_pages.ts";
 import type { Evidence } from "./verdict.ts";
 import { findBatchRange } from "./batch_range.ts";
 import type { BatchRange } from "./batch_range.ts";
-import type { JointCommit } from "./joint_commit.ts";
+import { GroupCommit } from "./write/group_commit.ts";
+import type { JointCommit } from "./write/joint_commit.ts";
+import { LogWriter } from "./write/log_writer.ts";
+import type { AckWaiter } from "./write/offset_waiters.ts";
+import type { Write } from "./write/write.ts";
+import { WriteQueue } from "./write/write_queue.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
@@ -80,9 +82,6 @@ const UNWRITTEN_BYTES_MAX = 512 << 20;
 /** More records than the batches of one journal block can hold. */
 const JOINT_OFFSETS_MAX = 2 ** 28;
 
-/** The write that settles a batch, null if it is settled already, or why it was refused. */
-type Stored = WriteGroup | null | AppendRefusal;
-
 export interface LogOptions {
   readonly environment: LogEnvironment;
   /** `<data directory>/<topic>-<partition>`. Need not exist: it is made at the first append. */
@@ -91,6 +90,7 @@ export interface LogOptions {
   readonly partition: number;
   readonly topicId: Uuid;
   readonly config: LogConfig;
+  readonly policy: LogPolicy;
   /** The data directory was closed cleanly, so that nothing needs scanning. */
   readonly cleanStop: boolean;
   /** Whoever had it open was killed, and the page cache has all that was written: see recovery.ts. */
@@ -164,11 +164,12 @@ export class Log {
   readonly #files: PartitionFiles;
   readonly #epochFile: EpochFile;
   readonly #aids: RecoveryAids;
-  readonly #queue = new StepQueue();
-  readonly #tail: LogTail;
+  readonly #policy: LogPolicy;
+  readonly #queue: WriteQueue;
+  readonly #writer: LogWriter;
   #logStartOffset: Offset;
   #state: "open" | "closing" | "closed" = "open";
-  #hasListener = false;
+  #onUndone: ((error: Error) => void) | null = null;
   /** The last batch of the leader was refused for lack of disk space. */
   #hasRefusedCopy = false;
   readonly #isScannedWhole: boolean;
@@ -177,6 +178,7 @@ export class Log {
     const { config, dir, environment } = options;
     this.#environment = environment;
     this.#config = config;
+    this.#policy = options.policy;
     this.dir = dir;
     this.topic = options.topic;
     this.partition = options.partition;
@@ -189,38 +191,51 @@ export class Log {
     const endOffset = recovered.logEndOffset;
     const isClean = options.cleanStop && recovered.scannedLogs.length === 0;
     const recoveryPoint = isClean ? endOffset : Math.min(options.recoveryPoint, endOffset) as Offset;
+    const syncedOffset = Math.max(recovered.logStartOffset, recoveryPoint) as Offset;
+    this.#queue = new WriteQueue(environment.backlog, syncedOffset, endOffset);
     this.#commit = new GroupCommit({
       syncer: environment.syncer,
       topicId: options.topicId,
-      endOffset,
-      syncedOffset: Math.max(recovered.logStartOffset, recoveryPoint) as Offset,
+      queue: this.#queue,
       // The start may rest on a file name that is not durable yet, so it does not count here.
       recoveryPoint: recovered.active === null ? 0 as Offset : recoveryPoint,
-      onSynced: () => this.#tail.stableMayHaveMoved(),
+      usesJournal: options.policy.usesJournal,
+      onSynced: () => this.#writer.announce(),
+      onFailed: (error) => this.#writer.syncFailed(error),
     });
     this.#segments = new LogSegments({ ...recovered, ...options, commit: this.#commit });
     this.#files = new PartitionFiles(environment.disk, dir, this.topicId, this.#commit);
     this.#epochFile = new EpochFile(this.#epochs, this.#files);
+    finishRecovery(recovered, options, { commit: this.#commit, files: this.#files, epochFile: this.#epochFile });
+    this.#writer = new LogWriter({
+      environment,
+      policy: options.policy,
+      queue: this.#queue,
+      commit: this.#commit,
+      segments: this.#segments,
+      producers: this.#producers,
+      epochs: this.#epochs,
+      remember: () => this.#aids.remember(),
+      onUndone: (error) => this.#undone(error),
+    }, config);
     this.#aids = new RecoveryAids({
       dir,
       replayBytesMax: environment.thresholds.shortLogBytesMax,
       syncer: environment.syncer,
       commit: this.#commit,
-      queue: this.#queue,
+      writer: this.#writer,
       segments: this.#segments,
       snapshots: recovered.snapshots,
       producers: this.#producers,
       epochFile: this.#epochFile,
     });
-    const parts = { commit: this.#commit, files: this.#files, epochFile: this.#epochFile };
-    finishRecovery(recovered, options, parts);
     this.#parts = {
       log: this,
       environment,
       segments: this.#segments,
       epochFile: this.#epochFile,
       aids: this.#aids,
-      queue: this.#queue,
+      writer: this.#writer,
       replica: options.replica ?? null,
       changes: recovered.scannedLogs.length > 0 ? 1 : 0,
       rollAtEnd: () => this.#rollTo(this.logEndOffset),
@@ -232,19 +247,6 @@ export class Log {
     this.compaction = new LogCompaction(this.#parts, options.purgedBelow);
     this.damage = new LogDamage(this.#parts);
     this.upkeep = new LogUpkeep(this.#parts);
-    this.#tail = new LogTail({
-      environment,
-      config,
-      segments: this.#segments,
-      commit: this.#commit,
-      producers: this.#producers,
-      epochs: this.#epochs,
-      endOffset,
-      queue: this.#queue,
-      // Tools and backups read internal logs from their files, and count on them to be the most recent.
-      tails: this.topic.startsWith("__") ? { gate: environment.gate, syncer: {} } : environment,
-      remember: () => this.#aids.remember(),
-    });
   }
 
   /**
@@ -255,7 +257,7 @@ export class Log {
     const settings = segmentSettings(options.config);
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
     const isRemembered = options.isRemembered === true;
-    const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable };
+    const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable, isRaft: options.policy.isRaft };
     return new Log(options, recoverLog({ ...options, ...kind, settings, isRemembered }));
   }
 
@@ -264,6 +266,11 @@ export class Log {
   /** Of its log directory. */
   get disk(): LogEnvironment["disk"] {
     return this.#environment.disk;
+  }
+
+  /** Of its log directory. */
+  get backlog(): LogEnvironment["backlog"] {
+    return this.#environment.backlog;
   }
 
   /** The time by which records, and the state that this log stores, expire. */
@@ -295,12 +302,12 @@ export class Log {
 
   /** The next offset to hand out. */
   get logEndOffset(): Offset {
-    return this.#tail.endOffset;
+    return this.#queue.endOffset;
   }
 
   /** Everything below can be read: from its file, or from that file's tail in memory. */
   get writtenOffset(): Offset {
-    return this.#commit.writtenOffset;
+    return this.#queue.writtenOffset;
   }
 
   /** Everything below is on the device. */
@@ -317,7 +324,7 @@ export class Log {
 
   /** How far a single replica's high watermark may go: written in mode "os", synced in "commit". */
   get stableOffset(): Offset {
-    return this.#tail.stableOffset;
+    return this.#writer.acks.stableOffset;
   }
 
   /** First offset of the oldest transaction whose end readers cannot see yet, or null. */
@@ -380,32 +387,37 @@ export class Log {
     }
     this.#config = config;
     this.#segments.configure(config);
-    this.#tail.configure(config);
+    this.#writer.configure(config);
   }
 
   /** Called after every move of stableOffset or logStartOffset, and once at the end. One listener. */
   onStable(listener: () => void): void {
-    assert(!this.#hasListener, "a log has one listener", this.dir);
-    this.#hasListener = true;
-    this.#tail.listener = listener;
+    assert(this.#writer.progress.listener === null, "a log has one listener", this.dir);
+    this.#writer.progress.listener = listener;
   }
 
   /** Called when a failed write has taken the log's end back, before any offset is assigned again. One listener. */
   onUndone(listener: (error: Error) => void): void {
-    this.#tail.onUndone = listener;
+    this.#onUndone = listener;
   }
 
-  /** See LogTail: the partition knows of other replicas, and says what is committed. */
+  #undone(error: Error): void {
+    // The undo may have brought back epochs from before the log's start.
+    if (this.#logStartOffset > 0) this.#epochs.truncateFromStart(this.#logStartOffset);
+    this.#onUndone?.(error);
+  }
+
+  /** See LogProgress: the partition knows of other replicas, and says what is committed. */
   shareCommits(): void {
-    this.#tail.shareCommits();
+    this.#writer.progress.sharesCommits = true;
   }
 
   commitAlone(): void {
-    this.#tail.commitAlone();
+    this.#writer.progress.commitAlone();
   }
 
   commitTo(highWatermark: Offset): void {
-    this.#tail.commitTo(highWatermark);
+    this.#writer.progress.commitTo(highWatermark);
   }
 
   // Appending
@@ -510,9 +522,8 @@ export class Log {
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     stampBatch(head, 0, baseOffset, leaderEpoch);
     if (plan.rewritesHeader) rewriteHeader(records, plan);
-    const stored = this.#store(records, batchBytes, baseOffset, plan, marker);
-    if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
-    return this.#appended(baseOffset, plan.logAppendTimeMs, stored);
+    const write = this.#store(records, batchBytes, baseOffset, plan, marker, source === "client");
+    return this.#resultOf(write, baseOffset, plan.logAppendTimeMs);
   }
 
   /**
@@ -521,18 +532,18 @@ export class Log {
    * DeleteRecords can put the leader's start offset inside a batch.
    */
   appendAsFollower(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
-    const stored = this.#copy(records, scanned);
-    if (!(stored === null || stored instanceof WriteGroup)) return this.#refuse(stored);
-    return this.#appended(this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP, stored);
+    const write = this.#copy(records, scanned);
+    if ("ok" in write) return this.#refuse(write);
+    return this.#resultOf(write, this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP);
   }
 
   /** The same for a follower that watches the stable offset, and so needs no result. False: it was refused. */
   appendStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
-    const stored = this.#copy(records, scanned);
-    return stored === null || stored instanceof WriteGroup;
+    const write = this.#copy(records, scanned);
+    return !("ok" in write) && write.stage !== "undone";
   }
 
-  #copy(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): Stored {
+  #copy(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): Write | AppendRefusal {
     const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
     if (unavailable !== null) return unavailable;
     const { scan } = this.#environment;
@@ -554,7 +565,7 @@ export class Log {
     const epoch = scan.leaderEpoch as LeaderEpoch;
     const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch);
     if (fault !== null) return refusedByDisk(fault);
-    return this.#store(records, batchBytes, baseOffset, plan, marker);
+    return this.#store(records, batchBytes, baseOffset, plan, marker, false);
   }
 
   #refuseNow(source: AppendSource): AppendRefusal | null {
@@ -564,16 +575,15 @@ export class Log {
     const fault = this.#environment.disk.fault ?? this.#commit.failure;
     if (fault !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
     if (source !== "client") return null;
-    const { gate: { reason }, tailWriter } = this.#environment;
+    const { backlog, gate: { reason } } = this.#environment;
     if (reason !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
-    if (!this.#queue.isBusy || tailWriter.unwrittenBytes < UNWRITTEN_BYTES_MAX) return null;
+    if (backlog.unwrittenBytes < UNWRITTEN_BYTES_MAX || !this.#writer.isBusy) return null;
     return refusal(ErrorCode.KAFKA_STORAGE_ERROR, "the disk is too slow: too much waits to be written");
   }
 
-  /** Internal topics are small, and the cluster needs them to get out of a full disk. */
   #refuseCopy(): AppendRefusal | null {
     const { isExhausted, reason } = this.#environment.gate;
-    this.#hasRefusedCopy = isExhausted && !isInternalTopic(this.topic) && this.topic !== METADATA_TOPIC_NAME;
+    this.#hasRefusedCopy = isExhausted && !this.#policy.copiesOnFullDisk;
     return this.#hasRefusedCopy ? refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason!) : null;
   }
 
@@ -602,15 +612,13 @@ export class Log {
   /** The answer to the first time, and not before the first time was settled. */
   #answerDuplicate(duplicate: DuplicateBatch): AppendResult {
     const isStamped = this.#config.messageTimestampType === "LogAppendTime";
-    return {
-      ok: true,
+    return new Appended({
       baseOffset: duplicate.baseOffset,
       lastOffset: duplicate.lastOffset,
       logAppendTimeMs: isStamped ? duplicate.timestamp : NO_TIMESTAMP,
       logStartOffset: this.#logStartOffset,
       duplicate: true,
-      settled: this.#tail.settledOnce((duplicate.lastOffset + 1) as Offset),
-    };
+    }, this.#writer.acks, this.#queue.writeUpTo((duplicate.lastOffset + 1) as Offset));
   }
 
   /** Directory, segment and epoch for a batch that starts at `baseOffset`. A fault leaves no trace. */
@@ -621,7 +629,7 @@ export class Log {
     leaderEpoch: LeaderEpoch,
     lastOffsetDelta = this.#environment.scan.lastOffsetDelta,
   ): DiskFault | null {
-    if (this.#tail.joint?.isAppending === true) return null; // `prepareJoint` has made it
+    if (this.#queue.staged?.joint?.isAppending === true) return null; // `prepareJoint` has made it
     const segments = this.#segments;
     const nowMs = this.#environment.clock.wallMs();
     const lastOffset = (baseOffset + lastOffsetDelta) as Offset;
@@ -640,7 +648,7 @@ export class Log {
         this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
       }
       // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
-      if (isNew) void andThen(this.#queue.drained(), () => this.#flushAside());
+      if (isNew) void andThen(this.#writer.drained(), () => this.#flushAside());
       return null;
     } catch (error) {
       if (error instanceof DiskFault) return error;
@@ -648,31 +656,26 @@ export class Log {
     }
   }
 
-  /** The batch in the scan result is accepted: it goes to the tail. */
+  /** The batch in the scan result is accepted: it goes to the writer. */
   #store(
     records: readonly Uint8Array[],
     batchBytes: number,
     baseOffset: Offset,
     plan: AppendPlan,
     marker: EndTransactionMarker | null,
-  ): Stored {
+    isOfClient: boolean,
+  ): Write {
     const producer = this.#environment.scan;
     const { maxTimestamp } = plan;
     this.#parts.changes++;
-    const group = this.#tail.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker });
-    return group instanceof DiskFault ? refusedByDisk(group) : group;
+    return this.#writer.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker, isOfClient });
   }
 
-  #appended(baseOffset: Offset, logAppendTimeMs: TimestampMs, group: WriteGroup | null): Appended {
-    return {
-      ok: true,
-      baseOffset,
-      lastOffset: (this.logEndOffset - 1) as Offset,
-      logAppendTimeMs,
-      logStartOffset: this.#logStartOffset,
-      duplicate: false,
-      settled: group?.promise ?? SETTLED,
-    };
+  #resultOf(write: Write, baseOffset: Offset, logAppendTimeMs: TimestampMs): AppendResult {
+    if (write.stage === "undone") return this.#refuse(refusedByDisk(write.error!));
+    const lastOffset = (write.endOffset - 1) as Offset;
+    const batch = { baseOffset, lastOffset, logAppendTimeMs, logStartOffset: this.#logStartOffset, duplicate: false };
+    return new Appended(batch, this.#writer.acks, write);
   }
 
   /**
@@ -689,24 +692,27 @@ export class Log {
 
   /** All appends until `joint` is sealed become part of it. */
   join(joint: JointCommit): void {
-    this.#tail.join(joint);
+    this.#writer.join(joint);
   }
 
   /** Writes what is staged now instead of at the end of the tick. */
   writeStaged(): void {
-    this.#tail.writeStaged();
+    this.#writer.writeStaged();
   }
 
   /** When all that was appended is written or rejected: the log needs none of its arrays any more. */
   written(): Soon<void> {
-    this.#tail.joint?.seal();
-    this.writeStaged();
-    return this.#queue.drained();
+    return this.#writer.written();
   }
 
   /** Resolves when the stable offset has reached the end as it is now. Rejects as an append does. */
   settled(): Promise<void> {
-    return this.#tail.settledOnce(this.logEndOffset);
+    return this.#writer.acks.promiseFor(this.logEndOffset, this.#queue.writeUpTo(this.logEndOffset));
+  }
+
+  /** Like Appended.whenSettled, for records that the log has now. */
+  whenSettled(waiter: AckWaiter): void {
+    this.#writer.acks.wait(waiter, null);
   }
 
   // Segments
@@ -724,11 +730,11 @@ export class Log {
   /** Starts a new segment; nothing when the newest one is empty. Fails with a DiskFault. */
   roll(): Soon<void> {
     assert(this.#state === "open", "rolling a log that is closed", this.dir);
-    return this.activeBytes > 0 ? this.#rollTo(this.logEndOffset) : this.#queue.drained();
+    return this.activeBytes > 0 ? this.#rollTo(this.logEndOffset) : this.#writer.drained();
   }
 
   #planSegment(baseOffset: Offset, steps: () => Steps): Soon<void> {
-    return this.#tail.change(() => {
+    return this.#writer.change(() => {
       this.#segments.plan(baseOffset, this.#config);
       return steps();
     });
@@ -745,7 +751,7 @@ export class Log {
   }
 
   #rollTo(baseOffset: Offset): Soon<void> {
-    if (baseOffset === this.#segments.newest!.baseOffset) return this.#queue.drained();
+    if (baseOffset === this.#segments.newest!.baseOffset) return this.#writer.drained();
     this.#parts.changes++;
     const rolled = this.#planSegment(baseOffset, () => inOrder(
       this.#epochFile.storeIfLacking(),
@@ -762,10 +768,10 @@ export class Log {
   #assignEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
     const epochFile = this.#epochFile;
     // A failover begins an epoch in thousands of logs at once, and each file takes two syncs.
-    const mayWait = this.#epochs.entries.length > 0 && (this.#isScannedWhole || this.#tail.sharesCommits);
+    const mayWait = this.#epochs.entries.length > 0 && (this.#isScannedWhole || this.#writer.progress.sharesCommits);
     if (!mayWait) {
       const assign = () => (this.#epochs.assign(epoch, startOffset) ? epochFile.store() : inOrder());
-      unattended(this.#tail.change(assign));
+      unattended(this.#writer.change(assign));
     } else if (this.#epochs.assign(epoch, startOffset)) {
       epochFile.lags = true;
       epochFile.lacksEpochs ||= !this.#isScannedWhole;
@@ -786,7 +792,7 @@ export class Log {
     mayWait = true,
   ): ReadPlan | OutOfRange {
     if (from < this.localStartOffset || from > this.logEndOffset) return OUT_OF_RANGE;
-    const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
+    const bound = Math.min(upTo, this.#queue.writtenOffset) as Offset;
     // A read of nothing, as for a follower that diverges, must not fail on missing or damaged records.
     const isNothing = from >= bound || (maxBytes === 0 && !minOneBatch);
     if (isNothing) return { ranges: [], byteCount: 0, startOffset: from, endOffset: from };
@@ -797,7 +803,7 @@ export class Log {
       upTo: bound,
       maxBytes,
       minOneBatch,
-      known: this.#tail.stablePosition,
+      known: this.#writer.progress.committedPosition,
       mayWait,
       opener: mayWait || !this.#environment.disk.hasThreads ? undefined : this.#environment.disk,
     });
@@ -805,7 +811,7 @@ export class Log {
 
   /** Written batches from exactly `from` on. See findBatchRange. */
   batchRange(from: Offset, maxBytes: number, previous: BatchRange | null): BatchRange | null {
-    const request = { from, upTo: this.#commit.writtenOffset, maxBytes, previous };
+    const request = { from, upTo: this.#queue.writtenOffset, maxBytes, previous };
     return findBatchRange(this.damage.intactFrom(from), this.#environment.scanner, request);
   }
 
@@ -839,7 +845,7 @@ export class Log {
     upTo: Offset,
     timestamp: TimestampMs | "largest",
   ): TimestampHit | null | Promise<TimestampHit | null> {
-    const bound = Math.min(upTo, this.#commit.writtenOffset) as Offset;
+    const bound = Math.min(upTo, this.#queue.writtenOffset) as Offset;
     const from = this.localStartOffset;
     this.front.requirePresent(from);
     return recordByTime(this.#environment, this.#segments, from, bound, timestamp);
@@ -860,11 +866,10 @@ export class Log {
   #moveStart(offset: Offset): void {
     if (offset <= this.#logStartOffset) return;
     this.#logStartOffset = offset;
-    this.#tail.startMoved(offset);
     // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
     // need not follow before the stop. To replace it takes two syncs, which others would wait for.
     if (this.#epochs.truncateFromStart(offset)) this.#epochFile.lags = true;
-    this.#tail.tellListener();
+    this.#writer.progress.listener?.();
   }
 
   // Compaction
@@ -897,21 +902,20 @@ export class Log {
    */
   async close(): Promise<void> {
     assert(this.#state === "open", "closing a log that is closed", this.dir);
-    this.#tail.joint?.seal();
-    this.writeStaged();
+    void this.written();
     this.#state = "closing";
     try {
       await this.#quiet();
-      await this.#queue.run(this.#epochFile.storeIfLagging());
+      await this.#writer.run(() => this.#epochFile.storeIfLagging());
       const hasFiles = !this.upkeep.isTidy && this.#segments.active !== null;
       if (hasFiles) {
-        await this.#queue.run(this.#aids.trim());
+        await this.#writer.run(() => this.#aids.trim());
         this.#segments.hurryDeletions();
       }
       await this.#segments.ended();
       await this.#commit.flush();
       if (hasFiles) {
-        await this.#queue.run(this.#aids.keepProducers(this.#logStartOffset, true));
+        await this.#writer.run(() => this.#aids.keepProducers(this.#logStartOffset, true));
         await this.#commit.flush();
       }
     } catch (error) {
@@ -921,20 +925,20 @@ export class Log {
       throw error;
     } finally {
       this.#release(CLOSED);
-      if (this.#queue.isBusy) await this.#queue.idle();
+      if (this.#writer.isBusy) await this.#writer.idle();
       this.closeFiles();
     }
   }
 
   async #quiet(): Promise<void> {
-    await this.#queue.idle();
+    await this.#writer.idle();
     await this.#segments.ended();
     await attempt(() => this.#segments.active?.file.tail?.writeOut(), ignore);
   }
 
   /** Of a log that was withdrawn or discarded: resolves when no thread changes a name in its directory. */
   quiet(): Soon<void> {
-    const isAtWork = this.#queue.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
+    const isAtWork = this.#writer.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
     if (isAtWork || this.#segments.active?.file.tail != null) return this.#quiet();
   }
 
@@ -971,13 +975,13 @@ export class Log {
     this.#state = "closed";
     this.#commit.fail(reason);
     this.#segments.stop();
-    this.#tail.close(reason);
+    this.#writer.close(reason);
   }
 }
 
 /** One for all logs: to make an error takes a twentieth of the time that a short log needs to close. */
 const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
 
-function refusedByDisk(fault: DiskFault): AppendRefusal {
+function refusedByDisk(fault: Error): AppendRefusal {
   return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
 }

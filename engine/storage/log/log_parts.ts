@@ -7,7 +7,7 @@ import type { EpochHistory } from "./epoch_history.ts";
 import type { LogSegments } from "./log_segments.ts";
 import type { RecoveryAids } from "./recovery_aids.ts";
 import type { FrontedLog } from "./skipped_front.ts";
-import type { StepQueue } from "./step_queue.ts";
+import type { LogWriter } from "./write/log_writer.ts";
 
 /** The internals that a Log shares with its retention, compaction, damage, tiering and upkeep interfaces. */
 export interface LogParts {
@@ -16,7 +16,7 @@ export interface LogParts {
   readonly segments: LogSegments;
   readonly epochFile: EpochFile;
   readonly aids: RecoveryAids;
-  readonly queue: StepQueue;
+  readonly writer: Pick<LogWriter, "run">;
   readonly replica: ReplicaCheckpoints | null;
   /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
   changes: number;
@@ -40,6 +40,5 @@ interface LogState extends FrontedLog {
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly recoveryPoint: Offset;
-  writeStaged(): void;
   flush(): Promise<void>;
 }

@@ -12,7 +12,7 @@ import { DiskFault } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ActiveSegment, SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import type { SegmentSettings } from "../segment/active_segment.ts";
-import type { GroupCommit } from "./group_commit.ts";
+import type { GroupCommit } from "./write/group_commit.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { ProducerState } from "../producers/producer_state.ts";

@@ -13,10 +13,9 @@ export class LogUpkeep {
 
   /** Lets recovery start here instead of at the front of the active segment. It does not wait for fsync. */
   checkpoint(): Soon<void> {
-    const { aids, log, queue } = this.#parts;
+    const { aids, log, writer } = this.#parts;
     if (!log.isOpen) return;
-    log.writeStaged();
-    return queue.run(aids.checkpoint(log.logStartOffset));
+    return writer.run(() => aids.checkpoint(log.logStartOffset));
   }
 
   /** The files are as a clean shutdown leaves them. */
@@ -26,19 +25,18 @@ export class LogUpkeep {
 
   /** The first step of tidy_logs.ts. Returns the change count for the other two, or null to skip this log. */
   tidyFiles(): Soon<number | null> {
-    const { aids, epochFile, log, queue, segments } = this.#parts;
+    const { aids, epochFile, log, segments, writer } = this.#parts;
     if (!log.isOpen || segments.active === null || this.isTidy || segments.isSwapping) return null;
-    log.writeStaged();
     const { changes } = this.#parts;
-    const steps = inOrder(epochFile.storeIfLagging(), this.#unlessChanged(changes, aids.trim()));
-    return andThen(queue.run(steps), () => changes);
+    const plan = (): Steps => inOrder(epochFile.storeIfLagging(), this.#unlessChanged(changes, aids.trim()));
+    return andThen(writer.run(plan), () => changes);
   }
 
   /** The caller has flushed the first step. */
   tidyProducers(changes: number): Soon<void> {
-    const { aids, log, queue } = this.#parts;
+    const { aids, log, writer } = this.#parts;
     if (!log.isOpen) return;
-    return queue.run(this.#unlessChanged(changes, aids.keepProducers(log.logStartOffset, false)));
+    return writer.run(() => this.#unlessChanged(changes, aids.keepProducers(log.logStartOffset, false)));
   }
 
   /** The caller has flushed both steps. */

@@ -4,7 +4,7 @@ import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { EPOCH_CHECKPOINT_FILE, formatEpochCheckpoint } from "./epoch_checkpoint.ts";
 import type { EpochEntry } from "./epoch_history.ts";
-import type { GroupCommit } from "./group_commit.ts";
+import type { GroupCommit } from "./write/group_commit.ts";
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "./partition_metadata.ts";
 
 /**

@@ -91,7 +91,6 @@ export class ReadOnlyTransactions {
   #replay(producers: ProducerState): boolean {
     const { logEndOffset, readableSegments } = this.#log;
     const isWhole = replayProducers(producers, readableSegments, this.#scanner, logEndOffset, this.#addAborted);
-    producers.settle();
     producers.onHighWatermark(logEndOffset);
     return isWhole;
   }

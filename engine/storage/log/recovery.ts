@@ -6,7 +6,6 @@ import { isZeros } from "../../core/base/zeros.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { BATCH_HEADER_BYTES } from "../../core/model/record_batch.ts";
-import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import { scans } from "../../io/scans.ts";
 import { ActiveSegment } from "../segment/active_segment.ts";
 import type { SegmentSettings } from "../segment/active_segment.ts";
@@ -39,7 +38,8 @@ import type { Evidence } from "./verdict.ts";
 export interface RecoveryOptions {
   readonly environment: LogEnvironment;
   readonly dir: string;
-  readonly topic?: string;
+  /** See LogPolicy. */
+  readonly isRaft?: boolean;
   readonly settings: SegmentSettings;
   /** Compaction leaves gaps between offsets; elsewhere a gap is a loss. */
   readonly isCompacted: boolean;
@@ -169,7 +169,7 @@ class LogRecovery {
     this.#mender = new EpochMender({
       environment: options.environment,
       stored: new EpochHistory(this.#storedEpochs),
-      isMetadata: options.topic === METADATA_TOPIC_NAME,
+      isMetadata: options.isRaft === true,
     });
   }
 
@@ -494,7 +494,6 @@ class LogRecovery {
     this.#notes.push(...this.#snapshots.load(this.#producers, from, upTo, expiry.earliestMs()));
     const isWhole = replayProducers(this.#producers, segments, scanner, upTo);
     if (!isWhole) this.#notes.push(`${this.#options.dir}: damage hid batches from producer state`);
-    this.#producers.settle();
     return isWhole;
   }
 
@@ -584,7 +583,6 @@ class LogRecovery {
     this.#snapshots.removeStrays(new Set(bases), bases.at(-1) ?? logStartOffset);
     const scannedToEnd = this.#scannedLogs.length > 0 && this.#producers.endOffset === logEndOffset;
     if (!scannedToEnd) this.#loadProducers(logStartOffset, logEndOffset, this.#kept());
-    this.#producers.settle();
     assert(this.#producers.endOffset === logEndOffset, "producer state of another end");
     // None at the end: within the active segment a snapshot vouches for the index, which is not synced.
     this.#snapshots.removeDoubted();

@@ -1,5 +1,6 @@
 import { probe } from "../../core/base/probes.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { unattended } from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import type { EncodedSnapshot, ProducerSnapshots } from "../producers/producer_snapshots.ts";
 import type { ProducerState } from "../producers/producer_state.ts";
@@ -7,16 +8,15 @@ import type { ActiveSegment } from "../segment/active_segment.ts";
 import { synced } from "../segment/syncer.ts";
 import type { Syncer } from "../segment/syncer.ts";
 import type { EpochFile } from "./epoch_file.ts";
-import type { GroupCommit } from "./group_commit.ts";
+import type { GroupCommit } from "./write/group_commit.ts";
 import type { LogSegments } from "./log_segments.ts";
-import { unattended } from "./step_queue.ts";
-import type { StepQueue } from "./step_queue.ts";
+import type { LogWriter } from "./write/log_writer.ts";
 
 export interface RecoveryAidParts {
   readonly dir: string;
   readonly syncer: Syncer;
   readonly commit: GroupCommit;
-  readonly queue: StepQueue;
+  readonly writer: Pick<LogWriter, "run">;
   readonly segments: LogSegments;
   readonly snapshots: ProducerSnapshots;
   readonly producers: ProducerState;
@@ -57,7 +57,7 @@ export class RecoveryAids {
   }
 
   async #syncThenSnapshot(active: ActiveSegment, snapshot: EncodedSnapshot): Promise<void> {
-    const { dir, queue, segments, snapshots, syncer } = this.#parts;
+    const { dir, segments, snapshots, syncer, writer } = this.#parts;
     const { offsetIndex, timeIndex } = active.files;
     this.#isSyncingIndexes = true;
     try {
@@ -65,7 +65,7 @@ export class RecoveryAids {
     } finally {
       this.#isSyncingIndexes = false;
     }
-    if (segments.newest === active) await queue.run(snapshots.checkpoint(snapshot));
+    if (segments.newest === active) await writer.run(() => snapshots.checkpoint(snapshot));
   }
 
   /**

@@ -4,7 +4,6 @@ import { PendingRead } from "../segment/pending_read.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { ScannedBatch } from "../../io/disk.ts";
-import { SETTLED } from "../log/append_result.ts";
 import type { AppendResult, AppendSource, Appended, BatchRefusal } from "../log/append_result.ts";
 import type { Prepared } from "../log/batch_preparation.ts";
 import type { TransactionEnd } from "../segment/control_record.ts";
@@ -20,8 +19,8 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
-import { CommitWaiters } from "./commit_waiters.ts";
-import type { OnCommitted } from "./commit_waiters.ts";
+import { OffsetWaiters, SETTLED, rejectedWith } from "../log/write/offset_waiters.ts";
+import type { AckWaiter } from "../log/write/offset_waiters.ts";
 import { CopyingFollowers } from "./copying_followers.ts";
 import type { CopyPosition } from "./copying_followers.ts";
 import { Leadership } from "./leadership.ts";
@@ -129,7 +128,8 @@ export class Partition {
   #role: Role = ALONE;
   /** Of a partition with several replicas. */
   #sharedHighWatermark: Offset | null = null;
-  readonly #commits = new CommitWaiters();
+  /** They wait for `#sharedHighWatermark`. */
+  readonly #commits = new OffsetWaiters();
   /** Null until a follower outside the ISR has fetched. */
   #copying: CopyingFollowers | null = null;
   #isGone = false;
@@ -225,7 +225,7 @@ export class Partition {
     if (this.#sharedHighWatermark === null) return;
     this.#sharedHighWatermark = null;
     this.#log.commitAlone();
-    this.#commits.commitWhenSettled();
+    for (const waiter of this.#commits.takeAll()) this.#log.whenSettled(waiter);
   }
 
   /** Leads one replica of several, from a new epoch on or with another state of the same one. */
@@ -261,8 +261,7 @@ export class Partition {
     this.#share(highWatermark);
     this.#role = FOLLOWING;
     this.#copying = null;
-    const reason = `${this.topic}-${this.index} has another leader`;
-    this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
+    this.#commits.rejectAll(this.#notLeading());
     this.#wake();
   }
 
@@ -326,7 +325,7 @@ export class Partition {
     this.#sharedHighWatermark = highWatermark;
     this.#log.commitTo(highWatermark);
     this.#wake();
-    this.#commits.committed(highWatermark);
+    this.#commits.release(highWatermark);
   }
 
   /** Compaction has removed tombstones or transaction markers, or will. */
@@ -373,29 +372,39 @@ export class Partition {
     return this.leadership?.lowWatermark(logStartOffset) ?? logStartOffset;
   }
 
-  /** Resolves when all in-sync replicas have what was appended: what acks=all and coordinators wait for. */
+  /** Tells the waiter when this replica has stored the batch (acks=1), or all in-sync replicas have (acks=all). */
+  whenAcked(appended: Appended, by: "isr" | "leader", waiter: AckWaiter): void {
+    if (by === "leader" && appended.isPending) this.#noteAwaited(appended, by);
+    if (by === "leader" || this.#role === ALONE) return appended.whenSettled(waiter);
+    const outcome = this.#awaitCommit(appended);
+    if (outcome === "pending") this.#commits.add(waiter);
+    else waiter.onAck(outcome);
+  }
+
+  /** `whenAcked` by the ISR as a promise, which the appends of one write share. */
   committed(appended: Appended): Promise<void> {
-    if (this.leadership === null) return appended.settled;
-    if (appended.lastOffset < this.#sharedHighWatermark!) return SETTLED;
-    this.#noteAwaited(appended);
-    return this.#commits.wait(appended);
+    if (this.#role === ALONE) return appended.settled;
+    const outcome = this.#awaitCommit(appended);
+    if (outcome === "pending") return this.#commits.promiseFor(appended.endOffset, appended.write);
+    return outcome === null ? SETTLED : rejectedWith(outcome);
   }
 
-  /** Like `committed`, for a leader that has followers. The callback may run before this returns. */
-  whenCommitted(appended: Appended, onCommitted: OnCommitted): void {
-    assert(this.leadership !== null, "only a leader waits for followers", this.topic, this.index);
-    if (appended.lastOffset < this.#sharedHighWatermark!) return onCommitted(null);
-    this.#noteAwaited(appended);
-    this.#commits.add(appended, onCommitted);
+  /** The caller may come a microtask after the append, when its write is undone or another replica leads. */
+  #awaitCommit(appended: Appended): Error | "pending" | null {
+    if (appended.write?.error != null) return appended.write.error;
+    if (this.isFollowing || this.#isGone) return this.#notLeading();
+    if (appended.endOffset <= this.#sharedHighWatermark!) return null;
+    this.#noteAwaited(appended, "isr");
+    return "pending";
   }
 
-  /** A producer with acks=1 waits for this append. */
-  awaitedHere(appended: Appended): void {
-    if (appended.settled !== SETTLED) this.#noteAwaited(appended, "leader");
+  #noteAwaited({ endOffset }: Appended, by: "isr" | "leader"): void {
+    if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, endOffset, by);
   }
 
-  #noteAwaited({ lastOffset }: Appended, by: "isr" | "leader" = "isr"): void {
-    if (this.#role.kind === "leading") this.#role.options.watch?.awaited(this, (lastOffset + 1) as Offset, by);
+  #notLeading(): KafkaError {
+    const reason = this.#isGone ? "is no longer on this broker" : "has another leader";
+    return new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.topic}-${this.index} ${reason}`);
   }
 
   /** Too few are in sync for an append that is to be committed: NOT_ENOUGH_REPLICAS. */
@@ -434,6 +443,8 @@ export class Partition {
     this.#log = log;
     this.#copying = null;
     this.#listenTo(log);
+    const lost = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, `${this.topic}-${this.index} was truncated`);
+    this.#commits.rejectBeyond(log.logEndOffset, lost);
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
     log.shareCommits();
@@ -699,8 +710,7 @@ export class Partition {
   /** The end: wakes every waiter for the last time. Closing or discarding the log is the caller's. */
   retire(): void {
     this.#isGone = true;
-    const reason = `${this.topic}-${this.index} is no longer on this broker`;
-    this.#commits.rejectAll(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, reason));
+    this.#commits.rejectAll(this.#notLeading());
     this.#wake();
     this.#waiters.clear();
     this.#endListeners.clear();

@@ -44,8 +44,8 @@ export class ProducerEntry {
   coordinatorEpoch: number;
   lastTimestamp: TimestampMs;
   currentTxnFirstOffset: Offset;
-  /** The last write of its log that changed it, as ProducerState counts them. */
-  changedIn = -1;
+  /** The undo record of the last write that changed it. */
+  changedIn: ProducerUndo | null = null;
   #window: number[] = [];
 
   constructor(
@@ -204,4 +204,16 @@ export class ProducerEntry {
     this.producerEpoch = producerEpoch;
     this.#window.length = 0;
   }
+}
+
+/** What takes the producers back to before one write. The log sets `producers` to null when the write is done. */
+export interface ProducerUndo {
+  producers: ProducerBefore | null;
+}
+
+/** A producer as it was before a write (null: unknown), and the others that the same write changes. */
+interface ProducerBefore {
+  readonly producerId: number;
+  readonly entry: ProducerEntry | null;
+  readonly next: ProducerBefore | null;
 }

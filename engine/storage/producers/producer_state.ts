@@ -11,6 +11,7 @@ import {
 } from "../../core/model/record_batch.ts";
 import type { EndTransactionMarker } from "../segment/control_record.ts";
 import { ProducerEntry, incrementSequence } from "./producer_entry.ts";
+import type { ProducerUndo } from "./producer_entry.ts";
 import type { ProducerSnapshotEntry } from "./producer_snapshot.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import { ONGOING_ONLY, VerificationGuard, WHATEVER_IS_HELD } from "../segment/verification.ts";
@@ -59,19 +60,6 @@ interface UndeliveredEnd {
   readonly markerOffset: Offset;
 }
 
-/** The end of a write that is not done, and the entries that it changes as they were before it. */
-interface Mark {
-  readonly endOffset: Offset;
-  readonly before: Undo | null;
-}
-
-/** A producer as it was before a write (null: unknown), and the others that the same write changes. */
-interface Undo {
-  readonly producerId: number;
-  readonly entry: ProducerEntry | null;
-  readonly next: Undo | null;
-}
-
 /**
  * ProducerState: what one log remembers of its idempotent and transactional producers.
  *
@@ -82,7 +70,7 @@ interface Undo {
  * Invariants:
  *  P1  the state is that of all batches below `endOffset`, in order
  *  P2  `#open` lists exactly the entries with an open transaction, by first offset
- *  P3  `rollback` restores the state of the last `settle` or `settleMark` (or of the load)
+ *  P3  `rollback` restores the state before the batches that were applied with its undo records
  *
  * Owner: one Log. Concurrency: none; `check` changes nothing, `apply` follows it in the same call of the
  * log. Errors: refusals are values.
@@ -96,12 +84,6 @@ export class ProducerState {
   /** Transactions about to begin here, by producer: their coordinator is being asked. */
   readonly #guards = new Map<number, VerificationGuard>();
   #endOffset: Offset = 0 as Offset;
-  /** Since the last mark or settle, which `#write` counts. */
-  #before: Undo | null = null;
-  #write = 0;
-  /** Oldest first. */
-  #marks: Mark[] = [];
-  #settledEndOffset: Offset = 0 as Offset;
 
   /** A time that may change while running is asked for at each use. */
   constructor(expirationMs: number | (() => number) = PRODUCER_EXPIRATION_MS_DEFAULT) {
@@ -306,18 +288,20 @@ export class ProducerState {
 
   /**
    * Takes a batch at [baseOffset, baseOffset + lastOffsetDelta] into the state, unchecked. `marker`: what
-   * its control record says, null for data. Returns the transaction when this batch aborts one.
+   * its control record says, null for data. `undo`: of its write, unless that is done. Returns the
+   * transaction when this batch aborts one.
    */
   apply(
     batch: ProducerBatch,
     baseOffset: Offset,
     maxTimestamp: TimestampMs,
     marker: EndTransactionMarker | null,
+    undo: ProducerUndo | null = null,
   ): AbortedTransaction | null {
     const lastOffset = (baseOffset + batch.lastOffsetDelta) as Offset;
     this.#endOffset = (lastOffset + 1) as Offset;
     if (batch.producerId < 0) return null;
-    const entry = this.#entryForChange(batch.producerId);
+    const entry = this.#entryForChange(batch.producerId, undo);
     if (this.#guards.size > 0) this.#dropGuard(batch);
     if ((batch.attributes & CONTROL_BIT) !== 0) {
       if (marker === null) return null;
@@ -383,43 +367,25 @@ export class ProducerState {
     this.#undelivered = this.#undelivered.filter((end) => end.markerOffset >= highWatermark);
   }
 
-  /** What was applied so far is written: `rollback` comes back to here (P3). */
-  settle(): void {
-    this.#beginWrite();
-    this.#settledEndOffset = this.#endOffset;
-  }
-
-  /** What was applied so far goes into one write. */
-  mark(): void {
-    this.#marks.push({ endOffset: this.#endOffset, before: this.#before });
-    this.#beginWrite();
-  }
-
-  /** The oldest of those writes is done. */
-  settleMark(): void {
-    this.#settledEndOffset = this.#marks.shift()!.endOffset;
-  }
-
-  /** Forgets everything since the last settle. */
-  rollback(): void {
-    for (const { entry, producerId } of this.#unsettled()) {
-      if (entry === null) this.#entries.delete(producerId);
-      else this.#entries.set(producerId, entry);
+  /** Forgets the batches from `endOffset` on. `undos`: of their writes, newest first (P3). */
+  rollback(undos: readonly ProducerUndo[], endOffset: Offset): void {
+    for (const undo of undos) {
+      for (let before = undo.producers; before !== null; before = before.next) {
+        if (before.entry === null) this.#entries.delete(before.producerId);
+        else this.#entries.set(before.producerId, before.entry);
+      }
     }
-    this.#marks = [];
-    this.#beginWrite();
-    this.#endOffset = this.#settledEndOffset;
+    this.#endOffset = endOffset;
     this.#undelivered = this.#undelivered.filter((end) => end.markerOffset < this.#endOffset);
     this.#rebuildOpen();
   }
 
   /** Forgets producers idle for longer than the limit, unless they have a transaction open. */
   expire(nowMs: TimestampMs): number {
-    const beingWritten = new Set(Array.from(this.#unsettled(), ({ producerId }) => producerId));
     let expired = 0;
     for (const [producerId, entry] of this.#entries) {
       if (!this.#isExpired(entry.currentTxnFirstOffset, entry.lastTimestamp, nowMs)) continue;
-      if (beingWritten.has(producerId)) continue;
+      if (entry.changedIn?.producers != null) continue; // it is being written
       this.#entries.delete(producerId);
       expired++;
     }
@@ -437,14 +403,12 @@ export class ProducerState {
   /** Starts over from a snapshot that is valid up to `endOffset`. */
   load(entries: readonly ProducerSnapshotEntry[], endOffset: Offset, nowMs: TimestampMs): void {
     this.#entries.clear();
-    this.#beginWrite();
     this.#undelivered = [];
     for (const stored of entries) {
       if (this.#isExpired(stored.currentTxnFirstOffset, stored.timestamp, nowMs)) continue;
       this.#entries.set(stored.producerId, ProducerEntry.fromSnapshot(stored));
     }
     this.#endOffset = endOffset;
-    this.#settledEndOffset = endOffset;
     this.#rebuildOpen();
   }
 
@@ -452,26 +416,14 @@ export class ProducerState {
     return currentTxnFirstOffset === NO_OFFSET && nowMs - timestamp >= this.#expirationMs();
   }
 
-  #entryForChange(producerId: number): ProducerEntry {
+  #entryForChange(producerId: number, undo: ProducerUndo | null): ProducerEntry {
     const known = this.#entries.get(producerId);
-    if (known?.changedIn === this.#write) return known;
-    this.#before = { producerId, entry: known?.copy() ?? null, next: this.#before };
+    if (known?.changedIn === undo) return known;
+    if (undo !== null) undo.producers = { producerId, entry: known?.copy() ?? null, next: undo.producers };
     const entry = known ?? new ProducerEntry(producerId, NO_PRODUCER_EPOCH, -1, NO_TIMESTAMP, NO_OFFSET);
     if (known === undefined) this.#entries.set(producerId, entry);
-    entry.changedIn = this.#write;
+    entry.changedIn = undo;
     return entry;
-  }
-
-  #beginWrite(): void {
-    this.#before = null;
-    this.#write++;
-  }
-
-  /** The newest write's first. */
-  *#unsettled(): Generator<Undo, void, undefined> {
-    for (const first of [this.#before, ...this.#marks.map(({ before }) => before).reverse()]) {
-      for (let undo = first; undo !== null; undo = undo.next) yield undo;
-    }
   }
 
   #rebuildOpen(): void {

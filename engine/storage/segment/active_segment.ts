@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
-import type { Steps } from "../../io/file_steps.ts";
+import type { Steps, Stop } from "../../io/file_steps.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -61,13 +61,37 @@ export interface StoredSegment {
   readonly hasTxnIndex: boolean;
 }
 
-/** Batches that were taken off the stage, to become bytes [from, to) of the file. */
+/** How the bytes of a write become durable. */
+export type Route =
+  /** They go to the file, which is fsynced itself if at all. */
+  | "file"
+  /** They go to the file, and the journal will most likely take a copy. The file is fsynced later, with much else. */
+  | "file and journal"
+  /** Write-behind holds them, if it has room, and the journal will most likely take them from there. */
+  | "memory"
+  /** A joint commit makes them durable in the journal, and only then they go to the file. */
+  | "journal first";
+
+/** Batches that are accounted, and are to become bytes [from, to) of the file. */
 export interface SegmentWrite {
-  readonly pieces: readonly Uint8Array[];
+  pieces: Uint8Array[];
   readonly from: number;
-  readonly to: number;
-  readonly accounts: SettledTail;
+  to: number;
+  /** As of its last batch. */
+  accounts: SettledTail;
+  route: Route;
 }
+
+/** Stands in until a write has all its batches. */
+export const NO_ACCOUNTS: SettledTail = {
+  nextOffset: -1 as Offset,
+  largest: { timestamp: NO_TIMESTAMP, offset: -1 as Offset },
+  firstTimestamp: null,
+  bytesSinceEntry: 0,
+  offsetEntries: 0,
+  timeEntries: 0,
+  txnEntries: 0,
+};
 
 const EMPTY: StoredSegment = { sizeBytes: 0, nextOffset: -1 as Offset, hasTxnIndex: false };
 const NOTHING = new Uint8Array(0);
@@ -77,11 +101,10 @@ const NOTHING = new Uint8Array(0);
  *
  *   offset    baseOffset                    written                         nextOffset
  *   file      0 |-- batch --|-- batch --| readableBytes                       |  ... zeros, allocated
- *   writes                              |-- batch --| #takenBytes
- *   stage                                           |-- batch --|-- batch --| sizeBytes
+ *   accounted                           |-- batch --|-- batch --|-- batch --| sizeBytes
  *
  * Invariants:
- *  A1  0 <= readableBytes <= #takenBytes <= sizeBytes
+ *  A1  0 <= readableBytes <= sizeBytes
  *  A2  nextOffset is baseOffset exactly when sizeBytes is 0
  *  A3  the file and its tail hold batches in [0, readableBytes) and, while no write runs, zeros beyond
  *  A4  index entries name batches below sizeBytes; files hold entries of written batches only
@@ -112,8 +135,6 @@ export class ActiveSegment implements ReadableSegment {
   #hasRemains = false;
   #zeros: ZerosAhead | null = null;
   readonly #room: RoomAhead;
-  #takenBytes: number;
-  #staged: Uint8Array[] | null = null;
   #holder: TailHolder | null = null;
   #settled: SettledTail;
 
@@ -130,7 +151,6 @@ export class ActiveSegment implements ReadableSegment {
     this.#nextOffset = stored.sizeBytes === 0 ? files.baseOffset : stored.nextOffset;
     this.#sizeBytes = stored.sizeBytes;
     this.#readableBytes = stored.sizeBytes;
-    this.#takenBytes = stored.sizeBytes;
     this.#allocatedBytes = stored.sizeBytes;
     this.#room = new RoomAhead(stored.sizeBytes);
     this.#largest = { timestamp: NO_TIMESTAMP, offset: files.baseOffset };
@@ -140,7 +160,7 @@ export class ActiveSegment implements ReadableSegment {
       this.#offsetIndex = new ActiveOffsetIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
       this.#timeIndex = new ActiveTimeIndex(this.baseOffset, settings.segmentIndexBytes, NOTHING);
     }
-    this.#settled = this.#accounts();
+    this.#settled = this.accounts();
   }
 
   /** An empty segment, which takes batches before `createFile` has made its file. */
@@ -191,7 +211,7 @@ export class ActiveSegment implements ReadableSegment {
     segment.#takeIndexes(kept.offsetEntries, kept.timeEntries);
     segment.#txnIndex = new GrowingBytes(TXN_ENTRY_BYTES, kept.txnEntries);
     segment.#largest = kept.largest;
-    segment.#settled = segment.#accounts();
+    segment.#settled = segment.accounts();
     return segment;
   }
 
@@ -214,14 +234,6 @@ export class ActiveSegment implements ReadableSegment {
 
   get file(): SegmentFiles["log"] {
     return this.files.log;
-  }
-
-  get hasStaged(): boolean {
-    return this.#sizeBytes > this.#takenBytes;
-  }
-
-  get stagedBytes(): number {
-    return this.#sizeBytes - this.#takenBytes;
   }
 
   get indexesAreFull(): boolean {
@@ -250,7 +262,7 @@ export class ActiveSegment implements ReadableSegment {
 
   // Appending
 
-  /** Takes a batch into the accounts: it will start at `sizeBytes`. Then `stage` it. */
+  /** Takes a batch into the accounts: it will start at `sizeBytes`. */
   account(batchBytes: number, lastOffset: Offset, maxTimestamp: TimestampMs): void {
     assert(lastOffset >= this.#nextOffset, "offset goes back", lastOffset, this.#nextOffset);
     assert(lastOffset - this.baseOffset <= SEGMENT_OFFSET_SPAN_MAX, "offset too far", lastOffset);
@@ -275,56 +287,40 @@ export class ActiveSegment implements ReadableSegment {
     index.bytes.set(encodeTxnEntry(aborted), at);
   }
 
-  /** Keeps accounted bytes for the next write. They stay where they are: a copy costs more than it saves. */
-  stage(pieces: readonly Uint8Array[]): void {
-    if (this.#staged === null) this.#staged = pieces.slice();
-    else for (const piece of pieces) this.#staged.push(piece);
-  }
-
-  /** All that is staged, for `write`. */
-  takeStaged(): SegmentWrite {
-    const accounts = this.#accounts();
-    const write = { pieces: this.#staged!, from: this.#takenBytes, to: this.#sizeBytes, accounts };
-    this.#staged = null;
-    this.#takenBytes = this.#sizeBytes;
-    return write;
-  }
-
   /**
-   * `journal`: it will most likely make the bytes durable, and the file is synced later, with much else.
-   * `isDeviceBusy`: with the segment before. To look for room would wait behind that for up to 200 ms
-   * (bench/load, produce-1m). Throws DiskFault: then `forgetUnwritten` and `takeBack`.
+   * Makes the next accounted bytes readable. `isDeviceBusy`: with the segment before. To look for room would wait
+   * behind that for up to 200 ms (bench/load, produce-1m). Fails with a DiskFault: then `forgetUnwritten` and
+   * `takeBack`.
    */
-  *write(write: SegmentWrite, journal: TailSource | null = null, isDeviceBusy = false): Steps {
-    const { accounts, from, to } = write;
+  write(write: SegmentWrite, source: TailSource, isDeviceBusy: boolean, stop?: Stop): Soon<void> {
+    assert(write.from === this.#readableBytes, "a write out of its order", write.from, this.#readableBytes);
+    const wantsBlocks = this.#wantsBlocks(write, source, isDeviceBusy);
+    // Most writes are a single call, to which generators would add a third (bench/micro/embed.bench.ts).
+    if (!this.#hasRemains && !this.#lacksAborted(write) && !wantsBlocks) return this.#put(write, source, stop);
+    return step.runSoon(this.#prepareAndPut(write, source, wantsBlocks, stop), stop);
+  }
+
+  *#prepareAndPut(write: SegmentWrite, source: TailSource, wantsBlocks: boolean, stop?: Stop): Steps {
     if (this.#hasRemains) yield* this.#cut();
-    if (this.#lacksAborted(write)) yield* persist(this.#txnIndex!, accounts.txnEntries, this.files.txnIndex);
-    if (this.#wantsBlocks(write, journal, isDeviceBusy)) yield* this.#allocate(to, journal);
-    if (!this.#hold(write, journal)) {
-      yield* this.#writeOutTail();
-      yield* step.write(this.files.log, this.#piecesOf(write, journal !== null), from);
-    }
-    this.#wrote(write);
+    if (this.#lacksAborted(write)) yield* persist(this.#txnIndex!, write.accounts.txnEntries, this.files.txnIndex);
+    if (wantsBlocks) yield* this.#allocate(write, source);
+    yield* step.waitFor(this.#put(write, source, stop));
   }
 
-  /**
-   * Begins `write` at once, and returns the steps that are left. Null: it is done. Most writes are a single
-   * call, to which generators would add a third (bench/micro/embed.bench.ts).
-   */
-  beginWrite(write: SegmentWrite, journal: TailSource | null, isDeviceBusy: boolean): Steps | null {
-    const isPlain = !this.#hasRemains && !this.#lacksAborted(write) &&
-      !this.#wantsBlocks(write, journal, isDeviceBusy);
-    if (!isPlain || !this.#hold(write, journal)) {
-      if (!isPlain || this.files.log.tail !== null) return this.write(write, journal, isDeviceBusy);
-      try {
-        const writing = this.files.log.writeSoon(this.#piecesOf(write, journal !== null), write.from);
-        if (writing instanceof Promise) return this.#finishWrite(write, writing);
-      } catch (error) {
-        return step.fail(error);
-      }
-    }
-    this.#wrote(write);
-    return null;
+  #put(write: SegmentWrite, source: TailSource, stop?: Stop): Soon<void> {
+    if (this.#hold(write, source)) return this.#wrote(write);
+    if (this.files.log.tail !== null) return step.runSoon(this.#putBehindTail(write), stop);
+    return this.#putInFile(write);
+  }
+
+  *#putBehindTail(write: SegmentWrite): Steps {
+    yield* this.#writeOutTail();
+    yield* step.waitFor(this.#putInFile(write));
+  }
+
+  #putInFile(write: SegmentWrite): Soon<void> {
+    const writing = this.files.log.writeSoon(this.#piecesOf(write), write.from);
+    return writing instanceof Promise ? writing.then(() => this.#wrote(write)) : this.#wrote(write);
   }
 
   isReservedFor({ to }: SegmentWrite): boolean {
@@ -340,15 +336,11 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   /** Only over reserved blocks: a full disk has to refuse a batch before it is acknowledged. */
-  #hold(write: SegmentWrite, journal: TailSource | null): boolean {
-    const holder = this.#holderFor(write, journal);
-    if (holder === null || write.to > this.#allocatedBytes) return false;
+  #hold({ from, pieces, route, to }: SegmentWrite, { syncer }: TailSource): boolean {
+    const holder = route === "memory" && to <= this.#allocatedBytes ? syncer.holderFor?.(from, to) ?? null : null;
+    if (holder === null) return false;
     this.#holder = holder;
-    return holder.hold(this.files.log, write.pieces, write.from, write.to);
-  }
-
-  #holderFor({ from, to }: SegmentWrite, journal: TailSource | null): TailHolder | null {
-    return this.#settings.syncsBeforeAck ? journal?.syncer.holderFor?.(from, to) ?? null : null;
+    return holder.hold(this.files.log, pieces, from, to);
   }
 
   *#writeOutTail(): Steps {
@@ -356,19 +348,13 @@ export class ActiveSegment implements ReadableSegment {
     if (tail !== null) yield* step.waitFor(tail.writeOut());
   }
 
-  *#finishWrite(write: SegmentWrite, writing: Promise<void>): Steps {
-    yield* step.waitFor(writing);
-    this.#wrote(write);
-  }
-
   #lacksAborted({ accounts }: SegmentWrite): boolean {
     return this.#txnIndex !== null && this.#txnIndex.persistedCount < accounts.txnEntries;
   }
 
   /** The batches and, now and then, zeros behind them. */
-  #piecesOf({ from, pieces, to }: SegmentWrite, isJournaled: boolean): readonly Uint8Array[] {
-    assert(from === this.#readableBytes, "a write out of its order", from, this.#readableBytes);
-    if (!this.#settings.syncsBeforeAck || isJournaled) return pieces;
+  #piecesOf({ from, pieces, route, to }: SegmentWrite): readonly Uint8Array[] {
+    if (!this.#settings.syncsBeforeAck || route !== "file") return pieces;
     this.#zeros ??= new ZerosAhead(from);
     const ahead = this.#zeros.behind(from, to, this.#allocatedBytes);
     this.#zeros.wrote(to + ahead.length);
@@ -385,9 +371,8 @@ export class ActiveSegment implements ReadableSegment {
 
   /** Forgets what is accounted but not written. */
   forgetUnwritten(): void {
-    this.#staged = null;
     const settled = this.#settled;
-    this.#sizeBytes = this.#takenBytes = this.#readableBytes;
+    this.#sizeBytes = this.#readableBytes;
     this.#nextOffset = settled.nextOffset;
     this.#largest = settled.largest;
     this.#firstTimestamp = settled.firstTimestamp;
@@ -415,8 +400,7 @@ export class ActiveSegment implements ReadableSegment {
    */
   assumeWritten(fileBytes: number, hadTxnIndex: boolean): SegmentFiles["log"][] {
     assert(fileBytes >= this.#sizeBytes, "a file shorter than its batches", fileBytes);
-    assert(this.#staged === null, "staged while rebuilt");
-    this.#readableBytes = this.#takenBytes = this.#sizeBytes;
+    this.#readableBytes = this.#sizeBytes;
     this.#allocatedBytes = fileBytes;
     this.#times.appendIfLater(this.#largest.timestamp, this.#largest.offset);
     const { offsetIndex, timeIndex, txnIndex } = this.files;
@@ -428,7 +412,7 @@ export class ActiveSegment implements ReadableSegment {
       changed.push(txnIndex);
     }
     step.runNow(this.#trim());
-    this.#settled = this.#accounts();
+    this.#settled = this.accounts();
     return changed;
   }
 
@@ -521,7 +505,6 @@ export class ActiveSegment implements ReadableSegment {
   }
 
   close(): void {
-    this.#staged = null;
     this.#holder?.release(this.files.log);
     this.files.close();
   }
@@ -556,7 +539,7 @@ export class ActiveSegment implements ReadableSegment {
   #loadIndexes(): void {
     const offsets = readWhole(this.files.offsetIndex, OFFSET_ENTRY_BYTES);
     this.#takeIndexes(offsets, readWhole(this.files.timeIndex, TIME_ENTRY_BYTES));
-    this.#settled = this.#accounts();
+    this.#settled = this.accounts();
   }
 
   #takeIndexes(offsetEntries: Uint8Array, timeEntries: Uint8Array): void {
@@ -589,24 +572,24 @@ export class ActiveSegment implements ReadableSegment {
     this.#room.cut();
   }
 
-  #wantsBlocks(write: SegmentWrite, journal: TailSource | null, isDeviceBusy: boolean): boolean {
-    const endBytes = write.to;
+  #wantsBlocks({ route, to: endBytes }: SegmentWrite, { gate }: TailSource, isDeviceBusy: boolean): boolean {
     const { reserve, segmentBytes } = this.#settings;
-    if (reserve === "nothing" || endBytes <= this.#allocatedBytes) return false;
+    const allocatedBytes = this.#hasRemains ? this.#readableBytes : this.#allocatedBytes;
+    if (reserve === "nothing" || endBytes <= allocatedBytes) return false;
     if (reserve === "segment") return true;
-    if (journal !== null) return journal.gate.reservableBytes > 0 && this.#holderFor(write, journal) !== null;
+    if (route !== "file") return route === "memory" && gate.reservableBytes > 0;
     if (reserve === "steps") return endBytes >= RESERVE_FROM_BYTES;
     return !isDeviceBusy && this.#room.isDue(endBytes, segmentBytes);
   }
 
   /** Reserves blocks ahead: a sync of a file that does not grow costs less. */
-  *#allocate(endBytes: number, journal: TailSource | null): Steps {
+  *#allocate({ route, to: endBytes }: SegmentWrite, { gate }: TailSource): Steps {
     const { reserve, segmentBytes } = this.#settings;
     const { log } = this.files;
     const from = this.#allocatedBytes;
     if (reserve === "room") return yield* this.#room.prepare(log, from, endBytes, segmentBytes);
     const end = this.#reservedEnd(endBytes);
-    if (journal !== null) journal.gate.reservableBytes -= end - from;
+    if (route !== "file") gate.reservableBytes -= end - from;
     try {
       yield* step.waitFor(log.allocateSoon(from, end - from));
       this.#allocatedBytes = end;
@@ -622,7 +605,7 @@ export class ActiveSegment implements ReadableSegment {
     return Math.max(endBytes, reserve === "segment" ? segmentBytes : Math.min(endBytes + more, segmentBytes));
   }
 
-  #accounts(): SettledTail {
+  accounts(): SettledTail {
     return {
       nextOffset: this.#nextOffset,
       largest: this.#largest,

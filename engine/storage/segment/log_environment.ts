@@ -5,6 +5,7 @@ import { ExpiryClock } from "../../io/expiry_clock.ts";
 import type { Random } from "../../io/random.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { PRODUCER_EXPIRATION_MS_DEFAULT } from "../../core/model/limits.ts";
+import { Backlog } from "./backlog.ts";
 import { HeaderScanner } from "./header_scanner.ts";
 import { IndexCache } from "./index_cache.ts";
 import { LOG_THRESHOLDS } from "./log_thresholds.ts";
@@ -37,6 +38,7 @@ export interface LogEnvironment {
   readonly syncer: Syncer;
   readonly indexCache: IndexCache;
   readonly tailWriter: TailWriter;
+  readonly backlog: Backlog;
   /** For one walk or scan at a time, never across an await. */
   readonly scanner: HeaderScanner;
   readonly scan: BatchScan;
@@ -96,6 +98,7 @@ export function createLogEnvironment(options: LogEnvironmentOptions): LogEnviron
     syncer: options.syncer ?? new FileSyncer(options.disk, options.clock),
     indexCache: new IndexCache(thresholds.indexMapsMax),
     tailWriter: new TailWriter(options.clock),
+    backlog: new Backlog(),
     scanner: new HeaderScanner(),
     scan: new BatchScan(),
     gate: { reason: null, isExhausted: false, neededBytes: 0, reservableBytes: Infinity },

@@ -14,8 +14,6 @@ export interface StagedTail {
  * again at the end of the tick and has nothing left to do.
  */
 export class TailWriter {
-  /** Of the batches that its logs have accepted and not written. */
-  unwrittenBytes = 0;
   readonly #clock: Clock;
   #staged: StagedTail[] = [];
   readonly #writeAll = () => this.writeAll();

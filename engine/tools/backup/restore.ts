@@ -5,6 +5,7 @@ import { recordRuns } from "../../server/coordinators/runtime/state_batch.ts";
 import type { AppendResult } from "../../storage/log/append_result.ts";
 import { SKIPPED_NOTE_FILE, formatSkippedNote } from "../../storage/log/skipped_note.ts";
 import { Log } from "../../storage/log/log.ts";
+import { policyOfTopic } from "../../storage/log/log_policy.ts";
 import { META_PROPERTIES_FILE, formatMetaProperties } from "../../storage/directory/meta_properties.ts";
 import { PARTITION_METADATA_FILE, formatPartitionMetadata } from "../../storage/log/partition_metadata.ts";
 import { LOG_SUFFIX, SNAPSHOT_SUFFIX, segmentPath } from "../../storage/segment/segment_names.ts";
@@ -175,6 +176,7 @@ class Restore {
       topicId,
       topic: planned.topic,
       partition: planned.partition,
+      policy: policyOfTopic(planned.topic),
       config: { ...LOG_CONFIG_DEFAULTS, remoteStorageEnable: remote !== undefined },
       cleanStop: false,
       recoveryPoint: 0 as Offset,

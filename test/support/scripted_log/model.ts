@@ -64,7 +64,7 @@ export class LogModel {
 
   checkContent(log: Log, upTo: number): void {
     const found = readBatches(log, upTo).map(({ bytes }) => [leaderEpochOf(bytes, 0), hex(bytes)]);
-    expect(found).toEqual(this.batches.slice(0, upTo).map(({ bytes, epoch }) => [epoch, hex(bytes)]));
+    expect<unknown>(found).toEqual(this.batches.slice(0, upTo).map(({ bytes, epoch }) => [epoch, hex(bytes)]));
   }
 
   /** Offsets are given out again, so nobody may still be waiting for them. */

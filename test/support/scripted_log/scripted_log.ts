@@ -5,7 +5,7 @@ import { DiskFault, KafkaError } from "../../../engine/core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../engine/core/model/offsets.ts";
 import { attempt } from "../../../engine/io/file_steps.ts";
 import { Journal } from "../../../engine/storage/journal/journal.ts";
-import { JointCommit } from "../../../engine/storage/log/joint_commit.ts";
+import { JointCommit } from "../../../engine/storage/log/write/joint_commit.ts";
 import type { Log } from "../../../engine/storage/log/log.ts";
 import { truncateFiles } from "../../../engine/storage/log/truncate_files.ts";
 import { createLogEnvironment } from "../../../engine/storage/segment/log_environment.ts";
@@ -214,7 +214,7 @@ export class ScriptedLog {
       expect(model.mayFail).toBe(true);
       return null;
     }
-    expect([result.baseOffset, result.duplicate]).toEqual([offset, false]);
+    expect<unknown>([result.baseOffset, result.duplicate]).toEqual([offset, false]);
     const batch: Batch = { offset, epoch: this.#epoch, bytes, needsFsync: this.#mode === "commit", outcome: "pending" };
     model.batches.push(batch);
     this.#follow(result.settled, batch);
@@ -237,7 +237,7 @@ export class ScriptedLog {
   #retry(): void {
     const batch = this.model.batches.at(-1)!;
     const result = harness.appended(this.log, batch.bytes.slice().fill(0, 0, 8), "client", this.#epoch);
-    expect([result.baseOffset, result.duplicate]).toEqual([batch.offset, true]);
+    expect<unknown>([result.baseOffset, result.duplicate]).toEqual([batch.offset, true]);
     this.#follow(result.settled, batch);
   }
 

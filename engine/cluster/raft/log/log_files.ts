@@ -1,5 +1,6 @@
 import { METADATA_TOPIC_ID } from "../../../core/base/uuid.ts";
 import { Log } from "../../../storage/log/log.ts";
+import { RAFT_LOG } from "../../../storage/log/log_policy.ts";
 import {
   PARTITION_METADATA_FILE,
   formatPartitionMetadata,
@@ -51,6 +52,7 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
     topic: METADATA_TOPIC_NAME,
     partition: files.partition ?? 0,
     topicId: METADATA_TOPIC_ID,
+    policy: RAFT_LOG,
     config: {
       ...LOG_CONFIG_DEFAULTS,
       flushMode,

@@ -123,7 +123,6 @@ function producersAt({ host }: TierContext, log: Log, offset: Offset): Uint8Arra
     break;
   }
   replayProducers(producers, log.readableSegments, scanner, offset);
-  producers.settle();
   return encodeProducerSnapshot(producers.snapshot(), scans().crc32c);
 }
 

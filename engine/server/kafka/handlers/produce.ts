@@ -22,7 +22,7 @@
  *   See produce_verification.ts for the codes.
  * - A request that names more than PARTITIONS_AT_ONCE appends in turns, so that others are served
  *   meanwhile; what the connection produces next waits then, too.
- * - A request waits for its turn in each data directory whose write queue is full. Where that queue has
+ * - A request waits for its turn in each data directory whose queue is full. Where that queue has
  *   stalled, its partitions get KAFKA_STORAGE_ERROR. A request that times out there appends nothing.
  * - A topic that validates schema ids refuses a batch with INVALID_RECORD if one record has no valid id.
  * - An append that is not durable within the request's timeout is REQUEST_TIMED_OUT; it may still be.
@@ -32,7 +32,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import { Codec } from "../../../core/model/compression.ts";
 import { ErrorCode, errorName } from "../../../core/model/error_code.ts";
 import { KafkaError, describeError } from "../../../core/model/errors.ts";
-import type { MonotonicMs } from "../../../core/model/offsets.ts";
+import type { MonotonicMs, Offset } from "../../../core/model/offsets.ts";
 import {
   BATCH_HEADER_BYTES,
   CODEC_MASK,
@@ -41,8 +41,8 @@ import {
 } from "../../../core/model/record_batch.ts";
 import { isInternalTopic } from "../../../core/model/topic_name.ts";
 import type { Partition } from "../../../storage/partition/partition.ts";
-import { SETTLED } from "../../../storage/log/append_result.ts";
-import type { AppendResult, Appended } from "../../../storage/log/append_result.ts";
+import type { AppendResult } from "../../../storage/log/append_result.ts";
+import type { AckWaiter } from "../../../storage/log/write/offset_waiters.ts";
 import { produceRequest, produceResponse } from "../../../core/wire/api/00_produce.ts";
 import { findApi } from "../../../core/wire/apis.ts";
 import { encodeInto } from "../../../core/wire/codec.ts";
@@ -52,16 +52,16 @@ import type {
 } from "../../../core/wire/produce_request.ts";
 import type { Writer } from "../../../core/wire/writer.ts";
 import { NO_ANSWER } from "../../net/exchange.ts";
+import type { Expiry } from "../../net/exchange.ts";
 import { failCall } from "../call.ts";
 import type { Rights } from "../../security/authorizer.ts";
 import type { Call, Reply, ServedApi } from "../call.ts";
 import { WRITE_ID, WRITE_TOPIC } from "../../security/needs.ts";
 import { currentLeaderOf, leadersOf, whyMissing } from "../cluster_view.ts";
 import type { NodeAnswer } from "../cluster_view.ts";
-import type { SettlementWaiter } from "../settlements.ts";
 import { UNVERIFIED, verifyTransaction } from "./produce_verification.ts";
 import type { Verdict, Verdicts } from "./produce_verification.ts";
-import type { WriteQueue } from "../write_queues.ts";
+import type { ProduceQueue } from "../produce_queues.ts";
 import { UNPACKED_BATCHES_MAX, blocksForScan, isUnpackableInScan } from "../../../storage/log/scan_blocks.ts";
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { ignore } from "../../../io/async/wait.ts";
@@ -79,7 +79,7 @@ const LEADER_HINT_SINCE = 10;
 const TIMEOUT_MS_MIN = 1000;
 const NOWHERE_ELSE: readonly NodeAnswer[] = [];
 const NO_RECORDS: readonly Uint8Array[] = [];
-const NO_QUEUES: readonly WriteQueue[] = [];
+const NO_QUEUES: readonly ProduceQueue[] = [];
 /**
  * The first append to a partition makes its directory and takes 0.2 ms; 5,000 of them in one request kept
  * everybody else waiting for a second.
@@ -103,18 +103,28 @@ export const produce: ServedApi = {
 };
 
 /** One partition's part of the answer, in the terms of the declaration. */
-interface PartitionAnswer {
+class PartitionAnswer implements AckWaiter {
   readonly index: number;
-  errorCode: ErrorCode;
-  baseOffset: number;
-  logAppendTimeMs: number;
-  logStartOffset: number;
-  recordErrors?: readonly { batchIndex: number; batchIndexErrorMessage: string }[];
-  errorMessage?: string;
-  currentLeader?: { leaderId: number; leaderEpoch: number };
-  /** Not for the wire: what the answer waits for. */
-  settled: Promise<void> | null;
-  isReplicating: boolean;
+  errorCode: ErrorCode = ErrorCode.NONE;
+  baseOffset = -1;
+  logAppendTimeMs = -1;
+  logStartOffset = -1;
+  declare recordErrors?: readonly { batchIndex: number; batchIndexErrorMessage: string }[];
+  declare errorMessage?: string;
+  declare currentLeader?: { leaderId: number; leaderEpoch: number };
+  /** Not for the wire: the offset that it waits for, and whether it still does. */
+  endOffset = 0 as Offset;
+  isPending = false;
+  readonly #call: ProduceCall;
+
+  constructor(call: ProduceCall, index: number) {
+    this.#call = call;
+    this.index = index;
+  }
+
+  onAck(error: Error | null): void {
+    this.#call.acked(this, error);
+  }
 }
 
 interface TopicAnswer {
@@ -123,7 +133,7 @@ interface TopicAnswer {
   readonly partitionResponses: PartitionAnswer[];
 }
 
-class ProduceCall implements Reply, SettlementWaiter {
+class ProduceCall implements Reply, Expiry {
   readonly #call: Call;
   readonly #acks: number;
   readonly #deadline: number;
@@ -132,11 +142,6 @@ class ProduceCall implements Reply, SettlementWaiter {
   #prepared: Promise<void>[] | null = null;
   /** Appends that are not durable or not committed yet, plus one until all of them are counted. */
   #pending = 1;
-  #waitsForFollowers = false;
-  /** Who hears of which, once one has failed: then there may be thousands. */
-  #bySettled: Map<Promise<void> | null, PartitionAnswer[]> | null = null;
-  /** Those that are over while others are not: a timeout is not theirs. */
-  #acknowledged: Promise<void>[] | null = null;
   /** The leader's own writes. Null: memory is not short, or the response does not wait for followers. */
   readonly #writes: Promise<void>[] | null;
   #earlyVerdicts: Promise<Verdicts> | null = null;
@@ -222,22 +227,22 @@ class ProduceCall implements Reply, SettlementWaiter {
   #refuse(topic: PiecedTopic, errorCode: ErrorCode): void {
     const answers = this.#answersOf(topic);
     for (const { index } of topic.partitionData) {
-      const answer = emptyAnswer(index);
+      const answer = new PartitionAnswer(this, index);
       fail(answer, errorCode, null);
       answers.push(answer);
     }
   }
 
   /** `passed`: the queues in which it has had its turn. Returns like `#verifyAndAppend`. */
-  #queueAndAppend(request: PiecedProduceRequest, passed: readonly WriteQueue[]): Promise<void> | null {
+  #queueAndAppend(request: PiecedProduceRequest, passed: readonly ProduceQueue[]): Promise<void> | null {
     const queue = this.#call.services.writes.isAnyFull ? this.#fullQueue(request, passed) : null;
     return queue === null ? this.#verifyAndAppend(request) : this.#appendAfter(queue, request, passed);
   }
 
   #appendAfter(
-    queue: WriteQueue,
+    queue: ProduceQueue,
     request: PiecedProduceRequest,
-    passed: readonly WriteQueue[],
+    passed: readonly ProduceQueue[],
   ): Promise<void> {
     const resume = async (hasTurn: boolean): Promise<void> => {
       if (hasTurn) return this.#queueAndAppend(request, [...passed, queue]) ?? undefined;
@@ -249,11 +254,11 @@ class ProduceCall implements Reply, SettlementWaiter {
     return new Promise((resolve) => queue.wait((hasTurn) => resolve(resume(hasTurn)), deadline));
   }
 
-  #fullQueue({ topicData }: PiecedProduceRequest, passed: readonly WriteQueue[]): WriteQueue | null {
+  #fullQueue({ topicData }: PiecedProduceRequest, passed: readonly ProduceQueue[]): ProduceQueue | null {
     for (const topic of topicData) {
       for (const { index } of topic.partitionData) {
         const partition = this.#partitionOf(topic, index);
-        const queue = partition?.isLed === true ? this.#call.services.writes.of(partition.log.disk) : null;
+        const queue = partition?.isLed === true ? this.#call.services.writes.of(partition.log.backlog) : null;
         if (queue?.mustWait === true && !passed.includes(queue)) return queue;
       }
     }
@@ -313,7 +318,7 @@ class ProduceCall implements Reply, SettlementWaiter {
     data: PiecedPartition,
     verdicts: Verdicts | null,
   ): PartitionAnswer {
-    const answer = emptyAnswer(data.index);
+    const answer = new PartitionAnswer(this, data.index);
     const scanned = this.#scanned?.[this.#batchesTaken];
     this.#batchesTaken++;
     const partition = this.#check(request, topic, data, answer);
@@ -327,19 +332,16 @@ class ProduceCall implements Reply, SettlementWaiter {
       fail(answer, ErrorCode.NOT_ENOUGH_REPLICAS, "fewer replicas are in sync than min.insync.replicas");
       return answer;
     }
-    const queue = this.#call.services.writes.of(partition.log.disk);
-    if (queue.isStalled && partition.isLed) {
+    if (this.#call.services.writes.of(partition.log.backlog).isStalled && partition.isLed) {
       fail(answer, ErrorCode.KAFKA_STORAGE_ERROR, "the partition's disk is stalled");
       return answer;
     }
-    const bytes = totalBytes(data.records!);
     const appended = partition.log.config.schemaValidation === null
       ? partition.appendInOrder(data.records!, verdict.guard, false, scanned)
       : this.#appendValidated(partition, data.records!, verdict);
     if (appended instanceof Promise) {
-      (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, bytes));
+      (this.#prepared ??= []).push(this.#takeLater(answer, partition, appended, totalBytes(data.records!)));
     } else {
-      this.#charge(queue, bytes, appended);
       this.#take(answer, partition, appended);
     }
     return answer;
@@ -351,37 +353,26 @@ class ProduceCall implements Reply, SettlementWaiter {
     return partition.appendChecked(records, guard, check);
   }
 
-  #charge(queue: WriteQueue, bytes: number, appended: AppendResult): void {
-    if (!appended.ok || appended.settled === SETTLED) return;
-    queue.unwrittenBytes += bytes;
-    this.#call.services.settlements.releaseAfter(appended.settled, queue, bytes);
-    this.#writes?.push(appended.settled);
-  }
-
   writeBody(writer: Writer, call: Call): void {
     const nodeEndpoints = this.#hasErrors() ? this.#leaderHint() : NOWHERE_ELSE;
     const value = { responses: this.#responses, throttleTimeMs: call.throttleMs, nodeEndpoints };
     encodeInto(writer, produceResponse, call.version, value);
   }
 
-  onSettled(settled: Promise<void>, error: unknown): void {
+  acked(answer: PartitionAnswer, error: Error | null): void {
     if (this.#isDone) return;
-    if (error !== null) this.#failSettled(settled, error);
+    answer.isPending = false;
+    if (error !== null) this.#failAppend(answer, error);
     if (--this.#pending === 0) this.#finish();
-    else (this.#acknowledged ??= []).push(settled);
   }
 
-  onSweep(now: MonotonicMs): boolean {
-    if (this.#isDone || now < this.#deadline || this.#acks === 0) return this.#isDone;
-    const acknowledged = new Set([null, SETTLED, ...this.#acknowledged ?? []]);
+  onSweep(now: MonotonicMs): void {
+    if (now < this.#deadline) return;
     for (const answer of this.#answers()) {
-      if (answer.isReplicating || !acknowledged.has(answer.settled)) {
-        fail(answer, ErrorCode.REQUEST_TIMED_OUT, "not durable within the request's timeout");
-      }
+      if (answer.isPending) fail(answer, ErrorCode.REQUEST_TIMED_OUT, "not durable within the request's timeout");
     }
     this.#call.isDoneWithBytes = false; // the log is not
     this.#finish();
-    return true;
   }
 
   /** Null: `answer` says what is wrong. */
@@ -428,9 +419,12 @@ class ProduceCall implements Reply, SettlementWaiter {
     if (appended.ok) {
       answer.baseOffset = appended.baseOffset;
       answer.logAppendTimeMs = appended.logAppendTimeMs;
-      if (this.#acks === ALL && partition.leadership !== null) this.#waitForFollowers(answer, partition, appended);
-      else answer.settled = appended.settled;
-      if (this.#acks === 1) partition.awaitedHere(appended);
+      answer.endOffset = appended.endOffset;
+      answer.isPending = true;
+      this.#pending++;
+      if (this.#acks === 0) appended.whenSettled(answer);
+      else partition.whenAcked(appended, this.#acks === ALL ? "isr" : "leader", answer);
+      this.#writes?.push(appended.settled);
       return;
     }
     fail(answer, appended.errorCode, appended.message);
@@ -442,31 +436,18 @@ class ProduceCall implements Reply, SettlementWaiter {
     }
   }
 
-  #waitForFollowers(answer: PartitionAnswer, partition: Partition, appended: Appended): void {
-    answer.isReplicating = this.#waitsForFollowers = true;
-    this.#pending++;
-    partition.whenCommitted(appended, (error) => {
-      if (this.#isDone) return;
-      answer.isReplicating = false;
-      if (error !== null) this.#failAppends([answer], error);
-      if (--this.#pending === 0) this.#finish();
-    });
-  }
-
   async #takeLater(
     answer: PartitionAnswer,
     partition: Partition,
     pending: Promise<AppendResult>,
     bytes: number,
   ): Promise<void> {
-    const queue = this.#call.services.writes.of(partition.log.disk);
-    queue.unwrittenBytes += bytes; // while it is being checked, too
+    const { backlog } = partition.log;
+    backlog.clientBytes += bytes; // while it is being checked, too
     try {
-      const appended = await pending;
-      this.#charge(queue, bytes, appended);
-      this.#take(answer, partition, appended);
+      this.#take(answer, partition, await pending);
     } finally {
-      queue.release(bytes);
+      backlog.release(bytes);
     }
   }
 
@@ -481,18 +462,11 @@ class ProduceCall implements Reply, SettlementWaiter {
   }
 
   #waitForSettlement(): void {
-    const { quotas, settlements } = this.#call.services;
+    const { quotas } = this.#call.services;
     // Its next requests are on their way already: they must not pass while this one is written.
     if (this.#acks === 0 && quotas !== null) this.#call.throttle(quotas.charge(this.#call));
-    for (const { partitionResponses } of this.#responses) {
-      for (const { settled } of partitionResponses) {
-        if (settled === null || settled === SETTLED) continue;
-        this.#pending++;
-        settlements.wait(settled, this);
-      }
-    }
     if (--this.#pending === 0) return this.#finish();
-    if (this.#waitsForFollowers) settlements.replicating.add(this);
+    if (this.#acks !== 0) this.#call.expiry = this;
     if (this.#writes !== null) this.#giveBackAfter(this.#writes);
   }
 
@@ -506,7 +480,6 @@ class ProduceCall implements Reply, SettlementWaiter {
 
   #finish(): void {
     this.#isDone = true;
-    if (this.#waitsForFollowers) this.#call.services.settlements.replicating.delete(this);
     if (this.#hasErrors()) this.#noteRefusals();
     if (this.#acks === 0) this.#endUnanswered();
     this.#call.answer(this.#acks === 0 ? NO_ANSWER : this);
@@ -538,20 +511,11 @@ class ProduceCall implements Reply, SettlementWaiter {
     }
   }
 
-  #failSettled(settled: Promise<void>, error: unknown): void {
-    this.#bySettled ??= Map.groupBy(this.#answers(), (answer) => answer.settled);
-    this.#failAppends(this.#bySettled.get(settled) ?? [], error);
-  }
-
-  #failAppends(answers: readonly PartitionAnswer[], error: unknown): void {
+  #failAppend(answer: PartitionAnswer, error: Error): void {
     this.#call.isDoneWithBytes = false; // a leader that was replaced may not have written them yet
-    const isKnown = error instanceof KafkaError;
-    const { logger } = this.#call.services;
-    if (!isKnown) logger.error(`an append failed: ${describeError(error)}`);
-    for (const answer of answers) {
-      const errorCode = isKnown ? error.errorCode : ErrorCode.UNKNOWN_SERVER_ERROR;
-      fail(answer, errorCode, isKnown ? error.message : null);
-    }
+    if (error instanceof KafkaError) return void fail(answer, error.errorCode, error.message);
+    this.#call.services.logger.error(`an append failed: ${describeError(error)}`);
+    fail(answer, ErrorCode.UNKNOWN_SERVER_ERROR, null);
   }
 
   #hasErrors(): boolean {
@@ -596,23 +560,10 @@ function isTransactional({ partitionData }: PiecedTopic): boolean {
   });
 }
 
-function emptyAnswer(index: number): PartitionAnswer {
-  return {
-    index,
-    errorCode: ErrorCode.NONE,
-    baseOffset: -1,
-    logAppendTimeMs: -1,
-    logStartOffset: -1,
-    settled: null,
-    isReplicating: false,
-  };
-}
-
 function fail(answer: PartitionAnswer, errorCode: ErrorCode, message: string | null): null {
   answer.errorCode = errorCode;
   answer.baseOffset = -1;
   answer.logAppendTimeMs = -1;
-  answer.settled = null;
   if (message !== null) answer.errorMessage = message;
   return null;
 }

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Uuid } from "../../../../engine/core/base/uuid.ts";
 import { Log } from "../../../../engine/storage/log/log.ts";
+import { DATA_LOG } from "../../../../engine/storage/log/log_policy.ts";
 import { createLogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import type { LogEnvironment } from "../../../../engine/storage/segment/log_environment.ts";
 import { Codec } from "../../../../engine/core/model/compression.ts";
@@ -63,6 +64,7 @@ function openPartition(
   const recoveryPoints = checkpointOf(golden.dir, "recovery-point-offset-checkpoint");
   const logStarts = checkpointOf(golden.dir, "log-start-offset-checkpoint");
   return Log.open({
+    policy: DATA_LOG,
     environment,
     dir: join(golden.dir, name),
     topic: name.slice(0, dash),
@@ -187,6 +189,7 @@ describe("the same batches give the same bytes", () => {
       `{"topicId":"${/topic_id: (.*)/.exec(readFileSync(join(source, "partition.metadata"), "utf8"))![1]}"}`,
     ) as { topicId: Uuid };
     const log = Log.open({
+      policy: DATA_LOG,
       environment,
       dir: join(folder, partition),
       topic: reader.topic,

@@ -6,7 +6,9 @@ import { describe, expect, test } from "bun:test";
 import { SimulatedDisk } from "../../../support/simulated/disk_simulated.ts";
 import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
-import { GroupCommit, WriteGroup } from "../../../../engine/storage/log/group_commit.ts";
+import { GroupCommit } from "../../../../engine/storage/log/write/group_commit.ts";
+import { WriteQueue } from "../../../../engine/storage/log/write/write_queue.ts";
+import { Backlog } from "../../../../engine/storage/segment/backlog.ts";
 import { Journal } from "../../../../engine/storage/journal/journal.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
 import { synced } from "../../../../engine/storage/segment/syncer.ts";
@@ -118,14 +120,13 @@ describe("a file of the journal is not made void", () => {
       stop: () => {},
     };
     const zero = 0 as Offset;
-    const options = { syncer, topicId: TOPIC_ID, endOffset: zero, syncedOffset: zero, onSynced: () => {} };
-    const commit = new GroupCommit(options);
+    const queue = new WriteQueue(new Backlog(), zero, zero);
+    const options = { syncer, topicId: TOPIC_ID, queue, recoveryPoint: zero, usesJournal: true };
+    const commit = new GroupCommit({ ...options, onSynced() {}, onFailed() {} });
     const file = formattedDisk().file(`${DATA}/t-0/${FIRST_LOG}`);
     const write = (end: number) => {
-      const group = new WriteGroup();
       commit.wrote(file, end as Offset, end - 1, end);
-      commit.wait(group);
-      return group.promise;
+      return commit.flush();
     };
     await write(1);
     expect(await outcomeOf(write(2))).toBeInstanceOf(DiskFault);

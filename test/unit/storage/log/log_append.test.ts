@@ -1,6 +1,6 @@
 /** Appending through the tick, settling in both modes, and reading back. */
 import { describe, expect, test } from "bun:test";
-import { SETTLED } from "../../../../engine/storage/log/append_result.ts";
+import { SETTLED } from "../../../../engine/storage/log/write/offset_waiters.ts";
 import {
   appended,
   batchOfSize,

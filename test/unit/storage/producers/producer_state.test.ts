@@ -1,6 +1,7 @@
 /** Idempotent producers and transactions: Kafka's rules, as a table of stories. */
 import { describe, expect, test } from "bun:test";
 import { decrementSequence, incrementSequence } from "../../../../engine/storage/producers/producer_entry.ts";
+import type { ProducerUndo } from "../../../../engine/storage/producers/producer_entry.ts";
 import { ProducerState } from "../../../../engine/storage/producers/producer_state.ts";
 import type { ProducerBatch } from "../../../../engine/storage/producers/producer_state.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
@@ -41,13 +42,14 @@ interface MarkOptions {
 class Story {
   readonly state = new ProducerState(DAY);
   end = 0;
+  undo: ProducerUndo | null = null;
 
   send(sent: Sent, timestamp = 1000, guard: VerificationGuard | null = null): unknown {
     const batch = batchOf(sent);
     const verdict = this.state.checkClient(batch, guard);
     if (verdict?.kind === "duplicate") return [verdict.baseOffset, verdict.lastOffset];
     if (verdict?.kind === "refused") return verdict.errorCode;
-    this.state.apply(batch, this.end as Offset, at(timestamp), null);
+    this.state.apply(batch, this.end as Offset, at(timestamp), null, this.undo);
     this.end += batch.lastOffsetDelta + 1;
     return "appended";
   }
@@ -60,7 +62,7 @@ class Story {
     };
     const verdict = this.state.checkMarker(batch, marker, options.version ?? 0);
     if (verdict !== null) return verdict.errorCode;
-    return this.state.apply(batch, this.end++ as Offset, at(1000), marker);
+    return this.state.apply(batch, this.end++ as Offset, at(1000), marker, this.undo);
   }
 }
 
@@ -291,17 +293,17 @@ describe("verification", () => {
 });
 
 describe("life", () => {
-  test("rollback comes back to the last settle: batches, windows, transactions, markers", () => {
+  test("rollback comes back to before a write: batches, windows, transactions, markers", () => {
     const story = new Story();
     const { state } = story;
     story.send({ id: 1, sequence: 0, transactional: true });
     story.send({ id: 2, sequence: 0 });
-    state.settle();
+    story.undo = { producers: null };
     const before = { producers: state.activeProducers(), end: state.endOffset };
     for (let index = 1; index < 7; index++) story.send({ id: 2, sequence: index });
     story.send({ id: 3, sequence: 0, transactional: true });
     story.mark(1, true);
-    state.rollback();
+    state.rollback([story.undo], before.end);
     story.end = 2;
     expect({ producers: state.activeProducers(), end: state.endOffset }).toEqual(before);
     expect(state.firstUnstableOffset).toBe(0 as never);
@@ -315,7 +317,6 @@ describe("life", () => {
     story.send({ id: 1, sequence: 0 }, 1000);
     story.send({ id: 2, sequence: 0, transactional: true }, 1000);
     story.send({ id: 3, sequence: 0 }, 2000);
-    story.state.settle();
     expect(story.state.expire(at(1000 + DAY - 1))).toBe(0);
     expect(story.state.expire(at(1000 + DAY))).toBe(1);
     expect(story.state.activeProducers().map((each) => each.producerId)).toEqual([2, 3]);

@@ -1,5 +1,5 @@
 import type { MonotonicMs } from "../../core/model/offsets.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { Backlog } from "../../storage/segment/backlog.ts";
 
 /** Enough to keep a fast disk busy. More only makes each fsync longer. */
 const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024;
@@ -7,20 +7,28 @@ const UNWRITTEN_BYTES_MAX = 64 * 1024 * 1024;
 /** `hasTurn` false: the request's deadline has passed. Must not throw. */
 type Resume = (hasTurn: boolean) => void;
 
-/** WriteQueue: bounds the unwritten bytes that producers have in one data directory. Requests take turns. */
-export class WriteQueue {
-  unwrittenBytes = 0;
-  /** The queue has been full without progress for too long. Appends are rejected instead of queued. */
-  isStalled = false;
+/** Holds produce requests back while their data directory has too many bytes that are not settled. They take turns. */
+export class ProduceQueue {
+  readonly backlog: Backlog;
   readonly #limitBytes: number;
   /** Waiting requests and their deadlines, in FIFO order. */
   readonly #waiting = new Map<Resume, number>();
-  /** When a sweep first saw it full, with no write since. */
-  #fullSinceMs: number | null = null;
-  #isServing = false;
+  /** When a sweep first saw it full, and the backlog's `releaseCount` then. */
+  #full: { readonly sinceMs: number; readonly releaseCount: number; isStalled: boolean } | null = null;
+  #awaitsRelease = false;
 
-  constructor(limitBytes: number) {
+  constructor(backlog: Backlog, limitBytes: number) {
+    this.backlog = backlog;
     this.#limitBytes = limitBytes;
+  }
+
+  get unwrittenBytes(): number {
+    return this.backlog.clientBytes;
+  }
+
+  /** It has been full without progress for too long. Appends are rejected instead of queued. */
+  get isStalled(): boolean {
+    return this.#full?.isStalled === true && this.#full.releaseCount === this.backlog.releaseCount;
   }
 
   get mustWait(): boolean {
@@ -33,14 +41,7 @@ export class WriteQueue {
 
   wait(resume: Resume, deadlineMs: number): void {
     this.#waiting.set(resume, deadlineMs);
-  }
-
-  /** Releases bytes that have been written or never will be. */
-  release(bytes: number): void {
-    this.unwrittenBytes -= bytes;
-    this.#fullSinceMs = null;
-    this.isStalled = false;
-    if (this.#waiting.size > 0) this.#serve();
+    this.#serveAfterRelease();
   }
 
   sweep(nowMs: MonotonicMs, stallMs: number): void {
@@ -49,8 +50,11 @@ export class WriteQueue {
       this.#waiting.delete(resume);
       resume(false);
     }
-    if (!this.#isBlocked || nowMs - (this.#fullSinceMs ??= nowMs) < stallMs) return;
-    this.isStalled = true;
+    if (!this.#isBlocked) return;
+    const { releaseCount } = this.backlog;
+    if (this.#full?.releaseCount !== releaseCount) this.#full = { sinceMs: nowMs, releaseCount, isStalled: false };
+    if (nowMs - this.#full.sinceMs < stallMs) return;
+    this.#full.isStalled = true;
     this.#serve();
   }
 
@@ -63,21 +67,26 @@ export class WriteQueue {
   }
 
   #serve(): void {
-    if (this.#isServing) return;
-    this.#isServing = true;
     for (const resume of this.#waiting.keys()) {
-      if (this.#isBlocked) break;
+      if (this.#isBlocked) return this.#serveAfterRelease();
       this.#waiting.delete(resume);
       resume(true);
     }
-    this.#isServing = false;
+  }
+
+  #serveAfterRelease(): void {
+    if (this.#awaitsRelease) return;
+    this.#awaitsRelease = true;
+    void this.backlog.nextRelease().then(() => {
+      this.#awaitsRelease = false;
+      this.#serve();
+    });
   }
 }
 
 /** The queues of a broker's data directories. They share a quarter of the request memory. */
-export class WriteQueues {
-  readonly all: WriteQueue[] = [];
-  readonly #disks: Disk[] = [];
+export class ProduceQueues {
+  readonly all: ProduceQueue[] = [];
   readonly #limitBytes: number;
 
   constructor(requestBytes: number, directoryCount: number) {
@@ -89,11 +98,9 @@ export class WriteQueues {
     return false;
   }
 
-  of(disk: Disk): WriteQueue {
-    const at = this.#disks.indexOf(disk);
-    if (at >= 0) return this.all[at]!;
-    this.#disks.push(disk);
-    this.all.push(new WriteQueue(this.#limitBytes));
+  of(backlog: Backlog): ProduceQueue {
+    for (const queue of this.all) if (queue.backlog === backlog) return queue;
+    this.all.push(new ProduceQueue(backlog, this.#limitBytes));
     return this.all.at(-1)!;
   }
 }

@@ -1,88 +1,53 @@
-import { assert } from "../../core/base/assert.ts";
-import type { Uuid } from "../../core/base/uuid.ts";
-import { ignore } from "../../io/async/wait.ts";
-import type { DiskFile } from "../../io/disk.ts";
-import type { Offset } from "../../core/model/offsets.ts";
-import { synced } from "../segment/syncer.ts";
+import { assert } from "../../../core/base/assert.ts";
+import type { Uuid } from "../../../core/base/uuid.ts";
+import { ignore } from "../../../io/async/wait.ts";
+import type { DiskFile } from "../../../io/disk.ts";
+import type { Offset } from "../../../core/model/offsets.ts";
+import { synced } from "../../segment/syncer.ts";
 import type {
-  AppendedBytes, JournalNote, JournaledLog, Reached, SyncWaiter, Syncer,
-} from "../segment/syncer.ts";
-
-/**
- * The appends of one write: they are settled together, because they reach file and device together.
- * `promise` is what `Appended.settled` hands out.
- */
-export class WriteGroup {
-  /** The appends of the next write of the same tick: settled after these, and like them. */
-  next: WriteGroup | null = null;
-  /** One past the last offset of the group; known once it is written. */
-  endOffset: Offset = 0 as Offset;
-  /** Null until somebody asks: a follower that streams watches the stable offset instead. */
-  #awaited: PromiseWithResolvers<void> | null = null;
-  #isSettled = false;
-
-  get promise(): Promise<void> {
-    assert(this.#awaited !== null || !this.#isSettled, "a write is awaited after it has settled");
-    return (this.#awaited ??= Promise.withResolvers()).promise;
-  }
-
-  resolve(): void {
-    this.#resolveOwn();
-    for (let group = this.next; group !== null; group = group.next) group.#resolveOwn();
-  }
-
-  reject(error: Error): void {
-    this.#rejectOwn(error);
-    for (let group = this.next; group !== null; group = group.next) group.#rejectOwn(error);
-  }
-
-  #resolveOwn(): void {
-    this.#isSettled = true;
-    this.#awaited?.resolve();
-  }
-
-  #rejectOwn(error: Error): void {
-    // A producer that asked for no answer leaves nobody to hear of it.
-    this.promise.catch(ignore);
-    this.#awaited!.reject(error);
-  }
-}
+  AppendedBytes,
+  JournalNote,
+  JournaledLog,
+  Reached,
+  SyncJob,
+  SyncWaiter,
+  Syncer,
+} from "../../segment/syncer.ts";
+import type { WriteQueue } from "./write_queue.ts";
 
 export interface GroupCommitOptions {
   readonly syncer: Syncer;
   readonly topicId: Uuid;
-  readonly endOffset: Offset;
-  readonly syncedOffset: Offset;
-  /** Absent: `syncedOffset`. */
-  readonly recoveryPoint?: Offset;
-  /** syncedOffset moved; called before the groups are resolved. */
+  readonly queue: WriteQueue;
+  readonly recoveryPoint: Offset;
+  readonly usesJournal: boolean;
+  /** The queue's durable offset has moved. */
   readonly onSynced: () => void;
+  readonly onFailed: (error: Error) => void;
 }
 
 /** The sync that runs. */
-interface SyncInFlight {
-  groups: WriteGroup[];
+interface SyncInFlight extends SyncJob {
   readonly endOffset: Offset;
   readonly files: Set<DiskFile>;
-  readonly directories: readonly string[];
   /** More than appended bytes was new, so that no journal could do. */
   readonly reachesFiles: boolean;
+  /** Null unless a `flush` waits for it. */
+  flushed: PromiseWithResolvers<void> | null;
 }
 
 /**
- * GroupCommit: what of one log is on the device, and who waits for it.
+ * GroupCommit: what of one log is on the device, and the fsync that brings the rest there.
  *
  *   offset   0 ------ syncedOffset ------ #inFlight.endOffset ------ writtenOffset
- *              durable  |  in the sync that runs  |  #waiting: for the next one  |
+ *              durable  |  in the sync that runs  |  for the next one  |
  *
  * Invariants:
  *  C1  at most one sync is in flight
- *  C2  a group joins the next sync to start, never the one in flight: that may have begun before the
- *      group's bytes were written
+ *  C2  what is written or touched needs the next sync to start, never the one in flight
  *  C3  a sync covers every file and directory touched since the last one started, so that across a roll
  *      the sealed file, the new file and the directory are down before anything is acknowledged
- *  C4  after a failed sync nothing is ever durable any more: every group of now and later is rejected
- *      with the first failure, and nothing is synced again
+ *  C4  after a failed sync nothing is ever durable any more, and nothing is synced again
  *  C5  syncedOffset only grows, and only to offsets that were written before their sync started
  *  C6  #files, the tail's and those in flight are all files that may lag behind what the journal has
  *
@@ -91,10 +56,8 @@ interface SyncInFlight {
 export class GroupCommit implements JournaledLog, SyncWaiter {
   readonly topicId: Uuid;
   journalNote: JournalNote | null = null;
-  readonly #syncer: Syncer;
-  readonly #onSynced: () => void;
-  #writtenOffset: Offset;
-  #syncedOffset: Offset;
+  readonly #options: GroupCommitOptions;
+  readonly #queue: WriteQueue;
   #files = new Set<DiskFile>();
   /** Empty: takes turns with `#files`. */
   #spareFiles = new Set<DiskFile>();
@@ -102,35 +65,29 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   /** Something of #files or #directories is new that no journal can hold. */
   #mustReachFiles = false;
   /** What was appended since the last sync started, when it is one run of one file. */
-  #tail: AppendedBytes | null = null;
-  #waiting: WriteGroup[] = [];
+  #tail: { -readonly [Key in keyof AppendedBytes]: AppendedBytes[Key] } | null = null;
+  /** Another sync is to follow the one in flight. */
+  #isRequested = false;
+  #nextFlushed: PromiseWithResolvers<void> | null = null;
   #inFlight: SyncInFlight | null = null;
   #recoveryPoint: Offset;
   #isJournaled = false;
   #failure: Error | null = null;
 
   constructor(options: GroupCommitOptions) {
-    const { endOffset, syncedOffset } = options;
-    assert(syncedOffset <= endOffset, "synced beyond the end", syncedOffset, endOffset);
     this.topicId = options.topicId;
-    this.#syncer = options.syncer;
-    this.#onSynced = options.onSynced;
-    this.#writtenOffset = endOffset;
-    this.#syncedOffset = syncedOffset;
-    this.#recoveryPoint = options.recoveryPoint ?? syncedOffset;
-  }
-
-  get writtenOffset(): Offset {
-    return this.#writtenOffset;
+    this.#options = options;
+    this.#queue = options.queue;
+    this.#recoveryPoint = options.recoveryPoint;
   }
 
   get syncedOffset(): Offset {
-    return this.#syncedOffset;
+    return this.#queue.durableOffset;
   }
 
   /** Below it the files themselves are durable, indexes and snapshots of sealed segments included. */
   get recoveryPoint(): Offset {
-    return Math.min(this.#recoveryPoint, this.#syncedOffset) as Offset;
+    return Math.min(this.#recoveryPoint, this.syncedOffset) as Offset;
   }
 
   /** The last sync went to the journal: so will the next, most likely. */
@@ -158,7 +115,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** A sync is in flight, and records below `offset` are not on the device yet. */
   isSyncingBelow(offset: Offset): boolean {
-    return this.#inFlight !== null && this.#syncedOffset < offset;
+    return this.#inFlight !== null && this.syncedOffset < offset;
   }
 
   /** A file or a name that the next sync must cover. */
@@ -188,59 +145,35 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** Bytes [from, to) were written to `file`, which now ends before `endOffset`. Nobody waits yet. */
   wrote(file: DiskFile, endOffset: Offset, from: number, to: number): void {
-    assert(endOffset >= this.#writtenOffset, "written offset goes back", endOffset);
-    this.#writtenOffset = endOffset;
     const tail = this.#tail;
     if (tail === null) {
       this.#tail = { log: this, file, from, to, endOffset };
     } else if (tail.file === file && tail.to === from) {
-      this.#tail = { log: this, file, from: tail.from, to, endOffset };
+      tail.to = to;
+      tail.endOffset = endOffset;
     } else {
       this.touchFile(file);
     }
   }
 
-  /** Like `wrote`, for bytes that a JointCommit made durable before they were written. */
-  wroteDurable(endOffset: Offset): void {
-    assert(this.#syncedOffset === this.#writtenOffset, "durable records follow others that are not", endOffset);
-    this.#writtenOffset = this.#syncedOffset = endOffset;
-  }
-
-  /** `group` wants to be durable: with the next sync, which starts now unless one is in flight. */
-  wait(group: WriteGroup): void {
-    if (this.#failure !== null) {
-      group.reject(this.#failure);
-      return;
-    }
-    this.#waiting.push(group);
+  /** Makes what is written by now durable: with the next sync, which starts now unless one is in flight. */
+  request(): void {
+    if (this.#failure !== null) return;
     if (this.#inFlight === null) this.#start();
-  }
-
-  /** The written group, if any, whose promise covers the batch that ends before `endOffset`. */
-  groupCovering(endOffset: Offset): WriteGroup | null {
-    for (const group of this.#inFlight?.groups ?? []) {
-      if (group.endOffset >= endOffset) return group;
-    }
-    for (const group of this.#waiting) {
-      if (group.endOffset >= endOffset) return group;
-    }
-    return null;
+    else this.#isRequested ||= this.isDirty || this.#inFlight.endOffset < this.#queue.writtenOffset;
   }
 
   /** Resolves when everything written and touched by now is durable. */
   flush(): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
-    const group = new WriteGroup();
     if (!this.isDirty) {
       // Nothing new: what was touched last is durable, or in the sync that runs.
       if (this.#inFlight === null) return Promise.resolve();
-      group.endOffset = this.#inFlight.endOffset;
-      this.#inFlight.groups.push(group);
-      return group.promise;
+      return (this.#inFlight.flushed ??= Promise.withResolvers()).promise;
     }
-    group.endOffset = this.#writtenOffset;
-    this.wait(group);
-    return group.promise;
+    const { promise } = (this.#nextFlushed ??= Promise.withResolvers());
+    this.request();
+    return promise;
   }
 
   /**
@@ -248,14 +181,14 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
    * segment that was deleted with its end in the journal only must not come back without it.
    */
   async settle(): Promise<void> {
-    const endOffset = this.#writtenOffset;
+    const endOffset = this.#queue.writtenOffset;
     const isWhole = !this.#mustReachFiles && this.#inFlight?.reachesFiles !== true;
     this.#addTailFile();
     const files = this.#files.union(this.#inFlight?.files ?? NO_FILES);
     if (files.size === 0) return;
     if (this.#failure !== null) throw this.#failure; // closed before its files had all
     const directories = [...new Set([...this.#directories, ...(this.#inFlight?.directories ?? [])])];
-    await synced(this.#syncer, { files, directories, tail: null });
+    await synced(this.#options.syncer, { files, directories, tail: null });
     if (isWhole && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
   }
 
@@ -271,16 +204,17 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   /** The log files were made durable by other means, before anybody was served; no index was. */
   assumeSynced(): void {
     assert(this.#inFlight === null, "a sync is in flight");
-    this.#syncedOffset = this.#writtenOffset;
+    this.#queue.synced(this.#queue.writtenOffset);
   }
 
   /** Rejects whoever waits. The log goes away or its disk has latched. */
   fail(error: Error): void {
     this.#failure ??= error;
-    const groups = [...(this.#inFlight?.groups ?? []), ...this.#waiting];
-    if (this.#inFlight !== null) this.#inFlight.groups = [];
-    this.#waiting = [];
-    for (const group of groups) group.reject(this.#failure);
+    this.#options.onFailed(this.#failure);
+    for (const flushed of [this.#inFlight?.flushed, this.#nextFlushed]) {
+      flushed?.promise.catch(ignore);
+      flushed?.reject(this.#failure);
+    }
   }
 
   /** Not with each write: so a journaled log changes no set from one sync to the next. */
@@ -294,20 +228,21 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     const files = this.#files;
     const directories = this.#directories.size === 0 ? NO_DIRECTORIES : Array.from(this.#directories);
     const reachesFiles = this.#mustReachFiles;
-    const tail = reachesFiles ? null : this.#tail;
-    const endOffset = this.#writtenOffset;
-    this.#inFlight = { groups: this.#waiting, endOffset, files, directories, reachesFiles };
-    this.#waiting = [];
+    const tail = reachesFiles || !this.#options.usesJournal ? null : this.#tail;
+    const endOffset = this.#queue.writtenOffset;
+    this.#inFlight = { files, directories, tail, endOffset, reachesFiles, flushed: this.#nextFlushed };
+    this.#nextFlushed = null;
+    this.#isRequested = false;
     this.#files = this.#spareFiles;
     if (directories.length > 0) this.#directories.clear();
     this.#mustReachFiles = false;
     this.#tail = null;
-    this.#syncer.sync({ files, directories, tail }, this);
+    this.#options.syncer.sync(this.#inFlight, this);
   }
 
   /** For the syncer. */
   synced(reached: Reached): void {
-    const { endOffset, files, groups } = this.#inFlight!;
+    const { endOffset, files, flushed } = this.#inFlight!;
     this.#inFlight = null;
     this.#isJournaled = reached === "journal";
     if (this.#isJournaled && this.#files.size === 0) {
@@ -319,13 +254,13 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
       this.#spareFiles = files;
     }
     if (this.#failure !== null) return; // rejected already
-    const moved = endOffset > this.#syncedOffset;
-    if (moved) this.#syncedOffset = endOffset;
+    const moved = endOffset > this.syncedOffset;
+    this.#queue.synced(endOffset);
     if (!this.#isJournaled && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
     // The next sync first: the device need not wait for what the answers cost.
-    if (this.#waiting.length > 0) this.#start();
-    if (moved) this.#onSynced();
-    for (const group of groups) group.resolve();
+    if (this.#isRequested) this.#start();
+    if (moved) this.#options.onSynced();
+    flushed?.resolve();
   }
 
   /** For the syncer. */

@@ -1,11 +1,11 @@
-import { assert } from "../../core/base/assert.ts";
-import { ignore } from "../../io/async/wait.ts";
-import type { JointEntry, JointSyncer } from "../segment/syncer.ts";
+import { assert } from "../../../core/base/assert.ts";
+import { ignore } from "../../../io/async/wait.ts";
+import type { JointEntry, JointSyncer } from "../../segment/syncer.ts";
 
 /** A log that stages its appends for a joint commit. */
 export interface JointMember {
   /** Queues them as one write, which calls `arrive` when its turn comes. */
-  sealJoint(): void;
+  sealed(joint: JointCommit): void;
 }
 
 /** What a log's journal entry takes in addition to its batches, at most. */
@@ -13,7 +13,8 @@ export const MEMBER_BYTES = 512;
 
 /**
  * Makes the appends of several logs durable with one fsync, all of them or none. They stay in memory until one journal
- * block has them all, so a crash leaves either nothing or a block that the replay completes.
+ * block has them all, so a crash leaves either nothing or a block that the replay completes. It is a barrier in each
+ * member's queue: the member's write stays in the stage "writing" until all have arrived and the block is durable.
  *
  *   open -- seal --> sealed -- every member has arrived --> submitted: block, fsync, segment writes --> done
  *     `----------------`-- abort: every member undoes its part, and whatever it has appended since
@@ -67,20 +68,22 @@ export class JointCommit {
   add(member: JointMember): void {
     assert(this.isAppending, "a log joins outside an atomic write");
     this.#members.push(member);
-    this.count(MEMBER_BYTES);
+    this.#bytes += MEMBER_BYTES;
   }
 
-  count(bytes: number): void {
-    this.#bytes += bytes;
+  /** A member is about to stage a batch. One that belongs to no atomic write and does not fit seals the commit. */
+  admit(bytes: number): void {
+    if (this.isAppending || this.accepts(bytes)) this.#bytes += bytes;
+    else this.seal();
   }
 
   seal(): void {
     if (this.#state === "open" || this.isAppending) this.#close("sealed");
   }
 
-  /** Resolves when the entry is durable and in its segment. Null stands for a member that has aborted. */
-  arrive(entry: JointEntry | null): Promise<void> {
-    if (this.#state === "sealed" && this.#entries.push(entry!) === this.#members.length) {
+  /** Resolves when the entry is durable and in its segment. */
+  arrive(entry: JointEntry): Promise<void> {
+    if (this.#state === "sealed" && this.#entries.push(entry) === this.#members.length) {
       this.#state = "submitted";
       this.#syncer.commitJointly(this.#entries).then(
         () => {
@@ -104,7 +107,7 @@ export class JointCommit {
     assert(!this.isAppending, "a joint commit is sealed in the middle of an atomic write"); // J3
     const wasOpen = this.#state === "open";
     this.#state = state;
-    if (wasOpen) for (const member of this.#members) member.sealJoint();
+    if (wasOpen) for (const member of this.#members) member.sealed(this);
   }
 
   #fail(error: unknown): void {

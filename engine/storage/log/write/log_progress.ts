@@ -1,0 +1,58 @@
+import type { Offset } from "../../../core/model/offsets.ts";
+import type { ProducerState } from "../../producers/producer_state.ts";
+import type { KnownPosition } from "../read_planner.ts";
+
+const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 };
+
+/** Tells a log's partition how far it can be read, and follows the high watermark that results. */
+export class LogProgress {
+  /** Called when the stable offset or the log start has moved, and once at the end. */
+  listener: (() => void) | null = null;
+  /** Other replicas decide what is committed. Followers read what is written, so the listener hears of each write. */
+  sharesCommits = false;
+  /** Where the high watermark lies in its segment, when that is known. */
+  committedPosition: KnownPosition = NOWHERE;
+  readonly #producers: ProducerState;
+  /** The ends of recent writes, oldest first. The high watermark will be one of them. */
+  readonly #ends: KnownPosition[] = [];
+  #stableOffset: Offset;
+
+  constructor(producers: ProducerState, stableOffset: Offset) {
+    this.#producers = producers;
+    this.#stableOffset = stableOffset;
+    this.commitTo(stableOffset);
+  }
+
+  /** `end` is null for a write that is stable at once. */
+  wrote(end: KnownPosition | null, stableOffset: Offset): void {
+    if (end !== null) this.#ends.push(end);
+    if (stableOffset > this.#stableOffset) this.stableAt(stableOffset);
+    else if (this.sharesCommits) this.listener?.();
+  }
+
+  stableAt(stableOffset: Offset): void {
+    if (stableOffset <= this.#stableOffset) return;
+    this.#stableOffset = stableOffset;
+    if (!this.sharesCommits) this.commitTo(stableOffset);
+    this.listener?.();
+  }
+
+  /** This replica is the only one again. */
+  commitAlone(): void {
+    this.sharesCommits = false;
+    this.commitTo(this.#stableOffset);
+  }
+
+  /** Readers see all below it, so the transactions that end there have ended for them. */
+  commitTo(highWatermark: Offset): void {
+    const ends = this.#ends;
+    while (ends.length > 0 && ends[0]!.offset <= highWatermark) this.committedPosition = ends.shift()!;
+    this.#producers.onHighWatermark(highWatermark);
+  }
+
+  close(): void {
+    const { listener } = this;
+    this.listener = null;
+    listener?.();
+  }
+}
