@@ -5,7 +5,6 @@ import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
 import type { Cancel } from "./clock.ts";
 import type { PendingSyncs } from "./pending_syncs.ts";
-import type { FileTail } from "./file_tail.ts";
 
 /**
  * Disk: every access to files goes through here. One Disk serves one data directory.
@@ -177,21 +176,10 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/**
- * DiskFile: one file, by inode where that can be told: a handle outlives `renameTo` and, while its
- * descriptor is borrowed or a promise of its own is pending, `remove`.
- *
- * Owner: whoever asked for it; two handles on one path know nothing of each other. A handle holds no
- * descriptor but borrows one from a bounded pool for each call.
- */
-export interface DiskFile {
+/** What a reader needs of a file. */
+export interface FileReader {
   readonly path: string;
   readonly isClosed: boolean;
-  /** Only `read`, `readCached` and `isResident` know of it. Before anything else, write it out. */
-  tail: FileTail | null;
-  /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
-  create(ifThere?: "refuse" | "keep"): void;
-  createSoon(ifThere?: "refuse" | "keep"): Soon<void>;
   size(): number;
   /** Bytes read; fewer than `length` only at the end of the file. */
   read(target: Uint8Array, targetAt: number, length: number, position: number): number;
@@ -200,6 +188,26 @@ export interface DiskFile {
    * when it has nothing there. It may wait where that cannot be told.
    */
   readCached(target: Uint8Array, targetAt: number, length: number, position: number): number;
+  /** Whether reading the range would not wait for the disk. True where that cannot be told. */
+  isResident(position: number, length: number): boolean;
+  /** Reads the range into the page cache, off the loop. */
+  warm(position: number, length: number): Promise<void>;
+  /** The descriptor, pinned until `giveBack`: for sendfile. Pairs may nest. */
+  borrow(): number;
+  giveBack(): void;
+}
+
+/**
+ * DiskFile: one file, by inode where that can be told: a handle outlives `renameTo` and, while its
+ * descriptor is borrowed or a promise of its own is pending, `remove`.
+ *
+ * Owner: whoever asked for it; two handles on one path know nothing of each other. A handle holds no
+ * descriptor but borrows one from a bounded pool for each call.
+ */
+export interface DiskFile extends FileReader {
+  /** Makes the empty file. "refuse": EEXIST when it is there; "keep": then nothing is done. */
+  create(ifThere?: "refuse" | "keep"): void;
+  createSoon(ifThere?: "refuse" | "keep"): Soon<void>;
   /**
    * Writes all pieces in order, or throws a WriteFault that says how many bytes made it: the rest of a
    * short write is tried once. The writer truncates back before it writes again. An array may be
@@ -236,15 +244,8 @@ export interface DiskFile {
    * must stay as they are until the promise is settled. One at a time, and no other write meanwhile.
    */
   writeDurably(write: DirectWrite): Promise<void>;
-  /** Whether reading the range would not wait for the disk. True where that cannot be told. */
-  isResident(position: number, length: number): boolean;
   /** Drops the clean pages that lie wholly in [start, end) from the page cache, where the system allows it. */
   evict(start: number, end: number): void;
-  /** Reads the range into the page cache, off the loop. */
-  warm(position: number, length: number): Promise<void>;
-  /** The descriptor, pinned until `giveBack`: for sendfile. Pairs may nest. */
-  borrow(): number;
-  giveBack(): void;
   /** The first `length` > 0 bytes as memory. Unmap before truncating, renaming or removing the file. */
   map(length: number): MappedFile;
   /** Renames on disk; the handle follows. */

@@ -1,5 +1,5 @@
 import type { TlsMaterial } from "../../native/tls.ts";
-import type { DiskFile } from "./disk.ts";
+import type { FileReader } from "./disk.ts";
 import type { Logger } from "./logger.ts";
 
 /**
@@ -185,7 +185,7 @@ export interface Socket extends SocketAddresses {
   sendFile(
     head: Uint8Array,
     headBytes: number,
-    file: DiskFile,
+    file: FileReader,
     position: number,
     length: number,
   ): number;

@@ -1,7 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 import type { BigIntStats } from "node:fs";
 import { FaultLatch, codeOf } from "./disk_fault.ts";
-import type { FileTail } from "./file_tail.ts";
 
 export interface FileFacts {
   /** Stable across renames and hard links, but different for a file that replaces this one. */
@@ -28,7 +27,8 @@ export class PinnedFile {
   /** Captured when the file was opened. */
   readonly facts: FileFacts;
   /** Overlays the file's contents in its range. Its bytes must be contiguous. */
-  tail: FileTail | null = null;
+  /** Bytes that the file lacks, and that reads find all the same. */
+  overlay: { readonly from: number; readonly bytes: Uint8Array } | null = null;
   readonly #descriptor: number;
 
   private constructor(path: string, descriptor: number) {
@@ -58,10 +58,11 @@ export class PinnedFile {
       if (count === 0) break;
       at += count;
     }
-    const { tail } = this;
-    if (tail !== null && position < tail.to && position + at > tail.from) {
-      const from = Math.max(position, tail.from);
-      bytes.set(tail.viewAt(from, Math.min(position + at, tail.to) - from), from - position);
+    const { overlay } = this;
+    if (overlay !== null && position + at > overlay.from) {
+      const from = Math.max(position, overlay.from);
+      const part = overlay.bytes.subarray(from - overlay.from, position + at - overlay.from);
+      bytes.set(part, from - position);
     }
     return bytes.subarray(0, at);
   }

@@ -1,7 +1,7 @@
 /** Connections over the runtime's own sockets, plain or encrypted, where the reactor cannot serve. */
 import { assert } from "../core/base/assert.ts";
 import { subjectOf } from "../core/model/distinguished_name.ts";
-import type { DiskFile } from "./disk.ts";
+import type { FileReader } from "./disk.ts";
 import { HANDSHAKE_MS_MAX, LEAVING_BYTES_MAX, LEAVING_MS_MAX } from "./leaving.ts";
 import type { LeavingCount } from "./leaving.ts";
 import { NOT_TRUSTED, SLOW_HANDSHAKE, SOCKET_CLOSED, logReset, whyNoHandshake } from "./net.ts";
@@ -127,7 +127,7 @@ export class PortableSocket implements Socket {
     return SOCKET_CLOSED;
   }
 
-  sendFile(head: Uint8Array, headBytes: number, file: DiskFile, position: number, length: number): number {
+  sendFile(head: Uint8Array, headBytes: number, file: FileReader, position: number, length: number): number {
     assert(length > 0, "sendFile without file bytes", length);
     const buffer = (copyBuffer ??= new Uint8Array(COPY_BYTES));
     const range = { head, headBytes, file, position, length };

@@ -1,11 +1,11 @@
-import type { DiskFile } from "./disk.ts";
+import type { FileReader } from "./disk.ts";
 import { FILE_TOO_SHORT } from "./net.ts";
 
 /** Data to send on a socket: header bytes followed by a file range. */
 export interface HeaderAndRange {
   readonly head: Uint8Array;
   readonly headBytes: number;
-  readonly file: DiskFile;
+  readonly file: FileReader;
   readonly position: number;
   readonly length: number;
 }

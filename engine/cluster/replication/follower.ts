@@ -266,7 +266,7 @@ export class Follower implements FollowedPartition {
     this.#partition.followOffsets(highWatermark, Math.min(leaderStart, highWatermark, offset) as Offset);
     await this.#requireIntact(log, offset);
     probe("follower truncates");
-    if (log.readableSegments.at(-1)?.file.tail) probe("truncation under a held tail");
+    if (log.isPartlyInMemory) probe("truncation under a held tail");
     return this.#replace((truncator) => truncator.truncateLog(log, offset, losesCommitted));
   }
 

@@ -2,7 +2,7 @@ import { JobKind } from "../../../native/reactor.ts";
 import type { Slot } from "../../../native/reactor.ts";
 import { Command } from "../../../native/shard.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../disk.ts";
+import type { FileReader } from "../disk.ts";
 import type { Lane, Reactor } from "./reactor.ts";
 import { SendJob } from "./send_job.ts";
 
@@ -43,12 +43,12 @@ export class Outbox {
   }
 
   /** The running job's files, for error reports. */
-  get files(): readonly DiskFile[] {
+  get files(): readonly FileReader[] {
     return this.#running.files;
   }
 
   /** False: `next` is full. Throws the DiskFault of `borrow`. */
-  addFile(file: DiskFile, position: number, length: number): boolean {
+  addFile(file: FileReader, position: number, length: number): boolean {
     const { files, filesMax } = this.#reactor.jobs;
     const hasFile = this.next.files.length + this.#running.files.length > 0;
     return !(hasFile && files >= filesMax) && this.next.addFile(file, position, length);

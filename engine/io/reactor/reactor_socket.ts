@@ -2,7 +2,7 @@ import { errnoName } from "../../../native/errno.ts";
 import type { Slot } from "../../../native/reactor.ts";
 import { Command, ShardEvent } from "../../../native/shard.ts";
 import { DiskFault } from "../../core/model/errors.ts";
-import type { DiskFile } from "../disk.ts";
+import type { FileReader } from "../disk.ts";
 import { LEAVING_BYTES_MAX, LEAVING_MS_MAX, HANDSHAKE_MS_MAX } from "../leaving.ts";
 import type { LeavingCount } from "../leaving.ts";
 import { FileTooShort, SLOW_HANDSHAKE, SOCKET_CLOSED, logReset } from "../net.ts";
@@ -219,7 +219,7 @@ export class ReactorSocket implements Socket, Member {
     return taken;
   }
 
-  sendFile(head: Uint8Array, headBytes: number, file: DiskFile, position: number, length: number): number {
+  sendFile(head: Uint8Array, headBytes: number, file: FileReader, position: number, length: number): number {
     const taken = this.write(head, 0, headBytes);
     if (taken < headBytes) return taken;
     const isTaken = this.#outbox.addFile(file, position, length);

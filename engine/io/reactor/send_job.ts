@@ -1,6 +1,6 @@
 import { addressOf, addressOfView } from "../../../native/builtins.ts";
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../disk.ts";
+import type { FileReader } from "../disk.ts";
 import { PINNED_BYTES_MIN, Pins } from "../pins.ts";
 
 /** As `struct segment` in reactor.h. */
@@ -79,7 +79,7 @@ export class SendJob {
   /** The total bytes to send, and how many of them come from files or pinned buffers. */
   sendBytes = 0;
   uncopiedBytes = 0;
-  readonly files: DiskFile[] = [];
+  readonly files: FileReader[] = [];
   readonly #resources: JobResources;
   #buffer: JobBuffer | null = null;
   #pins: Pins | null = null;
@@ -126,7 +126,7 @@ export class SendJob {
   }
 
   /** False: the job is full. Throws the DiskFault of `borrow`. */
-  addFile(file: DiskFile, position: number, length: number): boolean {
+  addFile(file: FileReader, position: number, length: number): boolean {
     if (!this.#takesUncopied()) return false;
     this.#addUncopied(file.borrow(), position, length);
     this.files.push(file);

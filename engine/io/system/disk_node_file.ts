@@ -19,7 +19,6 @@ import type { DiskThreads } from "./disk_threads.ts";
 import { writeWhole, writeWholeBeside } from "./whole_write.ts";
 import { openDataFile, openDataFileOn } from "./open_data_file.ts";
 import type { OpenQueue } from "./open_queue.ts";
-import { TailedFile } from "../file_tail.ts";
 import type { SyncPace } from "./sync_pace.ts";
 import { DirtyRun } from "./sync_pace.ts";
 import { IS_WINDOWS } from "./windows_paths.ts";
@@ -54,7 +53,7 @@ export interface FileContext {
 }
 
 /** A file of NodeDisk. See DiskFile. */
-export class NodeDiskFile extends TailedFile implements DiskFile {
+export class NodeDiskFile implements DiskFile {
   readonly #context: FileContext;
   readonly #slot: DescriptorSlot;
   readonly #maps = new Set<MappedFile>();
@@ -65,7 +64,6 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
   #pace = { bytes: 0, ms: -Infinity };
 
   constructor(path: string, context: FileContext) {
-    super();
     this.#context = context;
     this.#slot = new DescriptorSlot(path, context.readOnly, context.writes);
   }
@@ -102,7 +100,15 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     return this.#context.latch.run("stat", this.path, () => fs.fstatSync(fd).size);
   }
 
-  protected override readStored(
+  read(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, true);
+  }
+
+  readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, false);
+  }
+
+  #read(
     target: Uint8Array,
     targetAt: number,
     length: number,
@@ -342,7 +348,7 @@ export class NodeDiskFile extends TailedFile implements DiskFile {
     this.#run.start = this.#run.end;
   }
 
-  protected override isCached(position: number, length: number): boolean {
+  isResident(position: number, length: number): boolean {
     this.#checkOpen("read");
     return this.#context.native.isResident(this.#use(), position, length) ?? true;
   }

@@ -45,8 +45,8 @@ export class GatheredRecords {
   }
 }
 
-function bytesMaxOf({ file: { tail }, position }: FileRange): number {
-  return tail !== null && position >= tail.from ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
+function bytesMaxOf({ file, length, position }: FileRange): number {
+  return file.storedLength(position, length) === 0 ? TAIL_BYTES_MAX : SMALL_FETCH_BYTES_MAX;
 }
 
 function isResident({ file, position, length }: FileRange): boolean {

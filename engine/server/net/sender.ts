@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 import { FILE_TOO_SHORT, FileTooShort, SOCKET_CLOSED } from "../../io/net.ts";
 import type { Socket } from "../../io/net.ts";
 import type { FileRange } from "../../storage/segment/read_plan.ts";
@@ -67,7 +67,7 @@ export class Sender {
   /** Position up to which the range at hand was found in the page cache, or was read into it. */
   #residentTo = 0;
   /** Where the range before ended: who goes on there reads the log from end to end. */
-  #lastFile: DiskFile | null = null;
+  #lastFile: FileReader | null = null;
   #lastEnd = 0;
   /** Up to where `#lastFile` is being read ahead; 0: its reader has not met the disk. */
   #readAheadTo = 0;
@@ -173,12 +173,12 @@ export class Sender {
 
   #sendFile(head: Uint8Array, range: FileRange, from: number): boolean {
     const position = range.position + from;
-    const { tail } = range.file;
-    if (tail !== null && position >= tail.from) {
-      const bytes = head.length > 0 ? head : tail.viewAt(position, range.length - from);
+    const stored = range.file.storedLength(position, range.length - from);
+    if (stored === 0) {
+      const bytes = head.length > 0 ? head : range.file.viewAt(position, range.length - from);
       return this.#advance(this.#socket.write(bytes, 0, bytes.length), bytes.length);
     }
-    const length = Math.min(range.length - from, STEP_BYTES, (tail?.from ?? Infinity) - position);
+    const length = Math.min(stored, STEP_BYTES);
     const goesOn = range.file === this.#lastFile && position <= this.#lastEnd;
     if (!goesOn) this.#readAheadTo = 0;
     this.#lastFile = range.file;
@@ -195,7 +195,7 @@ export class Sender {
   }
 
   /** Until what lies ahead is found in the page cache. A failure shows when those bytes are asked for. */
-  #readAhead(file: DiskFile): void {
+  #readAhead(file: FileReader): void {
     const from = Math.max(this.#readAheadTo, this.#lastEnd);
     if (this.#isReadingAhead || from >= this.#lastEnd + READ_AHEAD_BYTES / 2) return;
     const count = Math.min(file.size() - from, READ_AHEAD_BYTES);

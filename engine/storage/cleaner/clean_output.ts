@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile, Soon } from "../../io/disk.ts";
+import type { DiskFile, FileReader, Soon } from "../../io/disk.ts";
 import * as step from "../../io/file_steps.ts";
 import type { Steps } from "../../io/file_steps.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -55,7 +55,7 @@ export class CleanedOutput {
 
   *#begin(): Steps {
     yield* this.#removeFiles(); // of a cleaning that was called off
-    yield* step.create(this.#segment.file, "refuse");
+    yield* step.create(this.#segment.files.log, "refuse");
   }
 
   /** `flush` has to come before the bytes of the last batch change. */
@@ -121,7 +121,7 @@ export class CleanedOutput {
    * Writes what is left, for a segment that ends where the next one starts. It gets the time of `like`, on
    * which retention falls back where records carry none.
    */
-  async seal(nextOffset: Offset, like: DiskFile): Promise<SealedSegment> {
+  async seal(nextOffset: Offset, like: FileReader): Promise<SealedSegment> {
     const { disk } = this.#environment;
     await this.flush();
     assert(this.#segment.nextOffset <= nextOffset, "cleaned beyond the end", nextOffset);

@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { DiskFile, Soon } from "../../io/disk.ts";
 import { andThen, attempt } from "../../io/file_steps.ts";
-import type { FileTail } from "../../io/file_tail.ts";
+import type { FileTail } from "../segment/segment_file.ts";
 import { CHUNK_BYTES } from "./tail_memory.ts";
 import type { Chunk, TailBuffer, TailMemory } from "./tail_memory.ts";
 
@@ -46,6 +46,7 @@ export class HeldTail implements FileTail {
   #chunk: Chunk | null = null;
   #pinnedTo = 0;
   #writing: Promise<void> | null = null;
+  #isDropped = false;
 
   constructor(owner: TailOwner, file: DiskFile, position: number) {
     this.#owner = owner;
@@ -115,7 +116,7 @@ export class HeldTail implements FileTail {
   }
 
   writeOut(end: number = this.to): Soon<void> {
-    if (this.from >= end || this.file.tail !== this) return;
+    if (this.from >= end || this.#isDropped) return;
     if (this.#writing !== null) return this.#writing.then(() => this.writeOut(end));
     const writing = attempt(
       () => andThen(this.file.writeSoon(this.piecesUpTo(end), this.from, true), () => this.#wrote(end)),
@@ -131,6 +132,7 @@ export class HeldTail implements FileTail {
 
   /** Frees its buffers, once no thread reads them. Nobody may use the tail afterwards. */
   drop(): void {
+    this.#isDropped = true;
     const free = (): void => this.#freeUpTo(Infinity);
     if (this.#writing === null) free();
     else void this.#writing.then(free, free);
@@ -141,7 +143,7 @@ export class HeldTail implements FileTail {
     this.failedSweeps = 0;
     this.from = end;
     this.#freeUpTo(end);
-    if (end === this.to && this.file.tail === this) this.#owner.emptied(this);
+    if (end === this.to && !this.#isDropped) this.#owner.emptied(this);
   }
 
   #freeUpTo(end: number): void {

@@ -6,7 +6,7 @@ import {
 } from "./journal_format.ts";
 import type { Use } from "./journal_format.ts";
 import type { PageCopy, PageWork } from "../../../native/page_work.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 import { Pins } from "../../io/pins.ts";
 
 /** What the place of an entry takes at most: names of directory and file, ids. */
@@ -60,10 +60,10 @@ export class JournalBlock {
   add(tail: AppendedBytes): void {
     const { file, from, to } = tail;
     const origin = this.#begin(tail) - from;
-    const heldFrom = Math.min(to, Math.max(from, file.tail?.from ?? to));
+    const heldFrom = from + file.storedLength(from, to - from);
     if (from < heldFrom) this.#read(file, from, heldFrom - from, origin + from);
     for (let position = heldFrom; position < to;) {
-      const source = file.tail!.viewAt(position, to - position);
+      const source = file.viewAt(position, to - position);
       const at = origin + position;
       if (source.length >= this.#pinnedFromBytes && this.#pins.add(source)) this.#copies.push({ source, at });
       else this.#bytes.set(source, at);
@@ -81,7 +81,7 @@ export class JournalBlock {
     assert(this.#length <= this.#bytesMax, "a joint commit larger than a block", this.#length);
   }
 
-  #read(file: DiskFile, position: number, length: number, at: number): void {
+  #read(file: FileReader, position: number, length: number, at: number): void {
     let count = file.readCached(this.#bytes, at, length, position);
     if (count < length) count = file.read(this.#bytes, at, length, position);
     assert(count === length, "a log file shorter than what was appended", file.path, position + length);

@@ -6,6 +6,8 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
 import { attempt } from "../../io/file_steps.ts";
+import { TailedFile } from "../segment/segment_file.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { TailHolder } from "../segment/syncer.ts";
 import { HeldTail } from "./held_tail.ts";
 import type { TailOwner } from "./held_tail.ts";
@@ -26,7 +28,7 @@ interface WriteBehindSettings {
  * WriteBehind: keeps what journaled logs append in memory, and writes it to their segments in large pieces.
  *
  * Invariants:
- *  W1  `file.tail` is set exactly while bytes of that file are held
+ *  W1  `#tails` has a file exactly while bytes of it are held
  *  W2  held bytes are dropped unwritten only once the disk has latched or the journal has stopped: then the
  *      journal stays, and the next start replays it
  *  W3  a write ends at a batch boundary, because recovery treats a partial batch as corruption
@@ -55,24 +57,25 @@ export class WriteBehind implements TailHolder, TailOwner {
     this.#sweepMs = settings.sweepMs;
   }
 
-  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean {
+  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): HeldTail | null {
     const { memory } = this;
     const hasRoom = memory.chunkBytes + (to - from) + 2 * CHUNK_BYTES <= this.#bytesMax;
     if (!hasRoom) probe("write-behind out of memory");
-    if (!hasRoom || this.#isStopped) return false;
+    if (!hasRoom || this.#isStopped) return null;
     if (2 * memory.newlyPinnedBytes > this.#pinnedBytesMax) this.#unpinSoon();
     const tail = this.#tails.get(file) ?? this.#open(file, from);
-    if (tail.fault !== null) return false;
+    if (tail.fault !== null) return null;
     assert(tail.to === from, "a write that does not follow the tail", from, tail.to);
     for (const piece of pieces) tail.add(piece);
     // Under memory pressure, smaller writes let many busy logs share the budget.
     const pieceBytes = 2 * memory.chunkBytes > this.#bytesMax ? 2 * CHUNK_BYTES : this.#pieceBytes;
     if (tail.durableTo - tail.from >= pieceBytes) this.#write(tail);
-    return true;
+    return tail;
   }
 
   /** A journal block with the file's bytes up to `to` is durable. */
-  journaled({ tail }: DiskFile, to: number): void {
+  journaled(file: SegmentFile, to: number): void {
+    const tail = file instanceof TailedFile ? file.tail : null;
     if (tail instanceof HeldTail) tail.durableTo = to;
   }
 
@@ -85,7 +88,7 @@ export class WriteBehind implements TailHolder, TailOwner {
       this.#latch(error);
     }
     tail.drop();
-    this.#forget(file);
+    this.#tails.delete(file);
   }
 
   *problems(): Generator<Problem, void, undefined> {
@@ -103,7 +106,7 @@ export class WriteBehind implements TailHolder, TailOwner {
   }
 
   emptied({ file }: HeldTail): void {
-    this.#forget(file);
+    this.#tails.delete(file);
   }
 
   /** One batch of a slow partition keeps a whole buffer from being reused, so all tails that pin are written. */
@@ -114,15 +117,9 @@ export class WriteBehind implements TailHolder, TailOwner {
 
   #open(file: DiskFile, position: number): HeldTail {
     const tail = new HeldTail(this, file, position);
-    file.tail = tail;
     this.#tails.set(file, tail);
     this.#sweepLater();
     return tail;
-  }
-
-  #forget(file: DiskFile): void {
-    file.tail = null;
-    this.#tails.delete(file);
   }
 
   /**

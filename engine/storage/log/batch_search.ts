@@ -1,7 +1,7 @@
 /** Finds the valid batches in a segment whose lengths cannot be trusted. */
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAGIC_AT, MAGIC_V2 } from "../../core/model/record_batch.ts";
 import { batchBytesOf, crcOf } from "../../core/model/record_batch.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { hasValidChecksum, headerAt } from "./batch_header.ts";
@@ -24,12 +24,12 @@ const CASTAGNOLI = 0x82f63b78;
 
 /** Reads one file, which must not change meanwhile. Errors: DiskFault. */
 export class BatchSearch {
-  readonly #file: DiskFile;
+  readonly #file: FileReader;
   readonly #sizeBytes: number;
   #window: Buffer = Buffer.alloc(0);
   #windowStart = 0;
 
-  constructor(file: DiskFile) {
+  constructor(file: FileReader) {
     this.#file = file;
     this.#sizeBytes = file.size();
   }

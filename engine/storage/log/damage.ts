@@ -1,4 +1,4 @@
-import type { DiskFile } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -19,7 +19,7 @@ export interface DamagedRange {
 
 /** What the scrub has found in one segment of an open log. Compaction writes another file. */
 export interface SegmentDamage {
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   /** Ascending. */
   readonly ranges: readonly DamagedRange[];
 }
@@ -59,7 +59,7 @@ class IntactStretch implements ReadableSegment {
   readonly baseOffset: Offset;
   readonly readableEnd: Offset;
   readonly readableBytes: number;
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   readonly #segment: ReadableSegment;
   readonly #start: number;
 

@@ -35,7 +35,7 @@ export function finishRecovery(recovered: RecoveredLog, options: Opening, parts:
   if (writeback !== undefined && recovered.report.wasUnclean)
     rewriteUnproven(environment.disk, dir, recovered, writeback);
   for (const file of recovered.writtenFiles) commit.touchFile(file);
-  for (const { file } of recovered.remembered) commit.touchFile(file);
+  for (const segment of recovered.remembered) commit.touchFile(segment.files.log);
   for (const file of recovered.indexFiles) commit.touchDerived(file);
   if (recovered.namesChanged) commit.touchDirectory(dir);
   // Without a recovery point, nothing is known to be fsynced. Journal replay needs the topic id on disk.
@@ -45,13 +45,13 @@ export function finishRecovery(recovered: RecoveredLog, options: Opening, parts:
   }
   if (durabilityOf(config).syncsBeforeAck) {
     if (hasScanned && recovered.logEndOffset > recoveryPoint) {
-      for (const { file } of recovered.remembered) file.syncNow();
+      for (const segment of recovered.remembered) segment.files.log.syncNow();
       for (const file of recovered.scannedLogs) file.syncNow();
       files.syncNames();
     } else if (hasScanned && recovered.active !== null) {
       // The segment may have been truncated, which the journal does not record, so a crash could restore its tail. Or
       // it is new, and its directory entry is not durable yet.
-      commit.touchFile(recovered.active.file);
+      commit.touchFile(recovered.active.files.log);
       // The killed process may have sealed these segments without fsyncing their truncation.
       for (const file of recovered.scannedLogs) commit.touchFile(file);
       files.touchNames();

@@ -355,6 +355,11 @@ export class Log {
     return this.#segments.active !== null;
   }
 
+  /** Write-behind has some of its readable records. */
+  get isPartlyInMemory(): boolean {
+    return this.#segments.active?.isPartlyInMemory === true;
+  }
+
   get isOpen(): boolean {
     return this.#state === "open";
   }
@@ -933,13 +938,13 @@ export class Log {
   async #quiet(): Promise<void> {
     await this.#writer.idle();
     await this.#segments.ended();
-    await attempt(() => this.#segments.active?.file.tail?.writeOut(), ignore);
+    await attempt(() => this.#segments.active?.writeOut(), ignore);
   }
 
   /** Of a log that was withdrawn or discarded: resolves when no thread changes a name in its directory. */
   quiet(): Soon<void> {
     const isAtWork = this.#writer.isBusy || this.#segments.retention !== null || this.#segments.isSwapping;
-    if (isAtWork || this.#segments.active?.file.tail != null) return this.#quiet();
+    if (isAtWork || this.isPartlyInMemory) return this.#quiet();
   }
 
   /** Lets go of everything without a word: what waits is rejected, nothing is written any more. */

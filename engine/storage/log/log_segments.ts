@@ -177,7 +177,7 @@ export class LogSegments {
     this.#active = this.#planned.shift()!;
     if (sealed !== null) this.#sealed = [...this.#sealed, sealed];
     this.#all = this.#list();
-    this.#commit.touchFile(this.#active.file);
+    this.#commit.touchFile(this.#active.files.log);
     this.#commit.touchDirectory(this.#dir);
   }
 
@@ -241,7 +241,7 @@ export class LogSegments {
 
   /** A help, too: a grave error has latched the disk, after any other the blocks go with the file. */
   #giveBackRoom(sealed: SealedSegment): void {
-    this.#goOnBeside(sealed.file.release(sealed.readableBytes));
+    this.#goOnBeside(sealed.files.log.release(sealed.readableBytes));
   }
 
   #goOnBeside(work: Promise<void>): void {

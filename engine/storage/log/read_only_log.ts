@@ -1,6 +1,6 @@
 import { RunScan, SCAN_FULL, SCAN_OK, SCAN_PARTIAL } from "../../../native/scan.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { Codecs } from "../../core/model/compression.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
@@ -157,7 +157,7 @@ export class ReadOnlyLog {
     const start = Math.max(this.#logStartOffset, checkpointed, this.#segments[0]?.baseOffset ?? 0);
     const tail = this.#segments.at(-1);
     if (tail === undefined) return;
-    this.#addJournaled(tail.file);
+    this.#addJournaled(tail);
     this.#extendTail(tail);
     this.#logStartOffset = Math.min(start, this.logEndOffset) as Offset;
   }
@@ -192,19 +192,14 @@ export class ReadOnlyLog {
   }
 
   /** Until the file has them, its last batches are read from memory. */
-  #addJournaled(file: DiskFile): void {
-    const run = this.#journaled.get(file.path);
+  #addJournaled(segment: ForeignSegment): void {
+    const { path } = segment.file;
+    const run = this.#journaled.get(path);
     if (run === undefined) return;
-    const stored = (length: number): Uint8Array => {
-      const bytes = new Uint8Array(length);
-      return bytes.subarray(0, file.read(bytes, 0, length, run.from));
-    };
-    const isKnown = file.tail === run;
-    file.tail = null;
-    const rest = isKnown && stored(1)[0] === 0 ? run : run.restBeside(stored(run.bytes.length));
+    const rest = segment.overlay(run);
     this.#hasConflict ||= rest === "conflict";
-    if (typeof rest === "string") this.#journaled.delete(file.path);
-    else this.#journaled.set(file.path, (file.tail = rest));
+    if (typeof rest === "string") this.#journaled.delete(path);
+    else this.#journaled.set(path, rest);
   }
 
   /** As Log.planRead. */
@@ -325,10 +320,7 @@ export class ReadOnlyLog {
     for (const segment of known.values()) segment.close();
     this.#segments.forEach((segment, index) => {
       const next = this.#segments[index + 1];
-      if (next === undefined) return;
-      // Completed and trimmed before the next one was made.
-      segment.file.tail = null;
-      segment.extend(segment.file.size(), next.baseOffset);
+      if (next !== undefined) segment.sealAt(next.baseOffset);
     });
   }
 
@@ -338,7 +330,7 @@ export class ReadOnlyLog {
 
   /** Takes in the whole batches that follow the known ones. */
   #extendTail(tail: ForeignSegment): void {
-    const fileBytes = tail.file.tail?.to ?? tail.file.size();
+    const fileBytes = tail.file.size();
     // Cut below what was read: the writer took a failed write back, or recovered.
     if (fileBytes < tail.readableBytes) tail.extend(0, tail.baseOffset);
     let position = tail.readableBytes;

@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk, FileReader } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { MAGIC_V2 } from "../../core/model/record_batch.ts";
 import { SMALL_READ_BYTES_MAX } from "../segment/header_scanner.ts";
@@ -11,7 +11,7 @@ import { outOfOrder, positionOf } from "../segment/segment_lookup.ts";
 /** A place in the log that is known without a lookup: offset `offset` starts at `position` of `file`. */
 export interface KnownPosition {
   readonly offset: Offset;
-  readonly file: DiskFile | null;
+  readonly file: FileReader | null;
   readonly position: number;
 }
 

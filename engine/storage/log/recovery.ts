@@ -412,7 +412,7 @@ class LogRecovery {
     }
     const from = segment.sizeBytes;
     const nextPath = nextBase === null ? null : segmentPath(dir, nextBase, LOG_SUFFIX);
-    this.#mender.begin(segment.file, segment.nextOffset, nextPath);
+    this.#mender.begin(segment.files.log, segment.nextOffset, nextPath);
     const { outcome, isDense } = rebuildSegment(context, segment);
     this.#scannedLogs.push(segment.files.log);
     this.#scannedUpTo = nextBase ?? segment.nextOffset;
@@ -435,8 +435,8 @@ class LogRecovery {
     if (writeback !== undefined && !cleanStop) rewriteSegment(segment, outcome.validBytes, writeback);
     if (this.#truncatedBytes > truncatedBefore) {
       // Durably, too: or another loss of power brings single batches back among those that are written there.
-      segment.file.truncate(outcome.validBytes);
-      segment.file.syncNow();
+      segment.files.log.truncate(outcome.validBytes);
+      segment.files.log.syncNow();
     }
     const changed = segment.assumeWritten(outcome.fileBytes, listing.hasTxnIndex);
     this.#namesChanged ||= changed.length > 0;
@@ -516,7 +516,7 @@ class LogRecovery {
   ): void {
     const { path } = segment.file;
     const { validBytes, fileBytes } = outcome;
-    const writtenBytes = isLast ? endOfWritten(segment.file, validBytes, fileBytes) : fileBytes;
+    const writtenBytes = isLast ? endOfWritten(segment.files.log, validBytes, fileBytes) : fileBytes;
     if (isLast && writtenBytes === validBytes) {
       this.#notes.push(`${path}: ${fileBytes - validBytes} preallocated bytes truncated, never written`);
       return;

@@ -100,7 +100,7 @@ export class RecoveryAids {
     const { commit, dir, segments } = this.#parts;
     const active = segments.active!;
     yield* active.finish();
-    commit.touchFile(active.file);
+    commit.touchFile(active.files.log);
     commit.touchFile(active.files.offsetIndex);
     commit.touchFile(active.files.timeIndex);
     commit.touchDirectory(dir);

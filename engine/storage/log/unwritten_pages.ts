@@ -34,10 +34,10 @@ export function rewriteSegment(segment: ActiveSegment | SealedSegment, validByte
   const { fsyncedOffset, mayHaveFailed } = writeback;
   if (segment.nextOffset > fsyncedOffset) {
     const least = mayHaveFailed ? 0 : validBytes - LAST_WRITE_BYTES;
-    rewritePages(segment.file, Math.max(segment.positionBefore(fsyncedOffset as Offset), least), validBytes);
+    rewritePages(segment.files.log, Math.max(segment.positionBefore(fsyncedOffset as Offset), least), validBytes);
   } else if (mayHaveFailed) {
     // A failed write may begin in the page that the next append uses.
-    rewritePages(segment.file, validBytes, validBytes);
+    rewritePages(segment.files.log, validBytes, validBytes);
   }
 }
 

@@ -1,4 +1,5 @@
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { ATTRIBUTES_AT, crcOf } from "../../core/model/record_batch.ts";
 import { scans } from "../../io/scans.ts";
@@ -12,7 +13,7 @@ import type { DamagedRange } from "../log/damage.ts";
 export interface PatchTask {
   readonly disk: Disk;
   readonly log: Log;
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   readonly range: DamagedRange;
   readonly isCompacted: boolean;
   readonly bytesMax: number;
@@ -48,16 +49,14 @@ export async function patchRange(task: PatchTask): Promise<boolean> {
   }
   if (filled < sizeBytes) return false;
   guard();
-  file.write([patch], range.position);
-  await pace.during(file.sync());
+  await pace.during(file.patch(patch, range.position));
   return true;
 }
 
 async function readDamaged({ disk, file, range: { endPosition, position } }: PatchTask): Promise<Uint8Array> {
-  await file.tail?.writeOut();
   const reader = disk.directReader(file.path);
   try {
-    return await reader.read(position, endPosition - position);
+    return await file.readFromDevice(reader, position, endPosition - position);
   } finally {
     reader.close();
   }

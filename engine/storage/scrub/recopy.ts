@@ -1,4 +1,4 @@
-import type { DiskFile } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import { DiskFault, KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CONTROL_BIT, TRANSACTIONAL_BIT, attributesOf, producerIdOf } from "../../core/model/record_batch.ts";
@@ -46,7 +46,7 @@ const SEGMENT_BYTES_MAX = 2 ** 31 - 1;
  *
  * Rejects with NoGoodCopy, CleaningAborted or a DiskFault; the log is whole then, and as damaged as before.
  */
-export async function recopySegment(task: RecopyTask, file: DiskFile): Promise<void> {
+export async function recopySegment(task: RecopyTask, file: SegmentFile): Promise<void> {
   const { isCompacted, log, pace } = task;
   if (log.readableSegments.at(-1)?.file === file || isActivePurged(log)) await log.roll();
   await pace.during(log.flush());

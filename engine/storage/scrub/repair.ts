@@ -1,5 +1,5 @@
 import { probe } from "../../core/base/probes.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { CleaningAborted } from "../cleaner/clean_pace.ts";
 import type { CleaningPace } from "../cleaner/clean_pace.ts";
@@ -25,7 +25,7 @@ export interface LogRepair {
 }
 
 export interface RepairTask extends LogRepair {
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   readonly range: DamagedRange;
 }
 

@@ -1,4 +1,5 @@
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { partitionDirectoryName } from "../log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE, parseEpochCheckpoint } from "../log/epoch_checkpoint.ts";
@@ -21,7 +22,7 @@ export interface ScrubTarget extends ScanTarget {
   readonly entry: ScrubEntry;
   /** Both null if the log was not open. */
   readonly log: Log | null;
-  readonly file: DiskFile | null;
+  readonly file: SegmentFile | null;
   readonly path: string;
   readonly isActive: boolean;
 }

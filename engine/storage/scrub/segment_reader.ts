@@ -1,4 +1,5 @@
-import type { DirectReader, Disk, DiskFile } from "../../io/disk.ts";
+import type { DirectReader, Disk } from "../../io/disk.ts";
+import type { SegmentFile } from "../segment/segment_file.ts";
 import type { ScrubTarget } from "./scrub_targets.ts";
 
 /**
@@ -7,8 +8,8 @@ import type { ScrubTarget } from "./scrub_targets.ts";
  */
 export class SegmentReader {
   /** Null: all of it is read from the device. */
-  readonly #cached: DiskFile | null;
-  readonly #file: DiskFile | null;
+  readonly #cached: SegmentFile | null;
+  readonly #file: SegmentFile | null;
   readonly #direct: DirectReader;
   #buffer: Uint8Array = new Uint8Array(0);
 
@@ -22,8 +23,7 @@ export class SegmentReader {
   async read(position: number, length: number): Promise<Uint8Array> {
     const file = this.#cached;
     if (file?.isResident(position, length) !== true) {
-      if (this.#file?.tail != null) await this.#file.tail.writeOut();
-      return this.#direct.read(position, length);
+      return this.#file?.readFromDevice(this.#direct, position, length) ?? this.#direct.read(position, length);
     }
     if (this.#buffer.length < length) this.#buffer = new Uint8Array(length);
     return this.#buffer.subarray(0, file.read(this.#buffer, 0, length, position));

@@ -19,6 +19,7 @@ import {
 import type { KeptPart } from "./kept_part.ts";
 import { SealedSegment } from "./sealed_segment.ts";
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
+import type { SegmentFile } from "./segment_file.ts";
 import { SegmentFiles } from "./segment_files.ts";
 import { RoomAhead } from "./room_ahead.ts";
 import { ActiveTimeIndex, TIME_ENTRY_BYTES, findTimeEntry, timeEntryOffset } from "./time_index.ts";
@@ -232,8 +233,17 @@ export class ActiveSegment implements ReadableSegment {
     return this.#settled.nextOffset;
   }
 
-  get file(): SegmentFiles["log"] {
-    return this.files.log;
+  get file(): SegmentFile {
+    return this.files.batches;
+  }
+
+  /** Write-behind has some of its readable bytes. */
+  get isPartlyInMemory(): boolean {
+    return this.files.batches.tail !== null;
+  }
+
+  writeOut(): Soon<void> {
+    return this.files.batches.writeOut();
   }
 
   get indexesAreFull(): boolean {
@@ -309,12 +319,12 @@ export class ActiveSegment implements ReadableSegment {
 
   #put(write: SegmentWrite, source: TailSource, stop?: Stop): Soon<void> {
     if (this.#hold(write, source)) return this.#wrote(write);
-    if (this.files.log.tail !== null) return step.runSoon(this.#putBehindTail(write), stop);
+    if (this.isPartlyInMemory) return step.runSoon(this.#putBehindTail(write), stop);
     return this.#putInFile(write);
   }
 
   *#putBehindTail(write: SegmentWrite): Steps {
-    yield* this.#writeOutTail();
+    yield* step.waitFor(this.writeOut());
     yield* step.waitFor(this.#putInFile(write));
   }
 
@@ -339,13 +349,11 @@ export class ActiveSegment implements ReadableSegment {
   #hold({ from, pieces, route, to }: SegmentWrite, { syncer }: TailSource): boolean {
     const holder = route === "memory" && to <= this.#allocatedBytes ? syncer.holderFor?.(from, to) ?? null : null;
     if (holder === null) return false;
+    const tail = holder.hold(this.files.log, pieces, from, to);
+    if (tail === null) return false;
     this.#holder = holder;
-    return holder.hold(this.files.log, pieces, from, to);
-  }
-
-  *#writeOutTail(): Steps {
-    const { tail } = this.files.log;
-    if (tail !== null) yield* step.waitFor(tail.writeOut());
+    this.files.batches.tail = tail;
+    return true;
   }
 
   #lacksAborted({ accounts }: SegmentWrite): boolean {
@@ -420,7 +428,7 @@ export class ActiveSegment implements ReadableSegment {
    * Writes the index entries of written batches that their files lack; makes the files when there are none.
    */
   *persistIndexes(): Steps {
-    yield* this.#writeOutTail();
+    yield* step.waitFor(this.writeOut());
     if (this.#offsetIndex === null || this.#timeIndex === null) return; // never loaded: as stored
     const { offsetEntries, timeEntries } = this.#settled;
     yield* persist(this.#offsetIndex.entries, offsetEntries, this.files.offsetIndex);
@@ -506,6 +514,7 @@ export class ActiveSegment implements ReadableSegment {
 
   close(): void {
     this.#holder?.release(this.files.log);
+    this.files.batches.tail = null;
     this.files.close();
   }
 

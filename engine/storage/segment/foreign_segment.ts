@@ -5,6 +5,8 @@ import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { HeaderScanner } from "./header_scanner.ts";
 import { OFFSET_ENTRY_BYTES, entryPosition, findOffsetEntry, likelyPosition } from "./offset_index.ts";
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
+import type { JournaledRun } from "./journaled_run.ts";
+import type { SegmentFile } from "./segment_file.ts";
 import type { SegmentFiles } from "./segment_files.ts";
 import { TIME_ENTRY_BYTES, entryTimestamp, findTimeEntry, timeEntryOffset } from "./time_index.ts";
 import { partitionPoint } from "../../core/base/partition_point.ts";
@@ -39,8 +41,26 @@ export class ForeignSegment implements ReadableSegment {
     this.#indexes = indexes;
   }
 
-  get file(): DiskFile {
-    return this.files.log;
+  get file(): SegmentFile {
+    return this.files.batches;
+  }
+
+  /** Lets reads find those bytes of `run` that the file lacks. Returns them, or why there are none. */
+  overlay(run: JournaledRun): JournaledRun | "complete" | "conflict" {
+    const { batches, log } = this.files;
+    const stored = (length: number): Uint8Array => {
+      const bytes = new Uint8Array(length);
+      return bytes.subarray(0, log.read(bytes, 0, length, run.from));
+    };
+    const rest = batches.tail === run && stored(1)[0] === 0 ? run : run.restBeside(stored(run.bytes.length));
+    batches.tail = typeof rest === "string" ? null : rest;
+    return rest;
+  }
+
+  /** The owner has completed and trimmed the file before it made the next segment. */
+  sealAt(nextOffset: Offset): void {
+    this.files.batches.tail = null;
+    this.extend(this.file.size(), nextOffset);
   }
 
   /** Batches are whole in the first `readableBytes`, and the next one, if any, starts at `readableEnd`. */

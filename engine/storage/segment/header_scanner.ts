@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
 import {
   LEGACY_BYTES_MIN, describeLegacy, legacyBytesOf, looksLegacy,
@@ -43,7 +43,7 @@ export class HeaderScanner {
   #chunkBytes = HEADERS_READ_BYTES;
   /** Counts what was read into the chunk. */
   #fills = 0;
-  #file: DiskFile | null = null;
+  #file: FileReader | null = null;
   #chunkStart = 0;
   #chunkEnd = 0;
   #end = 0;
@@ -78,7 +78,7 @@ export class HeaderScanner {
    * Starts a walk at a batch boundary; bytes from `end` on do not exist for it. `recordsBytes`: so
    * much of the records will be asked for, too (`loaded`).
    */
-  start(file: DiskFile, position: number, end: number, recordsBytes = 0): void {
+  start(file: FileReader, position: number, end: number, recordsBytes = 0): void {
     assert(position >= 0 && position <= end, "header walk beyond the end", position, end);
     const isSmall = recordsBytes > 0 && recordsBytes <= SMALL_READ_BYTES_MAX;
     this.#chunkBytes = isSmall ? INTERVAL_BYTES + recordsBytes : HEADERS_READ_BYTES;
@@ -91,7 +91,7 @@ export class HeaderScanner {
   }
 
   /** As `start`, where the records that are asked for should start right there: reads no more than them. */
-  startAt(file: DiskFile, position: number, end: number, recordsBytes: number): void {
+  startAt(file: FileReader, position: number, end: number, recordsBytes: number): void {
     this.start(file, position, end);
     const isSmall = recordsBytes > 0 && recordsBytes <= SMALL_READ_BYTES_MAX;
     if (isSmall) this.#chunkBytes = Math.max(recordsBytes, READ_BYTES_MIN);
@@ -141,7 +141,7 @@ export class HeaderScanner {
   }
 
   /** What this walk has read of `file`; null when it has not read the whole range. */
-  loaded(file: DiskFile, position: number, length: number): LoadedBytes | null {
+  loaded(file: FileReader, position: number, length: number): LoadedBytes | null {
     if (file !== this.#file || position < this.#chunkStart || position + length > this.#chunkEnd) return null;
     const start = position - this.#chunkStart;
     const fill = this.#fills;
@@ -223,7 +223,7 @@ export class HeaderScanner {
     return count >= needed;
   }
 
-  #read(file: DiskFile, length: number, position: number): number {
+  #read(file: FileReader, length: number, position: number): number {
     if (this.mayWait) return file.read(this.#chunk, 0, length, position);
     const count = file.readCached(this.#chunk, 0, length, position);
     // What comes short of a header goes on in a page that is missing, or the file ends here.

@@ -1,4 +1,4 @@
-import type { FileTail } from "../../io/file_tail.ts";
+import type { FileTail } from "./segment_file.ts";
 
 /** For readers in other processes: bytes at the end of a segment that they found only in the journal. */
 export class JournaledRun implements FileTail {

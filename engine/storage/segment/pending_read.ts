@@ -1,5 +1,5 @@
 import { ignore } from "../../io/async/wait.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 
 /** Around a header that is read in: others that the same walk passes lie within it, mostly. */
 const COLD_READ_BYTES = 64 * 1024;
@@ -27,7 +27,7 @@ export class PendingRead extends Error {
     return new PendingRead("disk", () => load().catch(ignore));
   }
 
-  static onPage(file: DiskFile, position: number): PendingRead {
+  static onPage(file: FileReader, position: number): PendingRead {
     return PendingRead.onDisk(() => file.warm(position, COLD_READ_BYTES));
   }
 

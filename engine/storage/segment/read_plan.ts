@@ -1,9 +1,9 @@
-import type { DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import type { SegmentFile } from "./segment_file.ts";
 
 /** Bytes [position, position + length) of a segment file: what sendfile or a read is told. */
 export interface FileRange {
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   readonly position: number;
   readonly length: number;
   /** The same bytes, if they were read when the range was looked for. */
@@ -19,7 +19,7 @@ export interface LoadedBytes {
 /**
  * What to send for a fetch: whole batches, except that the last may be cut at the byte limit (clients
  * expect that). A plan owns plain data: executing it touches no state of the log. The bytes stay
- * readable through their `DiskFile` even when retention deletes the segment meanwhile.
+ * readable through their `SegmentFile` even when retention deletes the segment meanwhile.
  */
 export interface ReadPlan {
   readonly ranges: readonly FileRange[];

@@ -16,6 +16,7 @@ import {
   offsetAtPosition,
 } from "./offset_index.ts";
 import type { ReadableSegment, TimestampOffset } from "./segment.ts";
+import type { SegmentFile } from "./segment_file.ts";
 import type { SegmentFiles } from "./segment_files.ts";
 import { DELETED_SUFFIX } from "./segment_names.ts";
 import type { SegmentFileState } from "./segment_names.ts";
@@ -119,8 +120,8 @@ export class SealedSegment implements ReadableSegment {
     return this.nextOffset;
   }
 
-  get file(): SegmentFiles["log"] {
-    return this.files.log;
+  get file(): SegmentFile {
+    return this.files.batches;
   }
 
   positionBefore(offset: Offset): number {

@@ -1,5 +1,6 @@
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { Disk } from "../../io/disk.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
+import type { SegmentFile } from "./segment_file.ts";
 
 /** A batch's largest timestamp and that batch's last offset. */
 export interface TimestampOffset {
@@ -14,7 +15,7 @@ export interface ReadableSegment {
   readonly readableEnd: Offset;
   /** Bytes of the log file that hold batches and are written. */
   readonly readableBytes: number;
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   /** Throws PendingRead if a lookup would have to open its files first. */
   requireOpen?(disk: Disk): void;
   /** Where a walk that looks for `offset` may start: a batch boundary at or before it. */

@@ -1,5 +1,6 @@
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import type { Offset } from "../../core/model/offsets.ts";
+import { TailedFile } from "./segment_file.ts";
 import type { SegmentFileState } from "./segment_names.ts";
 import {
   LOG_SUFFIX,
@@ -12,7 +13,9 @@ import {
 /** Handles of the files of one segment. Handles touch nothing until used. */
 export class SegmentFiles {
   readonly baseOffset: Offset;
+  /** It lacks what write-behind holds, so batches are read from `batches`. */
   readonly log: DiskFile;
+  readonly batches: TailedFile;
   readonly offsetIndex: DiskFile;
   readonly timeIndex: DiskFile;
   readonly txnIndex: DiskFile;
@@ -21,6 +24,7 @@ export class SegmentFiles {
   constructor(disk: Disk, dir: string, baseOffset: Offset, state: SegmentFileState = "") {
     this.baseOffset = baseOffset;
     this.log = disk.file(segmentPath(dir, baseOffset, LOG_SUFFIX) + state);
+    this.batches = new TailedFile(this.log);
     this.offsetIndex = disk.file(segmentPath(dir, baseOffset, OFFSET_INDEX_SUFFIX) + state);
     this.timeIndex = disk.file(segmentPath(dir, baseOffset, TIME_INDEX_SUFFIX) + state);
     this.txnIndex = disk.file(segmentPath(dir, baseOffset, TXN_INDEX_SUFFIX) + state);

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import type { DiskFile } from "../../io/disk.ts";
+import type { FileReader } from "../../io/disk.ts";
 import type { LogPlace } from "./scrub_note.ts";
 
 /** Limits rescans, because a reader can keep failing for other reasons, such as throttling or a full disk. */
@@ -10,13 +10,13 @@ export class Suspects {
   /** Null if no scrubber is running. */
   listener: ((place: LogPlace) => void) | null = null;
   readonly #clock: Clock;
-  readonly #addedAtMs = new WeakMap<DiskFile, number>();
+  readonly #addedAtMs = new WeakMap<FileReader, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  add(file: DiskFile, place: LogPlace): void {
+  add(file: FileReader, place: LogPlace): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - (this.#addedAtMs.get(file) ?? -Infinity) < REPEAT_MS_MIN) return;
     this.#addedAtMs.set(file, nowMs);

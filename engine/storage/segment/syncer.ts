@@ -5,6 +5,7 @@ import type { Disk, DiskFile, Soon } from "../../io/disk.ts";
 import { Turn, endOfTick } from "../../io/async/turn.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import type { FileTail, SegmentFile } from "./segment_file.ts";
 
 /**
  * What one log needs on the device: bytes already written to `files`, and entries of `directories`.
@@ -18,12 +19,19 @@ export interface SyncJob {
    * that a journal holds them. The other files can wait, too, since recovery makes them anew.
    */
   readonly tail: AppendedBytes | null;
+  /** The segment among `files` whose last bytes may be only in memory. */
+  readonly segment?: HeldSegment | null;
+}
+
+export interface HeldSegment {
+  readonly isPartlyInMemory: boolean;
+  writeOut(): Soon<void>;
 }
 
 /** Bytes [from, to) of `file`, written since the last sync of their log began. */
 export interface AppendedBytes {
   readonly log: JournaledLog;
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   readonly from: number;
   readonly to: number;
   /** The offset after the last batch in those bytes. */
@@ -47,10 +55,10 @@ export interface JointSyncer {
   commitJointly(entries: readonly JointEntry[]): Promise<void>;
 }
 
-/** Keeps appended bytes in memory, as the `tail` of their file, in place of a write. */
+/** Keeps appended bytes in memory, as the tail of their file, in place of a write. */
 export interface TailHolder {
-  /** Bytes [from, to) of the file, whose blocks are reserved. False: the caller has to write them. */
-  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): boolean;
+  /** Bytes [from, to) of the file, whose blocks are reserved. Null: the caller has to write them. */
+  hold(file: DiskFile, pieces: readonly Uint8Array[], from: number, to: number): FileTail | null;
   /** Before the file is closed. It may wait for the disk. */
   release(file: DiskFile): void;
 }
@@ -68,7 +76,7 @@ export interface JournaledLog {
 
 /** What a journal knows of a log. */
 export interface JournalNote {
-  readonly file: DiskFile;
+  readonly file: SegmentFile;
   /** The partition's directory, as it was called when the entry was written. */
   readonly dir: string;
   /** How a journal names that file: see `encodePlace`. */
@@ -197,13 +205,11 @@ export class FileSyncer implements Syncer {
   }
 
   sync(job: SyncJob, waiter: SyncWaiter): void {
-    for (const { tail } of job.files) {
-      if (tail === null) continue;
-      // The tail's holder latches the disk if this keeps failing.
-      const retry = (error: Error): void => this.#retry(job, waiter, error);
-      return void writeOutTails(job).then(() => this.#syncWritten(job, waiter), retry);
-    }
-    this.#syncWritten(job, waiter);
+    const { segment } = job;
+    if (segment?.isPartlyInMemory !== true) return this.#syncWritten(job, waiter);
+    // The tail's holder latches the disk if this keeps failing.
+    const retry = (error: Error): void => this.#retry(job, waiter, error);
+    writeOut(segment).then(() => this.#syncWritten(job, waiter), retry);
   }
 
   #syncWritten(job: SyncJob, waiter: SyncWaiter): void {
@@ -308,6 +314,6 @@ export class FileSyncer implements Syncer {
   }
 }
 
-async function writeOutTails({ files }: SyncJob): Promise<void> {
-  for (const file of files) await file.tail?.writeOut();
+async function writeOut(segment: HeldSegment): Promise<void> {
+  await segment.writeOut();
 }

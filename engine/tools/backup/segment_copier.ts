@@ -76,7 +76,7 @@ export class SegmentCopier {
   #addJournaled(file: PinnedFile): boolean {
     const run = this.#journaled.get(file.path);
     const rest = run?.restBeside(file.read(run.from, run.bytes.length));
-    if (typeof rest === "object") file.tail = rest;
+    if (typeof rest === "object") file.overlay = rest;
     return rest !== "conflict";
   }
 

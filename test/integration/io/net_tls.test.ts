@@ -16,6 +16,7 @@ import { connect } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { loadNative } from "../../../native/native.ts";
 import { Sender } from "../../../engine/server/net/sender.ts";
+import { TailedFile } from "../../../engine/storage/segment/segment_file.ts";
 import { DescriptorPool } from "../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../engine/io/system/disk_node.ts";
 import { SYSTEM_BUFFERS } from "../../../engine/io/net.ts";
@@ -138,7 +139,7 @@ describe.each(WAYS)("%s", (title, mode, build) => {
         onData() {
           for (const [position, length] of ranges) {
             sender.add(bytes.subarray(0, 1000));
-            sender.addFile({ file, position, length });
+            sender.addFile({ file: new TailedFile(file), position, length });
           }
           sender.send();
         },

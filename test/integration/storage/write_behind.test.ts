@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { cpSync, existsSync, renameSync } from "node:fs";
 import { Client } from "../../../engine/cluster/client/client.ts";
+import type { TailedFile } from "../../../engine/storage/segment/segment_file.ts";
 import { fetchRequest, fetchResponse } from "../../../engine/core/wire/api/01_fetch.ts";
 import { openLog } from "../../../engine/embed/open_log.ts";
 import { command, newPaths, restored, startNode } from "../../support/backup/world.ts";
@@ -15,7 +16,7 @@ type Node = Awaited<ReturnType<typeof startNode>>;
 async function hold(node: Node): Promise<void> {
   for (let round = 0; round < 2_000; round++) {
     await Promise.all(Object.keys(TOPICS).map((topic) => node.append(topic, [`${round}`.padEnd(30_000, ".")])));
-    const { tail } = node.partition("t").log.readableSegments.at(-1)!.file;
+    const { tail } = node.partition("t").log.readableSegments.at(-1)!.file as TailedFile;
     if (tail !== null && tail.to - tail.from > 70_000 && !Reflect.get(tail, "isWriting")) return;
   }
   throw new Error("nothing was held in memory");

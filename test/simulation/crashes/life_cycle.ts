@@ -117,7 +117,7 @@ export async function live(mode: SyncMode, sequence: readonly string[], ending =
     await requireWhole(world.on(world.disk.crash({})));
     await world.append(3);
     assert.equal(world.disk.exists(`${world.home}/millrace.journal`), mode !== "files");
-    assert.equal(world.log.readableSegments.at(-1)!.file.tail !== null, mode === "write-behind");
+    assert.equal(world.log.isPartlyInMemory, mode === "write-behind");
     await ending(world);
   } catch (cause) {
     throw new Error(`${mode}: ${sequence.join(", ")}`, { cause });

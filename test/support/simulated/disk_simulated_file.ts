@@ -8,7 +8,6 @@ import { SYNC_STAGE } from "../../../engine/io/disk_fault.ts";
 import type { DiskPointKind, PointOutcome } from "./disk_simulated_point.ts";
 import { SimulatedInode } from "./disk_simulated_tree.ts";
 import type { SimulatedNode } from "./disk_simulated_tree.ts";
-import { TailedFile } from "../../../engine/io/file_tail.ts";
 import { finishPages } from "../../../native/page_work.ts";
 import { scans } from "../../../engine/io/scans.ts";
 
@@ -45,7 +44,7 @@ export interface SimulatedHost {
 }
 
 /** A file of SimulatedDisk. See DiskFile. */
-export class SimulatedFile extends TailedFile implements DiskFile {
+export class SimulatedFile implements DiskFile {
   readonly #disk: SimulatedHost;
   #path: string;
   /** Set while a descriptor would be held: borrowed, or a promise pending. */
@@ -57,7 +56,6 @@ export class SimulatedFile extends TailedFile implements DiskFile {
   readonly #maps = new Set<SimulatedMap>();
 
   constructor(disk: SimulatedHost, path: string) {
-    super();
     this.#disk = disk;
     this.#path = path;
   }
@@ -80,14 +78,22 @@ export class SimulatedFile extends TailedFile implements DiskFile {
     return this.#inode().size;
   }
 
-  protected override readStored(
+  read(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, true);
+  }
+
+  readCached(target: Uint8Array, targetAt: number, length: number, position: number): number {
+    return this.#read(target, targetAt, length, position, false);
+  }
+
+  #read(
     target: Uint8Array,
     targetAt: number,
     length: number,
     position: number,
     mayWait: boolean,
   ): number {
-    if (!mayWait && !this.isCached()) return -1;
+    if (!mayWait && !this.isResident()) return -1;
     this.#checkOpen("read");
     const inode = this.#inode();
     assert(targetAt + length <= target.length, "read beyond its target", targetAt, length);
@@ -181,7 +187,7 @@ export class SimulatedFile extends TailedFile implements DiskFile {
     this.#inode().isCold = true;
   }
 
-  protected override isCached(): boolean {
+  isResident(): boolean {
     this.#checkOpen("read");
     return !this.#inode().isCold;
   }

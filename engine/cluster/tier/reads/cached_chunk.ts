@@ -1,6 +1,8 @@
 import { NO_TIMESTAMP } from "../../../core/model/offsets.ts";
 import type { Offset, TimestampMs } from "../../../core/model/offsets.ts";
 import type { DiskFile } from "../../../io/disk.ts";
+import { TailedFile } from "../../../storage/segment/segment_file.ts";
+import type { SegmentFile } from "../../../storage/segment/segment_file.ts";
 import type { VerifiedBatch } from "../../../storage/log/verify_batches.ts";
 import type { ReadableSegment, TimestampOffset } from "../../../storage/segment/segment.ts";
 import { countWhile } from "../catalog/remote_segment.ts";
@@ -34,14 +36,16 @@ export function noteBatch(index: ChunkIndex, batch: VerifiedBatch): void {
 
 /** Whole batches of a remote segment in a local file. Readers take it for a small segment of its own. */
 export class CachedChunk implements ReadableSegment {
-  readonly file: DiskFile;
+  readonly stored: DiskFile;
+  readonly file: SegmentFile;
   readonly readableBytes: number;
   readonly baseOffset: Offset;
   readonly readableEnd: Offset;
   readonly #index: ChunkIndex;
 
   constructor(file: DiskFile, sizeBytes: number, index: ChunkIndex) {
-    this.file = file;
+    this.stored = file;
+    this.file = new TailedFile(file);
     this.readableBytes = sizeBytes;
     this.baseOffset = index.offsets[0]!;
     this.readableEnd = index.nextOffset;

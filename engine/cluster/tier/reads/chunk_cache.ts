@@ -95,7 +95,7 @@ export class ChunkCache {
   }
 
   /** `isFinished`: the reader has no more use for it. */
-  noteRead({ file }: CachedChunk, isFinished: boolean): void {
+  noteRead({ stored: file }: CachedChunk, isFinished: boolean): void {
     const entry = this.#unfinished.get(file) ?? this.#finished.get(file);
     if (entry === undefined) return;
     this.#unfinished.delete(file);
@@ -239,7 +239,7 @@ export class ChunkCache {
 
   #add(entry: Entry): void {
     for (const key of entry.keys) this.#byKey.set(key, entry);
-    this.#unfinished.set(entry.chunk.file, entry);
+    this.#unfinished.set(entry.chunk.stored, entry);
     this.#storedBytes += entry.chunk.readableBytes;
     assert(this.#storedBytes <= this.usedBytes, "a chunk has no reservation", this.#storedBytes, this.usedBytes);
   }
@@ -249,7 +249,7 @@ export class ChunkCache {
     this.#spareBytes = null;
   }
 
-  #drop({ chunk: { file, readableBytes }, keys }: Entry): void {
+  #drop({ chunk: { readableBytes, stored: file }, keys }: Entry): void {
     assert(this.#unfinished.has(file) !== this.#finished.has(file), "a chunk is not in exactly one LRU list");
     for (const key of keys) this.#byKey.delete(key);
     this.#unfinished.delete(file);

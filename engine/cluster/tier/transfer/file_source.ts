@@ -1,6 +1,6 @@
 import { DiskFault } from "../../../core/model/errors.ts";
 import type { Clock } from "../../../io/clock.ts";
-import type { DiskFile } from "../../../io/disk.ts";
+import type { FileReader } from "../../../io/disk.ts";
 import { rangesOf } from "../../../io/object_store.ts";
 import type { ByteSource } from "../../../io/object_store.ts";
 import { endOfTick } from "../../../io/async/turn.ts";
@@ -8,7 +8,7 @@ import { endOfTick } from "../../../io/async/turn.ts";
 const STEP_BYTES = 512 * 1024;
 
 /** Reads in steps, and never waits for the disk on the event loop. Rejects with DiskFault. */
-export function fileSource(file: DiskFile, sizeBytes: number, clock: Clock): ByteSource {
+export function fileSource(file: FileReader, sizeBytes: number, clock: Clock): ByteSource {
   return {
     sizeBytes,
     async read({ length, position }, spare) {

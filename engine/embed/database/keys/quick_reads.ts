@@ -1,5 +1,5 @@
 import type { Clock } from "../../../io/clock.ts";
-import type { Disk, DiskFile } from "../../../io/disk.ts";
+import type { Disk, FileReader } from "../../../io/disk.ts";
 import { PendingRead } from "../../../storage/segment/pending_read.ts";
 
 const QUICK_MS_MAX = 5;
@@ -22,7 +22,7 @@ export class QuickReads {
   }
 
   /** Returns the number of bytes read. Throws PendingRead and DiskFault. */
-  read(file: DiskFile, target: Uint8Array, length: number, position: number): number {
+  read(file: FileReader, target: Uint8Array, length: number, position: number): number {
     const startMs = this.#clock.monotonicMs();
     if (!this.#mustBlock && (startMs < this.#slowUntilMs || this.#disk.hasThreads)) {
       if (file.readCached(target, 0, length, position) === length) return length;

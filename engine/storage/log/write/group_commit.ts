@@ -3,6 +3,7 @@ import type { Uuid } from "../../../core/base/uuid.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import type { DiskFile } from "../../../io/disk.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
+import type { ActiveSegment } from "../../segment/active_segment.ts";
 import { synced } from "../../segment/syncer.ts";
 import type {
   AppendedBytes,
@@ -66,6 +67,8 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   #mustReachFiles = false;
   /** What was appended since the last sync started, when it is one run of one file. */
   #tail: { -readonly [Key in keyof AppendedBytes]: AppendedBytes[Key] } | null = null;
+  /** The segment of the last write, and so of `#tail`. */
+  #segment: ActiveSegment | null = null;
   /** Another sync is to follow the one in flight. */
   #isRequested = false;
   #nextFlushed: PromiseWithResolvers<void> | null = null;
@@ -139,21 +142,23 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     this.#addTailFile();
     this.#files.delete(file);
     this.#inFlight?.files.delete(file);
-    if (this.#tail?.file === file) this.#tail = null;
+    if (this.#segment?.files.log === file) this.#tail = this.#segment = null;
     if (this.#files.size === 0 && this.#directories.size === 0) this.#mustReachFiles = false;
   }
 
-  /** Bytes [from, to) were written to `file`, which now ends before `endOffset`. Nobody waits yet. */
-  wrote(file: DiskFile, endOffset: Offset, from: number, to: number): void {
+  /** Bytes [from, to) were written to `segment`, which now ends before `endOffset`. Nobody waits yet. */
+  wrote(segment: ActiveSegment, endOffset: Offset, from: number, to: number): void {
     const tail = this.#tail;
     if (tail === null) {
-      this.#tail = { log: this, file, from, to, endOffset };
-    } else if (tail.file === file && tail.to === from) {
+      this.#tail = { log: this, file: segment.file, from, to, endOffset };
+    } else if (segment === this.#segment && tail.to === from) {
       tail.to = to;
       tail.endOffset = endOffset;
     } else {
-      this.touchFile(file);
+      this.#addTailFile();
+      this.touchFile(segment.files.log);
     }
+    this.#segment = segment;
   }
 
   /** Makes what is written by now durable: with the next sync, which starts now unless one is in flight. */
@@ -188,7 +193,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     if (files.size === 0) return;
     if (this.#failure !== null) throw this.#failure; // closed before its files had all
     const directories = [...new Set([...this.#directories, ...(this.#inFlight?.directories ?? [])])];
-    await synced(this.#options.syncer, { files, directories, tail: null });
+    await synced(this.#options.syncer, { files, directories, tail: null, segment: this.#segment });
     if (isWhole && endOffset > this.#recoveryPoint) this.#recoveryPoint = endOffset;
   }
 
@@ -197,7 +202,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     this.#files.clear();
     this.#directories.clear();
     this.#inFlight?.files.clear();
-    this.#tail = null;
+    this.#tail = this.#segment = null;
     this.#mustReachFiles = false;
   }
 
@@ -219,7 +224,8 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
 
   /** Not with each write: so a journaled log changes no set from one sync to the next. */
   #addTailFile(): void {
-    if (this.#tail !== null && !this.#files.has(this.#tail.file)) this.#files.add(this.#tail.file);
+    const file = this.#tail === null ? null : this.#segment!.files.log;
+    if (file !== null && !this.#files.has(file)) this.#files.add(file);
   }
 
   #start(): void {
@@ -230,7 +236,8 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
     const reachesFiles = this.#mustReachFiles;
     const tail = reachesFiles || !this.#options.usesJournal ? null : this.#tail;
     const endOffset = this.#queue.writtenOffset;
-    this.#inFlight = { files, directories, tail, endOffset, reachesFiles, flushed: this.#nextFlushed };
+    const flushed = this.#nextFlushed;
+    this.#inFlight = { files, directories, tail, segment: this.#segment, endOffset, reachesFiles, flushed };
     this.#nextFlushed = null;
     this.#isRequested = false;
     this.#files = this.#spareFiles;

@@ -42,6 +42,6 @@ export function jointEntryOf(write: Write, log: GroupCommit, source: TailSource)
   return {
     tail: { log, file, from, to, endOffset },
     pieces,
-    store: () => andThen(segment.write(write, source, false), () => log.touchDerived(file)),
+    store: () => andThen(segment.write(write, source, false), () => log.touchDerived(segment.files.log)),
   };
 }

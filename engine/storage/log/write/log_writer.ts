@@ -324,7 +324,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
     write.undo.producers = null;
     if (route === "memory") this.#heldOffset = endOffset;
     if (route === "journal first") this.#queue.synced(endOffset);
-    else commit.wrote(segment.file, endOffset, write.from, to);
+    else commit.wrote(segment, endOffset, write.from, to);
     if (segment.hasTxnFile) {
       commit.touchDerived(segment.files.txnIndex);
       // An fsync of the file does not keep its name.
@@ -421,7 +421,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
       if (!(error instanceof DiskFault)) throw error;
     }
     // Nor does it record the truncation, so a crash could bring those bytes back behind later batches.
-    commit.touchFile(segment.file);
+    commit.touchFile(segment.files.log);
   }
 
   /** Rejects all who wait. The listener hears of it last. */

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadNative } from "../../../../native/native.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import type { Disk, DiskFile } from "../../../../engine/io/disk.ts";
 import { DescriptorPool } from "../../../../engine/io/system/disk_descriptors.ts";
 import { NodeDisk } from "../../../../engine/io/system/disk_node.ts";
@@ -99,7 +100,7 @@ for (const [name, net] of NETS) {
         const sender = new Sender(socket, { onIdle() {}, onBroken: (error) => { throw error; } });
         for (const part of parts) {
           if (part instanceof Uint8Array) sender.add(part);
-          else sender.addFile(part);
+          else sender.addFile({ ...part, file: new TailedFile(part.file) });
         }
         queueMicrotask(() => sender.send());
         return { ...IDLE, onWritable: () => sender.onWritable(), onEnd: () => socket.close() };
@@ -134,7 +135,7 @@ for (const [name, net] of NETS) {
           },
         });
         sender.add(Uint8Array.of(1, 2, 3));
-        sender.addFile({ file: short, position: 0, length: 5000 });
+        sender.addFile({ file: new TailedFile(short), position: 0, length: 5000 });
         queueMicrotask(() => sender.send());
         return { ...IDLE, onWritable: () => sender.onWritable(), onSendFailed: broken.resolve };
       });

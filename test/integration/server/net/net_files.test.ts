@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { Socket as BunSocket } from "bun";
 import { loadNative } from "../../../../native/native.ts";
 import { Sender } from "../../../../engine/server/net/sender.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import { FILE_CLOSED } from "../../../../engine/io/disk.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
 import { DescriptorPool, processDescriptorLimit } from "../../../../engine/io/system/disk_descriptors.ts";
@@ -70,7 +71,7 @@ function serve(net: SystemNet, source: () => DiskFile, isShort = false): { liste
     const sender = new Sender(socket, { onIdle() {}, onBroken });
     const { head, position, length } = rangeOf(served.length, isShort);
     sender.add(head);
-    sender.addFile({ file: source(), position, length });
+    sender.addFile({ file: new TailedFile(source()), position, length });
     sender.add(TAIL);
     served.push({ socket, sender, over: promise });
     queueMicrotask(() => sender.send());

@@ -1,6 +1,7 @@
 /** A reader that misses the page cache waits for the disk, and the sender then reads ahead. */
 import { expect, test } from "bun:test";
 import { Sender } from "../../../../engine/server/net/sender.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import type { DiskFile } from "../../../../engine/io/disk.ts";
 import type { Socket } from "../../../../engine/io/net.ts";
 
@@ -13,11 +14,11 @@ async function read(missingFrom: number, missingTo: number): Promise<{ cold: num
   const cold: number[] = [];
   const isResident = (at: number, length: number) => at + length <= Math.max(readTo, missingFrom) || at >= missingTo;
   const file = {
-    tail: null,
     size: () => FILE_BYTES,
     isResident,
     warm: (at: number, length: number) => Promise.resolve().then(() => void (readTo = Math.max(readTo, at + length))),
   } as unknown as DiskFile;
+  const batches = new TailedFile(file);
   const socket = {
     sendFile(_head: Uint8Array, _headBytes: number, _file: DiskFile, at: number, length: number) {
       expect(isResident(at, length)).toBe(true);
@@ -31,7 +32,7 @@ async function read(missingFrom: number, missingTo: number): Promise<{ cold: num
     onCold: () => cold.push(at / MIB),
   });
   for (; at < FILE_BYTES; at += MIB) {
-    sender.addFile({ file, position: at, length: MIB });
+    sender.addFile({ file: batches, position: at, length: MIB });
     sender.send();
     await new Promise((resolve) => setImmediate(resolve));
     expect(sender.isIdle).toBe(true);

@@ -8,6 +8,10 @@ import { checkDirectory } from "../../../../engine/tools/inspect/check.ts";
 import { JOURNAL_DIRECTORY } from "../../../../engine/storage/log/directory_names.ts";
 import { GroupCommit } from "../../../../engine/storage/log/write/group_commit.ts";
 import { WriteQueue } from "../../../../engine/storage/log/write/write_queue.ts";
+import { LOG_CONFIG_DEFAULTS } from "../../../../engine/core/config/log_config.ts";
+import { segmentSettings } from "../../../../engine/storage/log/log_segments.ts";
+import { ActiveSegment } from "../../../../engine/storage/segment/active_segment.ts";
+import { TailedFile } from "../../../../engine/storage/segment/segment_file.ts";
 import { Backlog } from "../../../../engine/storage/segment/backlog.ts";
 import { Journal } from "../../../../engine/storage/journal/journal.ts";
 import { replayJournal } from "../../../../engine/storage/journal/journal_replay.ts";
@@ -41,6 +45,7 @@ class Tail implements JournaledLog {
   readonly failure = null;
   journalNote: JournalNote | null = null;
   readonly #file;
+  readonly #batches;
   #size = 0;
   /** What the next settlings wait for, once their sync has ended. */
   readonly gates: Promise<void>[] = [];
@@ -48,13 +53,14 @@ class Tail implements JournaledLog {
   constructor(disk: SimulatedDisk, name: string) {
     disk.install(`${DATA}/${name}-0/${FIRST_LOG}`, new Uint8Array(0));
     this.#file = disk.file(`${DATA}/${name}-0/${FIRST_LOG}`);
+    this.#batches = new TailedFile(this.#file);
   }
 
   append(journal: Journal): Promise<Reached> {
     const from = this.#size++;
     const pieces = [Uint8Array.of(this.#size)];
     this.#file.write(pieces, from);
-    const tail = { log: this, file: this.#file, from, to: this.#size, endOffset: 0 };
+    const tail = { log: this, file: this.#batches, from, to: this.#size, endOffset: 0 };
     return synced(journal, { files: new Set([this.#file]), directories: [], tail });
   }
 
@@ -123,9 +129,9 @@ describe("a file of the journal is not made void", () => {
     const queue = new WriteQueue(new Backlog(), zero, zero);
     const options = { syncer, topicId: TOPIC_ID, queue, recoveryPoint: zero, usesJournal: true };
     const commit = new GroupCommit({ ...options, onSynced() {}, onFailed() {} });
-    const file = formattedDisk().file(`${DATA}/t-0/${FIRST_LOG}`);
+    const segment = ActiveSegment.plan(formattedDisk(), `${DATA}/t-0`, zero, segmentSettings(LOG_CONFIG_DEFAULTS), NOW);
     const write = (end: number) => {
-      commit.wrote(file, end as Offset, end - 1, end);
+      commit.wrote(segment, end as Offset, end - 1, end);
       return commit.flush();
     };
     await write(1);

@@ -461,7 +461,7 @@ class World {
 
   #outcomeOf({ kind }: DiskPoint): PointOutcome {
     if (this.#fullness === 0 || !NEEDS_SPACE.includes(kind) || !this.#chance.is(this.#fullness)) return "go";
-    this.#hasRefusedTail ||= this.#opened.log.readableSegments.at(-1)?.file.tail != null;
+    this.#hasRefusedTail ||= this.#opened.log.isPartlyInMemory;
     return kind === "write" && this.#chance.is(0.6) ? "short" : "ENOSPC";
   }
 }
