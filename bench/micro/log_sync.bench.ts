@@ -50,7 +50,7 @@ function openLog(): Log {
     partition,
     topicId: METADATA_TOPIC_ID,
     config: LOG_CONFIG_DEFAULTS,
-    cleanStop: true,
+    runEnd: "clean",
     recoveryPoint: 0 as Offset,
     logStartOffset: 0 as Offset,
   });

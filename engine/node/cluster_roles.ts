@@ -37,11 +37,11 @@ export async function join(platform: Platform, options: NodeOptions): Promise<Me
   options.startProblems?.add(() => controller?.problems() ?? []);
   const ownSource: JoinOptions["ownSource"] = (joining, clusterId, leader) => {
     const {
-      directory: { wasCleanlyClosed },
+      directory: { runEnd },
       directoryId,
       environment,
     } = joining;
-    controller = openController(platform, options, { clusterId, directoryId, environment, wasCleanlyClosed });
+    controller = openController(platform, options, { clusterId, directoryId, environment, runEnd });
     return new OwnSource(controller, leader);
   };
   const { failed, member, store } = await joinCluster({
@@ -115,7 +115,7 @@ export function startController(platform: Platform, options: NodeOptions): Node 
 }
 
 /** The identity and state of a data directory that this process has locked. */
-export type Held = Pick<ControllerNodeOptions, "clusterId" | "directoryId" | "environment" | "wasCleanlyClosed">;
+export type Held = Pick<ControllerNodeOptions, "clusterId" | "directoryId" | "environment" | "runEnd">;
 
 export interface ControllerDirectory {
   readonly held: Held;
@@ -137,7 +137,7 @@ export function holdForController(platform: Platform, options: NodeOptions): Con
   try {
     const { directoryId } = openIdentity({ ...parts, directory: first, clusterId });
     return {
-      held: { clusterId, directoryId, environment, wasCleanlyClosed: directory.wasCleanlyClosed },
+      held: { clusterId, directoryId, environment, runEnd: directory.runEnd },
       useThreads: () => disk.useThreads(ioThreads),
       async close(isWhole) {
         await directory.close(undefined, isWhole);

@@ -40,6 +40,7 @@ import type { DirectoryPlace } from "../cluster/store/several_directories.ts";
 import { Lifetime } from "../io/async/lifetime.ts";
 import type { Dialer } from "../io/tcp_stream.ts";
 import { RewoundMark } from "../cluster/metadata/rewound.ts";
+import type { RunEnd } from "../storage/log/run_end.ts";
 
 const IDLE_INTERVAL = "metadata.max.idle.interval.ms";
 
@@ -47,7 +48,7 @@ export interface ControllerNodeOptions {
   readonly environment: LogEnvironment;
   /** The data directory that has the metadata log, and is held by this process. */
   readonly dir: string;
-  readonly wasCleanlyClosed: boolean;
+  readonly runEnd: RunEnd;
   readonly clusterId: string;
   readonly directoryId: Uuid;
   readonly config: BrokerConfig;
@@ -246,12 +247,11 @@ function otherControllers({ config, hostName }: ControllerNodeOptions, { control
 }
 
 function openQuorum(options: ControllerNodeOptions, connect: ConnectController, forked: () => void): MetadataQuorum {
-  const { config, dir, wasCleanlyClosed } = options;
+  const { config, dir } = options;
   const { servers, voters } = quorumPlace(config);
   const [own] = controllerEndpoints(config, options.hostName);
   const quorum = new QuorumVoter({
     ...options,
-    cleanStop: wasCleanlyClosed,
     settings: metadataLogSettings(config),
     nodeId: config.nodeId,
     voters,

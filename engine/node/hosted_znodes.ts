@@ -186,7 +186,7 @@ class HostedZnodes implements ZnodeRole {
       clusterId: `${clusterId}-znodes-${treeId}`,
       nodeId,
       directoryId,
-      cleanStop: false, // the clean-shutdown marker may be from a run without znodes
+      runEnd: "unknown", // the clean-shutdown marker may be from a run without znodes
       address,
       voters: new Map(isFounder ? [[nodeId, address]] : []),
       moreServers: () => this.#otherControllers(),

@@ -64,7 +64,6 @@ export async function startZooKeeper(platform: Platform, options: ZooKeeperOptio
       dir,
       clusterId: `${ENSEMBLE_ID}-znodes`,
       nodeId: zoo.id,
-      cleanStop: held.wasCleanlyClosed,
       voters: peerPort === null ? new Map([[zoo.id, NOT_LISTENING]]) : zoo.servers,
       mayFound: plan !== "copy",
       listenerName: "CONTROLLER",

@@ -38,7 +38,7 @@ export function readZnodes(disk: Disk, folder: string): StoredZnodes {
       if (baseOffsetOf(batch, 0) === state.zxid) state.apply([batch]);
     }
   }
-  const evidence = { committedOffset, snapshotOffset: state.zxid, cleanStop: false };
+  const evidence = { committedOffset, snapshotOffset: state.zxid, runEnd: "unknown" as const };
   return { state, loss: lossIn(scanSegments(disk, folder), evidence) };
 }
 

@@ -137,8 +137,7 @@ export function openLog(opening: Opening = {}): OpenedLog {
     topicId: TOPIC_ID,
     policy: policyOfTopic(opening.topic ?? "t"),
     config: { ...LOG_CONFIG_DEFAULTS, ...opening.config },
-    cleanStop: opening.cleanStop ?? false,
-    isRemembered: opening.isRemembered ?? false,
+    runEnd: opening.cleanStop === true ? "clean" : opening.isRemembered === true ? "killed" : "crashed",
     recoveryPoint: (opening.recoveryPoint ?? 0) as Offset,
     logStartOffset: (opening.logStartOffset ?? 0) as Offset,
   });

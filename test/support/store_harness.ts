@@ -73,7 +73,7 @@ export function openMetadataLog(disk: Disk, settings: Partial<MetadataLogSetting
     logger,
     dir: DATA_DIR,
     nodeId: 1,
-    cleanStop,
+    runEnd: cleanStop ? "clean" : "unknown",
     check: () => {},
     settings: { ...METADATA_SETTINGS, ...settings },
   });

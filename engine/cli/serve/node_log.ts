@@ -11,6 +11,7 @@ import type { ControllerNode } from "../../node/controller_node.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { releaseVersion } from "../../io/system/version.ts";
+import { isUnclean } from "../../storage/log/run_end.ts";
 
 /** Higher than the limit for client-triggered lines, so that a script that creates twenty topics is logged in full. */
 const LINES_OF_A_KIND_MAX = 30;
@@ -43,7 +44,7 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
     bun: process.versions.bun,
     platform: `${process.platform}-${process.arch}`,
     dir: store.directories.map((place) => place.dir).join(","),
-    lastStop: wasUnused ? "none" : store.lastStop,
+    lastStop: wasUnused ? "none" : isUnclean(store.runEnd) ? "unclean" : store.runEnd,
     tookMs,
     native: native.build,
     clusterId,

@@ -207,7 +207,7 @@ class ClusterConnection {
       clock,
       dir,
       directoryId,
-      cleanStop: directory.wasCleanlyClosed,
+      runEnd: directory.runEnd,
       settings: metadataLogSettings(config),
       leader: this.#leader,
       listenerName: controllerListener(config),

@@ -42,7 +42,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
         environment,
         logger,
         dir: first.dir,
-        cleanStop: first.wasCleanlyClosed,
+        runEnd: first.runEnd,
         settings: metadataLogSettings(config),
         replica: { id: nodeId, directoryId, configuredVoterIds: [], acceptsLoss: true },
         onFault: (error) => faults.push(error),

@@ -23,6 +23,7 @@ import { recordFilesIn, setAside, truncateAtBreak } from "./log/set_aside.ts";
 import { isSafeVoterEdit } from "./voters/voter_status.ts";
 import { readStoredLog } from "./log/stored_log.ts";
 import type { StoredLog } from "./log/stored_log.ts";
+import type { RunEnd } from "../../storage/log/run_end.ts";
 
 /** The node that opens a log. */
 export interface Replica extends ReplicaKey {
@@ -36,7 +37,7 @@ export interface ReplicaOpening {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly folder: string;
-  readonly cleanStop: boolean;
+  readonly runEnd: RunEnd;
   /** Null: a broker, which never votes. */
   readonly replica: Replica | null;
   /** Gets the newest whole snapshot. */
@@ -55,7 +56,7 @@ export interface RecoveredReplica {
 
 /** Throws DataDirectoryError, DiskFault. */
 export function recoverReplica(opening: ReplicaOpening): RecoveredReplica {
-  const { cleanStop, disk, folder, logger, replica, state } = opening;
+  const { disk, folder, logger, replica, runEnd, state } = opening;
   const snapshots = loadSnapshot(opening);
   const read = (): StoredLog => readStoredLog(disk, folder, state, replica?.id ?? NOBODY);
   let log = read();
@@ -63,7 +64,7 @@ export function recoverReplica(opening: ReplicaOpening): RecoveredReplica {
   const snapshotOffset = state.position.offset + 1;
   const committedOffset = Math.max(readCommitMark(disk, folder), endOf(history.committed), snapshotOffset);
   const { broken } = log.scanned;
-  const loss = snapshots.loss ?? lossIn(log.scanned, { cleanStop, committedOffset, snapshotOffset });
+  const loss = snapshots.loss ?? lossIn(log.scanned, { runEnd, committedOffset, snapshotOffset });
   if (snapshots.loss !== null && replica?.acceptsLoss === true) {
     throw new DataDirectoryError("DAMAGED", `${folder}: ${loss}, so nothing is intact: restore a backup`);
   }

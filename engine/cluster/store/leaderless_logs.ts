@@ -16,7 +16,7 @@ export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDire
       if (leader >= 0 || replicas.length < 2 || !replicas.includes(nodeId)) return;
       const log = directory.findLog(name, partitionIndex);
       // After a crash, the checkpoints may still be those of a deleted topic of this name.
-      const isLost = directory.wasCleanlyClosed && directory.isLost(name, partitionIndex);
+      const isLost = directory.runEnd === "clean" && directory.isLost(name, partitionIndex);
       const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
       // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
       const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);

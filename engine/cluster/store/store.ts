@@ -5,7 +5,7 @@ import type { Disk } from "../../io/disk.ts";
 import { keepingAlive } from "../../io/keep_alive.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { Log } from "../../storage/log/log.ts";
-import type { DirectoryFigures, LastStop } from "../../storage/directory/log_directory.ts";
+import type { DirectoryFigures } from "../../storage/directory/log_directory.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
 import { planMovedReplica } from "../metadata/plans/place_replicas.ts";
@@ -39,6 +39,7 @@ import type { CreateTopics } from "./topic_creation.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { deletedByLastRun } from "./interrupted_deletions.ts";
 import { reconcileFolders, warnOfLostFolders } from "./reconcile_folders.ts";
+import type { RunEnd } from "../../storage/log/run_end.ts";
 
 export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
 
@@ -123,7 +124,7 @@ export class Store implements MetadataAccess {
       for (const listener of this.#listeners) listener(image, delta);
     });
     // After a clean stop, a deleted topic's directory is there only if somebody has put it back.
-    const wasInterrupted = this.peers === null && !directory.wasCleanlyClosed;
+    const wasInterrupted = this.peers === null && directory.runEnd !== "clean";
     reconcileFolders(directory, metadata.image, this.nodeId, () =>
       wasInterrupted ? deletedByLastRun(options.disk, `${options.dir}/${METADATA_LOG_DIRECTORY}`) : new Set());
     this.lost = this.peers === null ? new LostPartitions(this, directory, logger) : null;
@@ -210,8 +211,8 @@ export class Store implements MetadataAccess {
   }
 
   /** How whoever used the directory before left it. */
-  get lastStop(): LastStop {
-    return this.#parts.directory.lastStop;
+  get runEnd(): RunEnd {
+    return this.#parts.directory.dataRunEnd;
   }
 
   /** Called after every change of the image, when partitions and logs have followed it. */

@@ -22,6 +22,7 @@ import { Store } from "./store.ts";
 import { OwnMetadata } from "./store_metadata.ts";
 import type { Joined, Joining, StoreOptions } from "./store_parts.ts";
 import { metadataLogSettings } from "./store_settings.ts";
+import { isUnclean } from "../../storage/log/run_end.ts";
 
 /**
  * Opens a data directory, which is created and formatted if it is missing. Throws DataDirectoryError with one line that
@@ -53,7 +54,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
       dir,
       nodeId: identity.nodeId,
       // Adoption continues despite damage, so recovery must run and truncate it.
-      cleanStop: (config.isMetadataApart ? directory : first).wasCleanlyClosed && adopt === undefined,
+      runEnd: adopt === undefined ? (config.isMetadataApart ? directory : first).runEnd : "unknown",
       acceptsLoss: adopt !== undefined,
       settings: metadataLogSettings(config),
       check: (image) => {
@@ -118,7 +119,7 @@ export async function openMember(
   const isMetadataNew = !hasMetadataFiles(disk, `${dir}/${METADATA_LOG_DIRECTORY}`);
   const members = [{ directory: first, disk }, ...others];
   const notes = new CrashNotes(members);
-  const killedEpoch = directory.lastStop === "unclean" ? notes.read() : NO_BROKER_EPOCH;
+  const killedEpoch = isUnclean(directory.dataRunEnd) ? notes.read() : NO_BROKER_EPOCH;
   try {
     const identity = openIdentity({ directory: first, config, disk, clock, random, clusterId });
     const { directoryId } = identity;

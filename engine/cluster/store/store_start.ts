@@ -62,7 +62,7 @@ export function openIdentity(options: IdentityOptions): Identity {
 
 export interface StartOptions {
   readonly metadata: MetadataLog;
-  readonly directory: Pick<LogDirectories, "dir" | "hasPartition" | "isLost" | "wasCleanlyClosed">;
+  readonly directory: Pick<LogDirectories, "dir" | "hasPartition" | "isLost" | "runEnd">;
   readonly config: BrokerConfig;
   readonly disk: Disk;
   readonly incarnationId: Uuid;
@@ -83,7 +83,7 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
     image = afterwards(metadata.image, before);
   }
   const durabilityOfTopic = durabilities(config, image);
-  const mayLackTail = (topic: TopicImage, index: number) => !directory.wasCleanlyClosed &&
+  const mayLackTail = (topic: TopicImage, index: number) => directory.runEnd !== "clean" &&
     !durabilityOfTopic(topic).syncsBeforeAck && directory.hasPartition(topic.name, index);
   // The store may have records that the disk has lost. Only the epoch tells them from the new ones.
   const mustRaiseEpoch = (topic: TopicImage, index: number) =>

@@ -12,13 +12,15 @@ import { NO_BROKER_EPOCH } from "./clean_shutdown.ts";
 import { parsePartitionDirectory, partitionDirectoryName } from "../log/directory_names.ts";
 import type { PartitionSource } from "./directory_upkeep.ts";
 import type { Log } from "../log/log.ts";
-import type { DirectoryFigures, LastStop, LogDirectory } from "./log_directory.ts";
+import type { DirectoryFigures, LogDirectory } from "./log_directory.ts";
 import { isReservedDirectoryId } from "./meta_properties.ts";
 import { PARTITION_METADATA_FILE } from "../log/partition_metadata.ts";
 import type { ScrubSettings } from "../scrub/scrub_settings.ts";
 import { LOG_SUFFIX } from "../segment/segment_names.ts";
 import type { RemoteStart } from "../log/remote_start.ts";
 import type { LogDamaged } from "../log/verdict.ts";
+import { keepsOrder, worstOf } from "../log/run_end.ts";
+import type { RunEnd } from "../log/run_end.ts";
 
 /** Each directory has its own Disk, so that a fault takes only that directory offline. */
 export interface MemberDirectory {
@@ -200,19 +202,20 @@ export class LogDirectories {
     return this.#first.dir;
   }
 
-  get wasCleanlyClosed(): boolean {
-    return this.lastStop === "clean" && this.#first.lastStop !== "unclean";
-  }
-
-  get mayBeSnapshot(): boolean {
-    return this.#holders.some(({ directory }) => directory.mayBeSnapshot);
+  /** It is clean only if the directory of the metadata log was not left unclean either. */
+  get runEnd(): RunEnd {
+    const { dataRunEnd } = this;
+    return dataRunEnd === "clean" ? worstOf([dataRunEnd, this.#first.runEnd]) : dataRunEnd;
   }
 
   /** Ignores newly added directories, and metadata.log.dir, where Kafka writes no clean-shutdown marker. */
-  get lastStop(): LastStop {
-    const stops = this.#holders.map(({ directory }) => directory.lastStop);
-    if (stops.includes("unclean")) return "unclean";
-    return stops.includes("clean") ? "clean" : "none";
+  get dataRunEnd(): RunEnd {
+    return worstOf(this.#holders.map(({ directory }) => directory.runEnd));
+  }
+
+  /** The last run has not stopped cleanly, and not on this page cache. It may have lost power, or still be running. */
+  get mayBeSnapshot(): boolean {
+    return this.#holders.some(({ directory }) => !keepsOrder(directory.runEnd));
   }
 
   /** A broker that has lost a partition's directory since its clean stop must not stay an eligible leader. */

@@ -52,6 +52,8 @@ import { LogVerdicts } from "./log_verdicts.ts";
 import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
 import { removeDamageNote, replaceDamageNote, withDamageNote, writeDamageNote } from "../log/damage_note.ts";
 import { notWritable, takeLock } from "./directory_lock.ts";
+import { isUnclean, keepsOrder, runEndOf } from "../log/run_end.ts";
+import type { RunEnd, RunFacts } from "../log/run_end.ts";
 
 const REOPEN_MS = 1_000;
 
@@ -73,9 +75,6 @@ export interface LogDirectoryOptions {
   /** All data directories of the node, for `replayJournal`. */
   readonly nodeDirs?: readonly string[] | undefined;
 }
-
-/** "none": the directory is new. */
-export type LastStop = "clean" | "unclean" | "none";
 
 /**
  * LogDirectory: one data directory, held by this process alone.
@@ -105,8 +104,6 @@ export class LogDirectory {
   readonly dir: string;
   /** Null: not formatted. Whoever formats it reads it again with `readMeta`. */
   meta: MetaProperties | null;
-  readonly wasCleanlyClosed: boolean;
-  readonly lastStop: LastStop;
   /** The broker epoch of the run before, if that one closed cleanly and had one; else -1. */
   readonly previousBrokerEpoch: number;
   /** When it was opened, its checkpoint files named partitions that have no folder. */
@@ -120,7 +117,8 @@ export class LogDirectory {
   readonly #logger: Logger;
   readonly #lock: DiskLock;
   readonly #checkpoints: DirectoryCheckpoints;
-  readonly #lastRun: LastRun;
+  readonly #lastRun: LastRun & Omit<RunFacts, "isOfLastEpoch">;
+  #runEnd: RunEnd;
   readonly #upkeep: DirectoryUpkeep;
   readonly #cleaner: LogCleaner;
   readonly #scrubber: Scrubber;
@@ -131,8 +129,6 @@ export class LogDirectory {
   readonly #replacing = new Set<Promise<unknown>>();
   #isClosed = false;
   #hasCloseFailed = false;
-  /** The last run was killed, and the page cache has all that it wrote. */
-  #isRemembered = false;
   #hasStrangers = false;
   /** Folders that nothing opens, and why. */
   readonly #unused = new Map<string, string>();
@@ -171,17 +167,16 @@ export class LogDirectory {
       onLeft: (path) => this.#unused.set(path, UNUSED_KINDS.delete),
     });
     const journalEnds = this.#replayJournal(options.nodeDirs);
-    this.#lastRun = readRunNote(this.#disk, this.dir, lock);
+    const note = readRunNote(this.#disk, this.dir, lock);
     this.#checkpoints = new DirectoryCheckpoints(this.#disk, this.dir, this.#logger);
     const marker = this.#takeMarker();
-    this.wasCleanlyClosed = marker !== null;
-    const known = { lastRun: this.#lastRun, wasCleanlyClosed: this.wasCleanlyClosed, journalEnds };
-    this.verdicts = new LogVerdicts({ ...options, ...known, disk: this.#disk });
-    this.lastStop = state.meta === null ? "none" : marker === null ? "unclean" : "clean";
+    this.#lastRun = { ...note, isFormatted: state.meta !== null, hasCleanMarker: marker !== null };
+    this.#runEnd = runEndOf({ ...this.#lastRun, isOfLastEpoch: false });
+    this.verdicts = new LogVerdicts({ ...options, disk: this.#disk, isOrdered: keepsOrder(this.#runEnd), journalEnds });
     // The last run may have renamed a checkpoint file into place, and then died or failed to fsync that.
-    if (this.lastStop === "unclean") this.#disk.syncDirectory(this.dir);
-    if (this.lastStop === "unclean") this.#checkpoints.syncLogStarts();
-    if (this.lastStop === "clean") this.#checkpoints.warnIfLogStartsMissing();
+    if (isUnclean(this.#runEnd)) this.#disk.syncDirectory(this.dir);
+    if (isUnclean(this.#runEnd)) this.#checkpoints.syncLogStarts();
+    if (this.#runEnd === "clean") this.#checkpoints.warnIfLogStartsMissing();
     this.previousBrokerEpoch = marker ?? NO_BROKER_EPOCH;
     this.#register(state);
     const isThere = (topic: string, index: number): boolean => this.hasPartition(topic, index);
@@ -227,9 +222,8 @@ export class LogDirectory {
     this.#environment.stall.start(this.dir, options.settings.stallTimeoutMs, this.#logger);
   }
 
-  /** The last run has not stopped cleanly, and not on this page cache. It may have lost power, or still be running. */
-  get mayBeSnapshot(): boolean {
-    return !this.wasCleanlyClosed && !this.#lastRun.isInPageCache;
+  get runEnd(): RunEnd {
+    return this.#runEnd;
   }
 
   /**
@@ -237,14 +231,14 @@ export class LogDirectory {
    * only the process its logs need less of a recovery.
    */
   recall(lastEpoch: number): void {
-    this.#isRemembered = !this.wasCleanlyClosed && this.#lastRun.isInPageCache && this.#lastRun.epoch === lastEpoch;
+    this.#runEnd = runEndOf({ ...this.#lastRun, isOfLastEpoch: this.#lastRun.epoch === lastEpoch });
   }
 
   /**
    * For the next start, should this run be killed. Resolves once that is written, or cannot be (L5).
    */
   async noteRun(epoch: number): Promise<void> {
-    const isWhole = !this.#hasStrangers && (this.wasCleanlyClosed || this.#isRemembered);
+    const isWhole = !this.#hasStrangers && (this.#runEnd === "clean" || this.#runEnd === "killed");
     if (!isWhole) await this.#upkeep.recovered;
     if (this.#isClosed || (!isWhole && this.#needsRecovery())) return;
     try {
@@ -370,15 +364,14 @@ export class LogDirectory {
       ...this.#placeOf(topic, partition),
       topicId,
       config,
-      cleanStop: entry === null || (this.wasCleanlyClosed && !entry.isStranger),
-      isRemembered: this.#isRemembered && entry?.isStranger !== true,
+      runEnd: this.#runEndOf(entry),
       ...this.#checkpoints.of(topic, partition),
       ...(this.#environment.hasPeers && entry?.isStranger === false && {
         compactedBelow: this.#checkpoints.compactedBelow(topic, partition),
       }),
     };
     const needsVerdict = entry !== null && !entry.isTruncating;
-    const log = needsVerdict ? this.verdicts.open(options, entry?.isStranger === false) : Log.open(options);
+    const log = needsVerdict ? this.verdicts.open(options) : Log.open(options);
     if (entry === null) this.#add({ ...NEW_ENTRY, topic, partition, log });
     else {
       entry.log = log;
@@ -392,6 +385,13 @@ export class LogDirectory {
     // Recovery empties a log that ends below its start. After a DiskFault the checkpoint file still has it.
     if (!log.isOnDisk && log.logEndOffset > 0) log.persistEmptyStart().catch(ignore);
     return log;
+  }
+
+  /** A stranger's files are not as the last run left them, and no fsync of this run has failed. */
+  #runEndOf(entry: PartitionEntry | null): RunEnd {
+    if (entry === null) return "clean";
+    if (entry.isStranger) return "crashed";
+    return this.#runEnd === "none" ? "unknown" : this.#runEnd;
   }
 
   #placeOf(topic: string, partition: number) {
@@ -585,7 +585,7 @@ export class LogDirectory {
     const isStartKnown = log.front.missingBelow !== null || (config.remoteStorageEnable && log.front.isStartKnown);
     const offsets = { recoveryPoint: log.syncedOffset, logStartOffset, isStartKnown };
     const replacement = entry.log = Log.open({
-      ...this.#placeOf(topic, partition), ...offsets, topicId, config, cleanStop: false, isRemembered: true,
+      ...this.#placeOf(topic, partition), ...offsets, topicId, config, runEnd: "killed",
     });
     entry.needsRecovery = false;
     entry.isStranger = false;
@@ -668,7 +668,7 @@ export class LogDirectory {
       ...this.#checkpoints.of(topic, partition),
       topicId,
       config,
-      cleanStop: true,
+      runEnd: "clean",
     });
     this.#add({ ...NEW_ENTRY, topic, partition, log });
     this.#scrubber.opened(log);
@@ -863,7 +863,7 @@ export class LogDirectory {
     this.#environment.stall.stop();
     void this.#environment.syncer.stop();
     try {
-      if (isUnchanged && this.wasCleanlyClosed) {
+      if (isUnchanged && this.#lastRun.hasCleanMarker) {
         const marker = formatCleanShutdown({ brokerEpoch: this.previousBrokerEpoch });
         this.#disk.replaceFile(`${this.dir}/${CLEAN_SHUTDOWN_FILE}`, marker);
       }
@@ -949,7 +949,7 @@ export class LogDirectory {
     for (const { topic, partition, kind, directoryName } of state.partitions) {
       const path = `${this.dir}/${directoryName}`;
       if (kind === "live") {
-        this.#add({ ...NEW_ENTRY, topic, partition, needsRecovery: !this.wasCleanlyClosed });
+        this.#add({ ...NEW_ENTRY, topic, partition, needsRecovery: this.#runEnd !== "clean" });
       } else if (kind === "delete") {
         this.#deleted.add(path, null);
       } else {

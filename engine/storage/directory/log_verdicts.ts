@@ -7,15 +7,15 @@ import { CRASH_NOTE_FILE } from "../log/directory_names.ts";
 import { Log } from "../log/log.ts";
 import type { LogOptions } from "../log/log.ts";
 import { LogDamaged, LogSalvaged } from "../log/verdict.ts";
-import type { LastRun } from "./run_note.ts";
+import { keepsOrder } from "../log/run_end.ts";
 
 export interface LogVerdictsOptions {
   readonly disk: Disk;
   readonly dir: string;
   readonly nodeDirs?: readonly string[] | undefined;
   readonly logger: Logger;
-  readonly lastRun: LastRun;
-  readonly wasCleanlyClosed: boolean;
+  /** See Evidence. */
+  readonly isOrdered: boolean;
   /** See ReplayReport. */
   readonly journalEnds: ReadonlyMap<string, number>;
 }
@@ -32,20 +32,20 @@ export class LogVerdicts {
 
   /** See Evidence. */
   get isOrdered(): boolean {
-    return this.#options.wasCleanlyClosed || this.#options.lastRun.isInPageCache;
+    return this.#options.isOrdered;
   }
 
   journalEndOf(folder: string): number {
     return this.#journalEnds.get(folder) ?? 0;
   }
 
-  /** `isOfLastRun`: the files are as the last run left them. Throws LogDamaged, DiskFault. */
-  open(options: LogOptions, isOfLastRun: boolean): Log {
-    const { dir, disk, lastRun, logger } = this.#options;
+  /** Throws LogDamaged, DiskFault. */
+  open(options: LogOptions): Log {
+    const { dir, disk, logger } = this.#options;
     const { logStartOffset, partition, recoveryPoint, topic } = options;
     const folder = options.dir.slice(dir.length + 1);
     const durableOffset = Math.max(recoveryPoint, this.journalEndOf(folder));
-    const isOrdered = isOfLastRun && this.isOrdered;
+    const isOrdered = keepsOrder(options.runEnd);
     const known = { startOffset: logStartOffset, durableOffset, isOrdered };
     const evidence = withDamageNote(disk, options.dir, known);
     const hasNote = evidence !== known;
@@ -54,9 +54,8 @@ export class LogVerdicts {
     }
     // Replay has not rewritten the bytes of a lost block.
     const fsyncedOffset = hasNote ? recoveryPoint : durableOffset;
-    const writeback = { fsyncedOffset, mayHaveFailed: isOfLastRun && !lastRun.sawNoFault };
     try {
-      const log = Log.open({ ...options, evidence, writeback });
+      const log = Log.open({ ...options, evidence, fsyncedOffset });
       this.#opened(log, hasNote);
       this.forget(folder);
       return log;

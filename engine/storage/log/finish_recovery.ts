@@ -8,14 +8,15 @@ import type { GroupCommit } from "./write/group_commit.ts";
 import type { PartitionFiles } from "./partition_files.ts";
 import type { RecoveredLog } from "./recovery.ts";
 import { rewriteUnproven } from "./unwritten_pages.ts";
-import type { Writeback } from "./unwritten_pages.ts";
+import type { RunEnd } from "./run_end.ts";
 
 interface Opening {
   readonly environment: LogEnvironment;
   readonly dir: string;
   readonly config: LogConfig;
   readonly recoveryPoint: Offset;
-  readonly writeback?: Writeback;
+  readonly runEnd: RunEnd;
+  readonly fsyncedOffset?: number;
 }
 
 interface RecoveryParts {
@@ -29,11 +30,10 @@ interface RecoveryParts {
  * most logs of a large directory end there, so they need no fsync.
  */
 export function finishRecovery(recovered: RecoveredLog, options: Opening, parts: RecoveryParts): void {
-  const { config, dir, environment, recoveryPoint, writeback } = options;
+  const { config, dir, environment, fsyncedOffset, recoveryPoint, runEnd } = options;
   const { commit, epochFile, files } = parts;
   const hasScanned = recovered.scannedLogs.length > 0;
-  if (writeback !== undefined && recovered.report.wasUnclean)
-    rewriteUnproven(environment.disk, dir, recovered, writeback);
+  if (fsyncedOffset !== undefined) rewriteUnproven(environment.disk, dir, recovered, { fsyncedOffset, runEnd });
   for (const file of recovered.writtenFiles) commit.touchFile(file);
   for (const segment of recovered.remembered) commit.touchFile(segment.files.log);
   for (const file of recovered.indexFiles) commit.touchDerived(file);

@@ -62,7 +62,6 @@ import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
 import type { VerificationGuard } from "../segment/verification.ts";
-import type { Writeback } from "./unwritten_pages.ts";
 import type { Evidence } from "./verdict.ts";
 import { findBatchRange } from "./batch_range.ts";
 import type { BatchRange } from "./batch_range.ts";
@@ -72,6 +71,7 @@ import { LogWriter } from "./write/log_writer.ts";
 import type { AckWaiter } from "./write/offset_waiters.ts";
 import type { Write } from "./write/write.ts";
 import { WriteQueue } from "./write/write_queue.ts";
+import type { RunEnd } from "./run_end.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
 const ANY_VERSION = 0;
@@ -91,17 +91,14 @@ export interface LogOptions {
   readonly topicId: Uuid;
   readonly config: LogConfig;
   readonly policy: LogPolicy;
-  /** The data directory was closed cleanly, so that nothing needs scanning. */
-  readonly cleanStop: boolean;
-  /** Whoever had it open was killed, and the page cache has all that was written: see recovery.ts. */
-  readonly isRemembered?: boolean;
+  readonly runEnd: RunEnd;
   /** From the checkpoint files; 0 when they do not name this log. */
   readonly recoveryPoint: Offset;
   readonly logStartOffset: Offset;
   /** Absent: the caller has reached the verdict itself, and the log ends at its first invalid batch. */
   readonly evidence?: Evidence;
-  /** Absent: this process wrote the files, and has seen no fsync fail. */
-  readonly writeback?: Writeback;
+  /** Everything below it is known to be on the device. Absent: this process wrote the files, and saw no fsync fail. */
+  readonly fsyncedOffset?: number;
   /** A compaction went over it, whatever its config says today. */
   readonly wasCompacted?: boolean;
   /** Compaction has left no gap from this offset on, as far as its checkpoint tells. Absent: not known. */
@@ -189,7 +186,7 @@ export class Log {
     this.#epochs = recovered.epochs;
     this.#logStartOffset = recovered.logStartOffset;
     const endOffset = recovered.logEndOffset;
-    const isClean = options.cleanStop && recovered.scannedLogs.length === 0;
+    const isClean = options.runEnd === "clean" && recovered.scannedLogs.length === 0;
     const recoveryPoint = isClean ? endOffset : Math.min(options.recoveryPoint, endOffset) as Offset;
     const syncedOffset = Math.max(recovered.logStartOffset, recoveryPoint) as Offset;
     this.#queue = new WriteQueue(environment.backlog, syncedOffset, endOffset);
@@ -256,9 +253,8 @@ export class Log {
   static open(options: LogOptions): Log {
     const settings = segmentSettings(options.config);
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
-    const isRemembered = options.isRemembered === true;
     const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable, isRaft: options.policy.isRaft };
-    return new Log(options, recoverLog({ ...options, ...kind, settings, isRemembered }));
+    return new Log(options, recoverLog({ ...options, ...kind, settings }));
   }
 
   // State

@@ -31,9 +31,9 @@ import { rebuildSegment, startRebuild } from "./segment_recovery.ts";
 import { MISSING_SEGMENT, missingParts, surveyBreak } from "./log_survey.ts";
 import type { SegmentNames, Stop, SurveyedLog } from "./log_survey.ts";
 import { rewriteSegment } from "./unwritten_pages.ts";
-import type { Writeback } from "./unwritten_pages.ts";
 import { LogDamaged, verdictOn } from "./verdict.ts";
 import type { Evidence } from "./verdict.ts";
+import type { RunEnd } from "./run_end.ts";
 
 export interface RecoveryOptions {
   readonly environment: LogEnvironment;
@@ -49,21 +49,16 @@ export interface RecoveryOptions {
   readonly isStartKnown?: boolean;
   /** See LogOptions. */
   readonly compactedBelow?: number;
-  /** The data directory was closed cleanly, so that nothing needs scanning. */
-  readonly cleanStop: boolean;
-  /** Only the process died: what it had written is there, in the order in which it was written. */
-  readonly isRemembered: boolean;
+  readonly runEnd: RunEnd;
   readonly recoveryPoint: Offset;
   readonly logStartOffset: Offset;
   /** See LogOptions. */
   readonly evidence?: Evidence;
-  readonly writeback?: Writeback;
+  readonly fsyncedOffset?: number;
 }
 
 /** What opening found and did; plain data for the log lines of the caller. */
 export interface RecoveryReport {
-  /** The last stop was not clean: offsets may be handed out again (mode "os"). */
-  readonly wasUnclean: boolean;
   readonly scannedSegments: number;
   readonly scannedBytes: number;
   /** Bytes of batches cut off a torn tail; space reserved and never written does not count. */
@@ -163,7 +158,7 @@ class LogRecovery {
       scans().crc32c,
       hasPeers,
     );
-    this.#rememberedUpTo = options.isRemembered && !options.cleanStop ? this.#snapshots.newestWhole() : null;
+    this.#rememberedUpTo = options.runEnd === "killed" ? this.#snapshots.newestWhole() : null;
     this.#epochs = this.#loadEpochs();
     this.#storedEpochs = this.#epochs.entries;
     this.#mender = new EpochMender({
@@ -203,7 +198,6 @@ class LogRecovery {
       indexFiles: this.#indexFiles,
       namesChanged: this.#namesChanged,
       report: {
-        wasUnclean: !this.#options.cleanStop,
         scannedSegments: this.#scannedLogs.length,
         scannedBytes: this.#scannedBytes,
         truncatedBytes: this.#truncatedBytes,
@@ -278,7 +272,7 @@ class LogRecovery {
 
   #loadSegments(): void {
     const { segments } = this.#listing;
-    const scanFrom = this.#options.cleanStop ? Infinity : this.#floorIndex();
+    const scanFrom = this.#options.runEnd === "clean" ? Infinity : this.#floorIndex();
     for (let index = 0; index < segments.length; index++) {
       const listing = segments[index]!;
       const hasIndexes = listing.hasOffsetIndex && listing.hasTimeIndex;
@@ -386,7 +380,7 @@ class LogRecovery {
    * offsets may not be missing, because the next segment (null: none) does not follow on.
    */
   #rebuild(listing: SegmentListing, nextBase: Offset | null): boolean {
-    const { cleanStop, dir, environment, isCompacted, recoveryPoint, settings, writeback } = this.#options;
+    const { dir, environment, fsyncedOffset, isCompacted, recoveryPoint, runEnd, settings } = this.#options;
     sharedScan ??= new RunScan();
     const context = {
       environment,
@@ -403,7 +397,7 @@ class LogRecovery {
       // A replica fetches a batch again that it has cut off, but never those in a gap.
       gapsBelow: environment.hasPeers && !isCompacted ? recoveryPoint : Infinity,
     };
-    const isFirst = !cleanStop && this.#scannedLogs.length === 0;
+    const isFirst = runEnd !== "clean" && this.#scannedLogs.length === 0;
     const resumeAt = isFirst ? this.#resumeWithin(listing.baseOffset, nextBase) : null;
     let segment = startRebuild(context, listing, resumeAt);
     if (!this.#placeProducers(segment)) {
@@ -432,7 +426,7 @@ class LogRecovery {
       this.#requireUndamaged(endOffset, nextBase !== null || this.#truncatedBytes > truncatedBefore ? stop : null);
     }
     if (endsHere) this.#removeSegmentsAfter(listing.baseOffset);
-    if (writeback !== undefined && !cleanStop) rewriteSegment(segment, outcome.validBytes, writeback);
+    if (fsyncedOffset !== undefined) rewriteSegment(segment, outcome.validBytes, { fsyncedOffset, runEnd });
     if (this.#truncatedBytes > truncatedBefore) {
       // Durably, too: or another loss of power brings single batches back among those that are written there.
       segment.files.log.truncate(outcome.validBytes);
@@ -467,9 +461,9 @@ class LogRecovery {
    * compacts only below that point, and would never fetch what is missing in a hole.
    */
   #isLoss(endOffset: Offset, nextBase: Offset, isDense: boolean): boolean {
-    const { cleanStop, compactedBelow = Infinity, isCompacted, isRemembered, recoveryPoint } = this.#options;
+    const { compactedBelow = Infinity, isCompacted, recoveryPoint, runEnd } = this.#options;
     if (endOffset >= nextBase || endOffset < recoveryPoint) return false;
-    return isCompacted ? !cleanStop && !isRemembered && endOffset >= compactedBelow : isDense;
+    return isCompacted ? runEnd !== "clean" && runEnd !== "killed" && endOffset >= compactedBelow : isDense;
   }
 
   /** Producer state as it was where the scan of `segment` goes on. False: its kept part is damaged. */
@@ -481,7 +475,7 @@ class LogRecovery {
       this.#producers.advanceTo(upTo);
     } else {
       // What a crash left above may tell of batches that are gone.
-      if (!this.#options.cleanStop) this.#snapshots.doubtAbove(upTo);
+      if (this.#options.runEnd !== "clean") this.#snapshots.doubtAbove(upTo);
       isWhole = this.#loadProducers(logStart, upTo, [...this.#sealed, segment]);
     }
     if (segment.baseOffset === upTo && upTo > logStart) this.#takeSnapshot();

@@ -7,12 +7,12 @@ import { rewritePages } from "../segment/rewrite_pages.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import { EPOCH_CHECKPOINT_FILE } from "./epoch_checkpoint.ts";
 import { PARTITION_METADATA_FILE } from "./partition_metadata.ts";
+import type { RunEnd } from "./run_end.ts";
 
 export interface Writeback {
   /** The segments are known to be on the device below this offset. */
   readonly fsyncedOffset: number;
-  /** False: the last run is known to have seen no disk fault. */
-  readonly mayHaveFailed: boolean;
+  readonly runEnd: RunEnd;
 }
 
 /** See RecoveredLog. */
@@ -31,7 +31,9 @@ const LAST_WRITE_BYTES = 1 << 20;
  * file. Throws DiskFault.
  */
 export function rewriteSegment(segment: ActiveSegment | SealedSegment, validBytes: number, writeback: Writeback): void {
-  const { fsyncedOffset, mayHaveFailed } = writeback;
+  const { fsyncedOffset, runEnd } = writeback;
+  if (runEnd === "clean") return;
+  const mayHaveFailed = runEnd === "unknown";
   if (segment.nextOffset > fsyncedOffset) {
     const least = mayHaveFailed ? 0 : validBytes - LAST_WRITE_BYTES;
     rewritePages(segment.files.log, Math.max(segment.positionBefore(fsyncedOffset as Offset), least), validBytes);
@@ -43,7 +45,9 @@ export function rewriteSegment(segment: ActiveSegment | SealedSegment, validByte
 
 /** For the files that recovery has not passed to `rewriteSegment`. The caller fsyncs them. Throws DiskFault. */
 export function rewriteUnproven(disk: Disk, dir: string, recovered: RecoveredFiles, writeback: Writeback): void {
-  const { fsyncedOffset, mayHaveFailed } = writeback;
+  const { fsyncedOffset, runEnd } = writeback;
+  if (runEnd === "clean") return;
+  const mayHaveFailed = runEnd === "unknown";
   const { active, indexFiles, remembered, writtenFiles } = recovered;
   let laterBytes = active?.readableBytes ?? 0;
   for (const segment of remembered.toReversed()) {

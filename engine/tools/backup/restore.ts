@@ -178,7 +178,7 @@ class Restore {
       partition: planned.partition,
       policy: policyOfTopic(planned.topic),
       config: { ...LOG_CONFIG_DEFAULTS, remoteStorageEnable: remote !== undefined },
-      cleanStop: false,
+      runEnd: "unknown",
       recoveryPoint: 0 as Offset,
       logStartOffset: Math.min(remote?.logStartOffset ?? planned.startOffset, written.endOffset) as Offset,
       wasCompacted: planned.cleanedOffset !== null,

@@ -96,8 +96,7 @@ function rebuildIndexes(environment: LogEnvironment, log: StoredLog, endOffset: 
     isCompacted: log.isCompacted,
     // The topic's config is not at hand, and a tiered log needs the snapshot at its first segment.
     isTiered: true,
-    cleanStop: false,
-    isRemembered: false,
+    runEnd: "unknown",
     recoveryPoint: log.recoveryPoint as Offset,
     logStartOffset: log.evidence.startOffset as Offset,
     evidence: { ...log.evidence, durableOffset: endOffset, isEndUnknown: false },

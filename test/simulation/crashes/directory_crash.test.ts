@@ -76,7 +76,7 @@ async function recover(disk: Disk): Promise<Record<string, string[]>> {
   for (const { topic } of opened.directory.partitions()) {
     values[topic] = readValues(opened.log(topic, 0, CONFIG));
   }
-  const found = opened.directory.wasCleanlyClosed ? [] : errors(disk);
+  const found = opened.directory.runEnd === "clean" ? [] : errors(disk);
   expect(found).toEqual([]);
   expect(await opened.directory.close()).toBe(true);
   return values;

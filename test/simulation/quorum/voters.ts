@@ -166,7 +166,7 @@ export class VoterNode {
       random,
       logger: options.logger?.(this.id) ?? SILENT_LOGGER,
       dir: DATA_DIR,
-      cleanStop: false,
+      runEnd: "unknown",
       settings: { ...METADATA_SETTINGS, ...options.settings },
       clusterId: CLUSTER_ID,
       nodeId: this.id,

@@ -35,6 +35,7 @@ import { ControlType, RaftBatchError, encodeControlBatch, leaderChange } from ".
 import type { MetadataRecord } from "../records.ts";
 import { imageSource } from "./snapshot.ts";
 import { SnapshotKeeper } from "../../raft/snapshots/snapshot_keeper.ts";
+import type { RunEnd } from "../../../storage/log/run_end.ts";
 
 export interface MetadataLogOptions {
   readonly environment: LogEnvironment;
@@ -42,8 +43,7 @@ export interface MetadataLogOptions {
   /** The data directory. */
   readonly dir: string;
   readonly nodeId: number;
-  /** The data directory was closed cleanly. */
-  readonly cleanStop: boolean;
+  readonly runEnd: RunEnd;
   /** The operator has chosen to go on with what precedes any damage. */
   readonly acceptsLoss?: boolean;
   /** Throws DataDirectoryError when this metadata cannot be served. */
@@ -103,8 +103,8 @@ export class MetadataLog {
     checkVoters(options.nodeId, quorum, loaded.controls);
     options.check(loaded.image);
     const isTruncated = recoverOnlyCopy(options, dir, loaded.snapshotEndOffset);
-    const cleanStop = options.cleanStop && !isTruncated;
-    const files = { ...options, dir, cleanStop, flushMode: "commit" } as const;
+    const runEnd = isTruncated ? "unknown" : options.runEnd;
+    const files = { ...options, dir, runEnd, flushMode: "commit" } as const;
     let log = openMetadataFiles(files, 0 as Offset);
     if (loaded.snapshotEndOffset > log.logEndOffset) {
       // The snapshot reaches beyond the log: it says all that the log did, and more.
@@ -284,9 +284,9 @@ const DAMAGE_ADVICE =
 
 /** Sets a torn tail aside, and returns whether there was one. Throws DataDirectoryError for lost records. */
 function recoverOnlyCopy(options: MetadataLogOptions, dir: string, snapshotOffset: Offset): boolean {
-  const { acceptsLoss = false, cleanStop, environment: { disk }, logger } = options;
+  const { acceptsLoss = false, environment: { disk }, logger, runEnd } = options;
   const scanned = scanSegments(disk, dir);
-  const loss = lossIn(scanned, { cleanStop, snapshotOffset, committedOffset: readCommitMark(disk, dir) });
+  const loss = lossIn(scanned, { runEnd, snapshotOffset, committedOffset: readCommitMark(disk, dir) });
   if (loss !== null) {
     if (!acceptsLoss) throw new DataDirectoryError("DAMAGED", `${dir}: ${loss}: ${DAMAGE_ADVICE}`);
     for (const name of [COMMIT_MARK_FILE, RAFT_HISTORY_FILE]) disk.remove(`${dir}/${name}`);

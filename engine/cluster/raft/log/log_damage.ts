@@ -17,11 +17,12 @@ import { hasOneFlippedBit } from "../../../storage/log/batch_search.ts";
 import { verdictOn } from "../../../storage/log/verdict.ts";
 import type { ScannedLog } from "../../../storage/log/verdict.ts";
 import { isZeros } from "../../../core/base/zeros.ts";
+import type { RunEnd } from "../../../storage/log/run_end.ts";
 
 export interface DurabilityEvidence {
   readonly committedOffset: number;
   readonly snapshotOffset: number;
-  readonly cleanStop: boolean;
+  readonly runEnd: RunEnd;
 }
 
 /** Changes nothing. `visit` gets each valid batch before the break. */
@@ -57,8 +58,8 @@ export function scanSegments(
 
 /** Says which durable records the log has lost, or returns null. */
 export function lossIn(scanned: ScannedLog, evidence: DurabilityEvidence): string | null {
-  const { cleanStop, committedOffset, snapshotOffset } = evidence;
-  const known = { startOffset: snapshotOffset, durableOffset: committedOffset, isOrdered: cleanStop };
+  const { committedOffset, runEnd, snapshotOffset } = evidence;
+  const known = { startOffset: snapshotOffset, durableOffset: committedOffset, isOrdered: runEnd === "clean" };
   const verdict = verdictOn(scanned, known);
   if (verdict.kind !== "damaged") return null;
   const { broken, durableOffset, endOffset } = verdict;

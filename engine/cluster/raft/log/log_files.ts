@@ -15,6 +15,7 @@ import { METADATA_TOPIC_NAME } from "../../../core/model/topic_name.ts";
 import type { SnapshotSettings } from "../snapshots/snapshot_keeper.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { readCommitMark } from "./commit_mark.ts";
+import type { RunEnd } from "../../../storage/log/run_end.ts";
 
 const FOR_EVER = -1;
 
@@ -33,13 +34,12 @@ export interface MetadataFiles {
   readonly settings: { readonly segmentBytes: number; readonly segmentMs: number };
   readonly flushMode: FlushMode;
   /** After a clean shutdown, the replay validates the batches by their CRCs. */
-  readonly cleanStop: boolean;
+  readonly runEnd: RunEnd;
 }
 
 /** As in Kafka, nothing is deleted by age or size, but only below a snapshot. */
 export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset): Log {
   const {
-    cleanStop,
     dir,
     environment,
     flushMode,
@@ -62,9 +62,10 @@ export function openMetadataFiles(files: MetadataFiles, logStartOffset: Offset):
       segmentBytes,
       segmentMs,
     },
-    cleanStop,
+    // The note of a killed run says nothing about Raft logs.
+    runEnd: files.runEnd === "clean" ? "clean" : "unknown",
     recoveryPoint: 0 as Offset,
-    writeback: { fsyncedOffset: readCommitMark(environment.disk, dir), mayHaveFailed: true },
+    fsyncedOffset: readCommitMark(environment.disk, dir),
     isScannedWhole: true,
     logStartOffset,
   });

@@ -35,14 +35,14 @@ import { METADATA_TOPIC_NAME } from "../../../core/model/topic_name.ts";
 import { truncationOffset } from "./log_agreement.ts";
 import type { ReplicatedState } from "../replicated_state.ts";
 import { parseSegmentFileName } from "../../../storage/segment/segment_names.ts";
+import type { RunEnd } from "../../../storage/log/run_end.ts";
 
 export interface RaftLogOptions {
   readonly environment: LogEnvironment;
   readonly logger: Logger;
   /** The data directory. */
   readonly dir: string;
-  /** It was closed cleanly. */
-  readonly cleanStop: boolean;
+  readonly runEnd: RunEnd;
   readonly settings: MetadataLogSettings;
   /**
    * Set by voters, whose disks the quorum relies on: called once, on a fault. If absent, the log continues in memory.
@@ -114,16 +114,16 @@ export class RaftLog {
       state,
       folder: this.#dir,
       replica: options.replica ?? null,
-      mendEpochs: () => this.#openLog(0 as Offset, false).discard(),
+      mendEpochs: () => this.#openLog(0 as Offset, "unknown").discard(),
     });
     this.history = new HistoryKeeper(disk, this.#dir, recovered, (error) => this.#failed(error));
     const endOffset = this.appliedOffset;
-    this.#log = this.#openLog(0 as Offset, options.cleanStop && !recovered.isChanged);
+    this.#log = this.#openLog(0 as Offset, recovered.isChanged ? "unknown" : options.runEnd);
     this.#dropOtherHistory(state.position.epoch);
     if (endOffset > this.#log.logEndOffset) {
       // The snapshot extends beyond the log and supersedes it.
       this.#log.discard();
-      this.#log = this.#openLog(endOffset, options.cleanStop);
+      this.#log = this.#openLog(endOffset, options.runEnd);
     }
     this.#endOffset = endOffset;
     this.#lastEpoch = Math.max(state.position.epoch, 0) as LeaderEpoch;
@@ -363,16 +363,16 @@ export class RaftLog {
     if (logEndOffset === logStartOffset || latestEpoch < 0 || latestEpoch >= snapshotEpoch) return;
     this.#log.discard();
     // A log that ends below its start is emptied.
-    this.#openLog((logEndOffset + 1) as Offset, false).discard();
+    this.#openLog((logEndOffset + 1) as Offset, "unknown").discard();
     this.#options.environment.disk.syncDirectory(this.#dir);
-    this.#log = this.#openLog(this.appliedOffset, false);
+    this.#log = this.#openLog(this.appliedOffset, "unknown");
   }
 
-  #openLog(logStartOffset: Offset, cleanStop: boolean): Log {
+  #openLog(logStartOffset: Offset, runEnd: RunEnd): Log {
     const { environment, onFault, settings } = this.#options;
     const flushMode = onFault === undefined ? "os" : "commit"; // O3
     const files = { environment, dir: this.#dir, partition: this.#state.partition, settings };
-    return openMetadataFiles({ ...files, flushMode, cleanStop }, logStartOffset);
+    return openMetadataFiles({ ...files, flushMode, runEnd }, logStartOffset);
   }
 
   #readUncommitted(from: Offset, maxBytes: number): Uint8Array {
@@ -427,7 +427,7 @@ export class RaftLog {
       await this.#log.close();
       await change();
       probe("Raft log truncated or replaced");
-      this.#log = this.#openLog(logStartOffset, false);
+      this.#log = this.#openLog(logStartOffset, "unknown");
       const files = listLogFiles(this.#options.environment.disk, this.#dir);
       this.#keeper = this.#newKeeper({ ...files, bytesSinceSnapshot: this.#log.sizeBytes });
       this.#cancelWatch = this.#keeper.watch();

@@ -33,7 +33,7 @@ function open(disk: SimulatedDisk, cleanStop = false, settings = METADATA_SETTIN
   const environment = createLogEnvironment({ disk, clock, random: new CountingRandom(), codecs });
   const logger = new RecordingLogger();
   const told: (string | undefined)[] = [];
-  const options = { environment, logger, dir: DATA_DIR, cleanStop, settings };
+  const options = { environment, logger, dir: DATA_DIR, runEnd: cleanStop ? "clean" : "unknown", settings } as const;
   const log = new FollowedLog(options, (image, delta) =>
     told.push(`${image.configs(4, "").get("a")} ${[...delta.changedConfigs]}`),
   );

@@ -179,7 +179,7 @@ describe("life of a directory", () => {
   test("a clean stop leaves what Kafka would, and the next start needs no scan", async () => {
     const disk = formattedDisk();
     const first = openDirectory({ disk });
-    expect(first.directory.wasCleanlyClosed).toBe(false);
+    expect(first.directory.runEnd).toBe("unknown");
     expect(first.directory.meta).toEqual({ version: 1, ...META });
     await settledAppend(first, "a", "one");
     await settledAppend(first, "a", "two");
@@ -196,7 +196,7 @@ describe("life of a directory", () => {
     expect(problems(disk)).toEqual([]);
 
     const second = openDirectory({ disk });
-    expect(second.directory.wasCleanlyClosed).toBe(true);
+    expect(second.directory.runEnd).toBe("clean");
     expect(second.directory.previousBrokerEpoch).toBe(12);
     expect(disk.exists(`${DATA}/.kafka_cleanshutdown`)).toBe(false);
     expect(second.directory.checkpointedHighWatermark("a", 0)).toBe(2 as Offset);
@@ -221,7 +221,7 @@ describe("life of a directory", () => {
     disk.settle();
     const opened = openDirectory({ disk });
     expect(disk.crash({}).exists(`${DATA}/.kafka_cleanshutdown`)).toBe(false);
-    expect(opened.directory.wasCleanlyClosed).toBe(true);
+    expect(opened.directory.runEnd).toBe("clean");
   });
 
   test("after an unclean stop no marker is written while a log waits for its recovery", async () => {
@@ -231,7 +231,7 @@ describe("life of a directory", () => {
     await settledAppend(first, "b", "two");
     const killed = disk.kill();
     const second = openDirectory({ disk: killed });
-    expect(second.directory.wasCleanlyClosed).toBe(false);
+    expect(second.directory.runEnd).toBe("unknown");
     expect(readValues(second.log("a"))).toEqual(["one"]);
     expect(await second.directory.close()).toBe(false);
     expect(killed.exists(`${DATA}/.kafka_cleanshutdown`)).toBe(false);

@@ -71,7 +71,7 @@ function openPartition(
     partition: Number(name.slice(dash + 1)),
     topicId: TOPIC_ID as Uuid,
     config: { ...LOG_CONFIG_DEFAULTS, ...config },
-    cleanStop,
+    runEnd: cleanStop ? "clean" : "crashed",
     recoveryPoint: (recoveryPoints.get(name) ?? 0) as Offset,
     logStartOffset: (logStarts.get(name) ?? 0) as Offset,
   });
@@ -196,7 +196,7 @@ describe("the same batches give the same bytes", () => {
       partition: reader.partition,
       topicId,
       config: { ...LOG_CONFIG_DEFAULTS, ...config },
-      cleanStop: true,
+      runEnd: "clean",
       recoveryPoint: 0 as Offset,
       logStartOffset: 0 as Offset,
     });

@@ -84,7 +84,7 @@ test("a replica moves, is written to meanwhile and afterwards, and stays there",
   expect([foldersOf(disks[0], "/a"), foldersOf(disks[1], "/b")]).toEqual([[], ["t-0"]]);
   expect(problemsOf(disks)).toEqual([]);
   const again = await openOn(disks);
-  expect(again.lastStop).toBe("clean");
+  expect(again.runEnd).toBe("clean");
   expect(valuesOf(again.partitions.find("t", 0)!)).toEqual([...values, "last"]);
   await again.close();
 });

@@ -136,11 +136,11 @@ describe("stops", () => {
       await fill(store, "t");
       const left = disks.map(after);
       const again = await openOn(left);
-      expect(again.lastStop).toBe("unclean");
+      expect(again.runEnd).toBe("unknown");
       expectFilled(again, "t");
       await again.close();
       const clean = await openOn(left);
-      expect(clean.lastStop).toBe("clean");
+      expect(clean.runEnd).toBe("clean");
       expectFilled(clean, "t");
       await clean.close();
     });
@@ -178,7 +178,7 @@ describe("refusals leave everything as it was", () => {
     );
     disks[1]!.removeTree("/b/t-0");
     const store = await openOn(disks);
-    expect(store.lastStop).toBe("clean");
+    expect(store.runEnd).toBe("clean");
     expectFilled(store, "t");
     await store.close();
   });

@@ -367,14 +367,14 @@ describe("group commit", () => {
     expect(await outcomeOf(log.close())).toBeInstanceOf(Error);
   });
 
-  test("an unclean stop in mode os is reported, so that the leader epoch is raised", async () => {
+  test("in mode os, only an unclean stop is followed by a scan", async () => {
     const { log, clock, disk } = openLog({ config: { flushMode: "os" } });
     appended(log, makeBatch(["a"]));
     clock.endTick();
-    expect(openLog({ disk: disk.kill(), config: { flushMode: "os" } }).log.recovery.wasUnclean).toBe(true);
+    expect(openLog({ disk: disk.kill(), config: { flushMode: "os" } }).log.recovery.scannedSegments).toBe(1);
     await log.close();
     const after = openLog({ disk: disk.kill(), config: { flushMode: "os" }, cleanStop: true });
-    expect(after.log.recovery).toMatchObject({ wasUnclean: false, scannedSegments: 0 });
+    expect(after.log.recovery).toMatchObject({ scannedSegments: 0 });
   });
 });
 
