@@ -58,7 +58,7 @@ function openLog(): Log {
 
 function append(log: Log, bytes: Uint8Array): Promise<void> {
   stampBatch(bytes, 0, 0 as Offset, -1 as LeaderEpoch);
-  const result = log.appendAsLeader([bytes], 0 as LeaderEpoch, "client");
+  const result = log.appender.appendAsLeader([bytes], 0 as LeaderEpoch, "client");
   if (!result.ok) throw new Error(result.message);
   return result.settled;
 }

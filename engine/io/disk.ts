@@ -1,8 +1,8 @@
 import type { MappedFile } from "../../native/mapped_file.ts";
 import type { DirectWrite } from "../../native/io_threads.ts";
-import type { BlocksByBatch, ScannedBatch } from "../../native/scan_list.ts";
 import type { Durations } from "../core/base/durations.ts";
 import { DiskFault } from "../core/model/errors.ts";
+import type { BatchScanner } from "./batch_scanner.ts";
 import type { Cancel } from "./clock.ts";
 import type { PendingSyncs } from "./pending_syncs.ts";
 
@@ -23,13 +23,9 @@ import type { PendingSyncs } from "./pending_syncs.ts";
  * Concurrency: `x` waits for the disk, `xLater` never does, and `xSoon` is `x` on an I/O thread if the disk
  * has any (`useThreads`), else `x` itself. Errors: DiskFault only.
  */
-export interface Disk {
+export interface Disk extends DiskLookup, DiskHealth {
   /** False: `isResident` and `readCached` cannot tell what is cached. */
   readonly knowsPageCache: boolean;
-  /** How long the syncs of its files took. Absent: it has no device. */
-  readonly syncTimes?: Durations;
-  /** Its asynchronous fsyncs and other calls that have not returned. */
-  readonly pendingSyncs: PendingSyncs;
   readonly hasThreads: boolean;
   /**
    * For a process that serves others while this disk is slow. `configured`: num.io.threads, if it is set.
@@ -40,44 +36,9 @@ export interface Disk {
   leaveThreads(): void;
   /** For files outside of the data directory: it shares neither faults, stalls nor threads with this one. */
   sibling(): Disk;
-  /** Whether a request or frame of this size is worth `scanBeside` now. */
-  scansBeside(bytes: number): boolean;
-  /**
-   * Scans batches on one thread that no disk can block. "produced" also validates their records, of compressed
-   * ones only if `unpacked` names them. The arrays stay as they are until it resolves.
-   * Null: no thread can be had, so the appends scan.
-   */
-  scanBeside(
-    batches: readonly (readonly Uint8Array[])[],
-    origin: BatchOrigin,
-    unpacked?: BlocksByBatch,
-  ): Promise<ScannedBatches>;
-  /** The first latched fault of this data directory (K1). */
-  readonly fault: DiskFault | null;
-  /** Called once, when a fault latches; at once when that has already happened. */
-  onFault(listener: (fault: DiskFault) => void): Cancel;
-  /** For what failed past this interface, such as a sendfile that met EIO: latches as K2 says. */
-  report(fault: DiskFault): void;
+  /** Null: it has no threads, so the appends scan. */
+  readonly scanner: BatchScanner | null;
 
-  /** Names in a directory, sorted. */
-  list(dir: string): string[];
-  /** In no order, with what each name is: saves a stat for each, and sorting where there are very many. */
-  listEntries(dir: string): DirectoryEntry[];
-  exists(path: string): boolean;
-  /** Null: there is nothing. */
-  stat(path: string): PathFacts | null;
-  statSoon(path: string): Soon<PathFacts | null>;
-  /** False when there is nothing, too. */
-  isDirectory(path: string): boolean;
-  /** Whether this process could create files there: asks, writes nothing. */
-  isWritable(dir: string): boolean;
-  /** The one path among all names of this file or directory; itself where nothing is. */
-  realPath(path: string): string;
-  /** Survives renames and reboots, and differs for a copy of the file. Null: there is nothing. */
-  identityOf(path: string): string | null;
-  identityLater(path: string): Promise<string | null>;
-  /** The same for all paths of one file system. Null or absent: unknown. */
-  fileSystemOf?(path: string): number | null;
   /** Parents must exist; a directory that is there already is left as it is. */
   makeDirectory(path: string): void;
   makeDirectorySoon(path: string): Soon<void>;
@@ -102,8 +63,6 @@ export interface Disk {
   syncFileSystem(): Promise<boolean>;
   /** The same on the caller's time, while nothing else is synced. */
   syncFileSystemNow(): boolean;
-  /** The whole file; null when there is none. */
-  readAll(path: string): Uint8Array | null;
   /**
    * `path` holds either its old bytes or the new ones, whatever happens: temporary file
    * (`path` + ".tmp"), sync, rename, directory sync. Kafka's discipline for checkpoints.
@@ -114,17 +73,8 @@ export interface Disk {
    * file system's journal. One at a time per path.
    */
   replaceFileLater(path: string, bytes: Uint8Array): Promise<void>;
-  /** -1 when there is no such file. */
-  fileSize(path: string): number;
-  /** Last change by the wall clock. */
-  modifiedMs(path: string): number;
   setModifiedMs(path: string, ms: number): void;
   setModifiedMsSoon(path: string, ms: number): Soon<void>;
-  /** Bytes that this process may still take on the file system of `dir`. */
-  freeBytes(dir: string): number;
-  freeBytesSoon(dir: string): Soon<number>;
-  /** Bytes that the file system of `dir` has in all. */
-  totalBytes(dir: string): number;
   /** A handle; touches nothing, and needs no descriptor until it is used. */
   file(path: string): DiskFile;
   /** Reads a file from the device itself. It is opened by the first read. */
@@ -139,6 +89,54 @@ export interface Disk {
   closeIdle(): void;
 }
 
+/** What can be asked of a disk without changing it or holding a file. */
+export interface DiskLookup {
+  /** Names in a directory, sorted. */
+  list(dir: string): string[];
+  /** In no order, with what each name is: saves a stat for each, and sorting where there are very many. */
+  listEntries(dir: string): DirectoryEntry[];
+  exists(path: string): boolean;
+  /** Null: there is nothing. */
+  stat(path: string): PathFacts | null;
+  statSoon(path: string): Soon<PathFacts | null>;
+  /** False when there is nothing, too. */
+  isDirectory(path: string): boolean;
+  /** Whether this process could create files there: asks, writes nothing. */
+  isWritable(dir: string): boolean;
+  /** The one path among all names of this file or directory; itself where nothing is. */
+  realPath(path: string): string;
+  /** Survives renames and reboots, and differs for a copy of the file. Null: there is nothing. */
+  identityOf(path: string): string | null;
+  identityLater(path: string): Promise<string | null>;
+  /** The same for all paths of one file system. Null or absent: unknown. */
+  fileSystemOf?(path: string): number | null;
+  /** The whole file; null when there is none. */
+  readAll(path: string): Uint8Array | null;
+  /** -1 when there is no such file. */
+  fileSize(path: string): number;
+  /** Last change by the wall clock. */
+  modifiedMs(path: string): number;
+  /** Bytes that this process may still take on the file system of `dir`. */
+  freeBytes(dir: string): number;
+  freeBytesSoon(dir: string): Soon<number>;
+  /** Bytes that the file system of `dir` has in all. */
+  totalBytes(dir: string): number;
+}
+
+/** Whether a disk works, and how fast. */
+export interface DiskHealth {
+  /** How long the syncs of its files took. Absent: it has no device. */
+  readonly syncTimes?: Durations;
+  /** Its asynchronous fsyncs and other calls that have not returned. */
+  readonly pendingSyncs: PendingSyncs;
+  /** The first latched fault of this data directory (K1). */
+  readonly fault: DiskFault | null;
+  /** Called once, when a fault latches; at once when that has already happened. */
+  onFault(listener: (fault: DiskFault) => void): Cancel;
+  /** For what failed past this interface, such as a sendfile that met EIO: latches as K2 says. */
+  report(fault: DiskFault): void;
+}
+
 /** A result that is there already, or will be. A function that returns one may throw or reject. */
 export type Soon<Result> = Result | Promise<Result>;
 
@@ -147,10 +145,6 @@ export interface PathFacts {
   readonly isDirectory: boolean;
   readonly modifiedMs: number;
 }
-
-export type { BlocksByBatch, ScannedBatch };
-export type ScannedBatches = readonly ScannedBatch[] | null;
-export type BatchOrigin = "produced" | "replicated";
 
 /**
  * "later": the file is on its way to the device, for which this would wait: ask again soon. "none": the file

@@ -56,7 +56,7 @@ export class LivedDirectory {
     for (const directory of this.directories.values()) directory.recall(EPOCH);
     if (mode === "write-behind") disk.whileWorking = () => null;
     disk.useThreads();
-    await this.run(this.directory.persistDeletions());
+    await this.run(this.directory.removal.persistDeletions());
     void this.log;
     for (const directory of this.directories.values()) await directory.noteRun(EPOCH);
     return this;

@@ -201,7 +201,7 @@ export function append(
   source: AppendSource = "client",
   epoch = 0,
 ): AppendResult {
-  return log.appendAsLeader([bytes], epoch as LeaderEpoch, source);
+  return log.appender.appendAsLeader([bytes], epoch as LeaderEpoch, source);
 }
 
 /** The result of an append that must succeed. */

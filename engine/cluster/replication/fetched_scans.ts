@@ -1,6 +1,7 @@
 /** Has a thread verify the checksums of a large fetch response, as FrameQueue does for a stream. */
 import { probe } from "../../core/base/probes.ts";
-import type { Disk, ScannedBatch } from "../../io/disk.ts";
+import type { Disk } from "../../io/disk.ts";
+import type { ScannedBatch } from "../../io/batch_scanner.ts";
 import { totalBytes } from "../../storage/segment/pieces.ts";
 import { copiedSpans } from "./batch_order.ts";
 
@@ -16,7 +17,8 @@ const FEW_BATCHES = 16;
 /** `fetched` has the records of each partition. Null: the response is not worth a thread. */
 export function scanFetched(disk: Disk, fetched: readonly Uint8Array[]): Promise<FetchedScans> | null {
   const bytes = totalBytes(fetched);
-  if (!disk.scansBeside(bytes)) return null;
+  const { scanner } = disk;
+  if (scanner?.scans(bytes) !== true) return null;
   const batchesMax = Math.max(FEW_BATCHES, bytes / MEAN_BATCH_BYTES_MIN);
   const batches: Uint8Array[][] = [];
   const firsts = [0];
@@ -28,7 +30,7 @@ export function scanFetched(disk: Disk, fetched: readonly Uint8Array[]): Promise
   }
   if (batches.length === 0) return null;
   probe("fetch response is verified on a thread");
-  return disk.scanBeside(batches, "replicated").then((scanned) => {
+  return scanner.scan(batches, "replicated").then((scanned) => {
     if (scanned === null) return NO_SCANS;
     return new Map(fetched.map((records, at) => [records, scanned.slice(firsts[at], firsts[at + 1])]));
   });

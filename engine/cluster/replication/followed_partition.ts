@@ -1,6 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
-import type { Disk, ScannedBatches, Soon } from "../../io/disk.ts";
+import type { Disk, Soon } from "../../io/disk.ts";
+import type { ScannedBatches } from "../../io/batch_scanner.ts";
 import type { TieredLeader } from "../../storage/partition/remote_part.ts";
 import type { FollowerLog } from "./log_truncation.ts";
 import type { Cancel } from "../../io/clock.ts";

@@ -131,7 +131,7 @@ export class ReplicaMoves {
       await wanted.move.run();
       logger.info("replica moved", { ...fields, bytes: wanted.move.bytesCopied });
       moved(partition, directories.idAt(dir));
-      await from.directory.persistDeletions();
+      await from.directory.removal.persistDeletions();
     } catch (error) {
       if (error instanceof MoveEnded) {
         logger.info("the move of a replica ended", { ...fields, reason: error.message });

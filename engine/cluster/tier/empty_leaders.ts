@@ -164,7 +164,7 @@ async function abortOpenTransactions(log: Log, leaderEpoch: LeaderEpoch): Promis
   const open = [...log.producers.activeProducers()].filter(({ currentTxnStartOffset }) => currentTxnStartOffset >= 0);
   for (const producer of open) {
     const coordinatorEpoch = Math.max(producer.coordinatorEpoch, 0);
-    const result = log.appendMarker(
+    const result = log.appender.appendMarker(
       { ...producer, coordinatorEpoch, committed: false, transactionVersion: 0 },
       leaderEpoch,
     );

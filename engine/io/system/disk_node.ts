@@ -9,9 +9,8 @@ import type { DiskFault } from "../../core/model/errors.ts";
 import type { Durations } from "../../core/base/durations.ts";
 import type { Cancel } from "../clock.ts";
 import { NodeDirectReader } from "./direct_reader.ts";
-import type {
-  DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, BatchOrigin, BlocksByBatch, ScannedBatches, Soon,
-} from "../disk.ts";
+import type { DirectReader, DirectoryEntry, Disk, DiskFile, DiskLock, PathFacts, Soon } from "../disk.ts";
+import type { BatchScanner } from "../batch_scanner.ts";
 import { WriteNumbers } from "./disk_descriptors.ts";
 import type { DescriptorPool } from "./disk_descriptors.ts";
 import { FaultLatch, SYNC_STAGE, codeOf } from "../disk_fault.ts";
@@ -101,16 +100,8 @@ export class NodeDisk implements Disk {
     return new NodeDisk({ native: this.#native, descriptors: this.#descriptors, readOnly: this.#readOnly });
   }
 
-  scansBeside(bytes: number): boolean {
-    return this.#threads?.scans(bytes) === true;
-  }
-
-  scanBeside(
-    batches: readonly (readonly Uint8Array[])[],
-    origin: BatchOrigin,
-    unpacked?: BlocksByBatch,
-  ): Promise<ScannedBatches> {
-    return this.#threads?.scan(batches, origin, unpacked) ?? Promise.resolve(null);
+  get scanner(): BatchScanner | null {
+    return this.#threads;
   }
 
   get fault(): DiskFault | null {

@@ -5,7 +5,8 @@ import type { Crew, IoJob, IoThreads, JobDone } from "../../../native/io_threads
 import { SHARES_DESCRIPTORS } from "../../../native/runtime.ts";
 import { SCAN_PRODUCE } from "../../../native/scan.ts";
 import { scanListOf } from "../../../native/scan_list.ts";
-import type { BatchOrigin, BlocksByBatch, PathFacts, ScannedBatches } from "../disk.ts";
+import type { PathFacts } from "../disk.ts";
+import type { BatchOrigin, BlocksByBatch, ScannedBatches } from "../batch_scanner.ts";
 import { codeOf } from "../disk_fault.ts";
 import type { PendingSyncs } from "../pending_syncs.ts";
 import type { WritePlacement } from "../placement.ts";

@@ -129,7 +129,7 @@ export class LogDirectories {
     assert(ids.length === this.#members.length, "an id for each directory", ids.length);
     this.#members.forEach((member, at) => (member.id = ids[at]!));
     this.#missing = missing;
-    for (const { directory, partition, topic } of this.#twins.splice(0)) directory.setAside(topic, partition);
+    for (const { directory, partition, topic } of this.#twins.splice(0)) directory.removal.setAside(topic, partition);
   }
 
   /** The directory with this path. */
@@ -157,7 +157,7 @@ export class LogDirectories {
     const cleared = await Promise.all(
       this.#working().map(async (directory) => {
         const { dir } = directory;
-        return (await directory.clearArrivals()).map(({ partition, topic }) => ({ topic, partition, dir }));
+        return (await directory.moves.clearArrivals()).map(({ partition, topic }) => ({ topic, partition, dir }));
       }),
     );
     return cleared.flat();
@@ -330,7 +330,7 @@ export class LogDirectories {
     const home = this.#find(topic, partition);
     if (home === null || home.id === named || home.directory.findLog(topic, partition) !== null) return;
     const found = home.directory.topicIdOnDisk(topic, partition);
-    if (found !== null && found !== topicId) home.directory.setAside(topic, partition);
+    if (found !== null && found !== topicId) home.directory.removal.setAside(topic, partition);
   }
 
   damageOf(topic: string, partition: number): LogDamaged | null {
@@ -338,11 +338,11 @@ export class LogDirectories {
   }
 
   acceptSalvage(topic: string, partition: number): void {
-    this.#homeOf(topic, partition).acceptSalvage(topic, partition);
+    this.#homeOf(topic, partition).truncation.acceptSalvage(topic, partition);
   }
 
   setAsideDamage(topic: string, partition: number): Promise<void> {
-    return this.#homeOf(topic, partition).setAsideDamage(topic, partition);
+    return this.#homeOf(topic, partition).truncation.setAsideDamage(topic, partition);
   }
 
   truncationNeedsRepair(log: Log, offset: Offset, committed: Offset): Promise<boolean> {
@@ -352,12 +352,12 @@ export class LogDirectories {
 
   truncateLog(log: Log, offset: Offset, losesCommitted = false): Promise<Log> {
     if (!log.isOpen) return Promise.reject(isMoving(log));
-    return this.#homeOf(log.topic, log.partition).truncateLog(log, offset, losesCommitted);
+    return this.#homeOf(log.topic, log.partition).truncation.truncateLog(log, offset, losesCommitted);
   }
 
   restartLog(log: Log, offset: Offset, remote?: RemoteStart): Promise<Log> {
     if (!log.isOpen) return Promise.reject(isMoving(log));
-    return this.#homeOf(log.topic, log.partition).restartLog(log, offset, remote);
+    return this.#homeOf(log.topic, log.partition).truncation.restartLog(log, offset, remote);
   }
 
   findLog(topic: string, partition: number): Log | null {
@@ -383,11 +383,11 @@ export class LogDirectories {
   }
 
   reopenLog(log: Log): Log {
-    return this.#homeOf(log.topic, log.partition).reopenLog(log);
+    return this.#homeOf(log.topic, log.partition).truncation.reopenLog(log);
   }
 
   setAside(topic: string, partition: number): void {
-    this.#homeOf(topic, partition).setAside(topic, partition);
+    this.#homeOf(topic, partition).removal.setAside(topic, partition);
   }
 
   deleteLogs(topic: string, partitions: Iterable<number>): void {
@@ -399,7 +399,7 @@ export class LogDirectories {
       const own = all.filter((partition) => directory.hasPartition(topic, partition));
       if (own.length === 0) continue;
       try {
-        directory.deleteLogs(topic, own);
+        directory.removal.deleteLogs(topic, own);
       } catch (error) {
         fault ??= error; // continue with the other disks
       }
@@ -408,15 +408,15 @@ export class LogDirectories {
   }
 
   isForgetting(topic: string): boolean {
-    return this.#working().some((directory) => directory.isForgetting(topic));
+    return this.#working().some((directory) => directory.removal.isForgetting(topic));
   }
 
   deletionsDone(): Promise<unknown> {
-    return Promise.all(this.#working().map((directory) => directory.deletionsDone()));
+    return Promise.all(this.#working().map((directory) => directory.removal.deletionsDone()));
   }
 
   async persistDeletions(): Promise<void> {
-    await Promise.all(this.#working().map((directory) => directory.persistDeletions()));
+    await Promise.all(this.#working().map((directory) => directory.removal.persistDeletions()));
   }
 
   async persistLogStarts(): Promise<void> {

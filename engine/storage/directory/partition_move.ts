@@ -132,13 +132,13 @@ export class PartitionMove {
     const { from, highWatermark, log, replace, to } = this.#options;
     const { partition, topic } = log;
     const name = partitionDirectoryName(topic, partition);
-    const cleanedUpTo = from.directory.cleanedUpTo(topic, partition);
+    const cleanedUpTo = from.directory.moves.cleanedUpTo(topic, partition);
     const arriving = { highWatermark: highWatermark(), cleanedUpTo };
     try {
-      await from.directory.closeLog(log);
+      await from.directory.moves.closeLog(log);
       const { isOnDisk } = log;
       if (isOnDisk) await this.#copy.finish();
-      await to.directory.expectLog(log, arriving);
+      await to.directory.moves.expectLog(log, arriving);
       if (!this.#isThere()) throw new MoveEnded("the partition was deleted");
       // From here on nothing is awaited.
       this.#options.requireName();
@@ -147,17 +147,17 @@ export class PartitionMove {
         to.disk.syncDirectory(to.directory.dir);
       }
     } catch (error) {
-      to.directory.unexpectLog(log);
-      if (this.#isThere()) replace(from.directory.reviveLog(log));
+      to.directory.moves.unexpectLog(log);
+      if (this.#isThere()) replace(from.directory.moves.reviveLog(log));
       throw error;
     }
     let fault: unknown = null;
     try {
-      from.directory.dropLog(log);
+      from.directory.moves.dropLog(log);
     } catch (error) {
       fault = error; // a failing source disk must not stop the move
     }
-    replace(to.directory.takeInLog(log));
+    replace(to.directory.moves.takeInLog(log));
     if (fault !== null && !(fault instanceof DiskFault)) throw fault;
   }
 

@@ -26,7 +26,7 @@ import { inspectNow, inspectRecords, packedRecords, refuseDamage } from "./recor
 import type { Inspection } from "./record_inspection.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import type { ScannedBatch } from "../../io/disk.ts";
+import type { ScannedBatch } from "../../io/batch_scanner.ts";
 
 /** Of the whole process: so many batches at a time have in memory what they unpack to, or a piece of it. */
 const UNPACKING = new Semaphore(4);

@@ -15,7 +15,7 @@ import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
 import { refusal, refuseScan } from "./append_plan.ts";
 import type { AppendPlan, AppendRefusal } from "./append_plan.ts";
 import { joined, totalBytes } from "../segment/pieces.ts";
-import type { ScannedBatch } from "../../io/disk.ts";
+import type { ScannedBatch } from "../../io/batch_scanner.ts";
 
 /**
  * Verifies one batch that a follower copies, in any message format, and describes it in `scan`. The topic's

@@ -1,37 +1,17 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
-import { durabilityOf } from "../../core/config/durability.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { DiskFault, KafkaError } from "../../core/model/errors.ts";
+import { KafkaError } from "../../core/model/errors.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import { isCompacted } from "../../core/config/log_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
-import { NO_TIMESTAMP } from "../../core/model/offsets.ts";
-import type { LeaderEpoch, Offset, TimestampMs } from "../../core/model/offsets.ts";
-import {
-  CONTROL_BIT,
-  MAGIC_AT,
-  stampBatch,
-} from "../../core/model/record_batch.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { ignore } from "../../io/async/wait.ts";
-import type { ScannedBatch, Soon } from "../../io/disk.ts";
-import { andThen, attempt, inOrder, unattended, waitFor } from "../../io/file_steps.ts";
-import type { Steps } from "../../io/file_steps.ts";
-import { scans } from "../../io/scans.ts";
-import { SEGMENT_OFFSET_SPAN_MAX } from "../segment/active_segment.ts";
-import { planAppend, refuseByHeader, refusal } from "./append_plan.ts";
-import type { AppendPlan, AppendRefusal, AppendRules } from "./append_plan.ts";
-import { Appended } from "./append_result.ts";
-import type { AppendRefused, AppendResult, AppendSource } from "./append_result.ts";
-import { preparationOf, prepareBatch, prepareNow } from "./batch_preparation.ts";
-import type { Prepared } from "./batch_preparation.ts";
-import { encodeMarker, endTransactionMarker } from "../segment/control_record.ts";
-import type { EndTransactionMarker, TransactionEnd } from "../segment/control_record.ts";
-import { planCopy } from "./copy_plan.ts";
+import type { Soon } from "../../io/disk.ts";
+import { andThen, attempt } from "../../io/file_steps.ts";
 import { EpochFile } from "./epoch_file.ts";
 import type { EpochHistory } from "./epoch_history.ts";
 import { finishRecovery } from "./finish_recovery.ts";
-import { findOriginal } from "./late_retry.ts";
 import type { LogEnvironment } from "../segment/log_environment.ts";
 import { abortedTransactions, recordByTime } from "./log_reader.ts";
 import { LogSegments, segmentSettings } from "./log_segments.ts";
@@ -45,42 +25,30 @@ import { LogUpkeep } from "./log_upkeep.ts";
 import type { LogParts, ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import { PartitionFiles } from "./partition_files.ts";
-import { joined, totalBytes } from "../segment/pieces.ts";
 import type {
-  DuplicateBatch, ProducerBatch, ProducerRefusal, ProducerState,
+  ProducerState,
 } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
-import { blameEveryRecord } from "./record_blame.ts";
 import { planRead } from "./read_planner.ts";
 import { recoverLog } from "./recovery.ts";
 import type { RecoveredLog, RecoveryReport } from "./recovery.ts";
 import { RecoveryAids } from "./recovery_aids.ts";
-import { rewriteHeader } from "./rewrite_header.ts";
 import type { ReadableSegment } from "../segment/segment.ts";
 import type { SealedSegment } from "../segment/sealed_segment.ts";
 import type { TimestampHit } from "./timestamp_lookup.ts";
 import type { AbortedTransaction } from "../segment/txn_index.ts";
-import type { VerificationGuard } from "../segment/verification.ts";
 import type { Evidence } from "./verdict.ts";
 import { findBatchRange } from "./batch_range.ts";
 import type { BatchRange } from "./batch_range.ts";
 import { GroupCommit } from "./write/group_commit.ts";
-import type { JointCommit } from "./write/joint_commit.ts";
+import { LogAppender } from "./write/log_appender.ts";
+import type { LogProgress } from "./write/log_progress.ts";
+import { LogRoller } from "./write/log_roller.ts";
 import { LogWriter } from "./write/log_writer.ts";
 import type { AckWaiter } from "./write/offset_waiters.ts";
-import type { Write } from "./write/write.ts";
 import { WriteQueue } from "./write/write_queue.ts";
 import type { RunEnd } from "./run_end.ts";
-
-/** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
-const ANY_VERSION = 0;
-
-/** Of all logs of a directory. Requests that have timed out no longer hold their producers back. */
-const UNWRITTEN_BYTES_MAX = 512 << 20;
-
-/** More records than the batches of one journal block can hold. */
-const JOINT_OFFSETS_MAX = 2 ** 28;
 
 export interface LogOptions {
   readonly environment: LogEnvironment;
@@ -144,6 +112,8 @@ export class Log {
   readonly dir: string;
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
+  readonly appender: LogAppender;
+  readonly progress: LogProgress;
   readonly retention: LogRetention;
   readonly compaction: LogCompaction;
   readonly damage: LogDamage;
@@ -161,26 +131,21 @@ export class Log {
   readonly #files: PartitionFiles;
   readonly #epochFile: EpochFile;
   readonly #aids: RecoveryAids;
-  readonly #policy: LogPolicy;
+  readonly #roller: LogRoller;
   readonly #queue: WriteQueue;
   readonly #writer: LogWriter;
   #logStartOffset: Offset;
   #state: "open" | "closing" | "closed" = "open";
   #onUndone: ((error: Error) => void) | null = null;
-  /** The last batch of the leader was refused for lack of disk space. */
-  #hasRefusedCopy = false;
-  readonly #isScannedWhole: boolean;
 
   private constructor(options: LogOptions, recovered: RecoveredLog) {
     const { config, dir, environment } = options;
     this.#environment = environment;
     this.#config = config;
-    this.#policy = options.policy;
     this.dir = dir;
     this.topic = options.topic;
     this.partition = options.partition;
     this.topicId = options.topicId;
-    this.#isScannedWhole = options.isScannedWhole === true;
     this.recovery = recovered.report;
     this.#producers = recovered.producers;
     this.#epochs = recovered.epochs;
@@ -231,13 +196,21 @@ export class Log {
       environment,
       segments: this.#segments,
       epochFile: this.#epochFile,
+      files: this.#files,
       aids: this.#aids,
+      queue: this.#queue,
+      commit: this.#commit,
       writer: this.#writer,
+      policy: options.policy,
+      isScannedWhole: options.isScannedWhole === true,
       replica: options.replica ?? null,
       changes: recovered.scannedLogs.length > 0 ? 1 : 0,
-      rollAtEnd: () => this.#rollTo(this.logEndOffset),
+      rollAtEnd: () => this.#roller.rollTo(this.logEndOffset),
       moveStart: (offset) => this.#moveStart(offset),
     };
+    this.#roller = new LogRoller(this.#parts);
+    this.appender = new LogAppender(this.#parts, this.#roller);
+    this.progress = this.#writer.progress;
     this.tiering = new LogTiering(this.#parts);
     this.front = new LogFront(this.#parts, options.isStartKnown);
     this.retention = new LogRetention(this.#parts, this.tiering, this.front);
@@ -378,7 +351,7 @@ export class Log {
   get isBlocked(): boolean {
     const { gate, stall } = this.#environment;
     if (stall.isStalled && this.stableOffset < this.logEndOffset) return true;
-    return gate.isExhausted && this.#hasRefusedCopy;
+    return gate.isExhausted && this.appender.hasRefusedCopy;
   }
 
   configure(config: LogConfig): void {
@@ -389,12 +362,6 @@ export class Log {
     this.#config = config;
     this.#segments.configure(config);
     this.#writer.configure(config);
-  }
-
-  /** Called after every move of stableOffset or logStartOffset, and once at the end. One listener. */
-  onStable(listener: () => void): void {
-    assert(this.#writer.progress.listener === null, "a log has one listener", this.dir);
-    this.#writer.progress.listener = listener;
   }
 
   /** Called when a failed write has taken the log's end back, before any offset is assigned again. One listener. */
@@ -408,293 +375,7 @@ export class Log {
     this.#onUndone?.(error);
   }
 
-  /** See LogProgress: the partition knows of other replicas, and says what is committed. */
-  shareCommits(): void {
-    this.#writer.progress.sharesCommits = true;
-  }
-
-  commitAlone(): void {
-    this.#writer.progress.commitAlone();
-  }
-
-  commitTo(highWatermark: Offset): void {
-    this.#writer.progress.commitTo(highWatermark);
-  }
-
-  // Appending
-
-  /**
-   * Whether the batch must go through `prepareNow` or `prepare` before it is appended, because its records
-   * are compressed, or its topic wants another codec. `isOwn`: its head can be believed.
-   */
-  needsPreparation(records: readonly Uint8Array[], isOwn = false): boolean {
-    return preparationOf(this.#config, records[0]!, isOwn) !== "none";
-  }
-
-  /** Judges a small batch. What it returns is for `appendAsLeader`; null: `prepare` has to do it. */
-  prepareNow(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Prepared | null {
-    const preparation = preparationOf(this.#config, records[0]!, isOwn);
-    if (preparation === "none") return { ok: true, records, scanned };
-    const { codecs } = this.#environment;
-    return prepareNow(records, preparation, this.#clientRules(), scans(), codecs, scanned);
-  }
-
-  /** Any batch, off the loop unless it is small; packs anew, too. */
-  async prepare(records: readonly Uint8Array[], isOwn = false, scanned?: ScannedBatch): Promise<Prepared> {
-    const prepared = this.prepareNow(records, isOwn, scanned);
-    if (prepared !== null) return prepared;
-    const preparation = preparationOf(this.#config, records[0]!, isOwn) as "inspect" | "recompress";
-    return prepareBatch(records, preparation, this.#clientRules(), scans(), this.#environment, scanned);
-  }
-
-  #clientRules(): AppendRules {
-    const { clock, expiry } = this.#environment;
-    return { config: this.#config, source: "client", nowMs: clock.wallMs(), expiry };
-  }
-
-  /**
-   * Checks and appends exactly one batch, given as the pieces it arrived in (the first holds at least
-   * the 61-byte header, when there are so many). Offsets are decided when this returns. The bytes are
-   * stamped in place; the arrays belong to the log until `settled`. `guard`: for a transactional batch,
-   * that its coordinator was asked; null, the caller does not verify. `scanned`: from Disk.scanBeside.
-   */
-  appendAsLeader(
-    records: readonly Uint8Array[],
-    leaderEpoch: LeaderEpoch,
-    source: AppendSource,
-    guard: VerificationGuard | null = null,
-    scanned?: ScannedBatch,
-  ): AppendResult {
-    return this.#appendChecked(records, leaderEpoch, source, guard, ANY_VERSION, scanned);
-  }
-
-  /** The end of a transaction: refused when its coordinator or its producer's epoch was replaced. */
-  appendMarker(end: TransactionEnd, leaderEpoch: LeaderEpoch): AppendResult {
-    const { clock } = this.#environment;
-    const native = scans();
-    const { crc32c } = native;
-    const batch = encodeMarker(end, end.timestamp ?? clock.wallMs(), crc32c);
-    return this.#appendChecked([batch], leaderEpoch, "coordinator", null, end.transactionVersion);
-  }
-
-  /**
-   * Before a transactional batch is appended: what `appendAsLeader` wants to see, once the coordinator of
-   * the transaction has agreed. ONGOING_ONLY: it need not be asked.
-   */
-  startVerification(
-    batch: Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">,
-    bumpsEpoch: boolean,
-  ): VerificationGuard | ProducerRefusal {
-    return this.#producers.startVerification(batch, bumpsEpoch, this.#environment.clock.wallMs());
-  }
-
-  #appendChecked(
-    records: readonly Uint8Array[],
-    leaderEpoch: LeaderEpoch,
-    source: AppendSource,
-    guard: VerificationGuard | null,
-    transactionVersion: number,
-    scanned?: ScannedBatch,
-  ): AppendResult {
-    const unavailable = this.#refuseNow(source);
-    if (unavailable !== null) return this.#refuse(unavailable);
-    const { clock, scan } = this.#environment;
-    const head = records[0]!;
-    const batchBytes = totalBytes(records);
-    const rules = { config: this.#config, source, nowMs: clock.wallMs(), expiry: this.#environment.expiry };
-    const early = refuseByHeader(head, batchBytes, rules);
-    if (early !== null) return this.#refuse(early);
-    const reason = scanned?.readInto(scan) ?? scans().scanBatch(records, scan);
-    const plan = planAppend(reason, scan, head[MAGIC_AT] ?? -1, batchBytes, rules);
-    if (!plan.ok) return this.#refuse(blameEveryRecord(plan, records, rules));
-    let marker: EndTransactionMarker | null = null;
-    if (scan.producerId >= 0) {
-      if ((scan.attributes & CONTROL_BIT) !== 0) {
-        marker = endTransactionMarker(joined(records, batchBytes), 0, batchBytes);
-      }
-      const verdict = this.#checkProducer(records, source, marker, guard, transactionVersion);
-      if (verdict?.kind === "duplicate") return this.#answerDuplicate(verdict);
-      if (verdict?.kind === "refused") {
-        return this.#refuse(refusal(verdict.errorCode, verdict.message));
-      }
-    }
-    const baseOffset = this.logEndOffset;
-    const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, leaderEpoch);
-    if (fault !== null) return this.#refuse(refusedByDisk(fault));
-    stampBatch(head, 0, baseOffset, leaderEpoch);
-    if (plan.rewritesHeader) rewriteHeader(records, plan);
-    const write = this.#store(records, batchBytes, baseOffset, plan, marker, source === "client");
-    return this.#resultOf(write, baseOffset, plan.logAppendTimeMs);
-  }
-
-  /**
-   * Appends one batch with the offsets and epoch that it carries. Its offsets may leave a gap, as
-   * compaction does, but not go back. Only the first batch of an empty log may begin below the log's end:
-   * DeleteRecords can put the leader's start offset inside a batch.
-   */
-  appendAsFollower(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
-    const write = this.#copy(records, scanned);
-    if ("ok" in write) return this.#refuse(write);
-    return this.#resultOf(write, this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP);
-  }
-
-  /** The same for a follower that watches the stable offset, and so needs no result. False: it was refused. */
-  appendStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
-    const write = this.#copy(records, scanned);
-    return !("ok" in write) && write.stage !== "undone";
-  }
-
-  #copy(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): Write | AppendRefusal {
-    const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
-    if (unavailable !== null) return unavailable;
-    const { scan } = this.#environment;
-    const batchBytes = totalBytes(records);
-    const plan = planCopy(scans(), records, scan, this.logEndOffset, scanned);
-    if (!plan.ok) return plan;
-    const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
-    if (scan.baseOffset < this.logEndOffset && (lastOffset < this.logEndOffset || this.sizeBytes > 0)) {
-      return refusal(
-        ErrorCode.OFFSET_OUT_OF_RANGE,
-        `batch at ${scan.baseOffset}, the log ends at ${this.logEndOffset}`,
-      );
-    }
-    const isControl = (scan.attributes & CONTROL_BIT) !== 0;
-    const marker = isControl
-      ? endTransactionMarker(joined(records, batchBytes), 0, batchBytes)
-      : null;
-    const baseOffset = scan.baseOffset as Offset;
-    const epoch = scan.leaderEpoch as LeaderEpoch;
-    const fault = this.#makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch);
-    if (fault !== null) return refusedByDisk(fault);
-    return this.#store(records, batchBytes, baseOffset, plan, marker, false);
-  }
-
-  #refuseNow(source: AppendSource): AppendRefusal | null {
-    if (this.#state !== "open") {
-      return refusal(ErrorCode.NOT_LEADER_OR_FOLLOWER, `the log ${this.dir} is closed`);
-    }
-    const fault = this.#environment.disk.fault ?? this.#commit.failure;
-    if (fault !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
-    if (source !== "client") return null;
-    const { backlog, gate: { reason } } = this.#environment;
-    if (reason !== null) return refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason);
-    if (backlog.unwrittenBytes < UNWRITTEN_BYTES_MAX || !this.#writer.isBusy) return null;
-    return refusal(ErrorCode.KAFKA_STORAGE_ERROR, "the disk is too slow: too much waits to be written");
-  }
-
-  #refuseCopy(): AppendRefusal | null {
-    const { isExhausted, reason } = this.#environment.gate;
-    this.#hasRefusedCopy = isExhausted && !this.#policy.copiesOnFullDisk;
-    return this.#hasRefusedCopy ? refusal(ErrorCode.KAFKA_STORAGE_ERROR, reason!) : null;
-  }
-
-  #refuse(refused: AppendRefusal): AppendRefused {
-    return { ...refused, logStartOffset: this.#logStartOffset };
-  }
-
-  #checkProducer(
-    records: readonly Uint8Array[],
-    source: AppendSource,
-    marker: EndTransactionMarker | null,
-    guard: VerificationGuard | null,
-    transactionVersion: number,
-  ): DuplicateBatch | ProducerRefusal | null {
-    const { scan } = this.#environment;
-    const producers = this.#producers;
-    if (marker !== null) return producers.checkMarker(scan, marker, transactionVersion);
-    if (source !== "client") return producers.checkEpoch(scan) ?? producers.checkGuard(scan, guard);
-    const verdict = producers.checkClient(scan, guard);
-    if (verdict?.kind !== "refused" || verdict.errorCode !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) return verdict;
-    const offsetMax = producers.offsetMaxOf(scan);
-    if (offsetMax === null) return verdict;
-    return findOriginal(this.#environment, this.#segments.all, { batch: scan, records, offsetMax }) ?? verdict;
-  }
-
-  /** The answer to the first time, and not before the first time was settled. */
-  #answerDuplicate(duplicate: DuplicateBatch): AppendResult {
-    const isStamped = this.#config.messageTimestampType === "LogAppendTime";
-    return new Appended({
-      baseOffset: duplicate.baseOffset,
-      lastOffset: duplicate.lastOffset,
-      logAppendTimeMs: isStamped ? duplicate.timestamp : NO_TIMESTAMP,
-      logStartOffset: this.#logStartOffset,
-      duplicate: true,
-    }, this.#writer.acks, this.#queue.writeUpTo((duplicate.lastOffset + 1) as Offset));
-  }
-
-  /** Directory, segment and epoch for a batch that starts at `baseOffset`. A fault leaves no trace. */
-  #makeRoom(
-    batchBytes: number,
-    baseOffset: Offset,
-    maxTimestamp: TimestampMs,
-    leaderEpoch: LeaderEpoch,
-    lastOffsetDelta = this.#environment.scan.lastOffsetDelta,
-  ): DiskFault | null {
-    if (this.#queue.staged?.joint?.isAppending === true) return null; // `prepareJoint` has made it
-    const segments = this.#segments;
-    const nowMs = this.#environment.clock.wallMs();
-    const lastOffset = (baseOffset + lastOffsetDelta) as Offset;
-    try {
-      const isNew = segments.newest === null;
-      // Compaction may have removed the first batches; the segment's name keeps the log start offset.
-      if (isNew) unattended(this.#start(isCompacted(this.#config) ? this.logEndOffset : baseOffset));
-      if (baseOffset < segments.newest!.baseOffset) {
-        unattended(this.#planSegment(baseOffset, () => segments.rebase()));
-      } else if (segments.mustRoll(batchBytes, lastOffset, maxTimestamp, this.#config, nowMs)) {
-        // Recovery takes a gap at the end of a segment for a loss, so a copied gap begins the next one.
-        const isNear = lastOffset - this.logEndOffset <= SEGMENT_OFFSET_SPAN_MAX;
-        unattended(this.#rollTo(isNear ? this.logEndOffset : baseOffset));
-      }
-      if (leaderEpoch > this.#epochs.latestEpoch) {
-        this.#assignEpoch(leaderEpoch, Math.max(baseOffset, this.#logStartOffset) as Offset);
-      }
-      // Once a partition, whatever the mode: Kafka does not start on a directory that lost its topic's id.
-      if (isNew) void andThen(this.#writer.drained(), () => this.#flushAside());
-      return null;
-    } catch (error) {
-      if (error instanceof DiskFault) return error;
-      throw error;
-    }
-  }
-
-  /** The batch in the scan result is accepted: it goes to the writer. */
-  #store(
-    records: readonly Uint8Array[],
-    batchBytes: number,
-    baseOffset: Offset,
-    plan: AppendPlan,
-    marker: EndTransactionMarker | null,
-    isOfClient: boolean,
-  ): Write {
-    const producer = this.#environment.scan;
-    const { maxTimestamp } = plan;
-    this.#parts.changes++;
-    return this.#writer.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker, isOfClient });
-  }
-
-  #resultOf(write: Write, baseOffset: Offset, logAppendTimeMs: TimestampMs): AppendResult {
-    if (write.stage === "undone") return this.#refuse(refusedByDisk(write.error!));
-    const lastOffset = (write.endOffset - 1) as Offset;
-    const batch = { baseOffset, lastOffset, logAppendTimeMs, logStartOffset: this.#logStartOffset, duplicate: false };
-    return new Appended(batch, this.#writer.acks, write);
-  }
-
-  /**
-   * Makes room in one segment for the next `bytes`, before `join`. A roll seals the commit that the log is in.
-   * Throws KafkaError.
-   */
-  prepareJoint(bytes: number, maxTimestamp: TimestampMs, leaderEpoch: LeaderEpoch, source: AppendSource): void {
-    const refused = this.#refuseNow(source);
-    if (refused !== null) throw new KafkaError(refused.errorCode, refused.message);
-    this.writeStaged();
-    const fault = this.#makeRoom(bytes, this.logEndOffset, maxTimestamp, leaderEpoch, JOINT_OFFSETS_MAX);
-    if (fault !== null) throw fault;
-  }
-
-  /** All appends until `joint` is sealed become part of it. */
-  join(joint: JointCommit): void {
-    this.#writer.join(joint);
-  }
+  // Writing
 
   /** Writes what is staged now instead of at the end of the tick. */
   writeStaged(): void {
@@ -725,58 +406,13 @@ export class Log {
   async persistEmptyStart(): Promise<void> {
     if (this.#segments.newest !== null || this.logEndOffset === 0) return;
     this.#parts.changes++;
-    await andThen(this.#start(this.logEndOffset), () => this.#commit.flush());
+    await andThen(this.#roller.start(this.logEndOffset), () => this.#commit.flush());
   }
 
   /** Starts a new segment; nothing when the newest one is empty. Fails with a DiskFault. */
   roll(): Soon<void> {
     assert(this.#state === "open", "rolling a log that is closed", this.dir);
-    return this.activeBytes > 0 ? this.#rollTo(this.logEndOffset) : this.#writer.drained();
-  }
-
-  #planSegment(baseOffset: Offset, steps: () => Steps): Soon<void> {
-    return this.#writer.change(() => {
-      this.#segments.plan(baseOffset, this.#config);
-      return steps();
-    });
-  }
-
-  #start(baseOffset: Offset): Soon<void> {
-    return this.#planSegment(baseOffset, () => this.#createFiles());
-  }
-
-  /** An earlier log in this directory used the same file names, so its journal entries must be void first. */
-  *#createFiles(): Steps {
-    yield* waitFor(this.#environment.syncer.release(this.dir));
-    yield* inOrder(this.#files.materialize(), this.#segments.start());
-  }
-
-  #rollTo(baseOffset: Offset): Soon<void> {
-    if (baseOffset === this.#segments.newest!.baseOffset) return this.#writer.drained();
-    this.#parts.changes++;
-    const rolled = this.#planSegment(baseOffset, () => inOrder(
-      this.#epochFile.storeIfLacking(),
-      this.#segments.roll(this.#producers),
-    ));
-    // Nobody may be waiting, but the recovery point should move on.
-    return andThen(rolled, () => this.#flushAside());
-  }
-
-  #flushAside(): void {
-    if (!durabilityOf(this.#config).syncsBeforeAck) this.#commit.flush().catch(ignore);
-  }
-
-  #assignEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
-    const epochFile = this.#epochFile;
-    // A failover begins an epoch in thousands of logs at once, and each file takes two syncs.
-    const mayWait = this.#epochs.entries.length > 0 && (this.#isScannedWhole || this.#writer.progress.sharesCommits);
-    if (!mayWait) {
-      const assign = () => (this.#epochs.assign(epoch, startOffset) ? epochFile.store() : inOrder());
-      unattended(this.#writer.change(assign));
-    } else if (this.#epochs.assign(epoch, startOffset)) {
-      epochFile.lags = true;
-      epochFile.lacksEpochs ||= !this.#isScannedWhole;
-    }
+    return this.activeBytes > 0 ? this.#roller.rollTo(this.logEndOffset) : this.#writer.drained();
   }
 
   // Reading
@@ -804,7 +440,7 @@ export class Log {
       upTo: bound,
       maxBytes,
       minOneBatch,
-      known: this.#writer.progress.committedPosition,
+      known: this.progress.committedPosition,
       mayWait,
       opener: mayWait || !this.#environment.disk.hasThreads ? undefined : this.#environment.disk,
     });
@@ -870,7 +506,7 @@ export class Log {
     // An older history with the same epochs is not wrong, only longer, and cut when it is read: its file
     // need not follow before the stop. To replace it takes two syncs, which others would wait for.
     if (this.#epochs.truncateFromStart(offset)) this.#epochFile.lags = true;
-    this.#writer.progress.listener?.();
+    this.progress.startMoved();
   }
 
   // Compaction
@@ -982,7 +618,3 @@ export class Log {
 
 /** One for all logs: to make an error takes a twentieth of the time that a short log needs to close. */
 const CLOSED = new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
-
-function refusedByDisk(fault: Error): AppendRefusal {
-  return refusal(ErrorCode.KAFKA_STORAGE_ERROR, fault.message);
-}

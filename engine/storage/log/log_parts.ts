@@ -7,16 +7,27 @@ import type { EpochHistory } from "./epoch_history.ts";
 import type { LogSegments } from "./log_segments.ts";
 import type { RecoveryAids } from "./recovery_aids.ts";
 import type { FrontedLog } from "./skipped_front.ts";
+import type { ProducerState } from "../producers/producer_state.ts";
+import type { LogPolicy } from "./log_policy.ts";
+import type { PartitionFiles } from "./partition_files.ts";
+import type { GroupCommit } from "./write/group_commit.ts";
 import type { LogWriter } from "./write/log_writer.ts";
+import type { WriteQueue } from "./write/write_queue.ts";
 
-/** The internals that a Log shares with its retention, compaction, damage, tiering and upkeep interfaces. */
+/** The internals that a Log shares with its appender and its retention, compaction, damage, tiering and upkeep interfaces. */
 export interface LogParts {
   readonly log: LogState;
   readonly environment: LogEnvironment;
   readonly segments: LogSegments;
   readonly epochFile: EpochFile;
   readonly aids: RecoveryAids;
-  readonly writer: Pick<LogWriter, "run">;
+  readonly files: PartitionFiles;
+  readonly queue: WriteQueue;
+  readonly commit: GroupCommit;
+  readonly writer: LogWriter;
+  readonly policy: LogPolicy;
+  /** See LogOptions. */
+  readonly isScannedWhole: boolean;
   readonly replica: ReplicaCheckpoints | null;
   /** Counts appends, rolls and every other change that leaves a shutdown something to write. */
   changes: number;
@@ -36,6 +47,7 @@ interface LogState extends FrontedLog {
   readonly partition: number;
   readonly config: LogConfig;
   readonly epochs: EpochHistory;
+  readonly producers: ProducerState;
   readonly isOpen: boolean;
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;

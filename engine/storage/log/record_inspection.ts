@@ -10,7 +10,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, CRC_AT, MAX_TIMESTAMP_AT } from "../../core/model/record_batch.ts";
-import type { ScannedBatch } from "../../io/disk.ts";
+import type { ScannedBatch } from "../../io/batch_scanner.ts";
 import type { Scans } from "../../io/scans.ts";
 import { refusal, refuseClientRecords } from "./append_plan.ts";
 import type { AppendRefusal, AppendRules } from "./append_plan.ts";

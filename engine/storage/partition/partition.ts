@@ -3,7 +3,7 @@ import { assert } from "../../core/base/assert.ts";
 import { PendingRead } from "../segment/pending_read.ts";
 import { ignore } from "../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { ScannedBatch } from "../../io/disk.ts";
+import type { ScannedBatch } from "../../io/batch_scanner.ts";
 import type { AppendResult, AppendSource, Appended, BatchRefusal } from "../log/append_result.ts";
 import type { Prepared } from "../log/batch_preparation.ts";
 import type { TransactionEnd } from "../segment/control_record.ts";
@@ -154,7 +154,7 @@ export class Partition {
   }
 
   #listenTo(log: Log): void {
-    log.onStable(() => this.#logMoved());
+    log.progress.listen(() => this.#logMoved());
     log.onUndone((error) => this.#commits.rejectBeyond(this.#log.logEndOffset, error));
   }
 
@@ -224,7 +224,7 @@ export class Partition {
   #commitAlone(): void {
     if (this.#sharedHighWatermark === null) return;
     this.#sharedHighWatermark = null;
-    this.#log.commitAlone();
+    this.#log.progress.commitAlone();
     for (const waiter of this.#commits.takeAll()) this.#log.whenSettled(waiter);
   }
 
@@ -292,7 +292,7 @@ export class Partition {
       const known = Math.min(recalled ?? stableOffset, stableOffset);
       // Retention deletes only committed records, also where the object store keeps them.
       this.#sharedHighWatermark = Math.max(known, localStartOffset) as Offset;
-      this.#log.shareCommits();
+      this.#log.progress.sharesCommits = true;
     }
     return this.#sharedHighWatermark;
   }
@@ -323,7 +323,7 @@ export class Partition {
     if (highWatermark <= this.#sharedHighWatermark!) return;
     assert(highWatermark <= this.#log.stableOffset, "a commit beyond what is durable", highWatermark); // P1
     this.#sharedHighWatermark = highWatermark;
-    this.#log.commitTo(highWatermark);
+    this.#log.progress.commitTo(highWatermark);
     this.#wake();
     this.#commits.release(highWatermark);
   }
@@ -418,14 +418,14 @@ export class Partition {
   replicate(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
     if (this.#isGone || !this.isFollowing) return this.#refuseGone();
     this.traffic.replicationBytesIn += totalBytes(records);
-    return this.#log.appendAsFollower(records, scanned);
+    return this.#log.appender.appendAsFollower(records, scanned);
   }
 
   /** See Log.appendStreamed. */
   replicateStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
     if (this.#isGone || !this.isFollowing) return false;
     this.traffic.replicationBytesIn += totalBytes(records);
-    return this.#log.appendStreamed(records, scanned);
+    return this.#log.appender.appendStreamed(records, scanned);
   }
 
   /** What the leader says is committed, and where its log begins. */
@@ -447,11 +447,11 @@ export class Partition {
     this.#commits.rejectBeyond(log.logEndOffset, lost);
     if (this.#role === ALONE) this.#commitAlone();
     if (this.#sharedHighWatermark === null) return;
-    log.shareCommits();
+    log.progress.sharesCommits = true;
     const { localStartOffset, logEndOffset } = log;
     const highWatermark = Math.min(this.#sharedHighWatermark, logEndOffset);
     this.#sharedHighWatermark = Math.max(highWatermark, localStartOffset) as Offset;
-    log.commitTo(this.#sharedHighWatermark);
+    log.progress.commitTo(this.#sharedHighWatermark);
     if (this.#role.kind === "leading") this.#begin(this.#role.options, this.#sharedHighWatermark);
   }
 
@@ -464,7 +464,7 @@ export class Partition {
   ): AppendResult {
     if (this.#isGone || this.isFollowing || guard?.isOrphaned === true) return this.#refuseGone();
     if (source === "client" && this.log.config.schemaRegistryManaged) return this.#refused(REGISTRY_WRITES_ONLY);
-    const result = this.log.appendAsLeader(records, this.#leaderEpoch, source, guard, scanned);
+    const result = this.log.appender.appendAsLeader(records, this.#leaderEpoch, source, guard, scanned);
     if (!result.ok || result.duplicate) return result;
     const { traffic } = this;
     traffic.batchesIn++;
@@ -494,7 +494,7 @@ export class Partition {
       const { logStartOffset } = this.log;
       return { ok: false, errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message, logStartOffset };
     }
-    const result = this.log.appendMarker(end, this.#leaderEpoch);
+    const result = this.log.appender.appendMarker(end, this.#leaderEpoch);
     if (result.ok && this.#endListeners.size > 0) {
       void this.committed(result).then(() => this.#tellEnd(end), ignore);
     }
@@ -516,7 +516,7 @@ export class Partition {
     batch: Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">,
     bumpsEpoch: boolean,
   ): VerificationGuard | ProducerRefusal {
-    return this.log.startVerification(batch, bumpsEpoch);
+    return this.log.appender.startVerification(batch, bumpsEpoch);
   }
 
   /** Nobody will append with it. */
@@ -538,8 +538,8 @@ export class Partition {
     const { log } = this;
     const before = this.#preparing;
     if (before === null) {
-      if (!log.needsPreparation(records, isOwn)) return this.append(records, "client", guard, scanned);
-      const prepared = log.prepareNow(records, isOwn, scanned);
+      if (!log.appender.needsPreparation(records, isOwn)) return this.append(records, "client", guard, scanned);
+      const prepared = log.appender.prepareNow(records, isOwn, scanned);
       if (prepared !== null) return this.#appendPrepared(prepared, guard);
     }
     return this.#holdBackLater(this.#prepareAndAppend(records, guard, isOwn, before, scanned));
@@ -577,7 +577,7 @@ export class Partition {
     before: Promise<unknown> | null,
     scanned?: ScannedBatch,
   ): Promise<AppendResult> {
-    const prepared = await this.log.prepare(records, isOwn, scanned);
+    const prepared = await this.log.appender.prepare(records, isOwn, scanned);
     await before;
     return this.#appendPrepared(prepared, guard);
   }

@@ -226,12 +226,12 @@ class Restore {
       if (committed) committing.push(producerId);
       const coordinatorEpoch = Math.max(producer.coordinatorEpoch, 0);
       const end = { ...producer, coordinatorEpoch, committed, transactionVersion: 0 };
-      this.#note(log.appendMarker(end, epoch));
+      this.#note(log.appender.appendMarker(end, epoch));
     }
     const endOf = (topic: string, partition: number) => this.#ends.get(nameOf({ topic, partition })) ?? 0;
     for (const run of recordRuns(await repairsOf({ tools, plan, endOf }, planned, committing))) {
       const batch = plainBatch(run, tools.clock.wallMs(), tools.crc32c);
-      this.#note(log.appendAsLeader([batch], epoch, "coordinator"));
+      this.#note(log.appender.appendAsLeader([batch], epoch, "coordinator"));
     }
   }
 

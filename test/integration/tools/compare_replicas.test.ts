@@ -46,7 +46,7 @@ function batches(words: string, from = 0): Uint8Array[] {
 
 async function append(node: Node, all: readonly Uint8Array[]): Promise<void> {
   const { log } = node.partition("t");
-  for (const bytes of all) expect(log.appendAsFollower([bytes])).toMatchObject({ ok: true });
+  for (const bytes of all) expect(log.appender.appendAsFollower([bytes])).toMatchObject({ ok: true });
   await log.settled();
 }
 

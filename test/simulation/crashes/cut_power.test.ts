@@ -48,7 +48,9 @@ async function story(
   // The first pass fsyncs the files, and the second one records the new recovery point.
   for (let pass = 0; pass < 2; pass++) await opened.directory.checkpointRecoveryPoints();
   tell("filled", old);
-  const log = await (how === "cut" ? opened.directory.truncateLog(old, CUT) : opened.directory.restartLog(old, ANEW));
+  const log = await (how === "cut"
+    ? opened.directory.truncation.truncateLog(old, CUT)
+    : opened.directory.truncation.restartLog(old, ANEW));
   await fill(opened, log, 1);
   tell("settled", log);
   await opened.directory.checkpointRecoveryPoints();

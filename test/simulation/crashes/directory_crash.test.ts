@@ -58,7 +58,7 @@ async function workload(disk: Disk, model: Model, sharesSyncs: boolean): Promise
   second.directory.start(source);
   await write(second, model, "b", "b2");
   delete model.acknowledged["doomed"];
-  second.directory.deleteLog("doomed", 0);
+  second.directory.removal.deleteLogs("doomed", [0]);
   await pass(second.clock, 60_000);
   await write(second, model, "a", "a4");
   const { settled } = appended(second.log("a"), batchOfSize(5_000));

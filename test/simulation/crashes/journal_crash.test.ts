@@ -80,8 +80,8 @@ async function workload(disk: Disk, model: Model, start: typeof open): Promise<v
   model.sent["reborn"] = [];
   model.acknowledged["reborn"] = 0;
   logs.get("reborn")!.discard();
-  opened.directory.deleteLog("reborn", 0);
-  await opened.directory.deletionsDone();
+  opened.directory.removal.deleteLogs("reborn", [0]);
+  await opened.directory.removal.deletionsDone();
   logs = logsOf(opened, SECOND);
   model.reborn = SECOND;
   for (let number = 0; number < 3; number++) await round(opened, model, logs, `2-${number}`);

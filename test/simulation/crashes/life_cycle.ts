@@ -16,7 +16,7 @@ function keepOnly({ records }: LivedDirectory, isKept: (offset: number) => boole
 }
 
 async function startOver(world: LivedDirectory) {
-  await world.run(world.directory.persistDeletions());
+  await world.run(world.directory.removal.persistDeletions());
   world.records.clear();
 }
 
@@ -25,7 +25,7 @@ const OPERATIONS: Record<string, (world: LivedDirectory) => Promise<unknown>> = 
   async truncate(world) {
     // Inside the last batch but one, which goes as a whole.
     const endOffset = world.log.logEndOffset - 4;
-    await world.run(world.directory.truncateLog(world.log, (endOffset + 1) as Offset));
+    await world.run(world.directory.truncation.truncateLog(world.log, (endOffset + 1) as Offset));
     keepOnly(world, (offset) => offset < endOffset);
   },
   async compact(world) {
@@ -43,11 +43,11 @@ const OPERATIONS: Record<string, (world: LivedDirectory) => Promise<unknown>> = 
   },
   /** The replica returns with the same topic id, as after two reassignments. */
   delete(world) {
-    world.directory.deleteLog("t", 0);
+    world.directory.removal.deleteLogs("t", [0]);
     return startOver(world);
   },
   recreate(world) {
-    world.directory.deleteLog("t", 0);
+    world.directory.removal.deleteLogs("t", [0]);
     world.topicId = topicIdOf(`t${world.sent}`);
     return startOver(world);
   },
@@ -60,7 +60,7 @@ const OPERATIONS: Record<string, (world: LivedDirectory) => Promise<unknown>> = 
     await world.run(new PartitionMove({ ...ends, log, clock, random, highWatermark: () => log.stableOffset }).run());
   },
   "set aside"(world) {
-    world.directory.setAside("t", 0);
+    world.directory.removal.setAside("t", 0);
     return startOver(world);
   },
   async "failed fsync"(world) {

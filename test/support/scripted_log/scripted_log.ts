@@ -245,7 +245,7 @@ export class ScriptedLog {
     const opening = { disk: this.disk, environment: this.#environment, dir: OTHER_DIR, topic: "other" };
     const logs = [this.log, (this.#other ??= harness.openLog({ ...opening, config: { flushMode: "commit" } }).log)];
     try {
-      for (const log of logs) log.prepareJoint(200, harness.NOW, this.#epoch as LeaderEpoch, "client");
+      for (const log of logs) log.appender.prepareJoint(200, harness.NOW, this.#epoch as LeaderEpoch, "client");
     } catch (error) {
       return unlessExpected(error);
     }
@@ -253,7 +253,7 @@ export class ScriptedLog {
     const joint = new JointCommit(this.#environment.syncer.joint!);
     joint.done.catch(unlessExpected);
     joint.append(() => {
-      for (const log of logs) log.join(joint);
+      for (const log of logs) log.appender.join(joint);
       this.#jointBatches.push(this.#append(80)!);
       harness.appended(logs[1]!, harness.makeBatch([`${this.#jointBatches.length - 1}`]), "client", this.#epoch);
     });

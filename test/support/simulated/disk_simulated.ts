@@ -22,7 +22,7 @@ import type {
   SimulatedNode,
 } from "./disk_simulated_tree.ts";
 import { PendingSyncs } from "../../../engine/io/pending_syncs.ts";
-import type { BatchOrigin, ScannedBatches } from "../../../engine/io/disk.ts";
+import type { BatchOrigin, BatchScanner, ScannedBatches } from "../../../engine/io/batch_scanner.ts";
 import { scans } from "../../../engine/io/scans.ts";
 import { BatchScan, SCAN_PRODUCE } from "../../../native/scan.ts";
 
@@ -237,12 +237,16 @@ export class SimulatedDisk implements Disk, SimulatedHost {
     return (this.#sibling ??= new SimulatedDisk());
   }
 
-  scansBeside(): boolean {
+  get scanner(): BatchScanner {
+    return this;
+  }
+
+  scans(): boolean {
     return this.hasThreads && this.whileScanning !== null;
   }
 
   /** It scans when its wait is over, so it sees whatever became of the batches meanwhile. */
-  async scanBeside(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
+  async scan(batches: readonly (readonly Uint8Array[])[], origin: BatchOrigin): Promise<ScannedBatches> {
     await this.whileScanning?.();
     return batches.map((pieces) => {
       const scan = new BatchScan();

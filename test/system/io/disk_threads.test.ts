@@ -122,7 +122,7 @@ describe.each([undefined, "off"] as const)("a disk that is told to use threads, 
         ["produced", SCAN_PRODUCE],
         ["replicated", 0],
       ] as const) {
-        const scanned = (await disk.scanBeside(batches, origin))!;
+        const scanned = (await disk.scanner!.scan(batches, origin))!;
         const resultsOf = (scanInto: (scan: BatchScan, at: number) => number) =>
           batches.map((_, at) => {
             const scan = new BatchScan();

@@ -256,7 +256,7 @@ export class MetadataLog {
   }
 
   #appendBatch(batch: Uint8Array) {
-    const result = this.#log.appendAsLeader([batch], this.#epoch, "raft");
+    const result = this.#log.appender.appendAsLeader([batch], this.#epoch, "raft");
     if (result.ok) return result;
     throw new KafkaError(result.errorCode, `metadata was not written: ${result.message}`);
   }

@@ -414,7 +414,7 @@ export class RaftLog {
 
   #store(batch: Uint8Array): void {
     if (this.#fault !== null) return;
-    const appended = this.#log.appendAsFollower([batch]);
+    const appended = this.#log.appender.appendAsFollower([batch]);
     if (appended.ok) appended.settled.catch((error: unknown) => this.#failed(error));
     else this.#failed(new KafkaError(appended.errorCode, appended.message));
   }

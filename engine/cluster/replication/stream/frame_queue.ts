@@ -3,7 +3,8 @@ import { copyFrame } from "../../../core/wire/frame_splitter.ts";
 import type { Frame } from "../../../core/wire/frame_splitter.ts";
 import { decodeStreamFrame } from "../../../core/wire/stream_frame.ts";
 import type { StreamFrame } from "../../../core/wire/stream_frame.ts";
-import type { Disk, ScannedBatches } from "../../../io/disk.ts";
+import type { Disk } from "../../../io/disk.ts";
+import type { ScannedBatches } from "../../../io/batch_scanner.ts";
 import { PINNED_BYTES_MIN, Pins } from "../../../io/pins.ts";
 
 export interface ArrivedFrame {
@@ -38,10 +39,11 @@ export class FrameQueue {
     const disk = frame.batches.length === 0 ? undefined : this.#taker.diskOf(frame);
     this.#waiting.push(arrived);
     // Inside the client, a failed assertion of the log would pass for a lost connection.
-    if (disk?.scansBeside(bytes.length) !== true) return queueMicrotask(this.#passOn);
+    const scanner = disk?.scanner;
+    if (scanner?.scans(bytes.length) !== true) return queueMicrotask(this.#passOn);
     probe("frame is verified on a thread");
     arrived.scanned = undefined;
-    void disk.scanBeside(frame.batches, "replicated").then((scanned) => {
+    void scanner.scan(frame.batches, "replicated").then((scanned) => {
       arrived.scanned = scanned;
       this.#passOn();
     });

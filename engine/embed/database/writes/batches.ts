@@ -67,11 +67,11 @@ function encodeBatch(
 }
 
 export function needsCompression({ bytes, target }: PlannedBatch): boolean {
-  return target.partition.log.needsPreparation([bytes], true);
+  return target.partition.log.appender.needsPreparation([bytes], true);
 }
 
 export async function compress(planned: PlannedBatch): Promise<void> {
-  const prepared = await planned.target.partition.log.prepare([planned.bytes], true);
+  const prepared = await planned.target.partition.log.appender.prepare([planned.bytes], true);
   if (!prepared.ok) throw refusedBatch(planned, prepared);
   planned.bytes = joined(prepared.records, totalBytes(prepared.records));
 }

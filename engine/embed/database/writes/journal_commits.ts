@@ -91,11 +91,11 @@ export class JournalCommits {
   /** Appends the write and fills in its addresses, or throws KafkaError. The result resolves when it is committed. */
   commit(write: Write, { bytes, shares }: JournalPlan, addresses: RecordAddress[]): Promise<void> {
     for (const [{ leaderEpoch, log }, share] of shares) {
-      log.prepareJoint(share.bytes, share.maxTimestamp as TimestampMs, leaderEpoch, share.source);
+      log.appender.prepareJoint(share.bytes, share.maxTimestamp as TimestampMs, leaderEpoch, share.source);
     }
     const joint = this.#newest?.accepts(bytes) === true ? this.#newest : this.#begin();
     joint.append(() => {
-      for (const { log } of shares.keys()) log.join(joint);
+      for (const { log } of shares.keys()) log.appender.join(joint);
       this.#append(write, shares, addresses);
     });
     return joint.done.catch(async (error: unknown) => {

@@ -66,7 +66,7 @@ import { UNPACKED_BATCHES_MAX, blocksForScan, isUnpackableInScan } from "../../.
 import { totalBytes } from "../../../storage/segment/pieces.ts";
 import { ignore } from "../../../io/async/wait.ts";
 import { Turn } from "../../../io/async/turn.ts";
-import type { ScannedBatches } from "../../../io/disk.ts";
+import type { ScannedBatches } from "../../../io/batch_scanner.ts";
 import { probe } from "../../../core/base/probes.ts";
 import { TURN_MS_MAX } from "../../net/broker_limits.ts";
 
@@ -180,8 +180,8 @@ class ProduceCall implements Reply, Expiry {
   /** Resolves after the scan and after `earlier`. Null: the appends scan. */
   #scan({ topicData }: PiecedProduceRequest, earlier: Promise<void> | null): Promise<void> | null {
     const { header, services: { store } } = this.#call;
-    const { disk } = store.directories[0]!;
-    if (!disk.scansBeside(header.frameBytes)) return null;
+    const { scanner } = store.directories[0]!.disk;
+    if (scanner?.scans(header.frameBytes) !== true) return null;
     const batches: (readonly Uint8Array[])[] = [];
     let unpacked: Map<number, number[]> | undefined;
     let triesLeft = UNPACKED_BATCHES_MAX;
@@ -189,13 +189,13 @@ class ProduceCall implements Reply, Expiry {
       for (const { index, records } of topic.partitionData) {
         batches.push(records ?? NO_RECORDS);
         if (records === null || !isUnpackableInScan(records) || triesLeft-- <= 0) continue;
-        const isInspected = this.#partitionOf(topic, index)?.log.needsPreparation(records) === true;
+        const isInspected = this.#partitionOf(topic, index)?.log.appender.needsPreparation(records) === true;
         const blocks = isInspected ? blocksForScan(records[0]!) : null;
         if (blocks !== null) (unpacked ??= new Map()).set(batches.length - 1, blocks);
       }
     }
     probe("produce request is verified on a thread");
-    return disk.scanBeside(batches, "produced", unpacked).then((scanned) => {
+    return scanner.scan(batches, "produced", unpacked).then((scanned) => {
       this.#scanned = scanned;
       return earlier ?? undefined;
     });

@@ -1,3 +1,4 @@
+import { assert } from "../../../core/base/assert.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { ProducerState } from "../../producers/producer_state.ts";
 import type { KnownPosition } from "../read_planner.ts";
@@ -6,8 +7,6 @@ const NOWHERE: KnownPosition = { offset: -1 as Offset, file: null, position: 0 }
 
 /** Tells a log's partition how far it can be read, and follows the high watermark that results. */
 export class LogProgress {
-  /** Called when the stable offset or the log start has moved, and once at the end. */
-  listener: (() => void) | null = null;
   /** Other replicas decide what is committed. Followers read what is written, so the listener hears of each write. */
   sharesCommits = false;
   /** Where the high watermark lies in its segment, when that is known. */
@@ -16,6 +15,7 @@ export class LogProgress {
   /** The ends of recent writes, oldest first. The high watermark will be one of them. */
   readonly #ends: KnownPosition[] = [];
   #stableOffset: Offset;
+  #listener: (() => void) | null = null;
 
   constructor(producers: ProducerState, stableOffset: Offset) {
     this.#producers = producers;
@@ -23,18 +23,28 @@ export class LogProgress {
     this.commitTo(stableOffset);
   }
 
+  /** The one listener is called when the stable offset or the log start has moved, and once at the end. */
+  listen(listener: () => void): void {
+    assert(this.#listener === null, "a log has one listener");
+    this.#listener = listener;
+  }
+
+  startMoved(): void {
+    this.#listener?.();
+  }
+
   /** `end` is null for a write that is stable at once. */
   wrote(end: KnownPosition | null, stableOffset: Offset): void {
     if (end !== null) this.#ends.push(end);
     if (stableOffset > this.#stableOffset) this.stableAt(stableOffset);
-    else if (this.sharesCommits) this.listener?.();
+    else if (this.sharesCommits) this.#listener?.();
   }
 
   stableAt(stableOffset: Offset): void {
     if (stableOffset <= this.#stableOffset) return;
     this.#stableOffset = stableOffset;
     if (!this.sharesCommits) this.commitTo(stableOffset);
-    this.listener?.();
+    this.#listener?.();
   }
 
   /** This replica is the only one again. */
@@ -51,8 +61,8 @@ export class LogProgress {
   }
 
   close(): void {
-    const { listener } = this;
-    this.listener = null;
+    const listener = this.#listener;
+    this.#listener = null;
     listener?.();
   }
 }

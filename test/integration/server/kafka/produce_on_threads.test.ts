@@ -47,7 +47,7 @@ async function outcomeOf(mode: string, batches: Uint8Array[], configs: { name: s
     await client.call(create, { topics: [topic], timeoutMs: 30_000 });
     const partitionData = [...batches, batchOf(["x".repeat(70_000)])].map((records, index) => ({ index, records }));
     using onLoop = spyOn(native, "unpackAndWalk");
-    using scans = spyOn(broker.store.directories[0]!.disk, "scanBeside");
+    using scans = spyOn(broker.store.directories[0]!.disk.scanner!, "scan");
     const request = { acks: -1, timeoutMs: 30_000, topicData: [{ name: "t", partitionData }] };
     const { responses } = await client.call({ request: produceRequest, response: produceResponse }, request, 9);
     expect(scans).toHaveBeenCalledTimes(mode === "threads" ? 1 : 0);

@@ -325,7 +325,7 @@ describe("life of a directory", () => {
     const first = openDirectory({ disk });
     await settledAppend(first, "a", "one");
     await settledAppend(first, "b", "two");
-    first.directory.deleteLog("a", 0);
+    first.directory.removal.deleteLogs("a", [0]);
     expect(first.directory.findLog("a", 0)).toBeNull();
     expect(disk.crash({}).exists(`${DATA}/a-0`)).toBe(false); // durably
     const [doomed] = disk.list(DATA).filter((name) => name.endsWith("-delete"));
@@ -339,8 +339,8 @@ describe("life of a directory", () => {
     await microtasks();
     expect(disk.exists(`${DATA}/${doomed}`)).toBe(false);
     expect(readValues(first.log("a"))).toEqual(["again"]);
-    first.directory.deleteLog("b", 0);
-    first.directory.deleteLog("never", 3);
+    first.directory.removal.deleteLogs("b", [0]);
+    first.directory.removal.deleteLogs("never", [3]);
     await first.directory.close();
     first.clock.advance(60_000); // a directory that was closed is another's
     await microtasks();
@@ -364,9 +364,9 @@ describe("life of a directory", () => {
     first.clock.endTick();
     await microtasks();
     disk.plan = ({ path }) => path.startsWith(`${DATA}/a-0.`) ? "ENOSPC" : "go";
-    expect(() => first.directory.deleteLogs("a", [0, 1])).toThrow("ENOSPC");
+    expect(() => first.directory.removal.deleteLogs("a", [0, 1])).toThrow("ENOSPC");
     expect(disk.crash({}).list(DATA).filter((name) => name.endsWith("-delete"))).toHaveLength(1);
-    await first.directory.persistDeletions();
+    await first.directory.removal.persistDeletions();
     const openAnew = ({ directory }: typeof first, partition: number) =>
       directory.openLog("a", partition, topicIdOf("another"), LOG_CONFIG_DEFAULTS);
     expect(() => openAnew(first, 0)).toThrow("ENOSPC"); // neither does it get another one
@@ -396,7 +396,7 @@ describe("life of a directory", () => {
     log.deleteRecordsBefore(1 as Offset);
     expect(await log.retention.enforce(opened.clock.wallMs(), log.stableOffset)).toBe(1);
     expect(descriptors.count).toBeGreaterThan(0);
-    opened.directory.deleteLog("a", 0);
+    opened.directory.removal.deleteLogs("a", [0]);
     opened.clock.advance(60_000);
     while (descriptors.pinned > 0) await Bun.sleep(1); // of syncs that were under way
     expect(descriptors.count).toBe(0);
@@ -412,7 +412,7 @@ describe("life of a directory", () => {
     expect(checkpoint(disk, "log-start")).toEqual({ "a-0": 2 });
     const second = openDirectory({ disk });
     second.log("a");
-    second.directory.deleteLog("a", 0);
+    second.directory.removal.deleteLogs("a", [0]);
     const third = openDirectory({ disk: disk.kill() }); // the checkpoint files still name it
     expect(third.log("a").logEndOffset).toBe(0 as Offset);
     expect(third.directory.checkpointedHighWatermark("a", 0)).toBeNull();
@@ -557,7 +557,7 @@ describe("beside the requests", () => {
     const disk = formattedDisk();
     const opened = openDirectory({ disk });
     for (const value of ["one", "two"]) await settledAppend(opened, "a", value);
-    const truncated = opened.directory.truncateLog(opened.log("a"), 1 as Offset).catch(() => null);
+    const truncated = opened.directory.truncation.truncateLog(opened.log("a"), 1 as Offset).catch(() => null);
     expect(await opened.directory.close()).toBe(true);
     expect((await truncated)?.logEndOffset).toBe(1 as Offset);
     expect(problems(disk)).toEqual([]);
@@ -715,7 +715,7 @@ describe("beside the requests", () => {
     second.clock.advance(1_000_000);
     await microtasks();
     expect([...second.directory.logs()]).toEqual([]);
-    second.directory.setAside("a", 0);
+    second.directory.removal.setAside("a", 0);
     expect(await second.directory.close()).toBe(true);
     expect(killed.list(DATA).some((name) => name.endsWith("-stray"))).toBe(true);
   });

@@ -26,7 +26,7 @@ const stored = (disk: Disk) => new TextDecoder().decode(disk.readAll(`${LOG_DIR}
 
 test("a new epoch is written down later", async () => {
   const { disk, log } = openLog();
-  log.shareCommits();
+  log.progress.sharesCommits = true;
   await appendNext(log);
   await appendNext(log);
   expect(stored(disk)).toBe("0\n1\n0 0\n");
@@ -49,7 +49,7 @@ test.each([false, true])(
   async (isRemembered) => {
     const images: { readonly disk: ReturnType<typeof simulatedDisk>; readonly recoveryPoint: number }[] = [];
     const { disk, log } = openLog({ unrememberedBytesMax: 8_000 });
-    log.shareCommits();
+    log.progress.sharesCommits = true;
     for (let step = 0; step < 14; step++) {
       await appendNext(log);
       if (step === 5) await log.roll();
@@ -85,7 +85,7 @@ test("the check of a directory takes what lags for damage on a single node alone
       (isOfCluster) =>
         checkDirectory(disk, DATA, { codecs, isOfCluster }).filter(({ severity }) => severity === "error").length,
     );
-  log.shareCommits();
+  log.progress.sharesCommits = true;
   await appendNext(log);
   await appendNext(log);
   expect(errors()).toEqual([1, 0]);

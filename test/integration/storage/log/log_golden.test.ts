@@ -206,7 +206,7 @@ describe("the same batches give the same bytes", () => {
       const produced = bytes.slice();
       batch.stampBatch(produced, 0, 0 as Offset, -1 as never);
       const isControl = (batch.attributesOf(bytes, 0) & batch.CONTROL_BIT) !== 0;
-      const result = log.appendAsLeader([produced], epoch, isControl ? "coordinator" : "client");
+      const result = log.appender.appendAsLeader([produced], epoch, isControl ? "coordinator" : "client");
       expect(result.ok).toBe(true);
       log.writeStaged();
     }

@@ -82,7 +82,7 @@ describe("rolls", () => {
     const placed = (baseOffset: number) => {
       const bytes = makeBatch(["a"]);
       batch.stampBatch(bytes, 0, baseOffset as Offset, 0 as never);
-      return opened.log.appendAsFollower([bytes]);
+      return opened.log.appender.appendAsFollower([bytes]);
     };
     expect(placed(5)).toMatchObject({ ok: true, baseOffset: 5 });
     expect(placed(5 + 2 ** 31 - 1)).toMatchObject({ ok: true });
@@ -101,7 +101,7 @@ describe("rolls", () => {
     expect(bases(opened)).toEqual([0, 1]);
     const bytes = makeBatch(["far"]);
     batch.stampBatch(bytes, 0, 2 ** 33 as Offset, 0 as never);
-    expect(opened.log.appendAsFollower([bytes])).toMatchObject({ ok: true });
+    expect(opened.log.appender.appendAsFollower([bytes])).toMatchObject({ ok: true });
     expect(bases(opened)).toEqual([0, 2 ** 33]);
     expect(opened.disk.list(LOG_DIR)).not.toContain("00000000000000000001.log");
     await opened.log.close();

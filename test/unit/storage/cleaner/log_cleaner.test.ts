@@ -216,7 +216,7 @@ describe("a cleaning that is under way", () => {
 
   test("ends when its topic is deleted, and the next of that name starts afresh", async () => {
     await interrupted(async ({ clock, directory, disk }, _log) => {
-      directory.deleteLog("c", 0);
+      directory.removal.deleteLogs("c", [0]);
       disk.holdSyncs = false;
       disk.releaseSyncs();
       const next = directory.openLog("c", 0, topicIdOf("another"), { ..._log.config });

@@ -107,10 +107,10 @@ test.each(LOSSES)("an interrupted repair leaves no hole if %s", async (_, lose, 
     states.push(world.on(world.disk.crash({})), world.on(world.disk.kill()));
     return "go";
   };
-  await world.run(world.directory.setAsideDamage("t", 0));
+  await world.run(world.directory.truncation.setAsideDamage("t", 0));
   expect(states.length).toBeGreaterThan(10);
   for (const state of states) {
-    await state.start().catch(() => state.run(state.directory.setAsideDamage("t", 0)));
+    await state.start().catch(() => state.run(state.directory.truncation.setAsideDamage("t", 0)));
     expect(state.stored).toEqual(without(world, first, 23));
   }
 });
@@ -122,7 +122,7 @@ test("a repair takes no offset from the header of the damaged batch", async () =
   const position = lastBatchAt(world);
   world.disk.file(world.segments[2]!).write([Uint8Array.of(0x80)], position + LAST_OFFSET_DELTA_AT);
   await expect(world.start()).rejects.toThrow("offsets 22 to 23");
-  await world.run(world.directory.setAsideDamage("t", 0));
+  await world.run(world.directory.truncation.setAsideDamage("t", 0));
   expect(Buffer.from(world.disk.readAll(`${DATA}/recovery-point-offset-checkpoint`)!).toString()).toEndWith("t 0 22\n");
   expect(world.disk.fileSize(world.segments[2]!)).toBe(position);
 });
@@ -200,7 +200,7 @@ test("a log that starts anew is not damaged by a power cut before its first segm
     states.push(world.on(disk));
     return "go";
   };
-  await world.run(world.directory.restartLog(world.log, 100 as never));
+  await world.run(world.directory.truncation.restartLog(world.log, 100 as never));
   expect(states.length).toBeGreaterThan(10);
   for (const state of states) expect((await state.start()).log.isOpen).toBe(true);
 });
@@ -287,10 +287,10 @@ describe("one flipped bit, which no checkpoint covers", () => {
     const { directory, disk } = world;
     const before = contentOf(world);
     disk.plan = ({ kind, path }) => (kind === "write" && /-stray\/.*log$/.test(path) ? "ENOSPC" : "go");
-    await expect(world.run(directory.setAsideDamage("t", 0))).rejects.toThrow("ENOSPC");
+    await expect(world.run(directory.truncation.setAsideDamage("t", 0))).rejects.toThrow("ENOSPC");
     expect([contentOf(world), disk.list(DATA).filter((name) => name.endsWith("-stray"))]).toEqual([before, []]);
     disk.plan = () => "go";
-    await world.run(directory.setAsideDamage("t", 0));
+    await world.run(directory.truncation.setAsideDamage("t", 0));
     expect(world.stored).toEqual(without(world, 10, 23));
   });
 
@@ -298,7 +298,7 @@ describe("one flipped bit, which no checkpoint covers", () => {
     const world = await flipped();
     const { directory, disk } = world;
     const later = contentOf(world).slice(1);
-    await world.run(directory.setAsideDamage("t", 0));
+    await world.run(directory.truncation.setAsideDamage("t", 0));
     expect(world.stored).toEqual(without(world, 10, 23));
     const stray = `${DATA}/${disk.list(DATA).find((name) => name.endsWith("-stray"))}`;
     expect(

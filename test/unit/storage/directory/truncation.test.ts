@@ -77,7 +77,7 @@ describe("a log that is cut", () => {
     for (let offset = 0; offset <= whole.logEndOffset; offset += 1) {
       const copied = disk.kill();
       const copy = openDirectory({ disk: copied });
-      const log = await copy.directory.truncateLog(copy.log("t", 0, SMALL), offset as Offset);
+      const log = await copy.directory.truncation.truncateLog(copy.log("t", 0, SMALL), offset as Offset);
       const end = ends.findLast((each) => each <= offset)!;
       expect(log.logEndOffset).toBe(end as Offset);
       expect(readBatches(log)).toEqual(all.filter(({ baseOffset }) => baseOffset < end));
@@ -103,12 +103,12 @@ describe("a log that is cut", () => {
       left.push(disk.kill());
       return "go";
     };
-    await opened.directory.truncateLog(whole, cutAt);
+    await opened.directory.truncation.truncateLog(whole, cutAt);
     expect(left.length).toBeGreaterThan(10);
     for (const killed of left) {
       const next = openDirectory({ disk: killed });
       let log = next.log("t", 0, SMALL);
-      if (log.logEndOffset > cutAt) log = await next.directory.truncateLog(log, cutAt);
+      if (log.logEndOffset > cutAt) log = await next.directory.truncation.truncateLog(log, cutAt);
       expect(readBatches(log)).toEqual(all.slice(0, 6));
       await fill(next, log, 1, 1);
       expect(contentOf(openDirectory({ disk: killed.crash({}) }).log("t", 0, SMALL))).toEqual(contentOf(log));
@@ -121,7 +121,7 @@ describe("a log that is cut", () => {
     await fill(opened, old, 0, 2);
     const plan = old.planRead(4 as Offset, old.logEndOffset, 1_000, true);
     if (isOutOfRange(plan)) throw new Error("nothing to read");
-    await fill(opened, await opened.directory.truncateLog(old, 4 as Offset), 1, 2);
+    await fill(opened, await opened.directory.truncation.truncateLog(old, 4 as Offset), 1, 2);
     const { file, length, position } = plan.ranges[0]!;
     expect(() => file.read(new Uint8Array(length), 0, length, position)).toThrow(FILE_CLOSED);
   });
@@ -129,7 +129,7 @@ describe("a log that is cut", () => {
   test("that is emptied goes on where it is told", async () => {
     const opened = openDirectory({ disk: formattedDisk() });
     await fill(opened, opened.log("t", 0, SMALL), 0);
-    const log = await opened.directory.restartLog(opened.log("t", 0, SMALL), 900 as Offset);
+    const log = await opened.directory.truncation.restartLog(opened.log("t", 0, SMALL), 900 as Offset);
     expect([log.logStartOffset, log.logEndOffset]).toEqual([900, 900] as Offset[]);
     await fill(opened, log, 1, 1);
     expect(readBatches(log)[0]!.baseOffset).toBe(900);
@@ -139,10 +139,10 @@ describe("a log that is cut", () => {
     const opened = openDirectory({ disk: formattedDisk() });
     const old = opened.log("t", 0, SMALL);
     await fill(opened, old, 0);
-    const log = await opened.directory.truncateLog(old, 10 as Offset);
+    const log = await opened.directory.truncation.truncateLog(old, 10 as Offset);
     expect(opened.directory.findLog("t", 0)).toBe(log);
     expect(old.isOpen).toBe(false);
-    expect(old.appendAsLeader([makeBatch(["late"])], 0 as never, "client").ok).toBe(false);
+    expect(old.appender.appendAsLeader([makeBatch(["late"])], 0 as never, "client").ok).toBe(false);
   });
 });
 
@@ -172,7 +172,7 @@ describe("power cuts", () => {
           const before = readBatches(log);
           const cutAt = before[6]!.baseOffset as Offset;
           model.settled.length = 6; // from here on the rest may be gone
-          log = await opened.directory.truncateLog(log, cutAt);
+          log = await opened.directory.truncation.truncateLog(log, cutAt);
           model.cut = before.slice(6).map(({ bytes }) => textOf(bytes));
           await fill(opened, log, 1, 3);
           model.settled.push(

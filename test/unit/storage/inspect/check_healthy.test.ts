@@ -44,7 +44,7 @@ const fsyncedTo = (disk: SimulatedDisk, offset: number): void =>
 const send = (log: Log, producerId: number, baseSequence = 0): unknown =>
   append(log, makeBatch(["v"], { producerId, baseSequence, attributes: TRANSACTIONAL_BIT }));
 const abort = (log: Log, producerId: number): unknown =>
-  log.appendMarker(
+  log.appender.appendMarker(
     { producerId, producerEpoch: 0, coordinatorEpoch: 0, committed: false, transactionVersion: 0 },
     log.epochs.latestEpoch,
   );

@@ -31,7 +31,7 @@ async function checkWhileWriting(mode: "commit" | "os", seed: number): Promise<{
     const topic = topics[bits() % topics.length]!;
     const log = opened.directory.openLog(topic, 0, topicIdOf(topic), config);
     const append = (bytes: Uint8Array) => {
-      const result = log.appendAsLeader([bytes], epoch as LeaderEpoch, "client");
+      const result = log.appender.appendAsLeader([bytes], epoch as LeaderEpoch, "client");
       if (result.ok) result.settled.catch(() => {});
     };
     switch (bits() % 12) {

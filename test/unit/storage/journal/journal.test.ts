@@ -117,7 +117,7 @@ describe("logs share a sync", () => {
     await microtasks();
     const [, second, third] = write();
     logs[1]!.discard();
-    directory.deleteLog("t1", 0);
+    directory.removal.deleteLogs("t1", [0]);
     disk.holdSyncs = false;
     disk.releaseSyncs();
     await Promise.all([...first, third]);

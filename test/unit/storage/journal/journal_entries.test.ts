@@ -81,7 +81,7 @@ test("a log that is deleted while it waits takes nobody's bytes along", async ()
   append(logs[0]!, "of a log that goes").catch(() => {});
   const second = append(logs[1]!, "in the next block");
   logs[0]!.discard();
-  directory.deleteLog("a", 0);
+  directory.removal.deleteLogs("a", [0]);
   disk.holdSyncs = false;
   disk.releaseSyncs();
   await Promise.all([first, second]);

@@ -127,7 +127,7 @@ test("a change to flush.mode=os acknowledges nothing that is only in memory", as
 test("a directory that is set aside has all its records", async () => {
   const { directory, disk, send, sent } = await world();
   await send();
-  directory.setAside("t", 0);
+  directory.removal.setAside("t", 0);
   disk.rename(`${DATA}/${disk.list(DATA).find((name) => name.endsWith("-stray"))}`, `${DATA}/t-0`);
   expect(valuesWithoutJournal(disk.kill())).toEqual(sent);
 });

@@ -118,10 +118,10 @@ describe("a client's batch is refused", () => {
     const { log, clock } = openLog({ config: { flushMode: "os" } });
     const bytes = makeBatch(["abc", "def"]);
     const pieces = [bytes.slice(0, 61), bytes.slice(61, 64), bytes.slice(64)];
-    expect(log.appendAsLeader(pieces, 0 as never, "client")).toMatchObject({ ok: true, lastOffset: 1 });
+    expect(log.appender.appendAsLeader(pieces, 0 as never, "client")).toMatchObject({ ok: true, lastOffset: 1 });
     const large = batchOfSize(50_000);
     const halves = [large.slice(0, 20_000), large.slice(20_000)];
-    expect(log.appendAsLeader(halves, 0 as never, "client")).toMatchObject({ ok: true, lastOffset: 2 });
+    expect(log.appender.appendAsLeader(halves, 0 as never, "client")).toMatchObject({ ok: true, lastOffset: 2 });
     clock.endTick();
     expect(readValues(log).slice(0, 2)).toEqual(["abc", "def"]);
     expect(readBatches(log)[1]!.bytes.length).toBe(large.length);

@@ -12,7 +12,7 @@ const BITS = Array.from({ length: 32 }, (_, bit) => bit);
 /** Writes one batch for each listed epoch, grouped by segment. With peers, the leader epoch checkpoint lags. */
 async function written(segments: readonly (readonly number[])[], hasPeers = false) {
   const { disk, log } = openLog();
-  if (hasPeers) log.shareCommits();
+  if (hasPeers) log.progress.sharesCommits = true;
   for (const epochs of segments) {
     await log.roll();
     for (const epoch of epochs) appended(log, makeBatch(["x"]), "client", epoch);
@@ -140,7 +140,7 @@ test.each([
   for (const offset of offsets) {
     const batch = makeBatch(["x"]);
     batch[BATCH_LENGTH_AT - 1] = offset;
-    expect(log.appendAsFollower([batch]).ok).toBe(true);
+    expect(log.appender.appendAsFollower([batch]).ok).toBe(true);
   }
   await log.flush();
   expect<number>(openLog({ ...opening, disk: disk.kill() }).log.logEndOffset).toBe(11);

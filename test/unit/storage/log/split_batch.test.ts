@@ -126,7 +126,8 @@ function tightLog() {
 test.each(["gzip", "snappy", "lz4", "zstd"] as const)(
   "a compacted log refuses a %s record that the cleaner cannot hold",
   async (name) => {
-    const prepare = (sizes: number[]) => tightLog().log.prepare([makeBatch(records(sizes), { codec: Codec[name] })]);
+    const prepare = (sizes: number[]) =>
+      tightLog().log.appender.prepare([makeBatch(records(sizes), { codec: Codec[name] })]);
     expect(await prepare([3 * MIB, 3 * MIB])).toMatchObject({ ok: true });
     expect(await prepare([10, 5 * MIB])).toMatchObject({
       errorCode: 10,

@@ -1,0 +1,70 @@
+import type { Log } from "../log/log.ts";
+import type { UpkeepEntry } from "./directory_upkeep.ts";
+
+/** One partition of the directory, whether its log is open or not. */
+export interface PartitionEntry {
+  readonly topic: string;
+  readonly partition: number;
+  log: Log | null;
+  /** The last stop was unclean and the log was not opened since. */
+  needsRecovery: boolean;
+  outlook: UpkeepEntry["outlook"];
+  /** Why it could not be opened when that was last tried. */
+  failure: Error | null;
+  /** See LogDirectory.distrust. */
+  isStranger: boolean;
+  /** A follower is removing the end of this log, and fetches again whatever follows its valid batches. */
+  isTruncating: boolean;
+}
+
+/** The partitions of one data directory that are open or have a folder. */
+export class PartitionEntries {
+  readonly #topics = new Map<string, Map<number, PartitionEntry>>();
+  #count = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  find(topic: string, partition: number): PartitionEntry | null {
+    return this.#topics.get(topic)?.get(partition) ?? null;
+  }
+
+  findLog(topic: string, partition: number): Log | null {
+    return this.find(topic, partition)?.log ?? null;
+  }
+
+  add(entry: Pick<PartitionEntry, "topic" | "partition"> & Partial<PartitionEntry>): void {
+    let partitions = this.#topics.get(entry.topic);
+    if (partitions === undefined) this.#topics.set(entry.topic, (partitions = new Map()));
+    if (!partitions.has(entry.partition)) this.#count++;
+    partitions.set(entry.partition, { ...NEW_ENTRY, ...entry });
+  }
+
+  remove(topic: string, partition: number): void {
+    const partitions = this.#topics.get(topic);
+    if (partitions?.delete(partition) === true) this.#count--;
+    if (partitions?.size === 0) this.#topics.delete(topic);
+  }
+
+  *all(): Generator<PartitionEntry, void, undefined> {
+    for (const partitions of this.#topics.values()) yield* partitions.values();
+  }
+}
+
+const NEW_ENTRY = {
+  log: null,
+  needsRecovery: false,
+  outlook: null,
+  failure: null,
+  isStranger: false,
+  isTruncating: false,
+};
+
+/** Its log is closed, and its files are not trusted until they are scanned. */
+export function markForRecovery(entry: PartitionEntry, isTruncating: boolean): void {
+  entry.isTruncating = isTruncating;
+  entry.log = null;
+  entry.needsRecovery = true;
+  entry.isStranger = true;
+}
