@@ -5,7 +5,7 @@
 import { readInt32, readUint32 } from "../core/base/int64.ts";
 import { DataDirectoryError } from "../core/model/errors.ts";
 import { WireError } from "../core/wire/wire_error.ts";
-import type { Disk } from "../io/disk.ts";
+import type { DiskLookup } from "../io/disk.ts";
 import { sharedAcl } from "./tree/acl.ts";
 import { ROOT, parentOf } from "./tree/paths.ts";
 import { Tree } from "./tree/tree.ts";
@@ -48,7 +48,7 @@ export interface Version2Place {
 export const EPOCH_ZXIDS = 2 ** 32;
 
 /** The zxid of ZooKeeper's last write, without reading its snapshots. 0: it has stored nothing there. */
-export function lastZxidIn(disk: Disk, { dataDir, logDir }: Version2Place): number {
+export function lastZxidIn(disk: DiskLookup, { dataDir, logDir }: Version2Place): number {
   const ofSnapshot = filesOf(disk, dataDir, "snapshot").at(-1)?.zxid ?? 0;
   const logs = [...new Set([dataDir, logDir])].flatMap((dir) => filesOf(disk, dir, "log"));
   let last = 0;
@@ -64,7 +64,7 @@ function headerOf(reader: JuteReader): Record<"op" | "timeMs" | "zxid", number> 
   return { zxid, timeMs, op };
 }
 
-export function readVersion2(disk: Disk, place: Version2Place): Imported {
+export function readVersion2(disk: DiskLookup, place: Version2Place): Imported {
   const { dataDir, logDir } = place;
   const [snapshots, logs] = [filesOf(disk, dataDir, "snapshot"), filesOf(disk, logDir, "log")];
   if (disk.realPath(dataDir) !== disk.realPath(logDir) && filesOf(disk, dataDir, "log").length > 0) {
@@ -105,7 +105,7 @@ export function readVersion2(disk: Disk, place: Version2Place): Imported {
 }
 
 /** Oldest first. */
-function filesOf(disk: Disk, dir: string, kind: string): Numbered[] {
+function filesOf(disk: DiskLookup, dir: string, kind: string): Numbered[] {
   const folder = `${dir}/version-2`;
   const names = disk.isDirectory(folder) ? disk.list(folder).filter((name) => name.startsWith(`${kind}.`)) : [];
   return names
@@ -124,7 +124,7 @@ function emptySnapshot(logs: readonly Numbered[], { dataDir, trustsEmptySnapshot
   return { nodes: new Map(nodes.map((node) => [node.path, node])), zxid: 0 };
 }
 
-function newestSnapshot(disk: Disk, files: readonly Numbered[], dir: string): Snapshot {
+function newestSnapshot(disk: DiskLookup, files: readonly Numbered[], dir: string): Snapshot {
   for (const { path, zxid } of files.toReversed()) {
     if (/\.(gz|snappy)$/.test(path)) {
       throw damaged(path, "it is compressed: run ZooKeeper once without snapshot.compression.method");

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
 import { NativeCodecs } from "../../io/codecs/compression.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { SILENT_LOGGER } from "../../io/logger.ts";
 import { SystemRandom } from "../../io/random.ts";
@@ -81,7 +81,7 @@ function recoverOne(
   return findings;
 }
 
-function checkFormatted(disk: Disk, given: string): void {
+function checkFormatted(disk: DiskLookup, given: string): void {
   const dir = resolve(given);
   if (!disk.isDirectory(dir)) throw new UsageError(`${given}: there is no such directory`);
   if (!disk.exists(`${dir}/${META_PROPERTIES_FILE}`)) {

@@ -5,7 +5,7 @@ import { FollowedSecurity } from "../client/followed_security.ts";
 import { connectPeer } from "../client/peer_security.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import { ignore } from "../../io/async/wait.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
@@ -86,7 +86,7 @@ export async function joinCluster(options: JoinOptions): Promise<MemberStore> {
 }
 
 /** Never creates the directory: if a disk is not mounted, starting empty in its place would lose all data. */
-export function clusterIdOf(disk: Disk, dir: string, config: BrokerConfig): string {
+export function clusterIdOf(disk: DiskLookup, dir: string, config: BrokerConfig): string {
   const bytes = disk.readAll(`${dir}/${META_PROPERTIES_FILE}`);
   const meta = bytes === null ? null : parseMetaProperties(bytes);
   if (meta?.ok === true && meta.value.clusterId !== null) return meta.value.clusterId;

@@ -1,7 +1,7 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { lastOffsetOf } from "../../core/model/record_batch.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { listLogFiles } from "../raft/snapshots/find_snapshot.ts";
@@ -9,7 +9,7 @@ import { RaftBatchError } from "../raft/log/raft_batch.ts";
 import { readRaftBatches } from "./log/metadata_batch.ts";
 
 /** Which of `topicIds` the metadata log's files record as deleted, up to `lastOffset`. Throws DiskFault. */
-export function removedTopics(disk: Disk, dir: string, topicIds: readonly Uuid[], lastOffset: number): Set<Uuid> {
+export function removedTopics(disk: DiskLookup, dir: string, topicIds: readonly Uuid[], lastOffset: number): Set<Uuid> {
   const removed = new Set<Uuid>();
   const patterns = topicIds.map((id) => Buffer.from(id, "base64url"));
   const folder = `${dir}/${METADATA_LOG_DIRECTORY}`;

@@ -1,5 +1,5 @@
 import type { Clock } from "../../io/clock.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
@@ -41,7 +41,7 @@ function unknownFolders({ directory, disk }: MemberDirectory, image: MetadataIma
   return found;
 }
 
-function lastEpoch(disk: Disk, path: string): LeaderEpoch {
+function lastEpoch(disk: DiskLookup, path: string): LeaderEpoch {
   const bytes = disk.readAll(`${path}/${EPOCH_CHECKPOINT_FILE}`);
   const epochs = bytes === null ? null : parseEpochCheckpoint(bytes);
   return epochs?.ok === true ? (epochs.value.at(-1)?.epoch ?? NO_EPOCH) : NO_EPOCH;

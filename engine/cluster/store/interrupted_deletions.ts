@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { scans } from "../../io/scans.ts";
 import { readRaftBatches } from "../metadata/log/metadata_batch.ts";
 import { RaftBatchError } from "../raft/log/raft_batch.ts";
@@ -9,7 +9,7 @@ import { listLogFiles } from "../raft/snapshots/find_snapshot.ts";
  * The topics that the previous run of a single node deleted, as far as its metadata log still tells. Each run begins
  * with a registration, and the current one must have written its own. Throws DiskFault.
  */
-export function deletedByLastRun(disk: Disk, metadataDir: string): ReadonlySet<Uuid> {
+export function deletedByLastRun(disk: DiskLookup, metadataDir: string): ReadonlySet<Uuid> {
   let previous = new Set<Uuid>();
   let current = new Set<Uuid>();
   try {

@@ -1,4 +1,4 @@
-import type { Log } from "../../storage/log/log.ts";
+import type { LogView } from "../../storage/log/log_view.ts";
 import type { Copy, CopySource } from "../../storage/scrub/copy_stream.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -25,7 +25,7 @@ const DAMAGE_CODES: ReadonlySet<unknown> = new Set([ErrorCode.CORRUPT_MESSAGE, E
  * The other replicas of a log, for its repair: the leader first, then the ISR. They are read as a consumer
  * reads, which followers allow too, also Apache Kafka's, and which tells a leader nothing about this replica.
  */
-export function replicaCopies(peers: Peers, image: MetadataImage, nodeId: number, log: Log): CopySource[] {
+export function replicaCopies(peers: Peers, image: MetadataImage, nodeId: number, log: LogView): CopySource[] {
   const state = image.topicById(log.topicId)?.partitions[log.partition];
   if (state === undefined) return [];
   return [...new Set([state.leader, ...state.isr, ...state.replicas])]
@@ -38,7 +38,7 @@ export async function storedElsewhereFrom(
   peers: Peers,
   image: MetadataImage,
   nodeId: number,
-  log: Log,
+  log: LogView,
 ): Promise<number | null> {
   const state = image.topicById(log.topicId)?.partitions[log.partition];
   const isDown = (id: number): boolean => image.brokers.get(id)?.fenced !== false;
@@ -54,7 +54,7 @@ export async function storedElsewhereFrom(
   return lowest;
 }
 
-async function offsetOn(peers: Peers, brokerId: number, log: Log, timestamp: number): Promise<number | null> {
+async function offsetOn(peers: Peers, brokerId: number, log: LogView, timestamp: number): Promise<number | null> {
   const topics = [{ name: log.topic, partitions: [{ partitionIndex: log.partition, timestamp }] }];
   try {
     const request = { replicaId: DEBUGGING_REPLICA_ID, isolationLevel: 0, topics };
@@ -69,7 +69,7 @@ async function offsetOn(peers: Peers, brokerId: number, log: Log, timestamp: num
 async function fetchCopy(
   peers: Peers,
   brokerId: number,
-  { partition, topic, topicId }: Log,
+  { partition, topic, topicId }: LogView,
   fetchOffset: Offset,
   maxBytes: number,
 ): Promise<Copy> {

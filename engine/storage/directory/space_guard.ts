@@ -1,4 +1,4 @@
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { AppendGate, LogEnvironment } from "../segment/log_environment.ts";
@@ -21,7 +21,7 @@ const RESERVABLE_SHARE = 0.25;
  * appends resume by themselves when room comes back.
  */
 export class SpaceGuard {
-  readonly #disk: Disk;
+  readonly #disk: DiskLookup;
   readonly #dir: string;
   readonly #floorBytes: number;
   readonly #logger: Logger;

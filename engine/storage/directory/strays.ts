@@ -1,5 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { parsePartitionDirectory } from "../log/directory_names.ts";
 import { EPOCH_CHECKPOINT_FILE } from "../log/epoch_checkpoint.ts";
 import { PARTITION_METADATA_FILE, parsePartitionMetadata } from "../log/partition_metadata.ts";
@@ -12,7 +12,7 @@ export interface Stray {
 
 /** The `-stray` directories among `paths` that are the only whole copy of a replica with the wanted ID. */
 export function returningStrays(
-  disk: Disk,
+  disk: DiskLookup,
   paths: Iterable<string>,
   assignedId: (topic: string, partition: number) => Uuid | null,
 ): Stray[] {

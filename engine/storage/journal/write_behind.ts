@@ -3,7 +3,7 @@ import { assert } from "../../core/base/assert.ts";
 import { DiskFault } from "../../core/model/errors.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
+import type { DiskHealth, DiskFile } from "../../io/disk.ts";
 import { SYNC_STAGE } from "../../io/disk_fault.ts";
 import { attempt } from "../../io/file_steps.ts";
 import { TailedFile } from "../segment/segment_file.ts";
@@ -37,7 +37,7 @@ interface WriteBehindSettings {
  */
 export class WriteBehind implements TailHolder, TailOwner {
   readonly memory: TailMemory;
-  readonly #disk: Disk;
+  readonly #disk: DiskHealth;
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #pinnedBytesMax: number;
@@ -47,7 +47,7 @@ export class WriteBehind implements TailHolder, TailOwner {
   #stopSweeping: Cancel | null = null;
   #isStopped = false;
 
-  constructor(disk: Disk, clock: Clock, settings: WriteBehindSettings) {
+  constructor(disk: DiskHealth, clock: Clock, settings: WriteBehindSettings) {
     this.#disk = disk;
     this.#clock = clock;
     this.#bytesMax = settings.heldBytesMax;

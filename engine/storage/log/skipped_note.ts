@@ -3,7 +3,7 @@
  * transaction markers and aborted records, which proves that a position among them has missed nothing. Apache Kafka
  * ignores it.
  */
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 
 export const SKIPPED_NOTE_FILE = "millrace.skipped";
 
@@ -16,7 +16,7 @@ export interface SkippedRange {
 const LINE = /^from=(\d{1,15}) to=(\d{1,15})\n$/;
 
 /** Null if the file is missing or unreadable. Throws DiskFault. */
-export function readSkippedNote(disk: Disk, dir: string): SkippedRange | null {
+export function readSkippedNote(disk: DiskLookup, dir: string): SkippedRange | null {
   const found = LINE.exec(Buffer.from(disk.readAll(`${dir}/${SKIPPED_NOTE_FILE}`) ?? []).toString());
   return found && { from: Number(found[1]), to: Number(found[2]) };
 }

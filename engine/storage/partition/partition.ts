@@ -421,7 +421,7 @@ export class Partition {
     return this.#log.appender.appendAsFollower(records, scanned);
   }
 
-  /** See Log.appendStreamed. */
+  /** See LogAppender.appendStreamed. */
   replicateStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
     if (this.#isGone || !this.isFollowing) return false;
     this.traffic.replicationBytesIn += totalBytes(records);
@@ -455,7 +455,7 @@ export class Partition {
     if (this.#role.kind === "leading") this.#begin(this.#role.options, this.#sharedHighWatermark);
   }
 
-  /** Synchronous: offsets are decided when it returns. See Log.appendAsLeader. */
+  /** Synchronous: offsets are decided when it returns. See LogAppender.appendAsLeader. */
   append(
     records: readonly Uint8Array[],
     source: AppendSource,
@@ -511,7 +511,7 @@ export class Partition {
     for (const listener of this.#endListeners) listener(producerId, producerEpoch, committed);
   }
 
-  /** See Log.startVerification. */
+  /** See LogAppender.startVerification. */
   startVerification(
     batch: Pick<ProducerBatch, "producerId" | "producerEpoch" | "baseSequence">,
     bumpsEpoch: boolean,

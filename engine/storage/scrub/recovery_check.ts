@@ -3,7 +3,7 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import type { Offset } from "../../core/model/offsets.ts";
 import { scans } from "../../io/scans.ts";
-import type { Log } from "../log/log.ts";
+import type { LogView } from "../log/log_view.ts";
 import type { DamagedRange } from "../log/damage.ts";
 import { isCurrent } from "./scrub_targets.ts";
 import type { ScrubTarget } from "./scrub_targets.ts";
@@ -17,7 +17,7 @@ import { scanSegment } from "./segment_scan.ts";
  */
 export async function damageInRecovery(
   disk: Disk,
-  log: Log,
+  log: LogView,
   target: ScrubTarget,
   offset: Offset,
 ): Promise<readonly DamagedRange[]> {

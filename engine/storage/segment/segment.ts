@@ -1,4 +1,4 @@
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import type { SegmentFile } from "./segment_file.ts";
 
@@ -17,7 +17,7 @@ export interface ReadableSegment {
   readonly readableBytes: number;
   readonly file: SegmentFile;
   /** Throws PendingRead if a lookup would have to open its files first. */
-  requireOpen?(disk: Disk): void;
+  requireOpen?(disk: DiskLookup): void;
   /** Where a walk that looks for `offset` may start: a batch boundary at or before it. */
   positionBefore(offset: Offset): number;
   /** Where the batch with `offset` starts, among large ones; may be wrong. -1: the index cannot tell. */

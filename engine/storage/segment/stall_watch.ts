@@ -1,5 +1,5 @@
 import type { Cancel, Clock } from "../../io/clock.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { DiskHealth } from "../../io/disk.ts";
 import type { Logger } from "../../io/logger.ts";
 
 /** A stall is noticed at most a tenth of the timeout late. */
@@ -18,17 +18,17 @@ const TIMEOUTS_MAX = 6;
  * Owner: the LogEnvironment of the directory; the LogDirectory starts and stops it.
  */
 export class StallWatch {
-  readonly #disk: Disk;
+  readonly #disk: DiskHealth;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   /** This directory's disk, and those of the node's other directories on its file system. */
-  #sharers: readonly Disk[];
+  #sharers: readonly DiskHealth[];
   #reason: string | null = null;
   #cancel: Cancel | null = null;
   #syncedBytes = 0;
   #silentChecks = 0;
 
-  constructor(disk: Disk, clock: Clock) {
+  constructor(disk: DiskHealth, clock: Clock) {
     this.#disk = disk;
     this.#clock = clock;
     this.#sharers = [disk];
@@ -43,7 +43,7 @@ export class StallWatch {
     return this.#reason;
   }
 
-  sharesFileSystemWith(others: readonly Disk[]): void {
+  sharesFileSystemWith(others: readonly DiskHealth[]): void {
     this.#sharers = [this.#disk, ...others];
   }
 

@@ -1,5 +1,5 @@
 /** A standalone restore gets a new directory ID, so a line in its meta.properties says whose data it continues. */
-import type { Disk } from "../../io/disk.ts";
+import type { DiskLookup } from "../../io/disk.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 
 export interface RestoredFrom {
@@ -14,7 +14,7 @@ export function restoredFromLine({ directoryId, timeMs }: RestoredFrom): Uint8Ar
 }
 
 /** Throws DiskFault. */
-export function readRestoredFrom(disk: Disk, dir: string): RestoredFrom | null {
+export function readRestoredFrom(disk: DiskLookup, dir: string): RestoredFrom | null {
   const text = Buffer.from(disk.readAll(`${dir}/${META_PROPERTIES_FILE}`) ?? []).toString();
   const found = /^millrace\.restored\.from=(\S+)@(\d+)$/m.exec(text);
   return found && { directoryId: found[1]!, timeMs: Number(found[2]) };

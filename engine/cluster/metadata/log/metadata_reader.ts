@@ -1,4 +1,4 @@
-import type { Disk } from "../../../io/disk.ts";
+import type { DiskLookup } from "../../../io/disk.ts";
 import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
 import { NO_EPOCH } from "../../../core/model/offsets.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
@@ -38,7 +38,7 @@ export interface LoadedMetadata extends SnapshotListing {
  * Throws DataDirectoryError: DAMAGED, NEWER_FORMAT.
  */
 export function loadMetadata(
-  disk: Disk,
+  disk: DiskLookup,
   metadataDir: string,
   endOffset: Offset | null,
 ): LoadedMetadata {

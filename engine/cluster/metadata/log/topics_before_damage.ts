@@ -1,5 +1,5 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
-import type { Disk } from "../../../io/disk.ts";
+import type { DiskLookup } from "../../../io/disk.ts";
 import { scans } from "../../../io/scans.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../../storage/segment/segment_names.ts";
 import { RaftBatchError } from "../../raft/log/raft_batch.ts";
@@ -9,7 +9,7 @@ import { readRaftBatches } from "./metadata_batch.ts";
  * The ids of all topics, including deleted ones, that the log records before its first unreadable batch; null if the
  * whole log is readable. A torn write is indistinguishable from later damage.
  */
-export function topicsBeforeDamage(disk: Disk, metadataDir: string): ReadonlySet<Uuid> | null {
+export function topicsBeforeDamage(disk: DiskLookup, metadataDir: string): ReadonlySet<Uuid> | null {
   const { crc32c } = scans();
   const topicIds = new Set<Uuid>();
   const isLog = (name: string) => name.endsWith(LOG_SUFFIX) && parseSegmentFileName(name) !== null;

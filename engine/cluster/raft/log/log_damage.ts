@@ -8,7 +8,7 @@ import {
   lastOffsetOf,
   producerIdOf,
 } from "../../../core/model/record_batch.ts";
-import type { Disk } from "../../../io/disk.ts";
+import type { DiskLookup } from "../../../io/disk.ts";
 import { scans } from "../../../io/scans.ts";
 import { parseSegmentFileName } from "../../../storage/segment/segment_names.ts";
 import { listLogFiles } from "../snapshots/find_snapshot.ts";
@@ -27,7 +27,7 @@ export interface DurabilityEvidence {
 
 /** Changes nothing. `visit` gets each valid batch before the break. */
 export function scanSegments(
-  disk: Disk,
+  disk: DiskLookup,
   folder: string,
   visit: (bytes: Uint8Array, at: number) => void = () => {},
 ): ScannedLog {

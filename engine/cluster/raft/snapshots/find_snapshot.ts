@@ -1,6 +1,6 @@
 import { DataDirectoryError } from "../../../core/model/errors.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
-import type { Disk } from "../../../io/disk.ts";
+import type { DiskLookup } from "../../../io/disk.ts";
 import { LOG_SUFFIX, parseSegmentFileName } from "../../../storage/segment/segment_names.ts";
 import { parseSnapshotName } from "./snapshot_file.ts";
 import type { SnapshotFile, SnapshotId } from "./snapshot_file.ts";
@@ -24,7 +24,7 @@ export interface FoundSnapshot<Read> extends SnapshotListing {
 
 /** Reads the newest snapshot that is whole, without changing anything. Throws DataDirectoryError. */
 export function findSnapshot<Read>(
-  disk: Disk,
+  disk: DiskLookup,
   metadataDir: string,
   decode: (bytes: Uint8Array, id: SnapshotId) => Read,
 ): FoundSnapshot<Read> {
@@ -35,7 +35,7 @@ export function findSnapshot<Read>(
   return { snapshot, snapshots, logs, notes, rests };
 }
 
-export function listLogFiles(disk: Disk, dir: string): Omit<FoundSnapshot<never>, "notes" | "snapshot"> {
+export function listLogFiles(disk: DiskLookup, dir: string): Omit<FoundSnapshot<never>, "notes" | "snapshot"> {
   const names = disk.exists(dir) ? disk.list(dir) : [];
   const files = names.map(parseSnapshotName).filter((file) => file !== null);
   const snapshots = files.filter((file) => !file.isRest)
@@ -57,7 +57,7 @@ interface SnapshotSearch<Read> {
 }
 
 /** The newest that is whole. An older one will do as long as the log begins no later than it ends. */
-function newestSnapshot<Read>(disk: Disk, dir: string, search: SnapshotSearch<Read>): Read | null {
+function newestSnapshot<Read>(disk: DiskLookup, dir: string, search: SnapshotSearch<Read>): Read | null {
   const { snapshots, decode, logStart, notes } = search;
   let failure: unknown = null;
   for (const file of snapshots.toReversed()) {

@@ -5,7 +5,7 @@ import type { Offset } from "../../../core/model/offsets.ts";
 import * as batch from "../../../core/model/record_batch.ts";
 import { readRecords } from "../../../core/model/records.ts";
 import type { RecordDigest } from "../../../core/wire/api/1001_replica_digests.ts";
-import type { Log } from "../../../storage/log/log.ts";
+import type { LogView } from "../../../storage/log/log_view.ts";
 import type { AbortedTransaction } from "../../../storage/segment/txn_index.ts";
 import { DECOMPRESSED_BYTES_MAX, localBatches } from "./local_batches.ts";
 import type { LogScan } from "./local_batches.ts";
@@ -55,7 +55,7 @@ export async function digestRecords(scan: LogScan): Promise<DigestPage> {
 }
 
 /** Takes batches in offset order. A lookup walks the transaction indexes, so one serves many batches. */
-function abortedBatchTest(log: Log): (stored: Uint8Array) => boolean {
+function abortedBatchTest(log: LogView): (stored: Uint8Array) => boolean {
   let aborted: readonly AbortedTransaction[] = [];
   let knownBelow = 0;
   return (stored) => {

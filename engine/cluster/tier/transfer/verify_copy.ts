@@ -10,7 +10,7 @@ import {
   magicOf,
   nextOffsetOf,
 } from "../../../core/model/record_batch.ts";
-import type { Log } from "../../../storage/log/log.ts";
+import type { LogView } from "../../../storage/log/log_view.ts";
 import { PendingRead } from "../../../storage/segment/pending_read.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
 import { fileSource } from "./file_source.ts";
@@ -33,7 +33,7 @@ export async function isCopyOf(
   context: TierContext,
   id: PartitionId,
   segment: RemoteSegment,
-  log: Log,
+  log: LogView,
 ): Promise<boolean> {
   const header = await headerAt(context, log, (segment.nextOffset - 1) as Offset);
   if (header !== null && nextOffsetOf(header, 0) !== segment.nextOffset) return false;
@@ -60,7 +60,7 @@ async function endsWith(
 }
 
 /** Null: compaction has removed the batch with that offset, or it has an old message format. */
-async function headerAt({ clock }: TierContext, log: Log, offset: Offset): Promise<Uint8Array | null> {
+async function headerAt({ clock }: TierContext, log: LogView, offset: Offset): Promise<Uint8Array | null> {
   for (let mayWait = false; ; mayWait = true) {
     if (!log.isOpen) throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the log was closed");
     try {

@@ -1,5 +1,5 @@
 import { DataDirectoryError, UsageError } from "../../../core/model/errors.ts";
-import type { Disk } from "../../../io/disk.ts";
+import type { DiskLookup } from "../../../io/disk.ts";
 import { prepareRuntime } from "../../../io/runtime/prepare.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
@@ -68,7 +68,7 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
   return damaged;
 }
 
-function existing(disk: Disk, given: string): string {
+function existing(disk: DiskLookup, given: string): string {
   if (!disk.isDirectory(given)) throw new UsageError(`${given}: there is no such directory`);
   if (disk.isDirectory(`${given}/${RESTORING_DIRECTORY}`)) {
     throw new DataDirectoryError("DAMAGED", `${given} is only partly restored: call restoreDatabase again`);

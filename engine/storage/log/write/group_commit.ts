@@ -85,7 +85,7 @@ export class GroupCommit implements JournaledLog, SyncWaiter {
   }
 
   get syncedOffset(): Offset {
-    return this.#queue.durableOffset;
+    return this.#queue.syncedOffset;
   }
 
   /** Below it the files themselves are durable, indexes and snapshots of sealed segments included. */

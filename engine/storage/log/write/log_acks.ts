@@ -36,7 +36,7 @@ export class LogAcks {
   /** How far the high watermark may go. It never moves back. */
   get stableOffset(): Offset {
     if (!this.#syncsBeforeAck) return this.#queue.writtenOffset;
-    return Math.max(this.#queue.durableOffset, this.#stableFloor) as Offset;
+    return Math.max(this.#queue.syncedOffset, this.#stableFloor) as Offset;
   }
 
   /** Null: the records may be acknowledged. An error: they never will be. */
@@ -72,7 +72,7 @@ export class LogAcks {
   }
 
   get #ackOffset(): Offset {
-    return this.#syncsBeforeAck ? this.#queue.durableOffset : this.#queue.settledOffset;
+    return this.#syncsBeforeAck ? this.#queue.syncedOffset : this.#queue.settledOffset;
   }
 
   /** Mode "os" has settled records without an fsync, and mode "commit" acknowledges none without one. */

@@ -339,11 +339,11 @@ export class LogWriter implements StagedTail, JointMember, Stop {
   // Settling
 
   get #needsFsync(): boolean {
-    const { durableOffset, writtenOffset } = this.#queue;
+    const { syncedOffset, writtenOffset } = this.#queue;
     return needsFsync({
       syncsBeforeAck: this.acks.syncsBeforeAck,
-      isInMemory: this.#heldOffset > durableOffset,
-      unsyncedRecords: writtenOffset - durableOffset,
+      isInMemory: this.#heldOffset > syncedOffset,
+      unsyncedRecords: writtenOffset - syncedOffset,
       flushMessages: this.#config.flushMessages,
     });
   }

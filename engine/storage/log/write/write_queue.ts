@@ -7,11 +7,11 @@ import type { Job, Task, Write, WriteStage } from "./write.ts";
  * The writes of one log that are not settled, in the order of their offsets, with the tasks between them. It does no
  * I/O: it says what to begin next, and is told what has ended.
  *
- *   durable      settled               written                              end
+ *   synced       settled               written                              end
  *      |  settled   | syncing | written   | writing | queued | queued | staged |
  *                   `-------------------- #jobs ----------------------'
  *
- * `settled` passes `durable` only for writes that need no fsync, as with flush.mode=os.
+ * `settled` passes `synced` only for writes that need no fsync, as with flush.mode=os.
  */
 export class WriteQueue {
   readonly #backlog: Backlog;
@@ -22,22 +22,22 @@ export class WriteQueue {
   #syncingCount = 0;
   /** The job after those has begun. */
   #isRunning = false;
-  #durableOffset: Offset;
+  #syncedOffset: Offset;
   #settledOffset: Offset;
   #writtenOffset: Offset;
   #endOffset: Offset;
   /** The end of the last write that needs an fsync of its own. */
   #fsyncOffset = 0;
 
-  constructor(backlog: Backlog, durableOffset: Offset, endOffset: Offset) {
+  constructor(backlog: Backlog, syncedOffset: Offset, endOffset: Offset) {
     this.#backlog = backlog;
-    this.#durableOffset = durableOffset;
+    this.#syncedOffset = syncedOffset;
     this.#settledOffset = this.#writtenOffset = this.#endOffset = endOffset;
     this.#assertOrder();
   }
 
-  get durableOffset(): Offset {
-    return this.#durableOffset;
+  get syncedOffset(): Offset {
+    return this.#syncedOffset;
   }
 
   get settledOffset(): Offset {
@@ -130,16 +130,16 @@ export class WriteQueue {
   /** Moves the writes in the stage "written" on. No write is settled before an earlier one. */
   conclude(needFsync: boolean): void {
     if (needFsync) this.#fsyncOffset = this.#writtenOffset;
-    if (this.#fsyncOffset <= this.#durableOffset) return this.#settleUpTo(this.#writtenOffset);
+    if (this.#fsyncOffset <= this.#syncedOffset) return this.#settleUpTo(this.#writtenOffset);
     while (this.hasWritten) this.#move(this.#jobs[this.#syncingCount++] as Write, "syncing");
   }
 
   /** Everything below `offset` is on the device. */
   synced(offset: Offset): void {
     assert(offset <= this.#writtenOffset, "synced beyond what is written", offset, this.#writtenOffset);
-    if (offset <= this.#durableOffset) return;
+    if (offset <= this.#syncedOffset) return;
     this.#settleUpTo(offset);
-    this.#durableOffset = offset;
+    this.#syncedOffset = offset;
     if (offset < this.#fsyncOffset) return;
     while (this.#syncingCount > 0) this.#settleFirst();
   }
@@ -189,7 +189,7 @@ export class WriteQueue {
         write.pieces = NO_PIECES;
         break;
       case "syncing":
-        assert(from === "written" && endOffset > this.#durableOffset, "syncing in vain", from, endOffset);
+        assert(from === "written" && endOffset > this.#syncedOffset, "syncing in vain", from, endOffset);
         break;
       case "settled":
         assert(isWritten(from) && startOffset === this.#settledOffset, "settled out of order", from, startOffset);
@@ -217,7 +217,7 @@ export class WriteQueue {
   #assertOrder(): void {
     const settled = this.#settledOffset;
     const written = this.#writtenOffset;
-    assert(this.#durableOffset <= settled, "durable beyond settled", this.#durableOffset, settled);
+    assert(this.#syncedOffset <= settled, "synced beyond settled", this.#syncedOffset, settled);
     assert(settled <= written, "settled beyond written", settled, written);
     assert(written <= this.#endOffset, "written beyond the end", written, this.#endOffset);
   }
