@@ -226,8 +226,8 @@ export class Log {
   static open(options: LogOptions): Log {
     const settings = segmentSettings(options.config);
     const compacted = isCompacted(options.config) || options.wasCompacted === true;
-    const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable, isRaft: options.policy.isRaft };
-    return new Log(options, recoverLog({ ...options, ...kind, settings }));
+    const kind = { isCompacted: compacted, isTiered: options.config.remoteStorageEnable };
+    return new Log(options, recoverLog({ ...options, ...kind, isRaft: options.policy.isRaft, settings }));
   }
 
   // State

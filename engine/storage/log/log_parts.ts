@@ -14,7 +14,7 @@ import type { GroupCommit } from "./write/group_commit.ts";
 import type { LogWriter } from "./write/log_writer.ts";
 import type { WriteQueue } from "./write/write_queue.ts";
 
-/** The internals that a Log shares with its appender and its retention, compaction, damage, tiering and upkeep interfaces. */
+/** The internals that a Log shares with its appender, retention, compaction, damage, tiering and upkeep. */
 export interface LogParts {
   readonly log: LogState;
   readonly environment: LogEnvironment;
