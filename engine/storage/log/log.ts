@@ -25,9 +25,7 @@ import { LogUpkeep } from "./log_upkeep.ts";
 import type { LogParts, ReplicaCheckpoints } from "./log_parts.ts";
 import type { LogPolicy } from "./log_policy.ts";
 import { PartitionFiles } from "./partition_files.ts";
-import type {
-  ProducerState,
-} from "../producers/producer_state.ts";
+import type { ProducerState } from "../producers/producer_state.ts";
 import { OUT_OF_RANGE } from "../segment/read_plan.ts";
 import type { OutOfRange, ReadPlan } from "../segment/read_plan.ts";
 import { planRead } from "./read_planner.ts";

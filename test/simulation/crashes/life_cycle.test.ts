@@ -52,7 +52,7 @@ describe("the enumeration finds a planted bug", () => {
       () => spyOn(Journal.prototype, "release").mockReturnValue(),
       /^journal: delete$/,
     ],
-    ["recovery trusts pages whose writeback failed", () => openWithout("writeback"), /^files: failed fsync$/],
+    ["recovery trusts pages whose writeback failed", () => openWithout("fsyncedOffset"), /^files: failed fsync$/],
     [
       "journal damage looks like a torn write",
       () => spyOn(ReceiptWriter.prototype, "add").mockReturnValue(),

@@ -24,7 +24,6 @@ import { rewriteHeader } from "../rewrite_header.ts";
 import type { VerificationGuard } from "../../segment/verification.ts";
 import type { JointCommit } from "./joint_commit.ts";
 import type { Write } from "./write.ts";
-
 import type { LogRoller } from "./log_roller.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
