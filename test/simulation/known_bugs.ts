@@ -180,9 +180,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   },
   "undone-cut": {
     what: "the journal brings back after a power cut what was cut off",
-    file: "engine/storage/directory/log_directory.ts",
-    right:
-      "// What the journal has of it lies where other bytes will be.\n      await this.#environment.syncer.retire();",
+    file: "engine/storage/directory/directory_parts.ts",
+    right: "await environment.syncer.retire();",
     wrong: "",
     also: [
       {
@@ -276,8 +275,8 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "stranded-waiter": {
     what: "a leader that becomes the only replica releases only the writes that are durable already",
     file: "engine/storage/partition/partition.ts",
-    right: "this.#commits.commitWhenSettled();",
-    wrong: "this.#commits.committed(this.highWatermark);",
+    right: "for (const waiter of this.#commits.takeAll()) this.#log.whenSettled(waiter);",
+    wrong: "this.#commits.release(this.highWatermark);",
     isOfSequenceOnly: true,
   },
   "late-fetch": {
@@ -379,7 +378,7 @@ export const KNOWN_BUGS: Readonly<Record<string, KnownBug>> = {
   "unwritten-pages": {
     what: "recovery accepts the pages that a failed fsync left clean, and does not write them again",
     file: "engine/storage/log/recovery.ts",
-    right: "if (writeback !== undefined && !cleanStop)",
+    right: "if (fsyncedOffset !== undefined)",
     wrong: "if (false)",
   },
   "silent-journal-damage": {

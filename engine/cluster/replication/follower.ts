@@ -148,12 +148,12 @@ export class Follower implements FollowedPartition {
         if (verdict === "stop") break;
         if (verdict !== "append") return verdict;
       }
-      // A result would cost a stream an object and a promise for each batch.
+      const appended = this.#partition.replicate(batch, scanned?.[at]);
       if (isStreamed) {
-        if (this.#partition.replicateStreamed(batch, scanned?.[at])) continue;
+        // A stream watches the stable offset, and needs no promise.
+        if (appended.ok) continue;
         throw needsFetch();
       }
-      const appended = this.#partition.replicate(batch, scanned?.[at]);
       if (!appended.ok && appended.errorCode === ErrorCode.CORRUPT_MESSAGE) break;
       if (!appended.ok) {
         // Retention deletes only below the high watermark, and is what ends a full disk.

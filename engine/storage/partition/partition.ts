@@ -421,13 +421,6 @@ export class Partition {
     return this.#log.appender.appendAsFollower(records, scanned);
   }
 
-  /** See LogAppender.appendStreamed. */
-  replicateStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
-    if (this.#isGone || !this.isFollowing) return false;
-    this.traffic.replicationBytesIn += totalBytes(records);
-    return this.#log.appender.appendStreamed(records, scanned);
-  }
-
   /** What the leader says is committed, and where its log begins. */
   followOffsets(highWatermark: Offset, logStartOffset: Offset): void {
     if (!this.isFollowing) return;

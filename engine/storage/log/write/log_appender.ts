@@ -23,7 +23,6 @@ import { blameEveryRecord } from "../record_blame.ts";
 import { rewriteHeader } from "../rewrite_header.ts";
 import type { VerificationGuard } from "../../segment/verification.ts";
 import type { JointCommit } from "./joint_commit.ts";
-import type { Write } from "./write.ts";
 import type { LogRoller } from "./log_roller.ts";
 
 /** For batches that are no markers, and markers of which only the bytes are known: the mildest rules. */
@@ -155,8 +154,7 @@ export class LogAppender {
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     stampBatch(head, 0, baseOffset, leaderEpoch);
     if (plan.rewritesHeader) rewriteHeader(records, plan);
-    const write = this.#store(records, batchBytes, baseOffset, plan, marker, source === "client");
-    return this.#resultOf(write, baseOffset, plan.logAppendTimeMs);
+    return this.#store(records, batchBytes, baseOffset, plan, marker, source === "client");
   }
 
   /**
@@ -165,40 +163,26 @@ export class LogAppender {
    * DeleteRecords can put the leader's start offset inside a batch.
    */
   appendAsFollower(records: readonly Uint8Array[], scanned?: ScannedBatch): AppendResult {
-    const write = this.#copy(records, scanned);
-    if ("ok" in write) return this.#refuse(write);
-    return this.#resultOf(write, this.#environment.scan.baseOffset as Offset, NO_TIMESTAMP);
-  }
-
-  /** The same for a follower that watches the stable offset, and so needs no result. False: it was refused. */
-  appendStreamed(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): boolean {
-    const write = this.#copy(records, scanned);
-    return !("ok" in write) && write.stage !== "undone";
-  }
-
-  #copy(records: readonly Uint8Array[], scanned: ScannedBatch | undefined): Write | AppendRefusal {
     const unavailable = this.#refuseNow("raft") ?? this.#refuseCopy();
-    if (unavailable !== null) return unavailable;
+    if (unavailable !== null) return this.#refuse(unavailable);
     const { scan } = this.#environment;
     const batchBytes = totalBytes(records);
     const plan = planCopy(scans(), records, scan, this.#queue.endOffset, scanned);
-    if (!plan.ok) return plan;
+    if (!plan.ok) return this.#refuse(plan);
     const lastOffset = scan.baseOffset + scan.lastOffsetDelta;
     if (
       scan.baseOffset < this.#queue.endOffset &&
       (lastOffset < this.#queue.endOffset || this.#parts.segments.sizeBytes > 0)
     ) {
-      return refusal(
-        ErrorCode.OFFSET_OUT_OF_RANGE,
-        `batch at ${scan.baseOffset}, the log ends at ${this.#queue.endOffset}`,
-      );
+      const text = `batch at ${scan.baseOffset}, the log ends at ${this.#queue.endOffset}`;
+      return this.#refuse(refusal(ErrorCode.OFFSET_OUT_OF_RANGE, text));
     }
     const isControl = (scan.attributes & CONTROL_BIT) !== 0;
     const marker = isControl ? endTransactionMarker(joined(records, batchBytes), 0, batchBytes) : null;
     const baseOffset = scan.baseOffset as Offset;
     const epoch = scan.leaderEpoch as LeaderEpoch;
     const fault = this.#roller.makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch, scan.lastOffsetDelta);
-    if (fault !== null) return refusedByDisk(fault);
+    if (fault !== null) return this.#refuse(refusedByDisk(fault));
     return this.#store(records, batchBytes, baseOffset, plan, marker, false);
   }
 
@@ -270,14 +254,11 @@ export class LogAppender {
     plan: AppendPlan,
     marker: EndTransactionMarker | null,
     isOfClient: boolean,
-  ): Write {
+  ): AppendResult {
     const producer = this.#environment.scan;
-    const { maxTimestamp } = plan;
+    const { logAppendTimeMs, maxTimestamp } = plan;
     this.#parts.changes++;
-    return this.#writer.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker, isOfClient });
-  }
-
-  #resultOf(write: Write, baseOffset: Offset, logAppendTimeMs: TimestampMs): AppendResult {
+    const write = this.#writer.append({ records, batchBytes, baseOffset, maxTimestamp, producer, marker, isOfClient });
     if (write.stage === "undone") return this.#refuse(refusedByDisk(write.error!));
     const lastOffset = (write.endOffset - 1) as Offset;
     const batch = {
