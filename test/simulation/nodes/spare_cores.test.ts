@@ -13,7 +13,9 @@ const JOURNAL = { ...EAGER_JOURNAL, entryBytesMax: 128 * 1024, fileBytes: 8 << 2
 
 function started(seed: number, streams = true) {
   const options = { hasSpareCores: true, syncMsMax: 3, tuning: { journal: JOURNAL } };
-  const harness = new ClusterHarness(seed, 3, { ...PATIENT, "replica.stream.enable": String(streams) }, options);
+  // With this fetch size, no burst of these tests moves a partition to the stream for heavy ones.
+  const properties = { ...PATIENT, "replica.stream.enable": String(streams), "replica.fetch.max.bytes": "1048576" };
+  const harness = new ClusterHarness(seed, 3, properties, options);
   const assignments = PARTITIONS.map(() => [1, 2, 3]);
   harness.createTopic("t", assignments);
   for (let round = 0; round < 3; round++) {
