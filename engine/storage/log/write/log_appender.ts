@@ -132,7 +132,8 @@ export class LogAppender {
     const { clock, scan } = this.#environment;
     const head = records[0]!;
     const batchBytes = totalBytes(records);
-    const rules = { config: this.#log.config, source, nowMs: clock.wallMs(), expiry: this.#environment.expiry };
+    const nowMs = clock.wallMs();
+    const rules = { config: this.#log.config, source, nowMs, expiry: this.#environment.expiry };
     const early = refuseByHeader(head, batchBytes, rules);
     if (early !== null) return this.#refuse(early);
     const reason = scanned?.readInto(scan) ?? scans().scanBatch(records, scan);
@@ -150,7 +151,14 @@ export class LogAppender {
       }
     }
     const baseOffset = this.#queue.endOffset;
-    const fault = this.#roller.makeRoom(batchBytes, baseOffset, plan.maxTimestamp, leaderEpoch, scan.lastOffsetDelta);
+    const fault = this.#roller.makeRoom(
+      batchBytes,
+      baseOffset,
+      plan.maxTimestamp,
+      leaderEpoch,
+      scan.lastOffsetDelta,
+      nowMs,
+    );
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     stampBatch(head, 0, baseOffset, leaderEpoch);
     if (plan.rewritesHeader) rewriteHeader(records, plan);
@@ -181,7 +189,8 @@ export class LogAppender {
     const marker = isControl ? endTransactionMarker(joined(records, batchBytes), 0, batchBytes) : null;
     const baseOffset = scan.baseOffset as Offset;
     const epoch = scan.leaderEpoch as LeaderEpoch;
-    const fault = this.#roller.makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch, scan.lastOffsetDelta);
+    const nowMs = this.#environment.clock.wallMs();
+    const fault = this.#roller.makeRoom(batchBytes, baseOffset, plan.maxTimestamp, epoch, scan.lastOffsetDelta, nowMs);
     if (fault !== null) return this.#refuse(refusedByDisk(fault));
     return this.#store(records, batchBytes, baseOffset, plan, marker, false);
   }
@@ -279,7 +288,15 @@ export class LogAppender {
     const refused = this.#refuseNow(source);
     if (refused !== null) throw new KafkaError(refused.errorCode, refused.message);
     this.#writer.writeStaged();
-    const fault = this.#roller.makeRoom(bytes, this.#queue.endOffset, maxTimestamp, leaderEpoch, JOINT_OFFSETS_MAX);
+    const nowMs = this.#environment.clock.wallMs();
+    const fault = this.#roller.makeRoom(
+      bytes,
+      this.#queue.endOffset,
+      maxTimestamp,
+      leaderEpoch,
+      JOINT_OFFSETS_MAX,
+      nowMs,
+    );
     if (fault !== null) throw fault;
   }
 

@@ -33,10 +33,10 @@ export class LogRoller {
     maxTimestamp: TimestampMs,
     leaderEpoch: LeaderEpoch,
     lastOffsetDelta: number,
+    nowMs: TimestampMs,
   ): DiskFault | null {
     if (this.#queue.staged?.joint?.isAppending === true) return null; // `prepareJoint` has made it
     const segments = this.#parts.segments;
-    const nowMs = this.#environment.clock.wallMs();
     const lastOffset = (baseOffset + lastOffsetDelta) as Offset;
     try {
       const isNew = segments.newest === null;
