@@ -23,8 +23,9 @@ export class Appended {
   readonly logStartOffset: Offset;
   /** The batch was here already; offsets are those of the first time. */
   readonly duplicate: boolean;
+  /** Null for a duplicate of a batch that is settled. */
+  readonly write: Write | null;
   readonly #acks: LogAcks;
-  readonly #write: Write | null;
 
   constructor(batch: Pick<Appended, Described>, acks: LogAcks, write: Write | null) {
     this.baseOffset = batch.baseOffset;
@@ -32,21 +33,16 @@ export class Appended {
     this.logAppendTimeMs = batch.logAppendTimeMs;
     this.logStartOffset = batch.logStartOffset;
     this.duplicate = batch.duplicate;
+    this.write = write;
     this.#acks = acks;
-    this.#write = write;
   }
 
   get endOffset(): Offset {
     return (this.lastOffset + 1) as Offset;
   }
 
-  /** Null for a duplicate of a batch that is settled. */
-  get write(): Write | null {
-    return this.#write;
-  }
-
   get isPending(): boolean {
-    return this.#acks.outcomeOf(this.endOffset, this.#write) === "pending";
+    return this.#acks.outcomeOf(this.endOffset, this.write) === "pending";
   }
 
   /**
@@ -54,12 +50,12 @@ export class Appended {
    * has moved. The error is a DiskFault if the write or the fsync failed, or a KafkaError if the log went away.
    */
   whenSettled(waiter: AckWaiter): void {
-    this.#acks.wait(waiter, this.#write);
+    this.#acks.wait(waiter, this.write);
   }
 
   /** `whenSettled` as a promise, which the appends of one write share. */
   get settled(): Promise<void> {
-    return this.#acks.promiseFor(this.endOffset, this.#write);
+    return this.#acks.promiseFor(this.endOffset, this.write);
   }
 }
 

@@ -12,6 +12,7 @@ import { newBytes } from "../../../io/small_arrays.ts";
 import { refusalOfBatch } from "../../../storage/log/batch_preparation.ts";
 import { joined, totalBytes } from "../../../storage/segment/pieces.ts";
 import { requireReadable } from "../../readable_size.ts";
+import type { Appended } from "../../../storage/log/append_result.ts";
 import type { RecordAddress } from "../api.ts";
 import type { OwnedPartition } from "../owned_partition.ts";
 import type { PlacedInput, PlannedBatch, Producer } from "./write.ts";
@@ -93,8 +94,8 @@ export function makeTransactional(bytes: Uint8Array, producer: Producer, sequenc
   writeInt32(bytes, batch.CRC_AT, scans().crc32c(bytes, batch.ATTRIBUTES_AT, bytes.length));
 }
 
-/** Fills in the batch's addresses. The result resolves when the batch is durable. */
-export function appendBatch(planned: PlannedBatch, addresses: RecordAddress[]): Promise<void> {
+/** Fills in the batch's addresses. */
+export function appendBatch(planned: PlannedBatch, addresses: RecordAddress[]): Appended {
   const { partition } = planned.target;
   const result = partition.append([planned.bytes], "client");
   if (!result.ok) throw refusedBatch(planned, result);
@@ -102,7 +103,7 @@ export function appendBatch(planned: PlannedBatch, addresses: RecordAddress[]): 
   for (const index of planned.resultIndexes) {
     addresses[index] = { topic: partition.topic, partition: partition.index, offset: offset++ };
   }
-  return result.settled;
+  return result;
 }
 
 function refusedBatch(

@@ -111,7 +111,7 @@ export class JournalCommits {
     for (const batch of batches) {
       assert(shares.has(batch.target.partition), "a batch would get no commit marker", batch.target.partition.topic);
       makeTransactional(batch.bytes, producer, this.#takeSequence(batch.target.partition, batch.resultIndexes.length));
-      void appendBatch(batch, addresses);
+      appendBatch(batch, addresses);
     }
     // A restore truncates all logs at one time, so the markers and positions of a write have one timestamp.
     const timestamp = this.#store.clock.wallMs();

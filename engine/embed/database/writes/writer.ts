@@ -183,7 +183,7 @@ export class Writer implements DeletionGuard {
     const [batch] = write.batches;
     batch?.target.requireServed();
     verify(write);
-    if (batch !== undefined) return batch.target.earlyWriter.appended(appendBatch(batch, addresses));
+    if (batch !== undefined) return batch.target.earlyWriter.appended(appendBatch(batch, addresses).settled);
     const [save] = write.saves;
     if (save === undefined) return Promise.resolve();
     const durable = save.append(null, this.#store.clock.wallMs());
@@ -206,7 +206,7 @@ export class Writer implements DeletionGuard {
       for (const batch of batches) {
         const sequence = producer.nextSequence(batch.target.partition, batch.resultIndexes.length);
         makeTransactional(batch.bytes, producer.current, sequence);
-        transaction.include(batch.target.earlyWriter.appended(appendBatch(batch, addresses)));
+        transaction.include(batch.target.earlyWriter.appended(appendBatch(batch, addresses).settled));
       }
       for (const save of saves) transaction.include(save.append(producer.current, this.#store.clock.wallMs()));
     } catch (error) {

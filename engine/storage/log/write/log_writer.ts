@@ -209,7 +209,8 @@ export class LogWriter implements StagedTail, JointMember, Stop {
       queue.close();
     } else {
       // The parts of a joint commit end together, so whatever else they need is a task of its own.
-      queue.add(newTask(prepareJointPart(write, write.joint, commit), true));
+      const isPrepared = !queue.isBusy && commit.isDurable && write.segment.isReservedFor(write);
+      if (!isPrepared) queue.add(newTask(prepareJointPart(write, write.joint, commit), true));
       queue.close();
       if (snapshot !== null) queue.add(newTask(snapshot, false));
     }
@@ -323,7 +324,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
     const { acks } = this;
     write.undo.producers = null;
     if (route === "memory") this.#heldOffset = endOffset;
-    if (route === "journal first") this.#queue.synced(endOffset);
+    if (route === "journal first") this.#queue.syncedAlone(write);
     else commit.wrote(segment, endOffset, write.from, to);
     if (segment.hasTxnFile) {
       commit.touchDerived(segment.files.txnIndex);

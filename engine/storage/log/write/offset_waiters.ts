@@ -22,17 +22,23 @@ export function rejectedWith(error: Error): Promise<void> {
 class PromiseWaiter implements AckWaiter {
   endOffset: Offset;
   readonly write: Write | null;
-  readonly resolvers = Promise.withResolvers<void>();
+  readonly promise: Promise<void>;
+  #resolve: () => void = ignore;
+  #reject: (error: Error) => void = ignore;
 
   constructor(endOffset: Offset, write: Write | null) {
     this.endOffset = endOffset;
     this.write = write;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
   }
 
   onAck(error: Error | null): void {
-    if (error === null) return this.resolvers.resolve();
-    this.resolvers.promise.catch(ignore);
-    this.resolvers.reject(error);
+    if (error === null) return this.#resolve();
+    this.promise.catch(ignore);
+    this.#reject(error);
   }
 }
 
@@ -57,11 +63,11 @@ export class OffsetWaiters {
     const last = this.#waiters.at(-1);
     if (write !== null && last instanceof PromiseWaiter && last.write === write) {
       if (endOffset > last.endOffset) last.endOffset = endOffset;
-      return last.resolvers.promise;
+      return last.promise;
     }
     const waiter = new PromiseWaiter(endOffset, write);
     this.add(waiter);
-    return waiter.resolvers.promise;
+    return waiter.promise;
   }
 
   release(offset: Offset): void {

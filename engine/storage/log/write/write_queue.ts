@@ -144,6 +144,12 @@ export class WriteQueue {
     while (this.#syncingCount > 0) this.#settleFirst();
   }
 
+  /** A joint commit has made this write durable, and no other. */
+  syncedAlone({ endOffset, startOffset }: Write): void {
+    assert(startOffset === this.#syncedOffset, "durable records follow others that are not", startOffset);
+    this.synced(endOffset);
+  }
+
   /** Removes all that is not written, and returns it, newest first. */
   undo(error: Error): Job[] {
     const jobs = this.#jobs.splice(this.#writtenCount);
