@@ -199,9 +199,8 @@ export class LogSegments {
     if (active.sizeBytes === 0) return false;
     if (active.sizeBytes > config.segmentBytes - batchBytes) return true;
     if (active.indexesAreFull) return true;
-    const limitMs = isCompacted(config)
-      ? Math.min(config.segmentMs, config.maxCompactionLagMs)
-      : config.segmentMs;
+    const { maxCompactionLagMs, segmentMs } = config;
+    const limitMs = maxCompactionLagMs < segmentMs && isCompacted(config) ? maxCompactionLagMs : segmentMs;
     if (limitMs >= INT64_MAX) return false;
     return active.timeWaitedMs(nowMs, maxTimestamp) > limitMs - this.#rollJitterMs;
   }

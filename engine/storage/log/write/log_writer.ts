@@ -23,7 +23,7 @@ import { jointEntryOf, prepareJointPart } from "./joint_part.ts";
 import { LogAcks } from "./log_acks.ts";
 import { LogProgress } from "./log_progress.ts";
 import { isWorthWriting, needsFsync, routeOf } from "./route.ts";
-import { endTask, newTask } from "./write.ts";
+import { NO_PIECES, endTask, newTask } from "./write.ts";
 import type { Job, Write } from "./write.ts";
 import type { WriteQueue } from "./write_queue.ts";
 
@@ -178,7 +178,7 @@ export class LogWriter implements StagedTail, JointMember, Stop {
       startOffset: endOffset,
       endOffset,
       segment,
-      pieces: [],
+      pieces: NO_PIECES,
       from: segment.sizeBytes,
       to: segment.sizeBytes,
       accounts: NO_ACCOUNTS,

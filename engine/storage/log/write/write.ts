@@ -34,6 +34,9 @@ export interface Undo extends ProducerUndo {
   readonly epochs: readonly EpochEntry[];
 }
 
+/** Of a write before its first batch, and after it is written. */
+export const NO_PIECES: Uint8Array[] = [];
+
 /** Adjacent batches of one segment, which are written, fsynced and acknowledged together. */
 export interface Write extends SegmentWrite {
   readonly kind: "write";

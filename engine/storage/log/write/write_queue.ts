@@ -1,6 +1,7 @@
-import { assert, unreachable } from "../../../core/base/assert.ts";
+import { assert } from "../../../core/base/assert.ts";
 import type { Offset } from "../../../core/model/offsets.ts";
 import type { Backlog } from "../../segment/backlog.ts";
+import { NO_PIECES } from "./write.ts";
 import type { Job, Task, Write, WriteStage } from "./write.ts";
 
 /**
@@ -83,7 +84,8 @@ export class WriteQueue {
   stage(pieces: readonly Uint8Array[], bytes: number, endOffset: Offset, isOfClient: boolean): void {
     const write = this.#staged!;
     assert(endOffset > this.#endOffset, "a batch ends before the log", endOffset, this.#endOffset);
-    for (const piece of pieces) write.pieces.push(piece);
+    if (write.pieces === NO_PIECES) write.pieces = pieces.slice();
+    else for (const piece of pieces) write.pieces.push(piece);
     write.to += bytes;
     write.endOffset = this.#endOffset = endOffset;
     this.#backlog.unwrittenBytes += bytes;
@@ -178,42 +180,32 @@ export class WriteQueue {
   }
 
   /** Makes every transition of a write, and moves the offset and the backlog that follow from it. */
-  #move(write: Write, to: WriteStage, error: Error | null = null): void {
+  #move(write: Write, to: Exclude<WriteStage, "staged">, error: Error | null = null): void {
     const { endOffset, stage: from, startOffset } = write;
-    switch (to) {
-      case "queued":
-        assert(from === "staged" && endOffset === this.#endOffset, "queued out of order", from, endOffset);
-        break;
-      case "writing":
-        assert(from === "queued" && startOffset === this.#writtenOffset, "begun out of order", from, startOffset);
-        break;
-      case "written":
-        assert(from === "writing", "written without having begun", from);
-        this.#writtenOffset = endOffset;
-        this.#backlog.unwrittenBytes -= write.to - write.from;
-        // A result or a waiter may keep the write, and must not keep the batches with it.
-        write.pieces = NO_PIECES;
-        break;
-      case "syncing":
-        assert(from === "written" && endOffset > this.#syncedOffset, "syncing in vain", from, endOffset);
-        break;
-      case "settled":
-        assert(isWritten(from) && startOffset === this.#settledOffset, "settled out of order", from, startOffset);
-        this.#settledOffset = endOffset;
-        this.#backlog.release(write.clientBytes);
-        break;
-      case "undone":
-        assert(!isWritten(from) && endOffset === this.#endOffset, "undone out of order", from, endOffset);
-        this.#endOffset = startOffset;
-        this.#backlog.unwrittenBytes -= write.to - write.from;
-        this.#backlog.release(write.clientBytes);
-        break;
-      case "failed":
-        assert(isWritten(from), "only a written write has an unknown outcome", from);
-        this.#backlog.release(write.clientBytes);
-        break;
-      case "staged":
-        unreachable("a write is staged again", from);
+    if (to === "queued") {
+      assert(from === "staged" && endOffset === this.#endOffset, "queued out of order", from, endOffset);
+    } else if (to === "writing") {
+      assert(from === "queued" && startOffset === this.#writtenOffset, "begun out of order", from, startOffset);
+    } else if (to === "written") {
+      assert(from === "writing", "written without having begun", from);
+      this.#writtenOffset = endOffset;
+      this.#backlog.unwrittenBytes -= write.to - write.from;
+      // A result or a waiter may keep the write, and must not keep the batches with it.
+      write.pieces = NO_PIECES;
+    } else if (to === "syncing") {
+      assert(from === "written" && endOffset > this.#syncedOffset, "syncing in vain", from, endOffset);
+    } else if (to === "settled") {
+      assert(isWritten(from) && startOffset === this.#settledOffset, "settled out of order", from, startOffset);
+      this.#settledOffset = endOffset;
+      this.#backlog.release(write.clientBytes);
+    } else if (to === "undone") {
+      assert(!isWritten(from) && endOffset === this.#endOffset, "undone out of order", from, endOffset);
+      this.#endOffset = startOffset;
+      this.#backlog.unwrittenBytes -= write.to - write.from;
+      this.#backlog.release(write.clientBytes);
+    } else {
+      assert(isWritten(from), "only a written write has an unknown outcome", from);
+      this.#backlog.release(write.clientBytes);
     }
     write.stage = to;
     write.error = error;
@@ -228,8 +220,6 @@ export class WriteQueue {
     assert(written <= this.#endOffset, "written beyond the end", written, this.#endOffset);
   }
 }
-
-const NO_PIECES: Uint8Array[] = [];
 
 function isWritten(stage: WriteStage): boolean {
   return stage === "written" || stage === "syncing";
