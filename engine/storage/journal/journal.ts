@@ -261,7 +261,9 @@ export class Journal implements Syncer {
     const count = this.#waiting.length;
     if (count === 0) return null;
     if (this.#isWorthSharing(count)) return this.#share();
-    for (const job of this.#waiting.splice(0)) this.#syncAlone(job);
+    const jobs = this.#waiting;
+    this.#waiting = [];
+    for (const job of jobs) this.#syncAlone(job);
     return null;
   }
 

@@ -216,18 +216,20 @@ export class FileSyncer implements Syncer {
     const [first] = job.files;
     const isSmall = first !== undefined && job.files.size === 1 && job.directories.length === 0;
     const isAlone = isSmall && this.#alone < ALONE_MAX;
-    const syncing = isAlone ? this.#syncAlone(first) : this.#syncWithOthers(job);
+    const syncing = isAlone ? first.sync() : this.#syncWithOthers(job);
     this.#inFlight++;
+    if (isAlone) this.#alone++;
     syncing.then(() => {
-      this.#jobEnded();
+      this.#jobEnded(isAlone);
       waiter.synced();
     }, (error: Error) => {
-      this.#jobEnded();
+      this.#jobEnded(isAlone);
       this.#failed(job, waiter, error);
     });
   }
 
-  #jobEnded(): void {
+  #jobEnded(wasAlone: boolean): void {
+    if (wasAlone) this.#alone--;
     if (--this.#inFlight === 0) this.#idle?.resolve();
   }
 
@@ -245,17 +247,6 @@ export class FileSyncer implements Syncer {
       else this.sync(job, waiter);
     });
   }
-
-  #syncAlone(file: DiskFile): Promise<void> {
-    this.#alone++;
-    const syncing = file.sync();
-    syncing.then(this.#ended, this.#ended);
-    return syncing;
-  }
-
-  readonly #ended = (): void => {
-    this.#alone--;
-  };
 
   async #syncWithOthers(job: SyncJob): Promise<void> {
     this.#gatheredJobs++;

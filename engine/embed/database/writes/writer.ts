@@ -229,11 +229,15 @@ function noteOpen(target: OwnedPartition, { done }: SharedTransaction): void {
 
 /** W5 */
 function whenVisible({ batches }: Write, durable: Promise<void>): Promise<void> {
-  const ended = batches.find(({ target }) => target.openTransaction !== null)?.target.openTransaction;
-  return ended == null ? durable : durable.then(() => ended);
+  for (const { target } of batches) {
+    const ended = target.openTransaction;
+    if (ended !== null) return durable.then(() => ended);
+  }
+  return durable;
 }
 
 function firstUndecidable({ conditions, saves }: Write): Condition | undefined {
+  if (conditions.length + saves.length === 0) return undefined;
   return conditions.find((each) => !each.isDecidable()) ?? saves.find((each) => !each.isDecidable());
 }
 
