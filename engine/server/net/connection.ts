@@ -39,6 +39,8 @@ export interface ConnectionHost {
   /** The time of the last sweep: coarse, for deadlines. */
   readonly sweptAt: MonotonicMs;
   readonly requestMemory: RequestMemory;
+  /** Writes whose connections have closed. They go on, and their deadlines still hold. */
+  readonly abandonedWrites: Set<Exchange>;
   /** Memory of unsent responses. Each connection adds its own. */
   responseBytes: number;
   closed(connection: Connection): void;
@@ -272,6 +274,7 @@ export abstract class Connection<Call extends Exchange = Exchange>
     this.#first = 0;
     this.#dropRequests();
     for (const call of waiting) call.onAbandoned?.();
+    for (const call of waiting) if (call.write != null && call.reply === null) this.#host.abandonedWrites.add(call);
     this.onClosed();
     this.#host.closed(this);
   }

@@ -9,6 +9,7 @@ import { Admission } from "./admission.ts";
 import type { AdmissionOptions, AdmittedConnection } from "./admission.ts";
 import { REFUSALS_TOLD_MS, SWEEP_MS } from "./broker_limits.ts";
 import type { Connection, ConnectionHost } from "./connection.ts";
+import type { Exchange } from "./exchange.ts";
 import { RequestMemory } from "./request_memory.ts";
 import type { Standing } from "./reserve.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
@@ -56,6 +57,7 @@ export class Server<Served extends Connection> implements ConnectionHost {
   readonly #options: ServerOptions<Served>;
   readonly #admission: Admission;
   readonly #listeners: Listener[] = [];
+  readonly abandonedWrites = new Set<Exchange>();
   readonly #connections = new Map<Served, AdmittedConnection>();
   /** Bad requests by kind: when one was last logged, and how many were suppressed since. */
   readonly #refusals = new Map<string, { toldAt: MonotonicMs; untold: number }>();
@@ -184,6 +186,10 @@ export class Server<Served extends Connection> implements ConnectionHost {
     this.sweptAt = this.clock.monotonicMs();
     const idleMsMax = this.#options.config().number("connections.max.idle.ms");
     for (const connection of [...this.connections]) connection.sweep(this.sweptAt, idleMsMax);
+    for (const call of this.abandonedWrites) {
+      call.expiry?.onSweep(this.sweptAt);
+      if (call.reply !== null) this.abandonedWrites.delete(call);
+    }
     this.#relieve();
     this.#admission.sweep();
     this.#options.onSweep(this.sweptAt);
