@@ -51,6 +51,7 @@ class BytesReply implements Reply {
 }
 
 class Host implements ConnectionHost {
+  readonly abandonedWrites: ConnectionHost["abandonedWrites"] = new Set();
   readonly logger = SILENT_LOGGER;
   readonly clock = new ManualClock();
   readonly services = { clock: this.clock, logger: SILENT_LOGGER, quotas: null, requestMeter: null } as unknown as Services;
