@@ -3,7 +3,8 @@ import { assert } from "../../../core/base/assert.ts";
 import type { Cancel } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
 import { partitionDirectoryName } from "../../../storage/log/directory_names.ts";
-import type { EpochEnd, EpochHistory } from "../../../storage/log/epoch_history.ts";
+import { EpochHistory } from "../../../storage/log/epoch_history.ts";
+import type { EpochEnd } from "../../../storage/log/epoch_history.ts";
 import type { Log } from "../../../storage/log/log.ts";
 import type { LogEnvironment } from "../../../storage/segment/log_environment.ts";
 import { isOutOfRange } from "../../../storage/segment/read_plan.ts";
@@ -28,7 +29,13 @@ import { batchesIn } from "../../../core/model/batch_run.ts";
 import type { BatchSpan } from "../../../core/model/batch_run.ts";
 import { DataDirectoryError, DiskFault, KafkaError } from "../../../core/model/errors.ts";
 import type { LeaderEpoch, Offset } from "../../../core/model/offsets.ts";
-import { CONTROL_BIT, attributesOf, lastOffsetOf, leaderEpochOf } from "../../../core/model/record_batch.ts";
+import {
+  baseOffsetOf,
+  CONTROL_BIT,
+  attributesOf,
+  lastOffsetOf,
+  leaderEpochOf,
+} from "../../../core/model/record_batch.ts";
 import type { Crc32c } from "../../../core/model/records.ts";
 import { scans } from "../../../io/scans.ts";
 import { METADATA_TOPIC_NAME } from "../../../core/model/topic_name.ts";
@@ -280,17 +287,30 @@ export class RaftLog {
    * Rejects with DataDirectoryError if committed records would be lost.
    */
   async truncateAt(theirs: EpochEnd): Promise<void> {
-    const offset = truncationOffset(this.#log.epochs, this.#endOffset, theirs);
+    const epochs = this.#fault === null ? this.#log.epochs : this.#epochsInMemory();
+    const offset = truncationOffset(epochs, this.#endOffset, theirs);
     this.#requireCommittedBelow(offset);
     this.history.truncated(offset);
     this.#uncommitted = this.#uncommitted.filter((each) => lastOffsetIn(each) < offset);
     this.#controls = null;
     this.#endOffset = offset;
     // Update this before any await, because a vote request may read the log's end meanwhile.
-    const lastEpoch = offset > 0 ? this.#log.epochs.epochAt((offset - 1) as Offset) : 0;
+    const lastEpoch = offset > 0 ? epochs.epochAt((offset - 1) as Offset) : 0;
     this.#lastEpoch = Math.max(lastEpoch, this.#state.position.epoch, 0) as LeaderEpoch;
     const { disk, scanner } = this.#options.environment;
     await this.#reopen(() => truncateFiles(disk, scanner, this.#dir, offset), this.#log.logStartOffset);
+  }
+
+  /** From the last applied record on. After a disk fault, the log's own history lacks every later epoch. */
+  #epochsInMemory(): EpochHistory {
+    const epochs = new EpochHistory([]);
+    const { appliedOffset } = this;
+    if (appliedOffset > 0)
+      epochs.assign(Math.max(this.#state.position.epoch, 0) as LeaderEpoch, (appliedOffset - 1) as Offset);
+    for (const { bytes, span } of this.#uncommitted) {
+      epochs.assign(leaderEpochOf(bytes, span.start), baseOffsetOf(bytes, span.start));
+    }
+    return epochs;
   }
 
   /**

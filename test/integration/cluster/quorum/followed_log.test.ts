@@ -156,6 +156,23 @@ describe("followed metadata", () => {
     expect(await log.close()).toBe(false);
   });
 
+  test("is truncated by the epochs of the records in memory when the disk has failed", async () => {
+    const disk = simulatedDisk();
+    const { log, told } = open(disk);
+    log.append(FIRST);
+    await log.flush();
+    disk.plan = () => "ENOSPC";
+    log.append(batch(2, 3, set("2")));
+    await expect(log.flush()).rejects.toThrow("ENOSPC");
+    log.commitTo(at(3));
+    log.append(batch(3, 4, set("never committed")));
+    await log.truncateAt(end(3, 6));
+    expect([log.endOffset, log.lastEpoch]).toEqual([at(3), 3 as LeaderEpoch]);
+    log.append(batch(3, 3, set("3")));
+    log.commitTo(at(4));
+    expect(told).toEqual(["2 4:", "3 4:"]);
+  });
+
   test("is followed in memory when the disk fails, and says so", async () => {
     const disk = simulatedDisk();
     const { log, logger, told } = open(disk);
