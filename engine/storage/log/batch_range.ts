@@ -34,12 +34,7 @@ export function findBatchRange(
   if (known !== null && known < readableBytes && readableBytes - known <= maxBytes && readableEnd <= upTo) {
     return { file, position: known, length: readableBytes - known, endOffset: readableEnd };
   }
-  scanner.mayWait = false;
-  try {
-    return walk(segment, scanner, known ?? positionOf(segment, from, scanner), request);
-  } finally {
-    scanner.mayWait = true;
-  }
+  return scanner.run(false, () => walk(segment, scanner, known ?? positionOf(segment, from, scanner), request));
 }
 
 function walk(

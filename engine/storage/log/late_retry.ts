@@ -47,9 +47,8 @@ export function findOriginal(
   const nowMs = clock.monotonicMs();
   if (offsetMax >= segments.at(-1)!.readableEnd || retrySearches.spentUntilMs > nowMs + BURST_MS) return UNDECIDED;
   const search = new SequenceSearch(environment, segments, batch);
-  scanner.mayWait = false;
   try {
-    if (!search.find(offsetMax) || !hasSameChecksum(records, scanner)) return null;
+    if (!scanner.run(false, () => search.find(offsetMax) && hasSameChecksum(records, scanner))) return null;
     const { baseOffset, lastOffset, maxTimestamp: timestamp } = scanner;
     return { kind: "duplicate", baseOffset, lastOffset, timestamp };
   } catch (error) {
@@ -59,7 +58,6 @@ export function findOriginal(
     retrySearches.loading ??= error.load().finally(() => (retrySearches.loading = null));
     return UNDECIDED;
   } finally {
-    scanner.mayWait = true;
     retrySearches.spentUntilMs = Math.max(retrySearches.spentUntilMs, nowMs) + search.headersRead / HEADERS_PER_MS;
   }
 }

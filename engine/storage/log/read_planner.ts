@@ -39,12 +39,7 @@ export function planRead(
   scanner: HeaderScanner,
   request: ReadRequest,
 ): ReadPlan {
-  scanner.mayWait = request.mayWait !== false;
-  try {
-    return findRanges(segments, scanner, request);
-  } finally {
-    scanner.mayWait = true;
-  }
+  return scanner.run(request.mayWait !== false, () => findRanges(segments, scanner, request));
 }
 
 function findRanges(

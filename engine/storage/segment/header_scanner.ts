@@ -53,7 +53,7 @@ export class HeaderScanner {
   #nextPosition = 0;
   ended: ScanEnd = "end";
   /** False: a header that is not in the page cache is a PendingRead. */
-  mayWait = true;
+  #mayWait = true;
   #bookmarks: Bookmarks | null = null;
 
   /** Where later walks may start. */
@@ -61,16 +61,23 @@ export class HeaderScanner {
     return (this.#bookmarks ??= new Bookmarks());
   }
 
-  /** Runs a walk that waits for the disk only if it `mayWait`. Returns the PendingRead that it meets otherwise. */
-  look<Result>(mayWait: boolean, walk: () => Result): Result | PendingRead {
-    this.mayWait = mayWait;
+  /** Runs a walk that waits for the disk only if it `mayWait`. Throws the PendingRead that it meets otherwise. */
+  run<Result>(mayWait: boolean, walk: () => Result): Result {
+    this.#mayWait = mayWait;
     try {
       return walk();
+    } finally {
+      this.#mayWait = true;
+    }
+  }
+
+  /** Like `run`, but returns the PendingRead. */
+  look<Result>(mayWait: boolean, walk: () => Result): Result | PendingRead {
+    try {
+      return this.run(mayWait, walk);
     } catch (error) {
       if (error instanceof PendingRead) return error;
       throw error;
-    } finally {
-      this.mayWait = true;
     }
   }
 
@@ -224,7 +231,7 @@ export class HeaderScanner {
   }
 
   #read(file: FileReader, length: number, position: number): number {
-    if (this.mayWait) return file.read(this.#chunk, 0, length, position);
+    if (this.#mayWait) return file.read(this.#chunk, 0, length, position);
     const count = file.readCached(this.#chunk, 0, length, position);
     // What comes short of a header goes on in a page that is missing, or the file ends here.
     if (count < Math.min(length, batch.BATCH_HEADER_BYTES)) throw PendingRead.onPage(file, position);
