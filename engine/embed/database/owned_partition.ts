@@ -1,12 +1,10 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Partition } from "../../storage/partition/partition.ts";
-import { EarlyWriter } from "../early_writer.ts";
 import { OpenPartition } from "./open_partition.ts";
 import type { PartitionContext } from "./open_partition.ts";
 
 /** A partition that this process can write to. */
 export class OwnedPartition extends OpenPartition<Partition> {
-  readonly earlyWriter: EarlyWriter;
   /** See Ordered. */
   lastWrite: Promise<void> | null = null;
   /** Resolves when the coordinator has ended this database's transaction here. Null if none is open. */
@@ -14,7 +12,6 @@ export class OwnedPartition extends OpenPartition<Partition> {
 
   constructor(partition: Partition, context: PartitionContext) {
     super(partition, context);
-    this.earlyWriter = new EarlyWriter(partition.log, context.machine.clock);
     // An earlier run may have had a write acknowledged behind a transaction that is still open.
     this.acknowledgedEnd = partition.highWatermark;
   }

@@ -183,17 +183,18 @@ export class Writer implements DeletionGuard {
     const [batch] = write.batches;
     batch?.target.requireServed();
     verify(write);
-    if (batch !== undefined) return batch.target.earlyWriter.appended(appendBatch(batch, addresses).settled);
+    if (batch !== undefined) return this.#early(batch.target.partition, appendBatch(batch, addresses).settled);
     const [save] = write.saves;
     if (save === undefined) return Promise.resolve();
     const durable = save.append(null, this.#store.clock.wallMs());
-    return this.#earlyWriterOf(save.planned().partition).appended(durable);
+    return this.#early(save.planned().partition, durable);
   }
 
-  #earlyWriterOf({ log }: Partition): EarlyWriter {
-    const writer = this.#earlyWriters.get(log) ?? new EarlyWriter(log, this.#store.clock);
-    this.#earlyWriters.set(log, writer);
-    return writer;
+  /** Has an append written when the program pauses, and returns the promise to hand out for it. */
+  #early({ log }: Partition, settled: Promise<void>): Promise<void> {
+    let writer = this.#earlyWriters.get(log);
+    if (writer === undefined) this.#earlyWriters.set(log, (writer = new EarlyWriter(log, this.#store.clock)));
+    return writer.appended(settled);
   }
 
   /** W2 */
@@ -206,7 +207,7 @@ export class Writer implements DeletionGuard {
       for (const batch of batches) {
         const sequence = producer.nextSequence(batch.target.partition, batch.resultIndexes.length);
         makeTransactional(batch.bytes, producer.current, sequence);
-        transaction.include(batch.target.earlyWriter.appended(appendBatch(batch, addresses).settled));
+        transaction.include(this.#early(batch.target.partition, appendBatch(batch, addresses).settled));
       }
       for (const save of saves) transaction.include(save.append(producer.current, this.#store.clock.wallMs()));
     } catch (error) {
