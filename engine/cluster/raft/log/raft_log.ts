@@ -305,8 +305,8 @@ export class RaftLog {
   #epochsInMemory(): EpochHistory {
     const epochs = new EpochHistory([]);
     const { appliedOffset } = this;
-    if (appliedOffset > 0)
-      epochs.assign(Math.max(this.#state.position.epoch, 0) as LeaderEpoch, (appliedOffset - 1) as Offset);
+    const appliedEpoch = Math.max(this.#state.position.epoch, 0) as LeaderEpoch;
+    if (appliedOffset > 0) epochs.assign(appliedEpoch, (appliedOffset - 1) as Offset);
     for (const { bytes, span } of this.#uncommitted) {
       epochs.assign(leaderEpochOf(bytes, span.start), baseOffsetOf(bytes, span.start));
     }

@@ -104,6 +104,20 @@ describe("a disk that hangs", () => {
     expect((await fetchAll()).highWatermark).toBe(3);
   });
 
+  test("does not keep a request beyond its timeout after its connection has closed", async () => {
+    await start("commit");
+    expect((await produce("before")).errorCode).toBe(0);
+    disk.holdSyncs = true;
+    const { partitions, image } = running.store;
+    const failures = () => partitions.traffic.of(image.topic("t")!.id).failedProduces;
+    produce("stuck", 500).catch(() => {});
+    await until(() => partitions.find("t", 0)!.log.logEndOffset === 2, "the batch is appended");
+    client.close();
+    await until(() => running.broker.connectionCount === 0, "the connection is closed");
+    await until(() => failures() === 1, "the request has timed out");
+    expect(failures()).toBe(1);
+  });
+
   test("stops the reading from producers that wait for no answer, too", async () => {
     await start("commit");
     expect((await produce("before")).errorCode).toBe(0);
