@@ -309,6 +309,7 @@ export class Partition {
 
   /** After anything that a follower, the log or the controller has moved. */
   #advance(): void {
+    if (!this.#log.isOpen) return; // it may be under truncation, and `replaceLog` commits what remains of it
     if (this.leadership?.advance(this.logEnds) === true) this.#commitTo(this.leadership.highWatermark);
   }
 

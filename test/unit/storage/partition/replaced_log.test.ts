@@ -55,3 +55,15 @@ test("a follower that becomes the only replica during a truncation commits only 
   truncated.clock.endTick();
   expect(partition.highWatermark).toBe(offset(4));
 });
+
+test("a follower that becomes the only in-sync replica during a truncation commits only what remains", async () => {
+  const { clock, log } = logWith(5, "/data/t-0");
+  const partition = new Partition(log, epoch(3));
+  const replicas = { nodeId: 1, replicas: [1, 2], isr: [1], partitionEpoch: 1, minIsr: 1, highWatermark: null };
+  partition.follow(epoch(4), offset(2));
+  await log.close();
+  partition.lead(epoch(5), { ...replicas, clock, lagMsMax: 1_000, isEligible: () => true, onOutsider() {} });
+  expect(partition.highWatermark).toBe(offset(2));
+  partition.replaceLog(logWith(3, "/data/t-1").log);
+  expect(partition.highWatermark).toBe(offset(3));
+});
