@@ -434,17 +434,20 @@ class LogRecovery {
     }
     const changed = segment.assumeWritten(outcome.fileBytes, listing.hasTxnIndex);
     this.#namesChanged ||= changed.length > 0;
-    this.#noteIndexes(segment.files, listing.hasTxnIndex || segment.hasTxnIndex);
+    const indexes = this.#noteIndexes(segment.files, listing.hasTxnIndex || segment.hasTxnIndex);
     if (segment !== this.#active) {
       this.#writtenFiles.push(...changed);
       this.#sealed.push(runNow(segment.seal(environment.indexCache)));
+      // The next start trusts these indexes as soon as they have their names, also after a power cut.
+      if (runEnd === "clean" || nextBase! <= recoveryPoint) for (const file of indexes) file.syncNow();
     }
     return !endsHere;
   }
 
-  #noteIndexes({ offsetIndex, timeIndex, txnIndex }: SegmentFiles, hasTxnIndex: boolean): void {
-    this.#indexFiles.push(offsetIndex, timeIndex);
-    if (hasTxnIndex) this.#indexFiles.push(txnIndex);
+  #noteIndexes({ offsetIndex, timeIndex, txnIndex }: SegmentFiles, hasTxnIndex: boolean): DiskFile[] {
+    const files = hasTxnIndex ? [offsetIndex, timeIndex, txnIndex] : [offsetIndex, timeIndex];
+    this.#indexFiles.push(...files);
+    return files;
   }
 
   /** The snapshot within a segment below which nothing need be scanned. */

@@ -44,7 +44,7 @@ interface NamedFile extends SegmentFileName {
  *
  *  A  `.deleted`: removed
  *  B  `.cleaned`: an unfinished replacement, removed; so is every `.swap` at or above the smallest of
- *     them, which belongs to the same unfinished split
+ *     them, which belongs to the same unfinished split, unless the segment that it replaces is gone
  *  C  `.swap`: a finished replacement; the segments in its range are removed, then it takes its name
  *  D  an index without its log: removed
  *
@@ -87,7 +87,12 @@ export function finishReplacements(disk: Disk, dir: string, notes: string[] = []
   const cleanedFrom = Math.min(...cleaned.map((file) => file.baseOffset));
   const swaps: NamedFile[] = [];
   const halves: NamedFile[] = [];
-  for (const file of inState(SWAP_SUFFIX)) (file.baseOffset >= cleanedFrom ? halves : swaps).push(file);
+  // A power cut can undo the last rename of one compaction, and keep the first file of the next.
+  const onlyCopies = ofKind(inState(SWAP_SUFFIX), LOG_SUFFIX)
+    .filter((base) => base >= cleanedFrom && !hasSegmentWith(disk, dir, inState(""), base));
+  for (const file of inState(SWAP_SUFFIX)) {
+    (file.baseOffset >= cleanedFrom && !onlyCopies.includes(file.baseOffset) ? halves : swaps).push(file);
+  }
   for (const file of halves) remove(file, "its compaction was under way"); // B
   // First and durably: without the `.cleaned` ones they would look like a whole.
   if (halves.length > 0) disk.syncDirectory(dir);
@@ -178,15 +183,24 @@ function replacedBy(
   const logs = swaps.filter((file) => file.kind === LOG_SUFFIX);
   if (logs.length === 0) return []; // only the indexes were left to be renamed
   const from = Math.min(...logs.map((file) => file.baseOffset));
-  let upTo = from;
-  const scanner = new HeaderScanner();
-  for (const log of logs) {
-    const file = disk.file(`${dir}/${log.name}`);
-    scanner.start(file, 0, file.size());
-    while (scanner.next()) upTo = Math.max(upTo, scanner.lastOffset + 1);
-    file.close();
-  }
+  const upTo = Math.max(from, ...logs.map((log) => endOffsetOf(disk, `${dir}/${log.name}`)));
   return files.filter((file) =>
     file.kind !== SNAPSHOT_SUFFIX && file.baseOffset >= from && file.baseOffset < upTo
   );
+}
+
+/** Whether one of these segments begins at `offset`, or reaches it. */
+function hasSegmentWith(disk: Disk, dir: string, files: readonly NamedFile[], offset: Offset): boolean {
+  const base = ofKind(files, LOG_SUFFIX).reduce((most, each) => (each <= offset ? Math.max(most, each) : most), -1);
+  return base === offset || (base >= 0 && endOffsetOf(disk, segmentPath(dir, base as Offset, LOG_SUFFIX)) > offset);
+}
+
+/** 0 if the file has no batch. */
+function endOffsetOf(disk: Disk, path: string): number {
+  const [file, scanner] = [disk.file(path), new HeaderScanner()];
+  let endOffset = 0;
+  scanner.start(file, 0, file.size());
+  while (scanner.next()) endOffset = Math.max(endOffset, scanner.lastOffset + 1);
+  file.close();
+  return endOffset;
 }

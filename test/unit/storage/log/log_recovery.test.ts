@@ -492,6 +492,25 @@ describe("interrupted deletion and compaction", () => {
     expect(disk.list(LOG_DIR).filter((name) => /cleaned|swap/.test(name))).toEqual([]);
   });
 
+  // A power cut can undo the last rename of one compaction, and keep the first file of the next.
+  test.each([0, 2])("the .swap at %i is kept beside a .cleaned file if the segment that it replaces is gone", async (base) => {
+    const disk = await segmented();
+    disk.rename(named(base, ".log"), named(base, ".log", ".swap"));
+    disk.install(named(0, ".log", ".cleaned"), new Uint8Array(10));
+    const { log } = openLog({ disk, config: SMALL, cleanStop: true });
+    expect(readBatches(log).map((each) => each.baseOffset)).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
+    expect(disk.list(LOG_DIR).filter((name) => /cleaned|swap/.test(name))).toEqual([]);
+  });
+
+  test("a .swap that begins inside a segment is removed with the rest of its split", async () => {
+    const disk = await segmented();
+    disk.install(named(2, ".log", ".cleaned"), new Uint8Array(10));
+    disk.install(named(3, ".log", ".swap"), disk.readAll(named(2, ".log"))!.slice(450));
+    const { log } = openLog({ disk, config: SMALL, cleanStop: true });
+    expect(readBatches(log)).toHaveLength(8);
+    expect(disk.exists(named(3, ".log"))).toBe(false);
+  });
+
   test.each([true, false])("a .swap replaces the segments in its range (all of its files there: %p)", async (allThere) => {
     const disk = await segmented();
     // Segments 0 and 2 (offsets 0 to 3) were compacted into one that starts at 0 and keeps offset 3.
@@ -510,6 +529,16 @@ describe("interrupted deletion and compaction", () => {
     expect(disk.list(LOG_DIR).filter((name) => name.includes("swap"))).toEqual([]);
     expect(disk.exists(named(2, ".log"))).toBe(false);
     expect(disk.exists(named(2, ".index"))).toBe(false);
+  });
+
+  test("the rebuilt index of an old segment is fsynced, because the next start trusts it", async () => {
+    const disk = await segmented();
+    const before = disk.readAll(named(0, ".timeindex"));
+    disk.remove(named(0, ".timeindex"));
+    disk.syncDirectory(LOG_DIR);
+    openLog({ disk, config: SMALL, cleanStop: true });
+    disk.syncDirectory(LOG_DIR);
+    expect(disk.crash({}).readAll(named(0, ".timeindex"))).toEqual(before);
   });
 
   test("indexes without a log are removed", async () => {
