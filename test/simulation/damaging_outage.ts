@@ -63,6 +63,13 @@ export class DamagingOutage {
     return this.#damaged.some(({ path }) => !path.endsWith(".log") && error.startsWith(`${this.victim.name} ${path}:`));
   }
 
+  /** Whether a bit has flipped in a segment in this folder of the victim. */
+  hasFlippedBitIn(folder: string): boolean {
+    return this.#damaged.some(
+      ({ harm, kind, path }) => kind === "segment" && harm === "flipped bit" && path.startsWith(`${folder}/`),
+    );
+  }
+
   /** Resolves when the restarts are scheduled. */
   async strike(): Promise<void> {
     const { chance, cluster, losesMemory, tell } = this.#options;

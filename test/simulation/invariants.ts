@@ -5,6 +5,7 @@ import { batchesIn } from "../../engine/core/model/batch_run.ts";
 import { baseOffsetOf, producerEpochOf, producerIdOf } from "../../engine/core/model/record_batch.ts";
 import type { Partition } from "../../engine/storage/partition/partition.ts";
 import type { Rot } from "./bit_rot.ts";
+import type { DamagingOutage } from "./damaging_outage.ts";
 import type { Machine } from "./machine.ts";
 import { Violation } from "./history.ts";
 import type { WholeCluster } from "./whole_cluster.ts";
@@ -41,7 +42,7 @@ export class Invariants {
   readonly #rotten = new Map<Partition, Rotten>();
 
   /** A broker with a damaged file may withdraw its claim to be eligible until it is unfenced. */
-  damaged: Machine | null = null;
+  outage: DamagingOutage | null = null;
 
   rotted({ first, last, partition }: Rot): void {
     this.#rotten.set(partition, { first, last, log: partition.log, wasDropped: false });
@@ -91,8 +92,12 @@ export class Invariants {
     if (hasLess && !isCopiedAgain && !isCompactedAway(nodes, partition, replica.committed))
       return `committed up to ${replica.committed}, and now up to ${highWatermark}`;
     replica.committed = highWatermark;
-    if (log.epochs.latestEpoch > leaderEpoch) return `it has records of epoch ${log.epochs.latestEpoch}`;
-    const mayWithdraw = node === this.damaged && image.brokers.get(node.id)?.fenced === true;
+    const outage = node === this.outage?.victim ? this.outage : null;
+    // No checksum covers the epoch of a log's last batch. The leader has a follower truncate it.
+    const mayBeFlipped = partition.isFollowing && outage?.hasFlippedBitIn(log.dir) === true;
+    const { latestEpoch } = log.epochs;
+    if (latestEpoch > leaderEpoch && !mayBeFlipped) return `it has records of epoch ${latestEpoch}`;
+    const mayWithdraw = outage !== null && image.brokers.get(node.id)?.fenced === true;
     if (log.stableOffset < past.committed && !mayWithdraw && mayBeElected(node, partition, image)) {
       return `it may be elected with a log that is safe up to ${log.stableOffset}, and ${past.committed} is committed`;
     }

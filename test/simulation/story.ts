@@ -448,7 +448,7 @@ class Story {
       tell: (line) => this.#tell(line),
     }));
     this.#damaged = [outage.victim];
-    this.#invariants.damaged = outage.victim;
+    this.#invariants.outage = outage;
     for (let round = 0; round < OUTAGES; round++) this.#strikeUnderLoad(outage, clients);
   }
 

@@ -8,7 +8,9 @@
  *  OriginalStays        a copy of a node, or an empty cluster with its ID, displaces no running node
  *  HistoryIsServed      in the end every acknowledged record can be read, and copying goes on
  */
+import { RECOVERY_POINT_FILE, formatOffsetCheckpoint } from "../../../engine/storage/log/checkpoint_file.ts";
 import { JOURNAL_DIRECTORY } from "../../../engine/storage/log/directory_names.ts";
+import { readForeignCheckpoint } from "../../../engine/storage/log/foreign_checkpoints.ts";
 import { partitionRecord } from "../../../engine/cluster/metadata/image_records.ts";
 import { newPartition } from "../../../engine/cluster/metadata/plans/placement.ts";
 import type { MetadataRecord } from "../../../engine/cluster/metadata/records.ts";
@@ -171,7 +173,14 @@ export class StoryTier {
     this.#restart(this.#cluster.nodes, ({ disk }) => {
       for (const name of disk.list(DATA_DIR)) {
         const path = `${DATA_DIR}/${name}`;
-        if (/^(recovery-point|replication)-offset|cleanshutdown/.test(name)) disk.remove(path);
+        if (/^replication-offset|cleanshutdown/.test(name)) disk.remove(path);
+        if (name === RECOVERY_POINT_FILE) {
+          // A restore writes the recovery points. Without its own, a compacted replica takes gaps for lost segments.
+          const points = readForeignCheckpoint(disk, path);
+          const ofCatalog = points.filter(({ topic }) => topic === REMOTE_METADATA_TOPIC);
+          for (const { partition, topic } of ofCatalog) points.delete(topic, partition);
+          disk.replaceFile(path, formatOffsetCheckpoint(points));
+        }
         if (name === JOURNAL_DIRECTORY) disk.removeTree(path); // a stop after a full disk may have left it
         if (!name.startsWith(REMOTE_METADATA_TOPIC)) continue;
         for (const file of disk.list(path).filter((each) => /^\d/.test(each))) {
