@@ -38,7 +38,10 @@ export function extendsLog(log: LogReport, other: LogReport): boolean {
   if (other.epochs.length === 0) return false;
   if (lastEpoch(other) === EMPTIED_EPOCH) return true;
   const atEnd = log.epochs.findLast(({ startOffset }) => startOffset < other.endOffset);
-  return atEnd === undefined ? lastEpoch(log) >= lastEpoch(other) : atEnd.epoch === lastEpoch(other);
+  if (atEnd === undefined) return lastEpoch(log) >= lastEpoch(other);
+  // A log without records has its epoch from the checkpoint file, which may lack later ones.
+  const hasRecords = other.epochs[0]!.startOffset < other.endOffset;
+  return hasRecords ? atEnd.epoch === lastEpoch(other) : atEnd.epoch >= lastEpoch(other);
 }
 
 /** Also compares logs that have diverged. */

@@ -33,3 +33,8 @@ test("any longer log extends one that recovery has emptied, but not one whose re
   expect([extendsLog(log("111"), emptied), extendsLog(log("111"), log(".."))]).toEqual([true, false]);
   expect([extendsLog(log("1"), emptied), isNewerLog(log("1"), emptied)]).toEqual([false, false]);
 });
+
+test("a log without records may not know its last epoch, so a longer one with a later epoch extends it", () => {
+  const deleted = { ...log(".."), epochs: [{ epoch: 2, startOffset: 2 }] };
+  expect(["255", "222", "111"].map((longer) => extendsLog(log(longer), deleted))).toEqual([true, true, false]);
+});
