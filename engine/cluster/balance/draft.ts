@@ -1,7 +1,8 @@
 import { assert } from "../../core/base/assert.ts";
 import { loadsOf } from "./layout.ts";
-import type { BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
+import type { BalanceBroker, BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
 import { failureDomainsOf } from "../metadata/plans/failure_domains.ts";
+import { Partners } from "../metadata/plans/partners.ts";
 
 export interface DraftPartition {
   readonly before: SizedPartition;
@@ -25,12 +26,14 @@ export class Draft {
   /** Largest first. */
   readonly partitions: readonly DraftPartition[];
   readonly brokers: readonly DraftBroker[];
+  readonly partners: Partners<BalanceBroker>;
   readonly #byId: ReadonlyMap<number, DraftBroker>;
   readonly #racks: ReadonlyMap<number, string | null>;
 
   constructor(layout: Layout) {
     const loads = loadsOf(layout);
     this.#racks = failureDomainsOf(layout.brokers);
+    this.partners = new Partners(layout.brokers.filter(({ isCordoned }) => !isCordoned));
     this.brokers = layout.brokers
       .filter(({ isCordoned, isFenced }) => !isCordoned && !isFenced)
       .map(({ id }) => ({ id, ...loads.get(id)!, partitions: new Set<DraftPartition>() }));

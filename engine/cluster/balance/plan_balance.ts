@@ -8,6 +8,7 @@ import type { DraftBroker, DraftPartition } from "./draft.ts";
 import type { Layout, Move, SizedPartition } from "./layout.ts";
 import { level, meanOf } from "./level.ts";
 import type { Measure } from "./level.ts";
+import { planColumns } from "./plan_columns.ts";
 
 export interface BalancePlan {
   readonly moves: readonly Move[];
@@ -25,6 +26,11 @@ const COUNT_TOLERANCE = 0.02;
 const ROUNDS_MAX = 100;
 
 export function planBalance(layout: Layout): BalancePlan {
+  const moves = planColumns(layout, (part) => planBrokers(part).moves);
+  return moves === null ? planBrokers(layout) : { moves, stuck: [] };
+}
+
+function planBrokers(layout: Layout): BalancePlan {
   const draft = new Draft(layout);
   const stuck = evacuate(draft, layout);
   for (const partition of draft.partitions) while (improveRacks(draft, partition));
@@ -69,7 +75,7 @@ function improveRacks(draft: Draft, partition: DraftPartition): boolean {
   return false;
 }
 
-/** The lightest broker in the racks that have the fewest of the partition's replicas, not counting those that leave. */
+/** The lightest partner in the racks with the fewest of the partition's replicas, not counting those that leave. */
 function bestDestination(
   draft: Draft,
   partition: DraftPartition,
@@ -77,13 +83,15 @@ function bestDestination(
   leaving?: ReadonlySet<number>,
 ): DraftBroker | null {
   const staying = { ...partition, replicas: partition.replicas.filter((id) => leaving?.has(id) !== true) };
+  const others = staying.replicas.filter((id) => id !== from);
   let best: DraftBroker | null = null;
   let fewest = Infinity;
   for (const broker of draft.brokers) {
     if (partition.replicas.includes(broker.id)) continue;
-    const sharing = draft.sharingRack(staying, broker.id, from);
-    if (sharing < fewest || (sharing === fewest && compareLoad(partition, broker, best!) < 0))
-      [best, fewest] = [broker, sharing];
+    const inRack = draft.sharingRack(staying, broker.id, from);
+    const flaws = inRack * partition.replicas.length + draft.partners.strangers(broker.id, others);
+    if (flaws < fewest || (flaws === fewest && compareLoad(partition, broker, best!) < 0))
+      [best, fewest] = [broker, flaws];
   }
   return best;
 }

@@ -2,6 +2,7 @@ import { assert } from "../../core/base/assert.ts";
 import { Symptom, majorityOf } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import type { BrokerImage } from "../metadata/image.ts";
+import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
 import { diagnose } from "./diagnosis.ts";
 import type { Accusation } from "./diagnosis.ts";
 
@@ -44,7 +45,7 @@ export interface Review {
  * own delay counts as one too, but only against a broker that its peers have already found sick: heavy writes alone
  * can make one broker's fsyncs slow.
  *
- * Invariant: the sick brokers are a minority of the registered ones.
+ * Invariant: the sick brokers are a minority of the registered ones. A machine with several brokers counts once.
  *
  * Owner: one Controller. Concurrency: none; callers pass the time. Errors: none.
  */
@@ -59,6 +60,8 @@ export class SickBrokers {
   readonly #delays = new Map<number, { readonly delayMs: number; readonly atMs: number }>();
   readonly #isCutFrom: (brokerId: number) => boolean;
   #registered: ReadonlyMap<number, BrokerImage> | null = null;
+  #units: ReadonlyMap<number, number> = new Map();
+  #sickUnitsMax = 0;
 
   constructor(isCutFrom: (brokerId: number) => boolean = () => false) {
     this.#isCutFrom = isCutFrom;
@@ -93,15 +96,15 @@ export class SickBrokers {
   }
 
   review(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): Review {
-    if (brokers !== this.#registered) this.#forgetUnregistered(brokers);
+    if (brokers !== this.#registered) this.#followRegistrations(brokers);
     if (this.#reports.size + this.#verdicts.size + this.#displaced.size === 0)
       return { sickened: [], recovered: [], unreachable: [] };
     const before = new Set(this.#verdicts.keys());
-    const countMax = Math.max(0, brokers.size - majorityOf(brokers.size));
     for (const [id, { brokerEpoch }] of this.#verdicts) if (brokers.get(id)?.epoch !== brokerEpoch) this.#end(id);
     const all = diagnose(this.#accusations(brokers), new Set(this.#verdicts.keys()));
     // If it takes more than a minority to explain the reports, the whole cluster is in trouble.
-    const findings = all.length <= countMax ? all : all.filter(({ brokerId }) => this.has(brokerId));
+    const isExplained = this.#isMinority(all.map(({ brokerId }) => brokerId));
+    const findings = isExplained ? all : all.filter(({ brokerId }) => this.has(brokerId));
     const unreachable: number[] = [];
     for (const { brokerId, isUnreachable, symptom } of findings) {
       const verdict = this.#verdicts.get(brokerId) ?? this.#begin(brokers.get(brokerId)!, nowMs);
@@ -115,12 +118,12 @@ export class SickBrokers {
     const longestQuietFirst = [...this.#verdicts].sort(([, one], [, other]) => one.accusedMs - other.accusedMs);
     for (const [id, verdict] of longestQuietFirst) {
       const isOver = nowMs - verdict.accusedMs >= verdict.probationMs && !this.#isStillSlow(id, nowMs);
-      if (!isOver && this.#verdicts.size <= countMax) continue;
+      if (!isOver && this.#isMinority(this.#verdicts.keys())) continue;
       this.#end(id);
       if (!isOver) this.#displaced.set(id, verdict);
     }
-    this.#restoreDisplaced(brokers, countMax, nowMs);
-    assert(this.#verdicts.size <= countMax, "more than a minority of the brokers counts as sick", countMax);
+    this.#restoreDisplaced(brokers, nowMs);
+    assert(this.#isMinority(this.#verdicts.keys()), "more than a minority counts as sick", this.#verdicts.size);
     return {
       sickened: this.verdicts.filter(({ brokerId }) => !before.has(brokerId)),
       recovered: [...before].filter((id) => !this.has(id)),
@@ -133,8 +136,15 @@ export class SickBrokers {
     this.#verdicts.get(brokerId)!.hasBeenUnreachable = true;
   }
 
-  #forgetUnregistered(brokers: ReadonlyMap<number, BrokerImage>): void {
+  #isMinority(ids: Iterable<number>): boolean {
+    return new Set(Array.from(ids, (id) => this.#units.get(id))).size <= this.#sickUnitsMax;
+  }
+
+  #followRegistrations(brokers: ReadonlyMap<number, BrokerImage>): void {
     this.#registered = brokers;
+    this.#units = failureUnitsOf(brokers);
+    const unitCount = new Set(this.#units.values()).size;
+    this.#sickUnitsMax = Math.max(0, unitCount - majorityOf(unitCount));
     for (const byBroker of [this.#delays, this.#ended, this.#voided]) {
       for (const id of byBroker.keys()) if (!brokers.has(id)) byBroker.delete(id);
     }
@@ -151,10 +161,10 @@ export class SickBrokers {
     return ownMs >= SLOW_DELAY_MS && this.#delays.keys().every(isFarFaster);
   }
 
-  #restoreDisplaced(brokers: ReadonlyMap<number, BrokerImage>, countMax: number, nowMs: number): void {
+  #restoreDisplaced(brokers: ReadonlyMap<number, BrokerImage>, nowMs: number): void {
     for (const [id, verdict] of this.#displaced) {
       const isValid = !this.has(id) && brokers.get(id)?.epoch === verdict.brokerEpoch && this.#isStillSlow(id, nowMs);
-      if (isValid && this.#verdicts.size >= countMax) continue;
+      if (isValid && !this.#isMinority([...this.#verdicts.keys(), id])) continue;
       this.#displaced.delete(id);
       if (isValid) this.#verdicts.set(id, { ...verdict, accusedMs: nowMs });
     }

@@ -109,6 +109,7 @@ const DEFINITIONS = [
   define("metadata.max.retention.ms", "long", "604800000", "How long metadata log and snapshots are kept."),
   topicDefault("min.insync.replicas", "int", "min.insync.replicas"),
   define("node.id", "int", "1", "The ID of this node, unique in its cluster.", { check: atLeast(0) }),
+  define("machine.name", "string", null, "Millrace only: brokers with the same name fail together. By default those that advertise the same host do."),
   define("num.io.threads", "int", "8", "Threads per data directory for batch validation and file operations. If set, they do every write and the event loop does none.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.network.threads", "int", "3", "Threads that handle socket I/O and TLS under load. If not set, the number depends on the CPU count.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.partitions", "int", "1", "The default partition count of new topics.", { check: atLeast(1) }),

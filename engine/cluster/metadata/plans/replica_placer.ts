@@ -3,6 +3,7 @@ import type { Below } from "./plan.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import { failureDomainsOf } from "./failure_domains.ts";
 import type { LocatedBroker } from "./failure_domains.ts";
+import { PartnerChoice } from "./partner_choice.ts";
 
 /** A broker that may be given replicas. */
 export interface UsableBroker extends LocatedBroker {
@@ -49,12 +50,14 @@ interface Rack {
  *
  * Replicas spread over the racks, leaders over racks and brokers. The first replica, the preferred leader, is unfenced.
  * When each broker has led once the order is reshuffled, so that the same brokers do not always go together.
+ * Where machines have several brokers, PartnerChoice has the last word on which of them it is.
  *
  * Errors: Refusal INVALID_REPLICATION_FACTOR.
  */
 export class ReplicaPlacer {
   readonly #racks: Rack[];
   readonly #below: Below;
+  readonly #partners: PartnerChoice;
   readonly #brokerCount: number;
   readonly #inServiceCount: number;
   #firstRack: number;
@@ -73,6 +76,7 @@ export class ReplicaPlacer {
       return { inService: new Ring(ids(false), below), fenced: new Ring(ids(true), below) };
     });
     this.#below = below;
+    this.#partners = new PartnerChoice(brokers, below);
     this.#brokerCount = brokers.length;
     this.#inServiceCount = brokers.filter(({ isFenced }) => !isFenced).length;
     this.#firstRack = this.#racks.length === 0 ? 0 : below(this.#racks.length);
@@ -99,7 +103,7 @@ export class ReplicaPlacer {
       inService.moveOn();
       fenced.moveOn();
     }
-    return replicas;
+    return this.#partners.align(replicas);
   }
 
   #check(replicationFactor: number): void {

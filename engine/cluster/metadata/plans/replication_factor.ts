@@ -1,5 +1,6 @@
 import { failureDomainsOf } from "./failure_domains.ts";
 import type { LocatedBroker } from "./failure_domains.ts";
+import { Partners } from "./partners.ts";
 
 /** A partition, with where its replicas are. */
 export interface PlacedPartition {
@@ -17,6 +18,7 @@ export function planFactor(
   factor: number,
 ): Omit<PlacedPartition, "isr">[] {
   const load = new Map(brokers.map(({ id }) => [id, 0]));
+  const partners = new Partners(brokers);
   const racks = new Map(Array.from(failureDomainsOf(brokers), ([id, domain]) => [id, domain ?? `broker ${id}`]));
   for (const id of partitions.flatMap(({ replicas }) => replicas)) load.set(id, (load.get(id) ?? 0) + 1);
   return partitions
@@ -25,7 +27,7 @@ export function planFactor(
       const replicas = kept(partition, factor);
       while (replicas.length < factor) {
         const taken = new Set(replicas.map((id) => racks.get(id)));
-        const rank = (id: number) => (taken.has(racks.get(id)) ? 1 : 0);
+        const rank = (id: number) => (taken.has(racks.get(id)) ? factor : 0) + partners.strangers(id, replicas);
         const [next] = brokers
           .map(({ id }) => id)
           .filter((id) => !replicas.includes(id))

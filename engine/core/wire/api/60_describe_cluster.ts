@@ -44,5 +44,7 @@ export const describeClusterResponse = message({
     clusterAuthorizedOperations: int32({ default: -0x8000_0000 }),
     /** Millrace's own: the ID under which the broker writes to its tiered store. Zero while it may not write. */
     storeId: uuid({ tag: OWN_TAGS_FROM }),
+    /** Millrace's own: the brokers that have a machine.name. */
+    machines: array({ brokerId: int32(), name: string() }, { tag: OWN_TAGS_FROM + 1 }),
   }),
 });

@@ -7,6 +7,8 @@ export interface ListedBroker {
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
+  /** Its machine.name, if it has one. */
+  readonly machine?: string | undefined;
   readonly isFenced: boolean;
 }
 
@@ -17,10 +19,11 @@ export async function allBrokers(cluster: Cluster, includeFencedBrokers = false)
     { includeClusterAuthorizedOperations: false, includeFencedBrokers },
   );
   refuseError(answer.errorCode, "the cluster", answer.errorMessage);
+  const machines = new Map(answer.machines.map(({ brokerId, name }) => [brokerId, name]));
   return answer.brokers
     .map(({ brokerId, host, port, rack, isFenced }) => {
       cluster.learn(brokerId, host, port);
-      return { id: brokerId, host, port, rack, isFenced };
+      return { id: brokerId, host, port, rack, machine: machines.get(brokerId), isFenced };
     })
     .sort((one, other) => one.id - other.id);
 }

@@ -105,13 +105,13 @@ async function stateOf(cluster: Cluster): Promise<State> {
     clusterId: metadata.clusterId,
     brokers: [
       ...(await Promise.all(
-        inService.map(async ({ host, id, port, rack }) => {
+        inService.map(async ({ host, id, machine = host, port, rack }) => {
           const address = formatHostAndPort(host, port);
           cluster.learn(id, host, port);
           const isReached = await isReachable(cluster, id);
           const reach = isReached ? { isRunning: true } : { unreachableAt: address };
           const isDrained = isReached && (await storedOrNothing(cluster, id, [])).isCordoned;
-          return { id, isInService: true, address, isDrained, host: canonicalHost(host), rack, ...reach };
+          return { id, isInService: true, address, isDrained, host: canonicalHost(machine), rack, ...reach };
         }),
       )),
       ...(await Promise.all(

@@ -30,7 +30,14 @@ export function remoteBalanceAdmin(cluster: Cluster): BalanceAdmin {
   return {
     async brokers() {
       const brokers = await allBrokers(cluster, cluster.versionOf(describeClusterRequest) >= FENCED_SINCE);
-      return brokers.map(({ host, id, isFenced, rack }) => ({ id, rack, host, isFenced, isCordoned: false }));
+      return brokers.map(({ host, id, isFenced, machine, rack }) => ({
+        id,
+        rack,
+        host,
+        machine,
+        isFenced,
+        isCordoned: false,
+      }));
     },
     partitions: (topics) => allPartitions(cluster, topics),
     reassignments: () => currentReassignments(cluster),

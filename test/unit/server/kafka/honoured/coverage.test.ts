@@ -41,6 +41,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "controller.quorum.auto.grow.enable": "system/node/standalone.test.ts",
   "controller.quota.window.num": "integration/server/security/quotas.test.ts",
   "controller.quota.window.size.seconds": "integration/server/security/quotas.test.ts",
+  "machine.name": "system/node/machine_names.test.ts",
   "fast.failover.enable": "external/foreign/disasters.check.ts",
   "sick.broker.avoidance.enable": "simulation/liveness/sick_brokers.test.ts",
   "replica.stream.enable": "simulation/replication/replication_stream.test.ts",

@@ -1,0 +1,69 @@
+/**
+ * The plan for machines with equally many brokers. The nth brokers of all machines form a column, in which all are
+ * partners (partners.ts). Each partition goes to one column, which is then balanced like a cluster of its own.
+ */
+import { failureDomainsOf, machineOf, sharedMachinesOf } from "../metadata/plans/failure_domains.ts";
+import { afterMoves, keyOf } from "./layout.ts";
+import type { BalanceBroker, Layout, Move, SizedPartition } from "./layout.ts";
+
+type Machine = readonly BalanceBroker[];
+type Planner = (layout: Layout) => readonly Move[];
+
+/** A column or broker that does not exist, and that the planner therefore empties. */
+const NOWHERE = -1;
+
+/** Returns null if the brokers form no columns, or a partition does not fit into one. */
+export function planColumns(layout: Layout, plan: Planner): Move[] | null {
+  const usable = layout.brokers.filter(({ isCordoned }) => !isCordoned);
+  const machines = sharedMachinesOf(usable);
+  const domains = failureDomainsOf(usable);
+  const isRegular = (machine: Machine): boolean =>
+    machine.length === machines[0]!.length &&
+    machine.every(({ id, isFenced }) => !isFenced && domains.get(id) === domains.get(machine[0]!.id));
+  if (machines.length === 0 || machines.flat().length < usable.length || !machines.every(isRegular)) return null;
+  if (layout.partitions.some(({ replicas }) => replicas.length > machines.length)) return null;
+
+  const indexes = new Map(machines.map(([first], index) => [machineOf(first!), index]));
+  const machineIndexes = new Map(layout.brokers.map((broker) => [broker.id, indexes.get(machineOf(broker))]));
+  const columns = columnsOf(layout.partitions, machines, plan);
+  const targets = new Map<string, readonly number[]>();
+  for (const [column, partitions] of Map.groupBy(layout.partitions, (_, at) => columns[at]!)) {
+    const brokers = machines.map((machine) => standIn(machine[column]!.id, domains.get(machine[column]!.id)));
+    const nowhere = machines.map((_, at) => standIn(NOWHERE - at));
+    const projected = partitions.map((partition) => {
+      const ids = partition.replicas.map((id) => brokers[machineIndexes.get(id) ?? NOWHERE]?.id ?? NOWHERE);
+      return { ...partition, replicas: ids.map((id, at) => (id >= 0 && ids.indexOf(id) === at ? id : NOWHERE - at)) };
+    });
+    const ofColumn = { brokers: [...brokers, ...nowhere], partitions: projected };
+    for (const each of afterMoves(ofColumn, plan(ofColumn)).partitions) targets.set(keyOf(each), each.replicas);
+  }
+  return layout.partitions.flatMap(({ bytes, partition, replicas: from, topic }) => {
+    const to = targets.get(keyOf({ topic, partition }))!;
+    return to.every((id, at) => id === from[at]) ? [] : { topic, partition, from, to, bytes };
+  });
+}
+
+/** Each partition starts in the column that has most of its replicas, and the columns are levelled from there. */
+function columnsOf(partitions: readonly SizedPartition[], machines: readonly Machine[], plan: Planner): number[] {
+  const ranks = new Map(machines.flatMap((machine) => machine.map(({ id }, rank) => [id, rank] as const)));
+  const commonest = (replicas: readonly number[]): number => {
+    const groups = Map.groupBy(
+      replicas.flatMap((id) => ranks.get(id) ?? []),
+      (rank) => rank,
+    );
+    return [...groups.values()].reduce((most, group) => (group.length > most.length ? group : most), [])[0] ?? NOWHERE;
+  };
+  const layout = {
+    brokers: [...machines[0]!.map((_, column) => standIn(column)), standIn(NOWHERE)],
+    partitions: partitions.map((each) => ({
+      ...each,
+      replicas: [commonest(each.replicas)],
+      bytes: each.bytes * each.replicas.length,
+    })),
+  };
+  return afterMoves(layout, plan(layout)).partitions.map(({ replicas }) => replicas[0]!);
+}
+
+function standIn(id: number, rack: string | null = null): BalanceBroker {
+  return { id, rack, isFenced: false, isCordoned: id <= NOWHERE };
+}
