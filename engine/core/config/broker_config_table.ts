@@ -8,6 +8,7 @@ import { inertBrokerConfigs, listenerSettingOf } from "./broker_config_inert.ts"
 import { LONG_MAX_TEXT, atLeast, listOf } from "./config_definition.ts";
 import type { ConfigType } from "./config_definition.ts";
 import { QUOTA_CONFIGS } from "./broker_config_quotas.ts";
+import { MACHINE_CONFIGS } from "./machine_config.ts";
 import { REBALANCE_CONFIGS } from "./rebalance_config.ts";
 import { TOPIC_CONFIGS } from "./topic_config.ts";
 import { MEMORY_CONFIGS } from "./broker_config_memory.ts";
@@ -39,6 +40,7 @@ const DEFINITIONS = [
   ...DISK_CONFIGS,
   ...MEMORY_CONFIGS,
   ...QUOTA_CONFIGS,
+  ...MACHINE_CONFIGS,
   ...REBALANCE_CONFIGS,
   define("advertised.listeners", "list", null, "The addresses advertised to clients; by default the one that a client reached."),
   define("auto.create.topics.enable", "boolean", "true", "Create a topic when a client first asks for it."),
@@ -109,7 +111,6 @@ const DEFINITIONS = [
   define("metadata.max.retention.ms", "long", "604800000", "How long metadata log and snapshots are kept."),
   topicDefault("min.insync.replicas", "int", "min.insync.replicas"),
   define("node.id", "int", "1", "The ID of this node, unique in its cluster.", { check: atLeast(0) }),
-  define("machine.name", "string", null, "Millrace only: brokers with the same name fail together. By default those that advertise the same host do."),
   define("num.io.threads", "int", "8", "Threads per data directory for batch validation and file operations. If set, they do every write and the event loop does none.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.network.threads", "int", "3", "Threads that handle socket I/O and TLS under load. If not set, the number depends on the CPU count.", { check: atLeast(1), update: "cluster-wide" }),
   define("num.partitions", "int", "1", "The default partition count of new topics.", { check: atLeast(1) }),

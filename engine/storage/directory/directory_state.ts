@@ -3,6 +3,7 @@ import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { OFFSET_CHECKPOINT_FILES, PURGED_FILE } from "../log/checkpoint_file.ts";
 import { CLEAN_SHUTDOWN_FILE } from "./clean_shutdown.ts";
 import {
+  BROKERS_DIRECTORY,
   JOURNAL_DIRECTORY,
   LOCK_FILE,
   LOST_AND_FOUND,
@@ -147,6 +148,7 @@ function refuseForeignFiles(
   const foreign = entries.filter(({ isDirectory, name }) => {
     // File managers and version control leave files such as .DS_Store and .gitkeep in an empty directory.
     if (!isDirectory && name.startsWith(".")) return false;
+    if (name === BROKERS_DIRECTORY) return false; // other brokers' directories, which may be mount points
     if (FORMAT_FILES.has(name) || name.endsWith(TEMPORARY_SUFFIX)) return false;
     return name !== METADATA_LOG_DIRECTORY || holdsRecords(disk, `${dir}/${name}`);
   });
@@ -179,6 +181,7 @@ function holdsRecords(disk: Disk, logDir: string): boolean {
 
 /** They are no partition's, or opened by others. */
 const OTHER_DIRECTORIES: ReadonlySet<string> = new Set([
+  BROKERS_DIRECTORY,
   JOURNAL_DIRECTORY,
   METADATA_LOG_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,

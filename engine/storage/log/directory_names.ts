@@ -48,6 +48,9 @@ export const KEPT_JOURNAL_PREFIX = "millrace.journal-damaged-";
 /** Marks a directory that `millrace restore` has not finished. Kafka, too, refuses to start beside it. */
 export const RESTORING_DIRECTORY = "millrace.restoring";
 
+/** See storage/directory/machine_directory.ts. Kafka and older releases refuse to start beside it. */
+export const BROKERS_DIRECTORY = "millrace.brokers";
+
 /** Of a node that has joined others, or was joined (node/member_state.ts). */
 export const MEMBER_STATE_FILE = "cluster.properties";
 

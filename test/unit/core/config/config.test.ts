@@ -97,7 +97,7 @@ describe("broker configs", () => {
     }
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());
     // Kafka's 360, three rates that exist only while running, two of its authorizer, and eighteen of ours.
-    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 18);
+    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 21);
     expect([...knownBrokerConfigs().values()].filter(({ documentation }) => documentation === "")).toEqual([]);
   });
 

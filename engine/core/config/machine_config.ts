@@ -1,0 +1,46 @@
+/** The broker configs of a machine that runs several brokers. */
+import { define } from "./broker_config_definition.ts";
+import { atLeast, between } from "./config_definition.ts";
+import type { ConfigValue } from "./config_definition.ts";
+
+export const BROKERS_MAX = 64;
+const NAME_LENGTH_MAX = 255;
+
+/** A machine's brokers are numbered from here. The first has the ports, directories and roles of the properties. */
+export const FIRST_SLOT = 1;
+
+export function checkBrokerCount(value: ConfigValue): string | null {
+  const isCount = /^[1-9]\d*$/.test(String(value)) && Number(value) <= BROKERS_MAX;
+  return isCount || value === "auto" ? null : `Value must be auto, or a number from 1 to ${BROKERS_MAX}`;
+}
+
+export const MACHINE_CONFIGS = [
+  define(
+    "machine.brokers",
+    "string",
+    "1",
+    "Millrace only: how many brokers `millrace serve` runs on this machine; auto is one for every four CPUs.",
+    { check: checkBrokerCount },
+  ),
+  define(
+    "machine.name",
+    "string",
+    null,
+    "Millrace only: brokers with the same name fail together. By default those that advertise the same host do.",
+    { check: (value) => (String(value).length > NAME_LENGTH_MAX ? `At most ${NAME_LENGTH_MAX} characters` : null) },
+  ),
+  define(
+    "machine.port.step",
+    "int",
+    "100",
+    "Millrace only: what each further broker of a machine adds to the ports of the one before it.",
+    { check: atLeast(1) },
+  ),
+  define(
+    "machine.slot",
+    "int",
+    "0",
+    "Millrace only: set by `millrace serve --brokers` to this broker's number on its machine, from 1.",
+    { check: between(0, BROKERS_MAX), internal: true },
+  ),
+] as const;
