@@ -34,6 +34,8 @@ export interface LineLoggerOptions {
   readonly clock: Clock;
   readonly level: LogLevel;
   readonly json: boolean;
+  /** Added to every line. */
+  readonly fields?: LogFields | undefined;
   /** Gets whole lines, line feed included. */
   readonly write: (line: string) => void;
 }
@@ -75,8 +77,9 @@ export class LineLogger implements AdjustableLogger {
     this.#line("error", message, fields);
   }
 
-  #line(level: LogLevel, message: string, fields: LogFields): void {
+  #line(level: LogLevel, message: string, own: LogFields): void {
     if (LEVELS.indexOf(level) < this.#lowest) return;
+    const fields = { ...own, ...this.#options.fields };
     const time = new Date(this.#options.clock.wallMs()).toISOString();
     if (this.#options.json) {
       this.#options.write(`${JSON.stringify({ time, level, message, ...fields })}\n`);

@@ -6,6 +6,7 @@ import { UsageError } from "../core/model/errors.ts";
 import type { Platform } from "../io/platform.ts";
 import type * as Registries from "../registry/registry.ts";
 import { Broker } from "../server/kafka/broker.ts";
+import { furtherSlots } from "../storage/directory/machine_directory.ts";
 import type * as ClusterRoles from "./cluster_roles.ts";
 import type { Membership } from "./cluster_roles.ts";
 import type * as Growths from "./growth.ts";
@@ -29,12 +30,23 @@ export async function startNode(platform: Platform, options: NodeOptions | ZooKe
   if ("zookeeper" in options) {
     return (require("./zookeeper_node.ts") as typeof ZooKeeperNode).startZooKeeper(platform, options);
   }
+  refuseUnsupervised(platform, options);
   if (options.znodes === undefined) return startWithRegistry(platform, options);
   if (clusterRole(options.config) === "broker") {
     throw new UsageError("--zookeeper-port: the znodes live on controllers, and this node is only a broker");
   }
   const { withZnodes } = require("./hosted_znodes.ts") as typeof HostedZnodes;
   return withZnodes(platform, options, options.znodes, await startWithRegistry(platform, options));
+}
+
+/** A machine's first broker must not serve its part of the data while nobody starts the others. */
+function refuseUnsupervised(platform: Platform, { config, dirs: [dir], mayGrow }: NodeOptions): void {
+  if (mayGrow === true) return; // `millrace serve` has planned the machine
+  const advice = "only `millrace serve --brokers` runs several brokers";
+  if (config.text("machine.brokers") !== "1" || config.isSet("machine.slot")) {
+    throw new UsageError(`${advice}: leave out machine.brokers and machine.slot`);
+  }
+  if (furtherSlots(platform.diskOf(dir), dir).length > 0) throw new UsageError(`${dir} has several brokers: ${advice}`);
 }
 
 async function startWithRegistry(platform: Platform, options: NodeOptions): Promise<Node> {

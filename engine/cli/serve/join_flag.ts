@@ -11,6 +11,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
 import { formatHostAndPort, isLoopback, parseListener } from "../../core/config/listener.ts";
+import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { memberNumber } from "../../core/config/member_config.ts";
 import type { HostAndPort } from "../../core/config/member_config.ts";
 import { controllerEndpoints } from "../../cluster/member/controller_endpoints.ts";
@@ -23,7 +24,7 @@ import { JoinTarget } from "../../node/join_target.ts";
 import type { FoundCluster } from "../../node/join_target.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
 import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../../tools/shell/node_directory.ts";
-import { checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
+import { WHOLE_MACHINE, checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, replaceVoter } from "./replace_node.ts";
@@ -110,7 +111,7 @@ async function joinAsNewNode(start: NodeStart, target: JoinTarget, first: Member
   const { config, flags, net } = start;
   const found = await target.describe();
   const draft = { ...first, address: await besideOthers(start, first.address, found.brokers) };
-  const replaced = flags.number("replace");
+  const replaced = isFurther(config) ? predecessorOf(start, found, draft.address) : flags.number("replace");
   const nodeId = replaced ?? newId(config, found, draft.address);
   if (replaced !== undefined) await checkReplaceable(target, found, replaced);
   await target.open(found, draft.address.port);
@@ -142,13 +143,30 @@ function idsOf({ brokers, voters }: FoundCluster): number[] {
   return [...brokers.map(({ brokerId }) => brokerId), ...voters.map(({ id }) => id)];
 }
 
+/** Whether this is one of the brokers that --brokers adds to a machine's first. */
+function isFurther(config: BrokerConfig): boolean {
+  return config.number("machine.slot") > FIRST_SLOT;
+}
+
+function brokerAt({ brokers }: FoundCluster, own: HostAndPort): number | undefined {
+  return brokers.find(({ host, port }) => host === own.host && port === own.port)?.brokerId;
+}
+
+/** A further broker replaces the node that had its address, if --replace names that node or the whole machine. */
+function predecessorOf({ flags }: NodeStart, found: FoundCluster, own: HostAndPort): number | undefined {
+  const before = brokerAt(found, own);
+  return flags.text("replace") === WHOLE_MACHINE || flags.number("replace") === before ? before : undefined;
+}
+
 function newId(config: BrokerConfig, found: FoundCluster, own: HostAndPort): number {
-  const before = found.brokers.find(({ host, port }) => host === own.host && port === own.port);
+  const before = brokerAt(found, own);
   if (before !== undefined) {
-    const text = `${formatHostAndPort(own.host, own.port)} is node ${before.brokerId}, whose data is gone`;
-    throw new UsageError(`${text}: see --dir; if its disk is lost, add --replace ${before.brokerId}`);
+    const text = `${formatHostAndPort(own.host, own.port)} is node ${before}, whose data is gone`;
+    throw new UsageError(`${text}: see --dir; if its disk is lost, add --replace ${before}`);
   }
-  if (!config.isSet("node.id")) return Math.max(...idsOf(found), ...found.observers.map(({ id }) => id)) + 1;
+  const known = [...idsOf(found), ...found.observers.map(({ id }) => id)];
+  // Nobody chose a further broker's ID, so it may take another.
+  if (!config.isSet("node.id") || (isFurther(config) && known.includes(config.nodeId))) return Math.max(...known) + 1;
   checkUnused(found, config.nodeId);
   return config.nodeId;
 }

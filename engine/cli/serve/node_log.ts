@@ -3,19 +3,39 @@ import { join } from "node:path";
 import { loadNative, nativeFailures } from "../../../native/native.ts";
 import type { Clock } from "../../io/clock.ts";
 import { GatheringLogger } from "../../io/gathering_logger.ts";
-import type { Logger } from "../../io/logger.ts";
+import { LineLogger } from "../../io/logger.ts";
+import type { LogFields, Logger } from "../../io/logger.ts";
 import { logSlowLookups } from "../../io/runtime/slow_lookups.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { logChanges } from "../../cluster/metadata/change_lines.ts";
 import type { ControllerNode } from "../../node/controller_node.ts";
 import type { Store } from "../../cluster/store/store.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 import { isUnclean } from "../../storage/log/run_end.ts";
+import type { Flags, Terminal } from "../../tools/shell/command.ts";
+import { KeptWarnings } from "./kept_warnings.ts";
+import { logLevel } from "./log_flags.ts";
 
 /** Higher than the limit for client-triggered lines, so that a script that creates twenty topics is logged in full. */
 const LINES_OF_A_KIND_MAX = 30;
 const SWEEP_MS = 2_000;
+
+export interface NodeLog {
+  /** Without a rate limit. */
+  readonly lines: Logger;
+  readonly logger: Logger;
+  /** For warnings about the configuration. */
+  readonly settings: KeptWarnings;
+}
+
+/** `fields` are added to every line. Throws UsageError. */
+export function openLog(flags: Flags, clock: Clock, terminal: Terminal, fields?: LogFields): NodeLog {
+  const write = (line: string): void => terminal.error(line);
+  const lines = new LineLogger({ clock, level: logLevel(flags), json: flags.switch("json-log"), fields, write });
+  return { lines, logger: withoutFloods(lines, clock), settings: new KeptWarnings(lines) };
+}
 
 /** Returns a rate-limited logger that all parts of a node, and its name lookups, share for the process's lifetime. */
 export function withoutFloods(lines: Logger, clock: Clock): Logger {
@@ -56,6 +76,8 @@ export function tellOfStore(store: Store, logger: Logger, tookMs: number, wasUnu
   if (native.build === "off" && reason !== "") {
     logger.warn("no native library: using the slower portable build", { reason });
   }
+  // A machine's brokers share one log, which needs each change once.
+  if (store.config.number("machine.slot") > FIRST_SLOT) return;
   store.onImage((next, delta) => logChanges(logger, next, delta));
 }
 

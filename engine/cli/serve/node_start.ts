@@ -8,6 +8,9 @@ import type { HostAndPort } from "../../core/config/member_config.ts";
 import type { Flags } from "../../tools/shell/command.ts";
 import { isFree, namedHost, nodeListener } from "../../node/member_state.ts";
 
+/** The value of --replace for a further broker whose machine has lost its first broker, too. */
+export const WHOLE_MACHINE = "machine";
+
 /** The inputs of `serve` that are needed to determine the node's cluster membership. */
 export interface NodeStart {
   readonly flags: Flags;

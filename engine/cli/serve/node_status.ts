@@ -3,7 +3,6 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { clusterRole } from "../../core/config/member_config.ts";
 import { Problems, QUORUM_MISSING } from "../../core/model/problem.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Listener, Net } from "../../io/net.ts";
 import { releaseVersion } from "../../io/system/version.ts";
 import type { Node, NodeOptions } from "../../node/node.ts";
 import type * as StopChecks from "../../node/stop_check.ts";
@@ -12,8 +11,7 @@ import type { Exposition } from "../../server/metrics/exposition.ts";
 import type * as Metrics from "../../server/metrics/node_metrics.ts";
 import { PROBLEMS_TOLD_MAX } from "../../server/net/broker_limits.ts";
 import type { Health } from "../../server/net/health.ts";
-import { startHttp } from "./serve_health.ts";
-import type { HttpEndpoint } from "./serve_health.ts";
+import type { Status } from "./serve_health.ts";
 
 /** Another service of the process. */
 export interface StatusPart {
@@ -33,28 +31,22 @@ interface Started {
 
 const STARTING = "the node is opening its data or waiting for the controller quorum";
 
-export class NodeStatus {
+export class NodeStatus implements Status {
   readonly #clock: Clock;
   readonly #wasEmpty: boolean;
+  readonly #isServed: boolean;
   /** Set only for a controller-only node, which needs its request meter at startup. */
   #requests: RequestTimes | null = null;
   #started: Started | null = null;
-  #isServed = false;
   #phase: "starting" | "serving" | "stopping" = "starting";
   #whyStarting = STARTING;
   #startProblems = new Problems();
 
-  /** `wasEmpty` is what the other nodes' --founders ask about. */
-  constructor(clock: Clock, wasEmpty: boolean) {
+  /** `wasEmpty` is what the other nodes' --founders ask about. Without `isServed`, requests are not measured. */
+  constructor(clock: Clock, wasEmpty: boolean, isServed: boolean) {
     this.#clock = clock;
     this.#wasEmpty = wasEmpty;
-  }
-
-  /** Throws UsageError. */
-  serve(places: readonly HttpEndpoint[], net: Net): Pick<Listener, "stop"> {
-    this.#isServed = places.length > 0;
-    const readiness = { serving: () => this.#whyNotServing(), strict: () => this.#risks() };
-    return startHttp(places, net, () => this.#health(), { "/metrics": () => this.#scrape() }, readiness);
+    this.#isServed = isServed;
   }
 
   waiting(reason: string): void {
@@ -77,7 +69,7 @@ export class NodeStatus {
   }
 
   /** Called once the node is unfenced and has created its declared topics. */
-  serving(): void {
+  inService(): void {
     this.#phase = "serving";
   }
 
@@ -86,7 +78,11 @@ export class NodeStatus {
     this.#phase = "stopping";
   }
 
-  #health(): Health {
+  get node(): Node | null {
+    return this.#started?.node ?? null;
+  }
+
+  health(): Health {
     const version = releaseVersion();
     // A controller-only node has started before it has a quorum.
     const empty = this.#wasEmpty && (this.#started?.node.controller?.quorum.sizeBytes ?? 0) === 0;
@@ -103,19 +99,19 @@ export class NodeStatus {
     return { ok: ok && hasQuorum(node), details: { version, ...details, ...ofController, ...part?.details() } };
   }
 
-  #whyNotServing(): string[] {
+  serving(): string[] {
     if (this.#started === null || this.#phase === "starting") return [this.#whyStarting];
     if (this.#phase === "stopping") return ["the node is stopping"];
     const { node } = this.#started;
     if (!hasQuorum(node)) return [QUORUM_MISSING.reason];
-    if (!this.#health().ok) return ["a disk has failed or is stalled: see /health"];
+    if (!this.health().ok) return ["a disk has failed or is stalled: see /health"];
     // Clients are served from the local metadata, which learns of the unfencing after the heartbeat does.
     const isFenced = node.member?.isFenced === true || node.broker?.store.image.brokers.get(node.nodeId)?.fenced;
     return isFenced === true ? ["the broker is fenced"] : [];
   }
 
-  async #risks(): Promise<string[]> {
-    const reasons = this.#whyNotServing();
+  async strict(): Promise<string[]> {
+    const reasons = this.serving();
     if (reasons.length > 0) return reasons;
     const started = this.#started!;
     const { StopCheck } = require("../../node/stop_check.ts") as typeof StopChecks;
@@ -123,7 +119,7 @@ export class NodeStatus {
     return [...(await started.stopCheck.risks()), ...(started.part?.risks() ?? [])];
   }
 
-  #scrape(): Promise<readonly Uint8Array[]> | null {
+  metrics(): Promise<readonly Uint8Array[]> | null {
     const started = this.#started;
     if (started === null) return null;
     started.metrics ??= this.#metricsOf(started.node);

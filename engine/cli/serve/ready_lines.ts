@@ -2,11 +2,25 @@
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../core/config/listener.ts";
 import { isInPath, isOneFile } from "../../io/bun/programs.ts";
+import type { Logger } from "../../io/logger.ts";
 import { isAnyHost } from "../../io/net.ts";
 import { survivesPowerLoss } from "../../io/system/power_loss.ts";
 import type { Broker } from "../../server/kafka/broker.ts";
+import { isInImage, systemEnvironment } from "../../tools/images/host_environment.ts";
+import type { Terminal } from "../../tools/shell/command.ts";
 import { DEFAULT_HOST } from "../../tools/shell/listener_flags.ts";
 import { securedSettings } from "../../tools/shell/secure_folder.ts";
+import { tellSystemd } from "./systemd.ts";
+
+/** Testcontainers and many scripts wait for these words of Kafka's log. */
+const KAFKA_READY_LINE = "as Kafka would say: Transitioning from RECOVERY to RUNNING. Kafka Server started\n";
+
+/** `status` is what systemctl shows. */
+export function announce(text: string, status: string, terminal: Terminal, logger: Logger): void {
+  tellSystemd(status, logger);
+  terminal.out(text);
+  if (isInImage(systemEnvironment())) terminal.out(KAFKA_READY_LINE);
+}
 
 export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string): string {
   const addresses = listeners.controllers.map(({ host, port }) => formatHostAndPort(host, port));
@@ -15,7 +29,7 @@ export function controllerLine({ listeners, nodeId }: BrokerConfig, dir: string)
 
 /** Shows a new user the node's addresses, its durability guarantee and a command to try. */
 export function readyLines(broker: Broker, config: BrokerConfig, dirs: readonly string[]): string {
-  const addresses = broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
+  const addresses = addressesOf(broker);
   const mode = config.text("flush.mode");
   const promise = durabilityPromise(mode, dirs);
   const launched = isInPath("npx") ? "npx millrace" : "bun run millrace";
@@ -27,6 +41,10 @@ export function readyLines(broker: Broker, config: BrokerConfig, dirs: readonly 
     `millrace ready on ${addresses.join(", ")}, data in ${dirs.join(", ")}, flush.mode ${mode}: ${promise}\n` +
     `try:  echo hello | ${program} produce --bootstrap-server ${address}${login} --topic first\n`
   );
+}
+
+export function addressesOf(broker: Broker): string[] {
+  return broker.addresses.map(({ host, port }) => formatHostAndPort(reachable(host), port));
 }
 
 function durabilityPromise(mode: string | null, dirs: readonly string[]): string {

@@ -4,6 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Logger } from "../../io/logger.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { BROKERS_MAX, checkBrokerCount } from "../../core/config/machine_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { misreadingText } from "../../core/config/properties_file.ts";
 import type { PropertiesFile } from "../../core/config/properties_file.ts";
@@ -64,6 +65,11 @@ export function readConfig(
   }
   const mode = flags.text("flush");
   if (mode !== undefined) overrides.set("flush.mode", mode);
+  const brokers = flags.text("brokers");
+  if (brokers !== undefined && checkBrokerCount(brokers) !== null) {
+    throw new UsageError(`--brokers ${brokers}: give auto, or a number from 1 to ${BROKERS_MAX}`);
+  }
+  if (brokers !== undefined) overrides.set("machine.brokers", brokers);
   const remote = flags.text("remote");
   const ofRemote = remote === undefined ? [] : loadRemoteFlag().remoteProperties(remote, logger);
   for (const [name, value] of ofRemote) overrides.set(name, value);
@@ -79,6 +85,7 @@ export function readConfig(
     throw new UsageError(`--config ${path}: ${found}: give a server.properties, or leave out --config`);
   }
   if (parsed.config === null) throw new UsageError(parsed.problems.join("; "));
+  if (parsed.config.isSet("machine.slot")) throw new UsageError("machine.slot is set by --brokers: leave it out");
   checkDirectoryNames(parsed.config.dataDirectories, warn);
   for (const { hint, name } of parsed.unknown.map(unknownProperty)) {
     logger.warn(`unknown property${hint}`, { name });

@@ -44,10 +44,22 @@ export function addressOf(flags: Flags, flag: string, host: string): HostAndPort
   return port === undefined ? null : { host, port };
 }
 
+/** What the health port reports on: a node, or all brokers of a machine. */
+export interface Status extends Readiness {
+  health(): Health | Promise<Health>;
+  /** Null while the node is starting. */
+  metrics(): Promise<readonly Uint8Array[]> | null;
+}
+
+/** Throws UsageError. */
+export function serveStatus(places: readonly HttpEndpoint[], net: Net, status: Status): Pick<Listener, "stop"> {
+  return startHttp(places, net, () => status.health(), { "/metrics": () => status.metrics() }, status);
+}
+
 export function startHttp(
   places: readonly HttpEndpoint[],
   net: Net,
-  check: () => Health,
+  check: () => Health | Promise<Health>,
   pages: TextPages,
   readiness?: Readiness,
 ): Pick<Listener, "stop"> {

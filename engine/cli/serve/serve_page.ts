@@ -23,7 +23,17 @@ const PAGE_PORT = 9480;
 const TOKEN_VARIABLE = "MILLRACE_PAGE_TOKEN";
 
 /** A node reopens its store when another node joins, and the URL that it printed must stay valid. */
-let printed: { readonly port: number; readonly token: string } | null = null;
+let printed: PageAddress | null = null;
+
+export interface PageAddress {
+  readonly port: number;
+  readonly token: string;
+}
+
+/** For a broker that its supervisor has restarted. */
+export function keepPageAddress(address: PageAddress | null): void {
+  printed = address;
+}
 
 export const PAGE_FLAGS = {
   "page-port": {
@@ -49,6 +59,7 @@ export interface PagePlan {
 export interface ServedPage {
   /** The line to print at startup. */
   readonly line: string;
+  readonly address: PageAddress;
   stop(): void;
 }
 
@@ -137,6 +148,7 @@ export function servePage(plan: PagePlan, broker: Broker, net: Net): ServedPage 
   const secret = entrance.entry === "token" && plan.token === null ? `#token=${token}` : "";
   return {
     line: `page: ${tls === null ? "http" : "https"}://${address}/${secret}\n`,
+    address: printed,
     stop() {
       listener.stop();
       page?.stop();

@@ -4,6 +4,7 @@
  */
 export const PROBLEM_LEVELS = {
   quorum_missing: "error",
+  broker_down: "error",
   disk_failed: "error",
   disk_stalled: "error",
   disk_nearly_full: "error",
@@ -20,6 +21,7 @@ export const PROBLEM_LEVELS = {
   remote_copy_failed: "warn",
   remote_read_only: "warn",
   remote_data_unused: "warn",
+  broker_count_pending: "warn",
   broker_sick: "warn",
   broker_unreachable: "warn",
   leader_unconfirmed: "warn",

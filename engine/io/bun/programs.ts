@@ -25,3 +25,44 @@ export function spawnProgram(command: readonly string[], stdout: number | "ignor
 export function isOneFile(): boolean {
   return Bun.main.startsWith("/$bunfs/");
 }
+
+export interface OwnProcess<Message> {
+  readonly pid: number;
+  /** Resolves to the exit code or the signal's name, once every message has been delivered. */
+  readonly ended: Promise<number | string>;
+  /** Does nothing if the process has gone. */
+  send(message: Message): void;
+  kill(): void;
+}
+
+/**
+ * Runs this program again with other arguments, and with a channel that it reads through `process.on("message")`.
+ * The child shares stderr, gets no signals from the terminal, and is killed when this process dies.
+ */
+export function spawnSelf<Out, In>(
+  args: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+  onMessage: (message: In) => void,
+): OwnProcess<Out> {
+  const entry = isOneFile() ? [] : [...process.execArgv, Bun.main];
+  const disconnected = Promise.withResolvers<void>();
+  const child = Bun.spawn([process.execPath, ...entry, ...args], {
+    stdio: ["ignore", "inherit", "inherit"],
+    env: { ...env, BUN_FEATURE_FLAG_NO_ORPHANS: "1" },
+    detached: true,
+    ipc: onMessage,
+    onDisconnect: () => disconnected.resolve(),
+  });
+  return {
+    pid: child.pid,
+    ended: Promise.all([child.exited, disconnected.promise]).then(([code]) => child.signalCode ?? code),
+    send(message) {
+      try {
+        child.send(message);
+      } catch {
+        // `ended` reports that the child has gone.
+      }
+    },
+    kill: () => child.kill("SIGKILL"),
+  };
+}

@@ -1,3 +1,4 @@
+import { processorShare } from "../machine_share.ts";
 import { isMainThread } from "../../../native/builtins.ts";
 import { NativeError } from "../../../native/errno.ts";
 import type { Native } from "../../../native/native.ts";
@@ -57,7 +58,7 @@ export class SystemNet implements Net {
     this.#native = native;
     const mode = options.mode ?? ioModeOf(process.env["MILLRACE_IO"]);
     this.#mode = native.capabilities.threads ? mode : "inline";
-    this.#processors = options.processors ?? navigator.hardwareConcurrency;
+    this.#processors = options.processors ?? processorShare();
     this.#filesMax = Math.floor(budget / FILES_SHARE);
     this.#leaving = new LeavingCount(leavingMax);
     this.connectionsMax = budget - this.#filesMax - leavingMax;

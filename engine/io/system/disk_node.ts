@@ -1,3 +1,4 @@
+import { processorShare } from "../machine_share.ts";
 import { ignore } from "../async/wait.ts";
 import * as fs from "node:fs";
 import { release as kernelRelease } from "node:os";
@@ -87,7 +88,7 @@ export class NodeDisk implements Disk {
     const threads = this.hasThreads ? null : this.#native.ioThreads();
     if (threads?.prepare() !== true) return;
     const mode = ioModeOf(process.env["MILLRACE_IO"]);
-    const processors = navigator.hardwareConcurrency;
+    const processors = processorShare();
     const placement = new WritePlacement({ mode, processors, configured, cpuMs: processCpuMs });
     this.#fileContext.threads = new DiskThreads(threads, placement, this.pendingSyncs);
   }

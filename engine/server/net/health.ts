@@ -20,7 +20,9 @@ export type TextPages = Readonly<Record<string, () => Promise<HttpBody> | null>>
 
 /** The checks behind /readyz. Each gives the reasons why the node is not ready, or none. */
 export interface Readiness {
-  serving(): readonly string[];
+  serving(): readonly string[] | Promise<readonly string[]>;
+  /** For /livez. Absent if a response is proof enough. */
+  live?(): Promise<readonly string[]>;
   /** Absent if the node cannot tell whether another may stop. */
   strict?(): Promise<readonly string[]>;
 }
@@ -42,10 +44,10 @@ export function serveHealth(
   net: Net,
   host: string,
   port: number,
-  check: () => Health,
+  check: () => Health | Promise<Health>,
   pages: TextPages = {},
   names: readonly string[] = [],
-  readiness: Readiness = { serving: () => (check().ok ? [] : ["see /health"]) },
+  readiness: Readiness = { serving: async () => ((await check()).ok ? [] : ["see /health"]) },
 ): Listener {
   const answer = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     const { method, path } = request;
@@ -60,12 +62,12 @@ export function serveHealth(
         ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body })) ??
         textResponse("503 Service Unavailable", "the node is starting");
     }
-    if (isRead && path === "/livez") return healthResponse({ ok: true, details: {} });
+    if (isRead && path === "/livez") return livenessResponse(readiness);
     if (isRead && path === "/readyz") return readinessResponse(readiness, request.query);
     const headers = { "Content-Type": "application/json" };
     const isCheck = isRead && (path === "/health" || path === "/");
     if (!isCheck) return { status: "404 Not Found", headers, body: "" };
-    return healthResponse(check());
+    return Promise.resolve(check()).then(healthResponse);
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
   return serveHttp(net, { host, port, respond: answer, ...limits });
@@ -76,11 +78,16 @@ function healthResponse({ details, ok }: Health): HttpResponse {
   return { status: ok ? "200 OK" : "503 Service Unavailable", headers: { "Content-Type": "application/json" }, body };
 }
 
+async function livenessResponse(readiness: Readiness): Promise<HttpResponse> {
+  const reasons = (await readiness.live?.()) ?? [];
+  return healthResponse(reasons.length === 0 ? { ok: true, details: {} } : { ok: false, details: { reasons } });
+}
+
 /** A misspelt query is refused, because the weaker check would let a rolling update go on too early. */
 function readinessResponse(readiness: Readiness, query: string): HttpResponse | Promise<HttpResponse> {
   const respond = (reasons: readonly string[]): HttpResponse =>
     healthResponse({ ok: reasons.length === 0, details: { reasons } });
-  if (query === "") return respond(readiness.serving());
+  if (query === "") return Promise.resolve(readiness.serving()).then(respond);
   if (readiness.strict === undefined) return textResponse("400 Bad Request", "this server has only /readyz");
   if (/^strict(=(true|1)?)?$/.test(query)) return readiness.strict().then(respond);
   return textResponse("400 Bad Request", "use /readyz or /readyz?strict");

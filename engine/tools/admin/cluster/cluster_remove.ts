@@ -49,7 +49,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
     let moved = await moveReplicas(cluster, removal, terminal);
     await withRetries(() => removeVoters(cluster, ids));
     moved += await moveReplicas(cluster, removal, terminal); // topics may have been created meanwhile
-    for (const id of ids) await withRetries(() => unregister(cluster, id));
+    await unregisterAll(cluster, ids);
     terminal.out(
       flags.switch("json")
         ? `${JSON.stringify({ removed: ids, movedPartitions: moved })}\n`
@@ -62,7 +62,7 @@ export function removeNodes(flags: Flags, texts: readonly string[], terminal: Te
 }
 
 /** Resolves to the number of moved partitions once the nodes hold no replicas. */
-async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Terminal): Promise<number> {
+export async function moveReplicas(cluster: Cluster, removal: Removal, terminal: Terminal): Promise<number> {
   const progress = new Progress("moving partitions", terminal, new SystemClock());
   try {
     let most = removal.allowsLoss ? 0 : await moveInBatches(cluster, removal, progress);
@@ -180,6 +180,10 @@ async function removeVoters(cluster: Cluster, ids: readonly number[]): Promise<v
     if (errorCode !== ErrorCode.VOTER_NOT_FOUND) refuseError(errorCode, `node ${voter.id}`, errorMessage);
     await pause(POLL_MS);
   }
+}
+
+export async function unregisterAll(cluster: Cluster, ids: readonly number[]): Promise<void> {
+  for (const id of ids) await withRetries(() => unregister(cluster, id));
 }
 
 async function unregister(cluster: Cluster, brokerId: number): Promise<void> {

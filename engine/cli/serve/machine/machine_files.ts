@@ -1,0 +1,105 @@
+import { existsSync, readdirSync, rmSync, rmdirSync } from "node:fs";
+import type { Disk } from "../../../io/disk.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
+import { furtherSlots, slotDirectory } from "../../../storage/directory/machine_directory.ts";
+import { BROKERS_DIRECTORY, LOST_AND_FOUND, parsePartitionDirectory } from "../../../storage/log/directory_names.ts";
+
+const SPREAD_FILE = "spread-pending";
+const REMOVED_FILE = /^(\d+)\.removed$/;
+
+/**
+ * MachineFiles: the directories of a machine's further brokers, and the marker files by which a supervisor resumes
+ * what a crash has interrupted.
+ *
+ *   millrace.brokers/spread-pending   the count was raised, and the new brokers may not have their replicas yet
+ *   millrace.brokers/3.removed        the cluster has removed broker 3, and its directories are being deleted
+ *
+ * Errors: DiskFault.
+ */
+export class MachineFiles {
+  readonly #disk: Disk = systemDisk({ readOnly: false });
+  /** The first has the metadata log and the markers. */
+  readonly #dirs: readonly [string, ...string[]];
+  readonly #folder: string;
+
+  constructor(dirs: readonly [string, ...string[]]) {
+    this.#dirs = dirs;
+    this.#folder = `${dirs[0]}/${BROKERS_DIRECTORY}`;
+  }
+
+  /** The further brokers that have data, in ascending order. */
+  slots(): number[] {
+    const removed = this.#removedSlots();
+    const all = new Set(this.#dirs.flatMap((dir) => furtherSlots(this.#disk, dir)));
+    return [...all].filter((slot) => !removed.includes(slot)).sort((one, other) => one - other);
+  }
+
+  get hasRemovals(): boolean {
+    return this.#removedSlots().length > 0;
+  }
+
+  get isSpreadPending(): boolean {
+    return this.#disk.exists(`${this.#folder}/${SPREAD_FILE}`);
+  }
+
+  beginSpread(): void {
+    if (!this.#disk.isDirectory(this.#folder)) this.#disk.makeDirectory(this.#folder);
+    this.#disk.syncDirectory(this.#dirs[0]);
+    this.#mark(SPREAD_FILE);
+  }
+
+  endSpread(): void {
+    this.#unmark(SPREAD_FILE);
+  }
+
+  /** The caller has seen that the cluster assigns nothing to this broker, and has unregistered it. */
+  remove(slot: number): void {
+    this.#mark(`${slot}.removed`);
+    this.tidy();
+  }
+
+  /** Finishes removals. Without further brokers, it leaves the directories as a single broker has them. */
+  tidy(): void {
+    for (const slot of this.#removedSlots()) {
+      for (const dir of this.#dirs) this.#delete(dir, slot);
+      this.#unmark(`${slot}.removed`);
+    }
+    if (this.slots().length > 0) return;
+    this.endSpread();
+    for (const dir of this.#dirs) removeIfEmpty(`${dir}/${BROKERS_DIRECTORY}`);
+  }
+
+  #delete(dir: string, slot: number): void {
+    const own = slotDirectory(dir, slot);
+    if (!existsSync(own)) return;
+    for (const name of readdirSync(own).filter((each) => each !== LOST_AND_FOUND)) {
+      // A stray partition may be the only copy of its records, and only the operator deletes those.
+      if (parsePartitionDirectory(name)?.kind === "stray") this.#disk.rename(`${own}/${name}`, `${dir}/${name}`);
+      else rmSync(`${own}/${name}`, { recursive: true });
+    }
+    this.#disk.syncDirectory(dir);
+    this.#disk.syncDirectory(own);
+    removeIfEmpty(own);
+  }
+
+  #removedSlots(): number[] {
+    if (!this.#disk.isDirectory(this.#folder)) return [];
+    return this.#disk.list(this.#folder).flatMap((name) => REMOVED_FILE.exec(name)?.slice(1).map(Number) ?? []);
+  }
+
+  #mark(name: string): void {
+    this.#disk.replaceFile(`${this.#folder}/${name}`, new Uint8Array());
+  }
+
+  #unmark(name: string): void {
+    if (this.#disk.remove(`${this.#folder}/${name}`)) this.#disk.syncDirectory(this.#folder);
+  }
+}
+
+function removeIfEmpty(dir: string): void {
+  try {
+    rmdirSync(dir);
+  } catch {
+    // Mount points and symbolic links are the operator's.
+  }
+}

@@ -1,0 +1,140 @@
+/** What /health, /livez, /readyz and /metrics say about a machine: the sum of what its brokers say. */
+import { Problems } from "../../../core/model/problem.ts";
+import type { Problem, ReportedProblem } from "../../../core/model/problem.ts";
+import { within } from "../../../io/async/wait.ts";
+import type { Clock } from "../../../io/clock.ts";
+import { releaseVersion } from "../../../io/system/version.ts";
+import { Exposition } from "../../../server/metrics/exposition.ts";
+import { PROBLEMS_TOLD_MAX } from "../../../server/net/broker_limits.ts";
+import type { Health } from "../../../server/net/health.ts";
+import type { Status } from "../serve_health.ts";
+import { mergeMetrics } from "./merge_metrics.ts";
+import type { Answers, Question } from "./messages.ts";
+import type { SupervisedBroker } from "./supervised_broker.ts";
+
+/** One broker that hangs must not hide the others from a probe or a scrape, so these are below the usual timeouts. */
+const PROBE_MS_MAX = 1_500;
+const SCRAPE_MS_MAX = 5_000;
+/** The strict check asks the controller, and allows it two seconds. */
+const STRICT_MS_MAX = 3_000;
+/** As for a single node, the prober's own timeout decides how long a loop may stall. */
+const LIVENESS_MS_MAX = 60_000;
+
+export interface Machine {
+  readonly brokers: readonly SupervisedBroker[];
+  readonly phase: "starting" | "serving" | "stopping";
+  /** Why the count has not changed yet. */
+  readonly problems: readonly Problem[];
+}
+
+interface Asked<Q extends Question> {
+  readonly broker: SupervisedBroker;
+  /** Null: it has no process. Undefined: it did not respond. */
+  readonly answer: Answers[Q] | null | undefined;
+}
+
+export class MachineStatus implements Status {
+  readonly #machine: Machine;
+  readonly #clock: Clock;
+  #scrape: Promise<readonly Uint8Array[]> | null = null;
+
+  constructor(machine: Machine, clock: Clock) {
+    this.#machine = machine;
+    this.#clock = clock;
+  }
+
+  /** The first broker's details stay at the top, where --founders and scripts for a single node look. */
+  async health(): Promise<Health> {
+    const asked = await this.#askAll("health", PROBE_MS_MAX);
+    const own = new Problems();
+    own.add(() => this.#machine.problems);
+    own.add(() =>
+      asked
+        .filter(({ answer, broker }) => answer === undefined || (broker.failure !== null && broker.state !== "stopped"))
+        .map((each): Problem => ({ kind: "broker_down", reason: absenceOf(each) })),
+    );
+    const { count, problems: ofMachine } = own.list(PROBLEMS_TOLD_MAX);
+    const detailsOf = ({ answer }: Asked<"health">): Health["details"] => answer?.details ?? {};
+    const sum = (name: string): number => asked.reduce((total, each) => total + Number(detailsOf(each)[name] ?? 0), 0);
+    const ofBrokers = asked.flatMap((each) =>
+      ((detailsOf(each)["problems"] ?? []) as ReportedProblem[]).map((one) => ({ ...one, slot: each.broker.slot })),
+    );
+    const problems = [...ofMachine, ...ofBrokers].sort((one, other) => one.level.localeCompare(other.level));
+    const details = {
+      version: releaseVersion(),
+      ...(asked[0] && detailsOf(asked[0])),
+      ...(this.#machine.phase === "starting" && { starting: true }),
+      connections: sum("connections"),
+      diskFault: asked.map((each) => detailsOf(each)["diskFault"]).find(Boolean) ?? null,
+      stopping: this.#machine.phase === "stopping",
+      problemCount: count + sum("problemCount"),
+      problems: problems.slice(0, PROBLEMS_TOLD_MAX),
+      brokers: this.#machine.brokers.map(({ pid, restarts, serving, slot, state }) => ({
+        slot,
+        nodeId: serving?.nodeId ?? null,
+        pid,
+        state,
+        restarts,
+      })),
+    };
+    return { ok: this.#machine.phase === "serving" && asked.every(({ answer }) => answer?.ok === true), details };
+  }
+
+  /** A broker that has crashed does not count, because the supervisor restarts it. */
+  async live(): Promise<string[]> {
+    return (await this.#askAll("serving", LIVENESS_MS_MAX)).filter(({ answer }) => answer === undefined).map(absenceOf);
+  }
+
+  async serving(): Promise<string[]> {
+    if (this.#machine.phase === "stopping") return ["the node is stopping"];
+    const reasons = (await this.#askAll("serving", PROBE_MS_MAX)).flatMap(
+      (each) => each.answer?.map((reason) => `${nameOf(each.broker)}: ${reason}`) ?? absenceOf(each),
+    );
+    return reasons.length === 0 && this.#machine.phase === "starting" ? ["the node is starting"] : reasons;
+  }
+
+  async strict(): Promise<string[]> {
+    const reasons = await this.serving();
+    if (reasons.length > 0) return reasons;
+    return [
+      ...new Set((await this.#askAll("strict", STRICT_MS_MAX)).flatMap((each) => each.answer ?? absenceOf(each))),
+    ];
+  }
+
+  /** Concurrent scrapes share one result. */
+  metrics(): Promise<readonly Uint8Array[]> {
+    return (this.#scrape ??= this.#collect().finally(() => (this.#scrape = null)));
+  }
+
+  async #collect(): Promise<readonly Uint8Array[]> {
+    const asked = await this.#askAll("metrics", SCRAPE_MS_MAX);
+    const page = new Exposition();
+    const up = page.gauge("millrace_machine_broker_up", "1 for each broker of this machine that serves and responds");
+    const restarts = page.counter("millrace_machine_broker_restarts_total", "Restarts of a broker by its supervisor");
+    for (const { answer, broker } of asked) {
+      const labels = { broker_id: broker.serving?.nodeId ?? "", slot: broker.slot };
+      up.add(Number(broker.state === "serving" && Boolean(answer)), labels);
+      restarts.add(broker.restarts, labels);
+    }
+    const scrapes = asked.flatMap(({ answer, broker: { serving } }) =>
+      answer && serving ? { nodeId: serving.nodeId, text: new TextDecoder().decode(answer) } : [],
+    );
+    return [...page.pieces(), Buffer.from(mergeMetrics(scrapes))];
+  }
+
+  #askAll<Q extends Question>(question: Q, waitMsMax: number): Promise<Asked<Q>[]> {
+    const members = this.#machine.brokers.filter(({ state }) => state !== "removed");
+    return Promise.all(
+      members.map(async (broker) => ({ broker, answer: await within(this.#clock, waitMsMax, broker.ask(question)) })),
+    );
+  }
+}
+
+export function nameOf({ serving, slot }: SupervisedBroker): string {
+  return serving === null ? `broker ${slot}` : `broker ${slot} (node ${serving.nodeId})`;
+}
+
+function absenceOf({ answer, broker }: Asked<Question>): string {
+  if (answer === undefined) return `${nameOf(broker)} does not respond: its process is ${broker.pid}`;
+  return broker.failure === null ? `${nameOf(broker)} is not running` : `${nameOf(broker)} is down: ${broker.failure}`;
+}

@@ -1,0 +1,71 @@
+/** What a supervisor and the process of one of its brokers tell each other. */
+import type { Listener } from "../../../core/config/listener.ts";
+import type { Problem } from "../../../core/model/problem.ts";
+import type { Properties } from "../../../node/member_state.ts";
+import type { Health } from "../../../server/net/health.ts";
+import type { FlagValues } from "../../../tools/shell/command.ts";
+import type { NodePlan } from "../serve_node.ts";
+import type { PageAddress } from "../serve_page.ts";
+
+/** Set for `serve` if it is to wait for an assignment. */
+export const SUPERVISED_VARIABLE = "MILLRACE_SUPERVISED";
+
+/** The supervisor reads the configuration once, so a broker that it restarts has the same as the others. */
+export interface Assignment extends Omit<NodePlan, "flags" | "config"> {
+  readonly version: string;
+  readonly slot: number;
+  /** How many brokers share the machine. */
+  readonly brokers: number;
+  readonly flags: FlagValues;
+  readonly properties: Properties;
+  /** These also override what the broker derives from its place in the cluster. */
+  readonly overrides: Properties;
+  /** The supervisor's warnings about the configuration, for /health and the web UI. */
+  readonly problems: readonly Problem[];
+  readonly page: PageAddress | null;
+}
+
+/** What the further brokers derive their addresses from. It is known once the first has found its place. */
+export interface FirstPlace {
+  readonly listeners: readonly Listener[];
+  readonly advertised: readonly Listener[];
+  readonly controllers: readonly Listener[];
+  readonly interBrokerListener: string;
+  /** Its controller.quorum.auto.grow.enable, as a member of a cluster. */
+  readonly isGrowing: boolean;
+}
+
+export interface ServingBroker {
+  readonly nodeId: number;
+  readonly addresses: readonly string[];
+  readonly dirs: readonly string[];
+  readonly budgetBytes: number;
+  readonly processors: number;
+  /** What the broker would print if it ran alone. */
+  readonly text: string;
+  readonly page: PageAddress | null;
+}
+
+export interface Answers {
+  readonly health: Health;
+  readonly serving: readonly string[];
+  readonly strict: readonly string[];
+  readonly metrics: Uint8Array | null;
+  /** How many partitions the metadata assigns to the broker. Null while it starts. */
+  readonly replicas: number | null;
+}
+
+export type Question = keyof Answers;
+
+export type ToBroker =
+  | { readonly kind: "start"; readonly assignment: Assignment }
+  | { readonly kind: "ask"; readonly question: Question }
+  | { readonly kind: "stop"; readonly signal: string };
+
+export type FromBroker =
+  | { readonly kind: "placed"; readonly place: FirstPlace }
+  | { readonly kind: "ready"; readonly broker: ServingBroker }
+  | { readonly kind: "answer"; readonly question: Question; readonly answer: Answers[Question] }
+  | { readonly kind: "signalled"; readonly signal: string }
+  | { readonly kind: "removed"; readonly replicas: number }
+  | { readonly kind: "failed"; readonly reason: string };

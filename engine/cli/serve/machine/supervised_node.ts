@@ -1,0 +1,133 @@
+/** The process of one broker under a supervisor. It prints no ready line and opens no health port. */
+import type { MetadataImage } from "../../../cluster/metadata/image.ts";
+import type { BrokerConfig } from "../../../core/config/broker_config.ts";
+import { UsageError } from "../../../core/model/errors.ts";
+import { ignore } from "../../../io/async/wait.ts";
+import { processorShare, shareMachine } from "../../../io/machine_share.ts";
+import { systemPlatform } from "../../../io/runtime/system_platform.ts";
+import { releaseVersion } from "../../../io/system/version.ts";
+import type { Properties } from "../../../node/member_state.ts";
+import { systemEnvironment } from "../../../tools/images/host_environment.ts";
+import { jaasFileProperties } from "../../../tools/images/jaas_file.ts";
+import { Flags } from "../../../tools/shell/command.ts";
+import type { Terminal } from "../../../tools/shell/command.ts";
+import { errorLine } from "../../../tools/shell/error_line.ts";
+import { isForPeople } from "../../../tools/shell/process.ts";
+import { parseServerProperties } from "../../../tools/shell/server_properties.ts";
+import { Signals } from "../../../tools/shell/signals.ts";
+import { openLog } from "../node_log.ts";
+import type { NodeStatus } from "../node_status.ts";
+import { addressesOf } from "../ready_lines.ts";
+import { serveNode } from "../serve_node.ts";
+import type { NodeOwner, ReadyNode } from "../serve_node.ts";
+import { keepPageAddress } from "../serve_page.ts";
+import type { Answers, Assignment, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
+import { placeOf } from "./slot_properties.ts";
+
+const ANSWERS: { readonly [Q in Question]: (status: NodeStatus) => Answers[Q] | Promise<Answers[Q]> } = {
+  health: (status) => status.health(),
+  serving: (status) => status.serving(),
+  strict: (status) => status.strict(),
+  metrics: (status) => status.metrics()?.then((pieces) => Buffer.concat(pieces)) ?? null,
+  replicas: ({ node }) => (node === null ? null : replicaCount(node.broker!.store.image, node.nodeId)),
+};
+
+/** Resolves to the exit code. */
+export async function serveSupervised(terminal: Terminal): Promise<number> {
+  const assigned = Promise.withResolvers<Assignment>();
+  const status = Promise.withResolvers<NodeStatus>();
+  const stop = Promise.withResolvers<string>();
+  let isStoppable = false;
+  const onMessage = async (message: ToBroker): Promise<void> => {
+    if (message.kind === "start") return assigned.resolve(message.assignment);
+    // A broker that is still looking for its cluster has nothing open.
+    if (message.kind === "stop") return isStoppable ? stop.resolve(message.signal) : process.exit(1);
+    const { question } = message;
+    await send({ kind: "answer", question, answer: await ANSWERS[question](await status.promise) });
+  };
+  // The operating system does this where it can. A controlled shutdown would keep the next supervisor from starting.
+  const onOrphaned = (): void => void process.kill(process.pid, "SIGKILL");
+  process.on("message", (message: ToBroker) => void onMessage(message)).on("disconnect", onOrphaned);
+  try {
+    return await serveAssignment(await assigned.promise, terminal, {
+      serveStatus(own) {
+        status.resolve(own);
+        return { stop: ignore };
+      },
+      listenForStop() {
+        isStoppable = true;
+        return stop.promise;
+      },
+    });
+  } catch (error) {
+    if (!isForPeople(error)) throw error;
+    await send({ kind: "failed", reason: errorLine(error) });
+    return 1;
+  } finally {
+    process.off("disconnect", onOrphaned);
+    await lastSent;
+    process.disconnect!();
+  }
+}
+
+function serveAssignment(
+  assignment: Assignment,
+  terminal: Terminal,
+  channel: Pick<NodeOwner, "serveStatus" | "listenForStop">,
+): Promise<number> {
+  if (assignment.version !== releaseVersion()) {
+    throw new UsageError(`release ${releaseVersion()} was installed over ${assignment.version}: restart the service`);
+  }
+  shareMachine(assignment.brokers);
+  keepPageAddress(assignment.page);
+  const [flags, platform] = [new Flags(assignment.flags), systemPlatform()];
+  const log = openLog(flags, platform.clock, terminal, { slot: assignment.slot });
+  log.settings.problems.push(...assignment.problems);
+  // systemd signals all processes of a service at once, and the supervisor decides the order in which they stop.
+  void new Signals(platform.clock).first.then((signal) => send({ kind: "signalled", signal }));
+  const configWith = (place: Properties): BrokerConfig =>
+    configOf(new Map([...assignment.properties, ...place, ...assignment.overrides]));
+  return serveNode({ ...assignment, flags, config: configWith(new Map()) }, platform, log, {
+    ...channel,
+    configWith,
+    placed: (config) => void send({ kind: "placed", place: placeOf(config, platform.hostName) }),
+    ready: (ready) => void send({ kind: "ready", broker: described(ready) }),
+    removed: ({ broker, nodeId }) =>
+      void send({ kind: "removed", replicas: replicaCount(broker!.store.image, nodeId) }),
+  });
+}
+
+/** The supervisor has logged the warnings. */
+function configOf(properties: Properties): BrokerConfig {
+  const ofJaas = jaasFileProperties(properties, systemEnvironment(), ignore);
+  const { config, problems } = parseServerProperties(new Map([...properties, ...ofJaas]));
+  if (config === null) throw new UsageError(problems.join("; "));
+  return config;
+}
+
+function described({ node: { broker, nodeId }, page, text }: ReadyNode): ServingBroker {
+  return {
+    nodeId,
+    addresses: addressesOf(broker!),
+    dirs: broker!.store.directories.map(({ dir }) => dir),
+    budgetBytes: broker!.memory.budget.totalBytes,
+    processors: processorShare(),
+    text,
+    page,
+  };
+}
+
+function replicaCount(image: MetadataImage, nodeId: number): number {
+  let count = 0;
+  for (const { partitions } of image.topics()) {
+    for (const { replicas } of partitions) if (replicas.includes(nodeId)) count++;
+  }
+  return count;
+}
+
+let lastSent: Promise<unknown> = Promise.resolve();
+
+function send(message: FromBroker): Promise<unknown> {
+  if (process.connected) lastSent = new Promise((resolve) => process.send!(message, resolve));
+  return lastSent;
+}
