@@ -37,7 +37,8 @@ export function watchLoop(life: Lifetime, clock: Clock, logger: Logger, meter = 
   let last = { atMs: clock.monotonicMs(), loopMs: meter.loopMs() };
   // The machine's idle time is read only while the loop is full, because that reads several files for each core.
   let full: { readonly atMs: number; readonly processMs: number; readonly idleMs: number } | null = null;
-  const cancel = clock.every(SAMPLE_MS, () => {
+  const sample = (): void => {
+    const cancel = life.after(SAMPLE_MS, sample);
     const [before, atMs] = [last, clock.monotonicMs()];
     last = { atMs, loopMs: meter.loopMs() };
     if (last.loopMs - before.loopMs < FULL_LOOP * (atMs - before.atMs)) return void (full = null);
@@ -51,6 +52,6 @@ export function watchLoop(life: Lifetime, clock: Clock, logger: Logger, meter = 
     cancel();
     const advice = "if the load has many partitions, run more brokers on this machine with `millrace serve --brokers`";
     logger.warn(`the event loop is full while cores are idle: ${advice}`, { idleCores });
-  });
-  life.onStop(cancel);
+  };
+  life.after(SAMPLE_MS, sample);
 }

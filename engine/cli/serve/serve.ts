@@ -168,7 +168,9 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
     prepare,
     configWith: (place) => readConfig(flags, settings, place).config,
     listenForStop: () => new Signals(platform.clock).first,
-    ready: ({ node, text }) => announce(text, `${node.broker ? "broker" : "controller"} ${node.nodeId}`, terminal, logger),
+    ready({ node, text }) {
+      announce(text, `${node.broker === null ? "controller" : "broker"} ${node.nodeId}`, terminal, logger);
+    },
   });
 }
 

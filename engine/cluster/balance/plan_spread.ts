@@ -24,8 +24,22 @@ export function planSpread(layout: Layout, kept: readonly number[], surplus: rea
     }));
   // A machine that an operator has drained gets no replicas, but its surplus brokers still have to be emptied.
   if (brokers.every(({ isCordoned }) => isCordoned)) return [];
-  const aligned = partitions.map((each) => ({ ...each, replicas: alignedReplicas(each, isOwn, kept[0]!, partners) }));
-  const own = { brokers, partitions: aligned };
+  const followed = partitions.map((each) => partnerOf(each, isOwn, kept[0]!, partners));
+  let own: Layout = {
+    brokers,
+    partitions: partitions.map((each, at) => ({ ...each, replicas: followed[at] ?? each.replicas.filter(isOwn) })),
+  };
+  // Other machines will follow these choices, so the partitions that each machine leads are spread by themselves first.
+  const groups = Map.groupBy(own.partitions, (_, at) => {
+    const leader = partitions[at]!.replicas[0]!;
+    if (followed[at] !== null) return null;
+    return isOwn(leader) ? kept[0] : (partners.positionOf(leader)?.machine[0]!.id ?? leader);
+  });
+  groups.delete(null);
+  own = afterMoves(
+    own,
+    [...groups.values()].flatMap((group) => planBalance({ brokers, partitions: group }).moves),
+  );
   return afterMoves(own, planBalance(own).moves).partitions.flatMap(({ replicas: chosen }, at) => {
     const { replicas: from, ...partition } = partitions[at]!;
     // Those that stay keep their position, unless the whole partition is here and the planner has chosen its leader.
@@ -37,21 +51,19 @@ export function planSpread(layout: Layout, kept: readonly number[], surplus: rea
   });
 }
 
-/** The partition's replicas on this machine, with a single one moved to its partner. */
-function alignedReplicas(
+/** Where the partition's only replica on this machine belongs. Null if no machine with as many brokers has another. */
+function partnerOf(
   { replicas }: SizedPartition,
   isOwn: (id: number) => boolean,
   anyKept: number,
   partners: Partners<BalanceBroker>,
-): number[] {
-  const own = replicas.filter(isOwn);
+): [number] | null {
   const machine = partners.positionOf(anyKept)?.machine;
-  if (own.length > 1 || machine === undefined) return own;
-  const ranks = replicas.flatMap((id) => {
-    const position = partners.positionOf(id);
-    return position?.machine.length === machine.length ? position.rank : [];
-  });
+  const alike = replicas.filter(
+    (id) => machine !== undefined && partners.positionOf(id)?.machine.length === machine.length,
+  );
+  if (replicas.filter(isOwn).length > 1 || alike.every(isOwn)) return null;
   // New brokers rank last, so the highest rank is that of a machine that has spread its replicas already.
-  const partner = machine[Math.max(...ranks)]?.id;
-  return partner !== undefined && isOwn(partner) ? [partner] : own;
+  const partner = machine![Math.max(...alike.map((id) => partners.positionOf(id)!.rank))]!.id;
+  return isOwn(partner) ? [partner] : null;
 }

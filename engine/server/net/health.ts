@@ -1,3 +1,4 @@
+import { andThen } from "../../io/file_steps.ts";
 import type { Listener, Net } from "../../io/net.ts";
 import { isLoopback } from "../../core/config/listener.ts";
 import { isForOwnHost, isFromBrowser, serveHttp, textResponse } from "./http.ts";
@@ -47,7 +48,7 @@ export function serveHealth(
   check: () => Health | Promise<Health>,
   pages: TextPages = {},
   names: readonly string[] = [],
-  readiness: Readiness = { serving: async () => ((await check()).ok ? [] : ["see /health"]) },
+  readiness: Readiness = { serving: () => andThen(check(), ({ ok }) => (ok ? [] : ["see /health"])) },
 ): Listener {
   const answer = (request: HttpRequest): HttpResponse | Promise<HttpResponse> => {
     const { method, path } = request;
@@ -62,12 +63,12 @@ export function serveHealth(
         ({ status: "200 OK", headers: { "Content-Type": PLAIN_TEXT }, body })) ??
         textResponse("503 Service Unavailable", "the node is starting");
     }
-    if (isRead && path === "/livez") return livenessResponse(readiness);
+    if (isRead && path === "/livez") return andThen(readiness.live?.() ?? [], livenessResponse);
     if (isRead && path === "/readyz") return readinessResponse(readiness, request.query);
     const headers = { "Content-Type": "application/json" };
     const isCheck = isRead && (path === "/health" || path === "/");
     if (!isCheck) return { status: "404 Not Found", headers, body: "" };
-    return Promise.resolve(check()).then(healthResponse);
+    return andThen(check(), healthResponse);
   };
   const limits = { connectionsMax: HEALTH_CONNECTIONS_MAX, headBytesMax: REQUEST_BYTES_MAX, bodyBytesMax: 0 };
   return serveHttp(net, { host, port, respond: answer, ...limits });
@@ -78,8 +79,7 @@ function healthResponse({ details, ok }: Health): HttpResponse {
   return { status: ok ? "200 OK" : "503 Service Unavailable", headers: { "Content-Type": "application/json" }, body };
 }
 
-async function livenessResponse(readiness: Readiness): Promise<HttpResponse> {
-  const reasons = (await readiness.live?.()) ?? [];
+function livenessResponse(reasons: readonly string[]): HttpResponse {
   return healthResponse(reasons.length === 0 ? { ok: true, details: {} } : { ok: false, details: { reasons } });
 }
 
@@ -87,7 +87,7 @@ async function livenessResponse(readiness: Readiness): Promise<HttpResponse> {
 function readinessResponse(readiness: Readiness, query: string): HttpResponse | Promise<HttpResponse> {
   const respond = (reasons: readonly string[]): HttpResponse =>
     healthResponse({ ok: reasons.length === 0, details: { reasons } });
-  if (query === "") return Promise.resolve(readiness.serving()).then(respond);
+  if (query === "") return andThen(readiness.serving(), respond);
   if (readiness.strict === undefined) return textResponse("400 Bad Request", "this server has only /readyz");
   if (/^strict(=(true|1)?)?$/.test(query)) return readiness.strict().then(respond);
   return textResponse("400 Bad Request", "use /readyz or /readyz?strict");

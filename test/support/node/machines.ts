@@ -52,15 +52,17 @@ export function freePair(): number {
 }
 
 export class Machine {
-  readonly port = freePair();
-  readonly address = `127.0.0.1:${this.port}`;
+  readonly port: number;
+  readonly address: string;
   readonly dir: string;
   /** `command` launches Millrace. `login` holds the authentication flags for client commands. */
   command: readonly string[] = [process.execPath, SERVER_ENTRY];
   login: readonly string[] = [];
   program: Program | null = null;
 
-  constructor(dir: string) {
+  constructor(dir: string, port = freePair()) {
+    this.port = port;
+    this.address = `127.0.0.1:${port}`;
     this.dir = dir;
   }
 

@@ -21,6 +21,7 @@ const ADDED = followed(MEMBERS, "gets the voters that it lacks");
 const RESCUED = repeated(DISASTERS, "one is rescued");
 const ZNODES_RESCUED = repeated(ZNODES, "one copy is rescued");
 const TAKEN_OVER = followed(TIERED, "a restored node takes over");
+const BROKER_COUNT = "system/node/machine/broker_count.test.ts";
 const AS_BEFORE = repeated(DISKS, "goes on without its damaged cluster.properties");
 
 // prettier-ignore
@@ -57,6 +58,10 @@ const REMEDIES: readonly Entry[] = [
   ["cli/serve/join_flag.ts", "see --dir; if its disk is lost", followed(DISKS, "follows the other advice")],
   ["cli/serve/join_flag.ts", "choose another node.id", repeated(DISKS, "the flags that millrace cluster prints")],
   ["cli/serve/join_flag.ts", "If that node has lost its disk", followed(DISKS, "has founded another cluster")],
+  ["cli/serve/loop_watch.ts", "run more brokers", repeated(BROKER_COUNT, "from 1 to 3 to 1")],
+  ["cli/serve/machine/machine_plan.ts", "--brokers 1", followed(BROKER_COUNT, "from 1 to 3 to 1")],
+  ["cli/serve/machine/machine_plan.ts", "--replace ID", repeated("system/node/machine/in_cluster.test.ts", "a lost disk")],
+  ["cli/serve/machine/supervisor.ts", "cluster remove", followed(BROKER_COUNT, "below a replication factor")],
   ["cli/serve/own_host.ts", "name the new one", open("needs a machine whose address changes")],
   ["cli/serve/replace_node.ts", "elect-leaders", followed(REPLICAS, "--replace waits for the election")],
   ["cli/serve/replace_node.ts", "misses it", repeated(DISKS, "the flags that its start prints")],
@@ -141,7 +146,11 @@ const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "cli/serve/replace_node.ts": ["no such node"],
   "cli/serve/secure.ts": ["is ready"],
   "cli/serve/serve.ts": ["is a folder", "using the settings"],
-  "cli/serve/serve_config.ts": ["are not read"],
+  "cli/serve/serve_config.ts": ["are not read", "machine.slot"],
+  "cli/serve/machine/machine_plan.ts": ["only a controller"],
+  "cli/serve/machine/slot_properties.ts": ["that clients use"],
+  "core/config/machine_config.ts": ["millrace serve"],
+  "node/start_node.ts": ["runs several brokers"],
   "tools/images/zoo_images.ts": ["is not read"],
   "tools/images/zoo_sources.ts": ["move it to the file"],
   "cli/serve/zookeeper.ts": ["ready on"],

@@ -1,8 +1,10 @@
 import { existsSync, readdirSync, rmSync, rmdirSync } from "node:fs";
+import { DataDirectoryError, DiskFault } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { furtherSlots, slotDirectory } from "../../../storage/directory/machine_directory.ts";
 import { BROKERS_DIRECTORY, LOST_AND_FOUND, parsePartitionDirectory } from "../../../storage/log/directory_names.ts";
+import { metaOf } from "../../../tools/shell/node_directory.ts";
 
 const SPREAD_FILE = "spread-pending";
 const REMOVED_FILE = /^(\d+)\.removed$/;
@@ -32,6 +34,16 @@ export class MachineFiles {
     const removed = this.#removedSlots();
     const all = new Set(this.#dirs.flatMap((dir) => furtherSlots(this.#disk, dir)));
     return [...all].filter((slot) => !removed.includes(slot)).sort((one, other) => one - other);
+  }
+
+  /** Null if the slot is empty, or its meta.properties is unreadable, which its broker reports. */
+  nodeIdOf(slot: number): number | null {
+    try {
+      return metaOf(slotDirectory(this.#dirs[0], slot))?.nodeId ?? null;
+    } catch (error) {
+      if (error instanceof DataDirectoryError || error instanceof DiskFault) return null;
+      throw error;
+    }
   }
 
   get hasRemovals(): boolean {

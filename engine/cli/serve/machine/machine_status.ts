@@ -69,9 +69,9 @@ export class MachineStatus implements Status {
       stopping: this.#machine.phase === "stopping",
       problemCount: count + sum("problemCount"),
       problems: problems.slice(0, PROBLEMS_TOLD_MAX),
-      brokers: this.#machine.brokers.map(({ pid, restarts, serving, slot, state }) => ({
+      brokers: this.#machine.brokers.map(({ nodeId, pid, restarts, slot, state }) => ({
         slot,
-        nodeId: serving?.nodeId ?? null,
+        nodeId,
         pid,
         state,
         restarts,
@@ -112,7 +112,7 @@ export class MachineStatus implements Status {
     const up = page.gauge("millrace_machine_broker_up", "1 for each broker of this machine that serves and responds");
     const restarts = page.counter("millrace_machine_broker_restarts_total", "Restarts of a broker by its supervisor");
     for (const { answer, broker } of asked) {
-      const labels = { broker_id: broker.serving?.nodeId ?? "", slot: broker.slot };
+      const labels = { broker_id: broker.nodeId ?? "", slot: broker.slot };
       up.add(Number(broker.state === "serving" && Boolean(answer)), labels);
       restarts.add(broker.restarts, labels);
     }
@@ -130,8 +130,8 @@ export class MachineStatus implements Status {
   }
 }
 
-export function nameOf({ serving, slot }: SupervisedBroker): string {
-  return serving === null ? `broker ${slot}` : `broker ${slot} (node ${serving.nodeId})`;
+export function nameOf({ nodeId, slot }: SupervisedBroker): string {
+  return nodeId === null ? `broker ${slot}` : `broker ${slot} (node ${nodeId})`;
 }
 
 function absenceOf({ answer, broker }: Asked<Question>): string {

@@ -21,6 +21,8 @@ export type BrokerState = "waiting" | "starting" | "serving" | "down" | "stoppin
 
 export interface SupervisedOptions {
   readonly slot: number;
+  /** From its directory. Null if it is new, or the file is damaged. */
+  readonly storedNodeId: number | null;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called for each start. */
@@ -61,6 +63,10 @@ export class SupervisedBroker {
     this.#options = options;
     this.slot = options.slot;
     this.#lifetime = new Lifetime(options.clock);
+  }
+
+  get nodeId(): number | null {
+    return this.serving?.nodeId ?? this.#options.storedNodeId;
   }
 
   get pid(): number | null {
@@ -121,7 +127,7 @@ export class SupervisedBroker {
       const wasStable = clock.monotonicMs() - this.#servingSinceMs > STABLE_MS;
       backoffMs = nextBackoffMs(wasStable ? 0 : backoffMs, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
       this.state = "down";
-      const fields = { slot: this.slot, nodeId: this.serving?.nodeId, inMs: backoffMs };
+      const fields = { slot: this.slot, nodeId: this.nodeId, inMs: backoffMs };
       if (this.failure === null) logger.info("a broker has stopped, and is restarted", fields);
       else logger.error("a broker has failed, and is restarted", { ...fields, reason: this.failure });
       await this.#lifetime.sleep(backoffMs);

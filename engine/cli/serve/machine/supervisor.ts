@@ -80,6 +80,7 @@ class Supervisor implements Machine {
     this.brokers = machine.slots.map((slot) => {
       const broker: SupervisedBroker = new SupervisedBroker({
         slot,
+        storedNodeId: machine.files.nodeIdOf(slot),
         clock: platform.clock,
         logger: log.logger,
         assignment: () =>
@@ -148,7 +149,7 @@ class Supervisor implements Machine {
       const fate = slot > machine.count ? "; it is being drained" : "";
       return `broker ${slot}: node ${nodeId} on ${addresses.join(", ")}, data in ${dirs.join(", ")}, ${share}${fate}\n`;
     });
-    const ids = this.brokers.flatMap(({ serving }) => serving?.nodeId ?? []);
+    const ids = this.brokers.flatMap(({ nodeId }) => nodeId ?? []);
     announce(this.brokers[0]!.serving!.text + lines.join(""), `brokers ${ids.join(", ")}`, terminal, log.logger);
   }
 
@@ -177,7 +178,7 @@ class Supervisor implements Machine {
   #pending(why: string): string {
     const { count } = this.#options.machine;
     const surplus = this.brokers.filter(({ slot }) => slot > count);
-    const ids = surplus.flatMap(({ serving }) => serving?.nodeId ?? []).join(" ");
+    const ids = surplus.flatMap(({ nodeId }) => nodeId ?? []).join(" ");
     const reason =
       surplus.length === 0
         ? `this machine's ${count} brokers do not share the load yet: ${why}`
@@ -193,7 +194,7 @@ class Supervisor implements Machine {
     const absent = members.find(({ state }) => state !== "serving");
     if (absent !== undefined) throw new UsageError(`${nameOf(absent)} is not in service`);
     const surplus = members.filter(({ slot }) => slot > machine.count);
-    const idsOf = (some: readonly SupervisedBroker[]): number[] => some.map(({ serving }) => serving!.nodeId);
+    const idsOf = (some: readonly SupervisedBroker[]): number[] => some.map(({ nodeId }) => nodeId!);
     const { host, port } = this.#assignments.firstAddress(this.#place!);
     const { changeCount } = require("./count_change.ts") as typeof CountChanges;
     await changeCount({
@@ -232,7 +233,7 @@ class Supervisor implements Machine {
       }
       machine.files.remove(broker.slot);
       this.brokers = this.brokers.filter((each) => each !== broker);
-      const fields = { slot: broker.slot, nodeId: broker.serving?.nodeId };
+      const fields = { slot: broker.slot, nodeId: broker.nodeId };
       log.logger.info("a surplus broker is removed, and its directory deleted", fields);
     }
   }

@@ -1,0 +1,107 @@
+/** The number of brokers on a single machine changes, and no data is lost or left unserved. */
+import { expect, test } from "bun:test";
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
+import { eventually } from "../../../support/node/nodes.ts";
+import { Writers, services } from "../../../support/node/services.ts";
+import { run } from "../../../support/programs/process.ts";
+import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
+import { commandIn, flagsIn, succeeds } from "../../../support/remedies/advice.ts";
+
+const service = services();
+const RELEASE = "95c8e38c";
+
+test.skipIf(!hasRelease(RELEASE))(
+  "from 1 to 3 to 1 under load; an older release refuses the directory only in between",
+  async () => {
+    const node = service();
+    const [current, older] = [node.command, [process.execPath, await unpackRelease(RELEASE, `${node.dir}-older`)]];
+    node.command = older;
+    await node.start("--create-topics", "events:6:1");
+    const writers = new Writers([node], "events", 6);
+    await writers.goOn();
+    await node.says("consume --topic events --group g --from-beginning --max-messages 5");
+    const committed = async () =>
+      (await node.until("groups --describe --group g", /events/)).match(/events +\d+ +\d+/g)!.sort();
+    const offsets = await committed();
+    await node.program!.stop();
+
+    node.command = current;
+    await node.serve(3);
+    await node.untilSettled(3);
+    expect((await node.placement("events")).flat().sort()).toEqual([1, 1, 2, 2, 3, 3]);
+    await writers.goOn();
+    await node.program!.stop();
+    const refused = await run([...older, "serve", "--dir", node.dir, "--port", String(node.port)]);
+    expect(refused).toMatchObject({ code: 1, stdout: "", stderr: expect.stringContaining("millrace.brokers") });
+    const refusal = await node.refusal();
+    expect(refusal).toContain("has the data of 3 brokers: add --brokers 3");
+
+    const stray = `old-0.${"a".repeat(32)}-stray`;
+    mkdirSync(`${node.dir}/millrace.brokers/3/${stray}`);
+    await node.serve(3, ...flagsIn(refusal, /or (--brokers 1)/));
+    await node.untilSettled(1);
+    expect([stray, "millrace.brokers"].map((name) => existsSync(`${node.dir}/${name}`))).toEqual([true, false]);
+    await writers.goOn();
+    expect(await node.program!.stop()).toBe(0);
+
+    node.command = older;
+    await node.start();
+    await writers.goOn();
+    expect(await writers.lost()).toEqual([]);
+    expect(await committed()).toEqual(offsets);
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a count below a replication factor is refused, and the brokers serve until the operator decides",
+  async () => {
+    const node = service();
+    await node.serve(3, "--create-topics", "copied:1:3,single:3:1");
+    await node.says("produce --topic copied", "one\n");
+    await node.program!.stop();
+    await node.serve(2);
+    const { problems, status } = await eventually(
+      () => node.health(),
+      (health) => health.problems.some(({ reason }) => reason.includes("copied-0 has 3 replicas")),
+    );
+    expect(status).toBe("ok");
+    expect((await node.placement("single")).flat().sort()).toEqual([1, 2, 3]);
+    const command = commandIn(problems[0]!.reason, "cluster remove");
+    await succeeds(`${command} ${flagsIn(problems[0]!.reason, /add (--fewer-replicas)/)[0]} -b ${node.address}`);
+    await node.untilSettled(2);
+    expect(existsSync(`${node.dir}/millrace.brokers/3`)).toBe(false);
+    expect(await node.says("consume --topic copied --from-beginning --max-messages 1")).toBe("one\n");
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a directory that is missing is refused, and one that was half deleted is finished",
+  async () => {
+    const node = service();
+    const folder = `${node.dir}/millrace.brokers`;
+    await node.serve(2, "--create-topics", "copied:2:2");
+    await node.says("produce --topic copied", "one\n");
+    await node.program!.stop();
+
+    renameSync(`${node.dir}/meta.properties`, `${node.dir}-meta`);
+    expect(await node.refusal(...node.flags(2))).toContain("the first broker's data is gone");
+    renameSync(`${node.dir}-meta`, `${node.dir}/meta.properties`);
+    expect(await node.refusal(...node.flags(2), "--replace", "9")).toContain("no broker in");
+
+    rmSync(`${folder}/2`, { recursive: true });
+    mkdirSync(`${folder}/3/copied-0`, { recursive: true });
+    writeFileSync(`${folder}/3.removed`, "");
+    const refusal = await node.refusal(...node.flags(2));
+    await node.serve(2, ...flagsIn(refusal, /if its disk is lost, add (--replace 2)/));
+    await node.until("topics --describe --topic copied", /(Isr: \d,\d[^]*){2}/);
+    expect([`${folder}/3`, `${folder}/3.removed`].filter(existsSync)).toEqual([]);
+    expect(await node.says("consume --topic copied --from-beginning --max-messages 1")).toBe("one\n");
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);

@@ -1,0 +1,60 @@
+import { describe, expect, test } from "bun:test";
+import { watchLoop } from "../../../engine/cli/serve/loop_watch.ts";
+import { brokerCount } from "../../../engine/cli/serve/machine/machine_plan.ts";
+import { mergeMetrics } from "../../../engine/cli/serve/machine/merge_metrics.ts";
+import { Lifetime } from "../../../engine/io/async/lifetime.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { Exposition } from "../../../engine/server/metrics/exposition.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
+
+test("auto is one broker for every four CPUs, and never fewer than the directory has", () => {
+  expect([1, 7, 8, 18, 1_024].map((cpus) => brokerCount("auto", cpus, 1))).toEqual([1, 1, 2, 4, 64]);
+  expect([brokerCount("auto", 2, 3), brokerCount("2", 64, 3)]).toEqual([3, 2]);
+});
+
+test("merged scrapes have each metric once, and leave label values alone", () => {
+  const scrape = (nodeId: number, ...names: string[]) => {
+    const page = new Exposition();
+    for (const name of names) page.gauge(name, "Help").add(nodeId, name === "b" ? { group: "x y{\n# HELP z" } : {});
+    return { nodeId, text: Buffer.concat(page.pieces()).toString() };
+  };
+  expect(mergeMetrics([scrape(1, "a"), scrape(2, "b", "a"), scrape(3)]).split("\n")).toEqual([
+    "# HELP a Help",
+    "# TYPE a gauge",
+    'a{broker_id="1"} 1',
+    'a{broker_id="2"} 2',
+    "# HELP b Help",
+    "# TYPE b gauge",
+    'b{broker_id="2",group="x y{\\n# HELP z"} 2',
+    "",
+  ]);
+});
+
+describe("the hint about a full event loop", () => {
+  /** Each phase is some seconds with the cores that the loop and the process use, and those that are idle. */
+  function warningsOf(cores: number, ...phases: [seconds: number, loop: number, process: number, idle: number][]) {
+    const [clock, warnings, used] = [new ManualClock(), [] as unknown[], { loop: 0, process: 0, idle: 0 }];
+    const logger = { ...SILENT_LOGGER, warn: (...line: unknown[]) => void warnings.push(line) };
+    const meter = { cores, loopMs: () => used.loop, processMs: () => used.process, idleMs: () => used.idle };
+    watchLoop(new Lifetime(clock), clock, logger, meter);
+    for (const [seconds, loop, process, idle] of phases) {
+      for (let second = 0; second < seconds; second++) {
+        used.loop += 1_000 * loop;
+        used.process += 1_000 * process;
+        used.idle += 1_000 * idle;
+        clock.advance(1_000);
+      }
+    }
+    return warnings;
+  }
+
+  test("comes once, and names the flag", () => {
+    expect(warningsOf(8, [600, 0.95, 3, 5])).toEqual([[expect.stringContaining("--brokers"), { idleCores: 5 }]]);
+  });
+
+  test("needs a minute of load, and cores that neither a quota nor other processes take", () => {
+    expect(warningsOf(8, [50, 0.95, 3, 5], [10, 0.5, 1, 7], [50, 0.95, 3, 5])).toEqual([]);
+    expect(warningsOf(4, [600, 0.95, 3, 60])).toEqual([]);
+    expect(warningsOf(8, [600, 0.95, 3, 1])).toEqual([]);
+  });
+});
