@@ -1,5 +1,5 @@
 import { assert } from "../../core/base/assert.ts";
-import { loadsOf } from "./layout.ts";
+import { loadsOf, movesTo } from "./layout.ts";
 import type { BalanceBroker, BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
 import { failureDomainsOf } from "../metadata/plans/failure_domains.ts";
 import { Partners } from "../metadata/plans/partners.ts";
@@ -84,15 +84,7 @@ export class Draft {
   }
 
   moves(): Move[] {
-    return this.partitions
-      .filter(({ before, replicas }) => replicas.some((id, at) => id !== before.replicas[at]))
-      .map(({ before: { bytes, partition, replicas: from, topic }, replicas: to }) => ({
-        topic,
-        partition,
-        from,
-        to,
-        bytes,
-      }));
+    return movesTo(this.partitions);
   }
 
   #count(partition: DraftPartition, id: number, sign: 1 | -1): void {

@@ -51,6 +51,13 @@ export function copiedBytes(moves: readonly Move[]): number {
   return moves.reduce((sum, move) => sum + move.bytes * addedBy(move).length, 0);
 }
 
+/** The moves of the partitions whose replica list differs from their target. */
+export function movesTo(targets: readonly { before: SizedPartition; replicas: readonly number[] }[]): Move[] {
+  return targets.flatMap(({ before: { bytes, partition, replicas: from, topic }, replicas: to }) =>
+    to.every((id, at) => id === from[at]) ? [] : { topic, partition, from, to, bytes },
+  );
+}
+
 export function afterMoves(layout: Layout, moves: readonly Move[]): Layout {
   const targets = new Map(moves.map((move) => [keyOf(move), move.to]));
   const partitions = layout.partitions.map((each) => ({

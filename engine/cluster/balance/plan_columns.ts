@@ -2,8 +2,8 @@
  * The plan for machines with equally many brokers. The nth brokers of all machines form a column, in which all are
  * partners (partners.ts). Each partition goes to one column, which is then balanced like a cluster of its own.
  */
-import { failureDomainsOf, machineOf, sharedMachinesOf } from "../metadata/plans/failure_domains.ts";
-import { afterMoves, keyOf } from "./layout.ts";
+import { failureDomainsOf, sharedMachinesOf } from "../metadata/plans/failure_domains.ts";
+import { afterMoves, keyOf, movesTo } from "./layout.ts";
 import type { BalanceBroker, Layout, Move, SizedPartition } from "./layout.ts";
 
 type Machine = readonly BalanceBroker[];
@@ -23,8 +23,8 @@ export function planColumns(layout: Layout, plan: Planner): Move[] | null {
   if (machines.length === 0 || machines.flat().length < usable.length || !machines.every(isRegular)) return null;
   if (layout.partitions.some(({ replicas }) => replicas.length > machines.length)) return null;
 
-  const indexes = new Map(machines.map(([first], index) => [machineOf(first!), index]));
-  const machineIndexes = new Map(layout.brokers.map((broker) => [broker.id, indexes.get(machineOf(broker))]));
+  const indexes = new Map(machines.map(([first], index) => [first!.machine, index]));
+  const machineIndexes = new Map(layout.brokers.map((broker) => [broker.id, indexes.get(broker.machine)]));
   const columns = columnsOf(layout.partitions, machines, plan);
   const targets = new Map<string, readonly number[]>();
   for (const [column, partitions] of Map.groupBy(layout.partitions, (_, at) => columns[at]!)) {
@@ -37,10 +37,7 @@ export function planColumns(layout: Layout, plan: Planner): Move[] | null {
     const ofColumn = { brokers: [...brokers, ...nowhere], partitions: projected };
     for (const each of afterMoves(ofColumn, plan(ofColumn)).partitions) targets.set(keyOf(each), each.replicas);
   }
-  return layout.partitions.flatMap(({ bytes, partition, replicas: from, topic }) => {
-    const to = targets.get(keyOf({ topic, partition }))!;
-    return to.every((id, at) => id === from[at]) ? [] : { topic, partition, from, to, bytes };
-  });
+  return movesTo(layout.partitions.map((before) => ({ before, replicas: targets.get(keyOf(before))! })));
 }
 
 /** Each partition starts in the column that has most of its replicas, and the columns are levelled from there. */

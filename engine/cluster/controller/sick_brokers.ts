@@ -45,7 +45,8 @@ export interface Review {
  * own delay counts as one too, but only against a broker that its peers have already found sick: heavy writes alone
  * can make one broker's fsyncs slow.
  *
- * Invariant: the sick brokers are a minority of the registered ones. A machine with several brokers counts once.
+ * Invariant: the sick brokers are on a minority of the machines, or are a minority of the brokers and only a part of
+ * one machine.
  *
  * Owner: one Controller. Concurrency: none; callers pass the time. Errors: none.
  */
@@ -137,7 +138,12 @@ export class SickBrokers {
   }
 
   #isMinority(ids: Iterable<number>): boolean {
-    return new Set(Array.from(ids, (id) => this.#units.get(id))).size <= this.#sickUnitsMax;
+    const units = Array.from(ids, (id) => this.#units.get(id));
+    const unitCount = new Set(units).size;
+    if (unitCount <= this.#sickUnitsMax) return true;
+    // Of two machines neither can be blamed, but a broker can if its neighbours are well.
+    const neighbours = [...this.#units.values()].filter((unit) => unit === units[0]);
+    return unitCount === 1 && 2 * units.length < this.#units.size && units.length < neighbours.length;
   }
 
   #followRegistrations(brokers: ReadonlyMap<number, BrokerImage>): void {

@@ -14,7 +14,8 @@ import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
-import { hostOf } from "../metadata/plans/failure_domains.ts";
+import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
+import { serviceCount } from "../metadata/plans/machines.ts";
 
 export interface InternalCopiesOptions {
   readonly clock: Clock;
@@ -28,8 +29,8 @@ const REPLICAS = 3;
 const IN_SYNC_MIN = 2;
 
 /**
- * InternalCopies: replicates a former single node's internal topics as brokers join, up to three replicas. Once all
- * three are in sync it raises min.insync.replicas to two. It leaves user topics alone.
+ * InternalCopies: replicates a former single node's internal topics as services join, up to three replicas. Once
+ * all three are in sync it raises min.insync.replicas to two. It leaves user topics alone.
  *
  * Owner: the ControllerNode of an auto-growing cluster, from `start` to `stop`. Errors: none; failures are retried.
  */
@@ -61,7 +62,7 @@ export class InternalCopies {
     if (image === this.#seen) return;
     const [brokers, topics] = [[...image.brokers.values()].filter(isActive), internalTopics(image)];
     const state = [...brokers.map(({ epoch }) => epoch), ...topics.map(({ name }) => name)].join();
-    const factor = Math.min(REPLICAS, brokers.length);
+    const factor = factorOf(image);
     const records = inSyncRecords(image);
     if (records.length === 0 && topics.every((topic) => isInSync(topic, factor))) this.#settled = state;
     if (state === this.#settled) this.#seen = image;
@@ -80,6 +81,11 @@ export class InternalCopies {
       if (!(error instanceof KafkaError)) throw error; // the next check retries
     }
   }
+}
+
+/** A copy on a further broker of the same service would fail together with the first. */
+function factorOf({ brokers }: MetadataImage): number {
+  return Math.min(REPLICAS, serviceCount(brokers, isActive));
 }
 
 function internalTopics(image: MetadataImage): TopicImage[] {
@@ -104,12 +110,13 @@ function inSyncRecords(image: MetadataImage): MetadataRecord[] {
 /** Returns the target replicas for internal partitions that could have more. */
 export function missingCopies(image: MetadataImage): ReturnType<typeof planFactor> {
   const brokers = [...image.brokers.values()].filter(isActive);
-  const factor = Math.min(REPLICAS, brokers.length);
+  const factor = factorOf(image);
   const partitions = [...image.topics()].flatMap(({ name: topic, partitions: all }) =>
     all.map((each, partition) => ({ ...each, topic, partition })),
   );
   const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
     isOfCluster(image, topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
-  const located = brokers.map((broker) => ({ id: broker.id, rack: broker.rack, host: hostOf(broker) }));
+  const units = failureUnitsOf(image.brokers);
+  const located = brokers.map(({ id, rack }) => ({ id, rack, machine: `unit ${units.get(id)}` }));
   return planFactor(partitions, lacksCopies, located, factor);
 }

@@ -9,8 +9,7 @@ import type { DiskLookup } from "../../io/disk.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
-import { KNOWN_FEATURES } from "../metadata/known_features.ts";
-import { machineFeatures } from "../metadata/plans/failure_domains.ts";
+import { registeredFeatures } from "../metadata/plans/machines.ts";
 import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -160,7 +159,7 @@ class ClusterConnection {
       nodeId: config.nodeId,
       clusterId: this.#clusterId,
       endpoints,
-      features: [...KNOWN_FEATURES, ...machineFeatures(config.text("machine.name"))],
+      features: registeredFeatures(config),
       rack: config.text("broker.rack"),
       clock,
       random,

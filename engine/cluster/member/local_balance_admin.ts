@@ -13,7 +13,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { isActive, isCordoned, isReassigning } from "../metadata/plans/placement.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
-import { hostOf } from "../metadata/plans/failure_domains.ts";
+import { machineOf } from "../metadata/plans/machines.ts";
 
 const { BROKER, TOPIC } = ConfigResourceType;
 
@@ -33,7 +33,7 @@ export function localBalanceAdmin(
         Array.from(image().brokers.values(), (broker) => ({
           id: broker.id,
           rack: broker.rack,
-          host: hostOf(broker),
+          machine: machineOf(broker),
           isCordoned: isCordoned(image(), broker),
           isFenced: !isActive(broker),
         })),

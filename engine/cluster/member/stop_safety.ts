@@ -1,24 +1,27 @@
-/** Decides whether any one node of a cluster can be stopped now, as the next step of a rolling restart. */
-import { symptomText } from "../../core/model/sickness.ts";
+/** Decides whether any one machine of a cluster can be stopped now, as the next step of a rolling restart. */
+import { majorityOf, symptomText } from "../../core/model/sickness.ts";
 import { isCaughtUp } from "../client/described_quorum.ts";
 import type { DescribedVoters } from "../client/described_quorum.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
 import { minIsrOf } from "./self_fencing.ts";
 
 const PARTITIONS_NAMED_MAX = 5;
 
 /**
- * Names the partitions that have no in-sync replica to spare. One whose replication factor leaves none even at its
+ * Names the partitions that cannot spare the in-sync replicas of a machine. One that cannot even at its
  * best only has to be at its best, because waiting longer would not help it.
  */
 export function partitionRisks(image: MetadataImage): string[] {
   const risks: string[] = [];
+  const units = failureUnitsOf(image.brokers);
   let count = 0;
   for (const topic of image.topics()) {
     const minIsr = minIsrOf(image, topic);
     for (const [index, { addingReplicas, isr, replicas }] of topic.partitions.entries()) {
-      const needed = Math.min(minIsr + 1, replicas.length - addingReplicas.length);
-      const inSync = isr.filter((id) => !isOutOfService(image, id)).length;
+      const serving = isr.filter((id) => !isOutOfService(image, id));
+      const needed = Math.min(minIsr + mostOnOneMachine(units, serving), replicas.length - addingReplicas.length);
+      const inSync = serving.length;
       if (inSync >= needed || ++count > PARTITIONS_NAMED_MAX) continue;
       risks.push(`${topic.name}-${index} has ${inSync} of the ${needed} in-sync replicas that it needs`);
     }
@@ -29,11 +32,18 @@ export function partitionRisks(image: MetadataImage): string[] {
 /** The same for the controller quorum and its majority. */
 export function quorumRisks(image: MetadataImage, quorum: DescribedVoters): string[] {
   const { voters } = quorum;
-  const needed = Math.min(Math.floor(voters.length / 2) + 2, voters.length);
   // The metadata shows a combined node's shutdown at once, and the leader needs seconds to miss its fetches.
   const missing = voters.filter((voter) => !isCaughtUp(quorum, voter) || isOutOfService(image, voter.id));
-  if (voters.length - missing.length >= needed) return [];
+  const serving = voters.filter((voter) => !missing.includes(voter)).map(({ id }) => id);
+  const needed = majorityOf(voters.length) + mostOnOneMachine(failureUnitsOf(image.brokers), serving);
+  if (serving.length >= needed) return [];
   return missing.map(({ id }) => `controller ${id} is down or catching up`);
+}
+
+/** At least 1. A controller without a broker counts as a machine of its own. */
+function mostOnOneMachine(units: ReadonlyMap<number, number>, ids: readonly number[]): number {
+  const ofIds = ids.map((id) => units.get(id) ?? id);
+  return Math.max(1, ...ofIds.map((unit) => ofIds.filter((other) => other === unit).length));
 }
 
 function isOutOfService(image: MetadataImage, id: number): boolean {

@@ -2,6 +2,8 @@ import { assert } from "../../core/base/assert.ts";
 import { METADATA_TOPIC_NAME } from "../../core/model/topic_name.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
+import type { BrokerImage } from "../metadata/image.ts";
+import { machineNameOf } from "../metadata/plans/machines.ts";
 import { isActive } from "../metadata/plans/placement.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -21,6 +23,8 @@ export interface VotingRules {
   /** A voter that has left the cluster loses its vote. */
   hasLeft(id: number): boolean;
   endpointsOf(id: number): readonly VoterListener[];
+  /** The node's registration as a broker, if it has one. */
+  brokerOf?(id: number): BrokerImage | undefined;
 }
 
 export interface VoteGiverOptions {
@@ -60,7 +64,13 @@ export function metadataVoting(quorum: MetadataQuorum, role: ControllerRole): Vo
     },
     hasLeft: () => false, // `cluster remove` removes the voter first
     endpointsOf: (id) => quorum.image.controllers.get(id)?.endpoints ?? [],
+    brokerOf: (id) => quorum.image.brokers.get(id),
   };
+}
+
+export function voterMachine(rules: Pick<VotingRules, "brokerOf" | "endpointsOf">, id: number): string {
+  const broker = rules.brokerOf?.(id);
+  return canonicalHost((broker && machineNameOf(broker)) ?? rules.endpointsOf(id)[0]?.host ?? `${id}`);
 }
 
 /**
@@ -122,7 +132,7 @@ export class VoteGiver {
       .filter(({ lastFetchTimestamp, replicaId }) => (lastFetchTimestamp ?? -1) >= fetchedMs(replicaId))
       .map(({ replicaDirectoryId, replicaId }) => ({ id: replicaId, directoryId: replicaDirectoryId! }))
       .filter((key) => rules.mayVote(key));
-    const changes = planVotes(quorum.voters, ready, (id) => canonicalHost(rules.endpointsOf(id)[0]?.host ?? `${id}`));
+    const changes = planVotes(quorum.voters, ready, (id) => voterMachine(rules, id));
     if (changes.length > 0) await quorum.makeVotersChangeable();
     for (const change of changes) await this.#apply(change);
   }

@@ -12,12 +12,12 @@ export interface VoteChange {
 /**
  * Plans automatic voter changes, in order. `ready` lists caught-up observers; one with a voter's id has replaced that
  * voter's disk. Others are added only if that makes three voters: with two, either failure would stop the cluster.
- * Observers on hosts without a voter come first.
+ * Observers on machines without a voter come first.
  */
 export function planVotes(
   voters: readonly ReplicaKey[],
   ready: readonly ReplicaKey[],
-  hostOf: (id: number) => string,
+  machineOf: (id: number) => string,
 ): VoteChange[] {
   for (const key of ready) {
     const lost = voters.find((voter) => voter.id === key.id && !isSameReplica(voter, key));
@@ -30,11 +30,11 @@ export function planVotes(
   const others = ready.filter(({ id }) => voters.every((voter) => voter.id !== id));
   const missing = Math.max(0, VOTERS - voters.length);
   if (others.length < missing) return [];
-  const hosts = new Set(voters.map(({ id }) => hostOf(id)));
+  const machines = new Set(voters.map(({ id }) => machineOf(id)));
   return Array.from({ length: missing }, () => {
-    const elsewhere = others.findIndex(({ id }) => !hosts.has(hostOf(id)));
+    const elsewhere = others.findIndex(({ id }) => !machines.has(machineOf(id)));
     const key = others.splice(Math.max(0, elsewhere), 1)[0]!;
-    hosts.add(hostOf(key.id));
+    machines.add(machineOf(key.id));
     return { kind: "add", key };
   });
 }

@@ -17,6 +17,10 @@ export interface ClusterState {
 
 export interface BrokerState extends HostedBroker {
   readonly isInService: boolean;
+  /** The advertised host of a broker in service. */
+  readonly host?: string;
+  /** For a further broker of a service: the first one. */
+  readonly firstId?: number | undefined;
   /** The broker's port responds, whether or not it is in service. Defaults to false. */
   readonly isRunning?: boolean;
   /** The broker's advertised address, if it is unreachable. */
@@ -64,7 +68,7 @@ const WITHOUT_CONTROLLER = "metadata cannot change, and there is no failover";
 
 /** Lists a cluster's problems with advice for each, outages first. */
 export function risksOf(state: ClusterState): Risk[] {
-  return [quorumRisks, addressRisks, sicknessRisks, partitionRisks, replicaRisks, hostRisks]
+  return [quorumRisks, addressRisks, sicknessRisks, partitionRisks, replicaRisks, hostRisks, nameRisks]
     .flatMap((check) => [...check(state)])
     .sort((one, other) => Number(one.kind !== "down") - Number(other.kind !== "down"));
 }
@@ -86,7 +90,7 @@ function* quorumRisks(state: ClusterState): Generator<Risk> {
     const which = `${silent.length === 1 ? "controller" : "controllers"} ${silent.join(", ")}`;
     const what = `${which} ${silent.length === 1 ? "is" : "are"} not there${after}`;
     yield { kind: "at risk", what, advice: bringBack(silent, state) };
-  } else if (sparesLeft === 0 && brokers.length > 1) {
+  } else if (sparesLeft === 0 && serviceCountOf(brokers) > 1) {
     const ids = voters.map(({ id }) => id);
     const what =
       voters.length === 1
@@ -126,7 +130,6 @@ function* sicknessRisks({ quorum }: ClusterState): Generator<Risk> {
 
 function* partitionRisks(state: ClusterState): Generator<Risk> {
   const { brokers, partitions } = state;
-  const inService = new Set(brokers.filter(({ isInService }) => isInService).map(({ id }) => id));
   const leaderless = partitions.filter(({ leader }) => leader < 0);
   if (leaderless.length > 0) {
     const what = `${counted(leaderless)} no leader: reads and writes fail`;
@@ -144,11 +147,12 @@ function* partitionRisks(state: ClusterState): Generator<Risk> {
     const what = `${counted(lagging)} replicas that are not in sync`;
     yield { kind: "at risk", what, advice: replicaAdvice(lagging, state) };
   }
-  if (inService.size < 2) return;
+  const services = serviceCountOf(brokers.filter(({ isInService }) => isInService));
+  if (services < 2) return;
   const single = led.filter(({ replicas }) => replicas.length === 1);
   if (single.length > 0) {
     const what = `${counted(single)} one replica: when its broker stops, reads and writes fail`;
-    const topic = `--topic ${single[0]!.topic} --replication-factor ${Math.min(inService.size, 3)}`;
+    const topic = `--topic ${single[0]!.topic} --replication-factor ${Math.min(services, 3)}`;
     yield { kind: "at risk", what, advice: `for each topic \`millrace topics --alter ${topic}\`` };
   }
   const tight = led.filter(
@@ -191,6 +195,21 @@ function* hostRisks({ brokers, partitions, quorum }: ClusterState): Generator<Ri
   if (!sharing.isFragile(voters, majorityOf(voters.length))) return;
   const what = `controllers ${distinct(sharing.largestGroup(voters)).join(", ")} share a host that the quorum needs`;
   yield { kind: "at risk", what, advice: 'move one: see "Several brokers on a machine" in docs/operate/sizing.md' };
+}
+
+/** Brokers with different names may well share a load balancer's host, but one without a name is an oversight. */
+function* nameRisks({ brokers }: ClusterState): Generator<Risk> {
+  for (const [host, neighbours] of Map.groupBy(brokers, (broker) => broker.host)) {
+    const unnamed = neighbours.filter(({ machine }) => machine === host).map(({ id }) => id);
+    if (host === undefined || unnamed.length === 0 || unnamed.length === neighbours.length) continue;
+    const what = `only some brokers of ${host} have a machine.name, so they count as separate machines`;
+    yield { kind: "at risk", what, advice: `set machine.name on ${nodesText(unnamed)} too` };
+  }
+}
+
+/** The brokers of one service stop together, so they are warned like a single node. */
+function serviceCountOf(brokers: readonly BrokerState[]): number {
+  return new Set(brokers.map(({ firstId, id }) => firstId ?? id)).size;
 }
 
 /** Gives advice for the first detectable cause of leaderless or under-replicated partitions. */

@@ -56,12 +56,15 @@ async function lacksAutoGrow(cluster: Cluster, brokerId: number): Promise<boolea
 export function summaryOf({ brokers, clusterId, partitions, quorum }: State) {
   const voters = quorum?.voters ?? [];
   const ids = [...new Set([...brokers, ...voters].map(({ id }) => id))].sort((one, other) => one - other);
+  // Otherwise the addresses tell the machines.
+  const showsMachines = brokers.some(({ firstId, host, machine }) => firstId !== undefined || machine !== host);
   const nodes = ids.map((id) => {
     const broker = brokers.find((each) => each.id === id);
     const replicas = partitions.filter((partition) => partition.replicas.includes(id));
     return {
       id,
       address: broker?.address ?? null,
+      ...(showsMachines && broker?.machine !== undefined && { machine: broker.machine }),
       isInService: broker?.isInService ?? null,
       ...(broker?.isDrained === true && { isDrained: true }),
       controller: roleOf(id, quorum),

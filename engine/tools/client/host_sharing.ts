@@ -1,7 +1,7 @@
 export interface HostedBroker {
   readonly id: number;
-  /** The advertised host of a broker in service. */
-  readonly host?: string;
+  /** Of a broker in service: its machine.name, or else its advertised host. */
+  readonly machine?: string | undefined;
   readonly rack?: string | null;
   readonly isDrained?: boolean;
 }
@@ -16,14 +16,16 @@ export class HostSharing {
   readonly #openHosts: readonly string[];
 
   constructor(brokers: readonly HostedBroker[]) {
-    const located = brokers.filter(({ host }) => host !== undefined);
+    const located = brokers.filter(({ machine }) => machine !== undefined);
     const racked = located.filter(({ rack }) => typeof rack === "string");
     const countOf = (key: (broker: HostedBroker) => unknown): number => new Set(racked.map(key)).size;
-    const pairCount = countOf(({ host, rack }) => `${host} ${rack}`);
-    this.areRacksHosts = pairCount === countOf(({ host }) => host) && pairCount === countOf(({ rack }) => rack);
-    this.#hosts = new Map(located.map(({ host, id }) => [id, host!]));
+    const pairCount = countOf(({ machine, rack }) => `${machine} ${rack}`);
+    this.areRacksHosts = pairCount === countOf(({ machine }) => machine) && pairCount === countOf(({ rack }) => rack);
+    this.#hosts = new Map(located.map(({ id, machine }) => [id, machine!]));
     this.hostCount = new Set(this.#hosts.values()).size;
-    this.#openHosts = [...new Set(located.filter(({ isDrained }) => isDrained !== true).map(({ host }) => host!))];
+    this.#openHosts = [
+      ...new Set(located.filter(({ isDrained }) => isDrained !== true).map(({ machine }) => machine!)),
+    ];
   }
 
   /** The most of these nodes that share a host. */

@@ -10,7 +10,7 @@ import type { ApiRequest, ClusterView, Overview } from "./browser/api.ts";
 import { partitionCountOf, stateOf, visibleTopics } from "./topics.ts";
 import { requirePermission, may } from "./request_context.ts";
 import type { RequestContext } from "./request_context.ts";
-import { hostOf } from "../../cluster/metadata/plans/failure_domains.ts";
+import { firstBrokersOf, hostsOf, machineOf } from "../../cluster/metadata/plans/machines.ts";
 import { isActive, isCordoned } from "../../cluster/metadata/plans/placement.ts";
 
 const ROWS_MAX = 8;
@@ -95,11 +95,13 @@ export async function describeCluster(context: RequestContext): Promise<ClusterV
       partitions.push({ topic: topic.name, partition, leader, replicas, isr, minInSync }),
     );
   }
+  const firsts = firstBrokersOf(store.image.brokers);
   const brokers = brokersOf(store).map((broker) => {
     const address = link.addressOf(broker.id);
     return {
       ...broker,
       ...locationOf(store.image, broker.id),
+      firstId: firsts.get(broker.id),
       address: address === undefined ? null : formatHostAndPort(address.host, address.port),
     };
   });
@@ -107,7 +109,8 @@ export async function describeCluster(context: RequestContext): Promise<ClusterV
   return { ...summaryOf(state), risks: risksOf(state), problems: ownProblems(context) };
 }
 
-function locationOf(image: MetadataImage, id: number): Pick<BrokerState, "host" | "rack" | "isDrained"> {
+function locationOf(image: MetadataImage, id: number): Pick<BrokerState, "host" | "machine" | "rack" | "isDrained"> {
   const broker = image.brokers.get(id);
-  return isActive(broker) ? { host: hostOf(broker), rack: broker.rack, isDrained: isCordoned(image, broker) } : {};
+  if (!isActive(broker)) return {};
+  return { host: hostsOf(broker), machine: machineOf(broker), rack: broker.rack, isDrained: isCordoned(image, broker) };
 }

@@ -8,7 +8,7 @@ import { ConfigResourceType } from "../image.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
 import { ReplicaPlacer } from "./replica_placer.ts";
-import { hostOf } from "./failure_domains.ts";
+import { machineOf } from "./machines.ts";
 
 /** The log directory of a replica whose broker has several and has not chosen yet (KIP-858). */
 const UNASSIGNED_DIRECTORY = "AAAAAAAAAAAAAAAAAAAAAQ" as Uuid;
@@ -21,7 +21,7 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
 /** Where replicas of new partitions go when the request leaves that to us. */
 export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
   const brokers = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
-  const usable = brokers.map((each) => ({ id: each.id, rack: each.rack, host: hostOf(each), isFenced: each.fenced }));
+  const usable = brokers.map((each) => ({ id: each.id, rack: each.rack, machine: machineOf(each), isFenced: each.fenced }));
   return new ReplicaPlacer(usable, below);
 }
 

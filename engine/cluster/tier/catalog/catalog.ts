@@ -1,3 +1,4 @@
+import { serviceCount } from "../../metadata/plans/machines.ts";
 import { batchesIn, recordsOfBatch } from "../../../core/model/batch_run.ts";
 import { CompressionError } from "../../../core/model/compression.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
@@ -172,7 +173,7 @@ export class Catalog {
 
   async #create(): Promise<void> {
     const { host, settings } = this.#context;
-    const replicationFactor = settings.metadataReplicas ?? Math.min(REPLICAS, host.image.brokers.size);
+    const replicationFactor = settings.metadataReplicas ?? Math.min(REPLICAS, serviceCount(host.image.brokers));
     const configs = Object.entries({
       "cleanup.policy": "delete",
       "retention.ms": "-1",

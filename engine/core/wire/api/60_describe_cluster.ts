@@ -46,5 +46,7 @@ export const describeClusterResponse = message({
     storeId: uuid({ tag: OWN_TAGS_FROM }),
     /** Millrace's own: the brokers that have a machine.name. */
     machines: array({ brokerId: int32(), name: string() }, { tag: OWN_TAGS_FROM + 1 }),
+    /** Millrace's own: the brokers that `serve --brokers` has added to a first one. */
+    furtherBrokers: array({ brokerId: int32(), firstId: int32() }, { tag: OWN_TAGS_FROM + 2 }),
   }),
 });

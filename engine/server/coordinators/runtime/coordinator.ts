@@ -1,3 +1,4 @@
+import { serviceCount } from "../../../cluster/metadata/plans/machines.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
 import { within } from "../../../io/async/wait.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
@@ -148,13 +149,14 @@ export class Coordinator<S extends StateMachine> {
   async #createTopic(): Promise<void> {
     const { logger, store, topic } = this.#options;
     const wanted = topic.replicationFactor(store.config);
-    // A cluster that grows by itself adds the missing replicas when it has the brokers for them.
+    // A cluster that grows by itself adds the missing replicas when it has the services for them.
+    const services = serviceCount(store.image.brokers);
     const isSmall = store.peers === null ||
-      store.config.flag("controller.quorum.auto.grow.enable") && store.image.brokers.size < wanted;
+      store.config.flag("controller.quorum.auto.grow.enable") && services < wanted;
     const [created] = await store.createTopics([{
       name: topic.name,
       numPartitions: topic.partitionCount(store.config),
-      replicationFactor: isSmall ? store.image.brokers.size : wanted,
+      replicationFactor: isSmall ? services : wanted,
       assignments: [],
       configs: topic.configs(store.config, isSmall),
     }], { validateOnly: false });

@@ -5,7 +5,7 @@
  * From version 1 the client says whether it asks for brokers (1) or controllers (2): on a broker's
  * listener the latter is MISMATCHED_ENDPOINT_TYPE, anything else UNSUPPORTED_ENDPOINT_TYPE.
  */
-import { machineNameIn } from "../../../cluster/metadata/plans/failure_domains.ts";
+import { firstBrokersOf, machineNameOf } from "../../../cluster/metadata/plans/machines.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import {
@@ -52,10 +52,11 @@ function handle(
     clusterId: store.clusterId,
     controllerId: store.nodeId,
     storeId: store.tier?.storeId ?? ZERO_UUID,
-    machines: [...store.image.brokers.values()].flatMap(({ features, id: brokerId }) => {
-      const name = machineNameIn(features);
-      return name === undefined ? [] : { brokerId, name };
+    machines: [...store.image.brokers.values()].flatMap((broker) => {
+      const name = machineNameOf(broker);
+      return name === undefined ? [] : { brokerId: broker.id, name };
     }),
+    furtherBrokers: Array.from(firstBrokersOf(store.image.brokers), ([brokerId, firstId]) => ({ brokerId, firstId })),
     brokers: nodesInService(call, request.includeFencedBrokers)
       .map(({ nodeId: brokerId, host, port, rack }) =>
         ({ brokerId, host, port, rack, isFenced: isFenced(call, brokerId) })),

@@ -1,5 +1,6 @@
 import type { Cluster } from "../../../cluster/client/cluster.ts";
 import { refuseError } from "../../../cluster/client/coordinators.ts";
+import { canonicalHost } from "../../../core/config/listener.ts";
 import { describeClusterRequest, describeClusterResponse } from "../../../core/wire/api/60_describe_cluster.ts";
 
 export interface ListedBroker {
@@ -7,8 +8,10 @@ export interface ListedBroker {
   readonly host: string;
   readonly port: number;
   readonly rack: string | null;
-  /** Its machine.name, if it has one. */
+  /** Its machine.name, or else its host. Absent: unknown. */
   readonly machine?: string | undefined;
+  /** For a further broker of a service: the first one. */
+  readonly firstId?: number | undefined;
   readonly isFenced: boolean;
 }
 
@@ -20,10 +23,12 @@ export async function allBrokers(cluster: Cluster, includeFencedBrokers = false)
   );
   refuseError(answer.errorCode, "the cluster", answer.errorMessage);
   const machines = new Map(answer.machines.map(({ brokerId, name }) => [brokerId, name]));
+  const firsts = new Map(answer.furtherBrokers.map(({ brokerId, firstId }) => [brokerId, firstId]));
   return answer.brokers
     .map(({ brokerId, host, port, rack, isFenced }) => {
       cluster.learn(brokerId, host, port);
-      return { id: brokerId, host, port, rack, machine: machines.get(brokerId), isFenced };
+      const machine = canonicalHost(machines.get(brokerId) ?? host);
+      return { id: brokerId, host, port, rack, machine, firstId: firsts.get(brokerId), isFenced };
     })
     .sort((one, other) => one.id - other.id);
 }

@@ -105,19 +105,21 @@ async function stateOf(cluster: Cluster): Promise<State> {
     clusterId: metadata.clusterId,
     brokers: [
       ...(await Promise.all(
-        inService.map(async ({ host, id, machine = host, port, rack }) => {
+        inService.map(async ({ firstId, host, id, machine, port, rack }) => {
           const address = formatHostAndPort(host, port);
           cluster.learn(id, host, port);
           const isReached = await isReachable(cluster, id);
           const reach = isReached ? { isRunning: true } : { unreachableAt: address };
           const isDrained = isReached && (await storedOrNothing(cluster, id, [])).isCordoned;
-          return { id, isInService: true, address, isDrained, host: canonicalHost(machine), rack, ...reach };
+          const location = { host: canonicalHost(host), machine, rack, firstId };
+          return { id, isInService: true, address, isDrained, ...location, ...reach };
         }),
       )),
       ...(await Promise.all(
         Array.from(missing, async (id) => {
-          const isRunning = found.some((broker) => broker.id === id) && (await isReachable(cluster, id));
-          return { id, isInService: false, isRunning, address: null };
+          const listed = found.find((broker) => broker.id === id);
+          const isRunning = listed !== undefined && (await isReachable(cluster, id));
+          return { id, isInService: false, isRunning, address: null, firstId: listed?.firstId };
         }),
       )),
     ].sort((one, other) => one.id - other.id),
@@ -142,9 +144,11 @@ function isReachable(cluster: Cluster, brokerId: number): Promise<boolean> {
 
 function stateText(state: State): string {
   const { clusterId, nodes } = summaryOf(state);
-  const rows = nodes.map(({ address, controller, id, inSync, isDrained, isInService, leads, replicas }) => [
+  const hasMachines = nodes.some(({ machine }) => machine !== undefined);
+  const rows = nodes.map(({ address, controller, id, inSync, isDrained, isInService, leads, machine, replicas }) => [
     String(id),
     address ?? "-",
+    ...(hasMachines ? [machine ?? "-"] : []),
     isInService === null
       ? "-"
       : isDrained === true
@@ -160,7 +164,10 @@ function stateText(state: State): string {
   ]);
   return (
     `cluster ${clusterId ?? "-"}\n\n` +
-    tableText(["node", "address", "broker", "controller", "leads", "replicas in sync"], rows)
+    tableText(
+      ["node", "address", ...(hasMachines ? ["machine"] : []), "broker", "controller", "leads", "replicas in sync"],
+      rows,
+    )
   );
 }
 

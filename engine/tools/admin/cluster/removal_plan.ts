@@ -66,10 +66,9 @@ export function planRemoval(
   if (staying.length === 0) throw new UsageError("no broker would be left in service");
   // To the planner, a drained broker that stays is like a fenced one: it keeps what it has, and gets nothing.
   const brokers = [
-    ...staying.map(({ host, id, isCordoned = false, machine, rack }) => ({
+    ...staying.map(({ id, isCordoned = false, machine, rack }) => ({
       id,
       rack,
-      host,
       machine,
       isFenced: isCordoned,
       isCordoned: false,

@@ -41,7 +41,12 @@ export async function generateReassignment(cluster: Cluster, flags: Flags, termi
   return 0;
 }
 
-function usableBrokers(brokers: readonly ListedBroker[], wanted: readonly number[], byRack: boolean): ListedBroker[] {
+/** Machines count as racks, so they are ignored together with those. */
+export function usableBrokers(
+  brokers: readonly ListedBroker[],
+  wanted: readonly number[],
+  byRack: boolean,
+): ListedBroker[] {
   const usable = findBrokers(brokers, wanted);
   const withRack = usable.filter(({ rack }) => rack !== null).length;
   if (byRack && withRack > 0 && withRack < usable.length) {
@@ -52,7 +57,7 @@ function usableBrokers(brokers: readonly ListedBroker[], wanted: readonly number
     const advice = "give it one, or --disable-rack-aware";
     throw new UsageError(`broker ${without} has no rack, others have one: ${advice}`);
   }
-  return byRack ? usable : usable.map((broker) => ({ ...broker, rack: null, host: "" }));
+  return byRack ? usable : usable.map((broker) => ({ ...broker, rack: null, machine: undefined }));
 }
 
 /** Throws UsageError for ids that no broker in service has. */

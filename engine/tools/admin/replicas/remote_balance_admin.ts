@@ -30,14 +30,7 @@ export function remoteBalanceAdmin(cluster: Cluster): BalanceAdmin {
   return {
     async brokers() {
       const brokers = await allBrokers(cluster, cluster.versionOf(describeClusterRequest) >= FENCED_SINCE);
-      return brokers.map(({ host, id, isFenced, machine, rack }) => ({
-        id,
-        rack,
-        host,
-        machine,
-        isFenced,
-        isCordoned: false,
-      }));
+      return brokers.map(({ id, isFenced, machine, rack }) => ({ id, rack, machine, isFenced, isCordoned: false }));
     },
     partitions: (topics) => allPartitions(cluster, topics),
     reassignments: () => currentReassignments(cluster),

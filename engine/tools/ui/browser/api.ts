@@ -110,6 +110,8 @@ export interface ClusterView {
   readonly nodes: readonly {
     readonly id: number;
     readonly address: string | null;
+    /** Absent if the addresses tell the machines. */
+    readonly machine?: string;
     readonly isInService: boolean | null;
     readonly controller: string | null;
     readonly leads: number;

@@ -44,6 +44,7 @@ export function clusterView(view: View): Child {
   const top = live(view, async () => {
     const { clusterId, nodes, problems, risks } = await call("cluster", {}, view.signal);
     const most = Math.max(...nodes.map(({ leads }) => leads));
+    const machineColumn = { title: "Machine", cell: ({ machine }: ClusterView["nodes"][number]) => machine ?? UNKNOWN };
     return [
       risks.length + problems.length === 0 && notice("good", "Nothing is at risk."),
       risks.map(riskNotice),
@@ -52,6 +53,7 @@ export function clusterView(view: View): Child {
         [
           { title: "Node", cell: ({ id }) => nodeChip(id) },
           { title: "Address", look: "wide", cell: ({ address }) => h("code", {}, address ?? UNKNOWN) },
+          ...(nodes.some(({ machine }) => machine !== undefined) ? [machineColumn] : []),
           { title: "Broker", cell: ({ isInService }) => service(isInService) },
           { title: "Controller", cell: ({ controller }) => controller ?? UNKNOWN },
           { title: "In sync", look: "number wide", cell: (one) => `${count(one.inSync)} of ${count(one.replicas)}` },

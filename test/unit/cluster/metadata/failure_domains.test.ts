@@ -1,7 +1,8 @@
 /** Brokers that share a machine fail together, so the planners and the cluster report keep them apart. */
 import { expect, test } from "bun:test";
 import { planVotes } from "../../../../engine/cluster/member/vote_plan.ts";
-import { failureDomainsOf, hostOf } from "../../../../engine/cluster/metadata/plans/failure_domains.ts";
+import { failureDomainsOf } from "../../../../engine/cluster/metadata/plans/failure_domains.ts";
+import { machineOf } from "../../../../engine/cluster/metadata/plans/machines.ts";
 import { ReplicaPlacer } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";
 import { planFactor } from "../../../../engine/cluster/metadata/plans/replication_factor.ts";
 import { ZERO_UUID } from "../../../../engine/core/base/uuid.ts";
@@ -10,11 +11,10 @@ import { Chance } from "../../../support/chance.ts";
 
 /** IDs count from 1. */
 const brokersOn = (hosts: string, rack: string | null = null) =>
-  hosts.split(" ").map((host, index) => ({ id: index + 1, host, rack, isFenced: false, isInService: true }));
+  hosts.split(" ").map((machine, index) => ({ id: index + 1, machine, rack, isFenced: false, isInService: true }));
 
 test.each([
   ["a a b", null, ["a", "a", "b"]],
-  ["A a localhost 127.0.0.1", null, ["a", "a", "127.0.0.1", "127.0.0.1"]],
   ["a b c", null, [null, null, null]],
   ["a a a", null, [null, null, null]],
   ["a a b", "east", ["east", "east", "east"]],
@@ -36,18 +36,23 @@ test("a host whose only broker is drained has no room, and the report says what 
   ]);
 });
 
+test("the spellings of a host are one machine", () => {
+  const on = (host: string) => machineOf({ endpoints: [{ name: "A", host, port: 9092, securityProtocol: 0 }] });
+  expect(["A", "a", "localhost", "127.0.0.1"].map(on)).toEqual(["a", "a", "127.0.0.1", "127.0.0.1"]);
+});
+
 test("brokers that share only a load balancer are on different machines", () => {
   const behind = (own: string) => ({
     endpoints: ["balancer", own].map((host) => ({ name: host, host, port: 9092, securityProtocol: 0 })),
   });
-  expect(hostOf(behind("a"))).not.toBe(hostOf(behind("b")));
+  expect(machineOf(behind("a"))).not.toBe(machineOf(behind("b")));
 });
 
 test("new partitions get one replica on each machine, and every broker leads as many", () => {
   const brokers = brokersOn("a a b b c c");
   const placer = new ReplicaPlacer(brokers, new Chance(1).below);
   const placed = Array.from({ length: 60 }, () => placer.place(3));
-  for (const replicas of placed) expect(replicas.map((id) => brokers[id - 1]!.host).sort()).toEqual(["a", "b", "c"]);
+  for (const replicas of placed) expect(replicas.map((id) => brokers[id - 1]!.machine).sort()).toEqual(["a", "b", "c"]);
   for (const { id } of brokers) expect(placed.filter(([leader]) => leader === id).length).toBe(10);
 });
 
@@ -63,7 +68,7 @@ test.each([
 ])("with nodes on %s, the first voter adds %p", (hosts, added) => {
   const brokers = brokersOn(hosts);
   const [first, ...ready] = brokers.map(({ id }) => ({ id, directoryId: ZERO_UUID }));
-  expect(planVotes([first!], ready, (id) => brokers[id - 1]!.host).map(({ key }) => key.id)).toEqual(added);
+  expect(planVotes([first!], ready, (id) => brokers[id - 1]!.machine).map(({ key }) => key.id)).toEqual(added);
 });
 
 test.each<[string, number[], number[], string | null, string[]]>([

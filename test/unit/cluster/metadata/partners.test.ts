@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { afterMoves, copiedBytes, loadsOf } from "../../../../engine/cluster/balance/layout.ts";
 import { planBalance, planEvacuation } from "../../../../engine/cluster/balance/plan_balance.ts";
 import { SickBrokers } from "../../../../engine/cluster/controller/sick_brokers.ts";
-import { hostOf, machineFeatures } from "../../../../engine/cluster/metadata/plans/failure_domains.ts";
+import { machineFeatures, machineOf } from "../../../../engine/cluster/metadata/plans/machines.ts";
 import { ReplicaPlacer } from "../../../../engine/cluster/metadata/plans/replica_placer.ts";
 import { planFactor } from "../../../../engine/cluster/metadata/plans/replication_factor.ts";
 import { Symptom } from "../../../../engine/core/model/sickness.ts";
@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 
 /** One letter for each broker's machine. IDs count from 0. */
 const brokersOn = (hosts: string) =>
-  hosts.split("").map((host, id) => ({ id, host, rack: null, isFenced: false, isCordoned: false }));
+  hosts.split("").map((machine, id) => ({ id, machine, rack: null, isFenced: false, isCordoned: false }));
 
 function placed(hosts: string, count: number, seed = 1) {
   const placer = new ReplicaPlacer(brokersOn(hosts), new Chance(seed).below);
@@ -67,7 +67,7 @@ test("a fenced partner gives way to another broker of its machine", () => {
   const brokers = brokersOn("abcabc").map((each) => ({ ...each, isFenced: each.id === 3 }));
   const placer = new ReplicaPlacer(brokers, new Chance(1).below);
   for (let count = 0; count < 30; count++) {
-    expect(placer.place(3).filter((id) => brokers[id]!.host === "a")).toEqual([0]);
+    expect(placer.place(3).filter((id) => brokers[id]!.machine === "a")).toEqual([0]);
   }
 });
 
@@ -100,11 +100,20 @@ test("a rebalance gathers scattered replicas, and separates those on one machine
 
 test.each([planBalance, planEvacuation])("%p gives the replicas of a drained machine to partners", (plan) => {
   const hosts = "abcdabcd";
-  const brokers = brokersOn(hosts).map((each) => ({ ...each, isCordoned: each.host === "d" }));
+  const brokers = brokersOn(hosts).map((each) => ({ ...each, isCordoned: each.machine === "d" }));
   const before = { brokers, partitions: placed(hosts, 80) };
   const { partitions } = afterMoves(before, plan(before).moves);
   expect(mostPartners(hosts, partitions)).toBe(1);
   expect(partitions.flatMap(({ replicas }) => replicas).filter((id) => hosts[id] === "d")).toEqual([]);
+});
+
+test("a rebalance of 20,000 partitions onto six machines of eight brokers forms partners", () => {
+  const hosts = "abcdef".repeat(8);
+  const before = { brokers: brokersOn(hosts), partitions: placed("abcdef", 20_000) };
+  const after = afterMoves(before, planBalance(before).moves);
+  expect(mostPartners(hosts, after.partitions)).toBe(1);
+  expect(spread(after, "replicas")).toBeLessThanOrEqual((0.1 * 60_000) / hosts.length);
+  expect(planBalance(after).moves).toEqual([]);
 });
 
 test("a higher replication factor adds partners", () => {
@@ -114,15 +123,19 @@ test("a higher replication factor adds partners", () => {
 
 test("machine.name takes the place of the advertised host", () => {
   const named = (id: number, name: string) => broker(id, { features: machineFeatures(name) });
-  expect([named(1, "one"), named(2, "two"), broker(3)].map(hostOf)).toEqual(["one", "two", "127.0.0.1"]);
+  expect([named(1, "one"), named(2, "two"), broker(3)].map(machineOf)).toEqual(["one", "two", "127.0.0.1"]);
 });
 
 test.each([
   ["all brokers of a large machine may be sick", "aaaabc", [0, 1, 2, 3], [0, 1, 2, 3]],
   ["brokers on two of three machines may not", "aabbcc", [0, 2], []],
+  ["with two machines, one of four brokers may", "aabb", [0], [0]],
+  ["one of two machines may not", "aabb", [0, 1], []],
+  ["nor may it if it is the smaller one", "aaab", [3], []],
+  ["brokers on both of two machines may not", "aaabbb", [0, 3], []],
 ])("%s", (_, hosts, slow, sick) => {
   const brokers = new Map(
-    brokersOn(hosts).map(({ host, id }) => [id, broker(id, { features: machineFeatures(host) })]),
+    brokersOn(hosts).map(({ id, machine }) => [id, broker(id, { features: machineFeatures(machine) })]),
   );
   const verdicts = new SickBrokers();
   for (const id of slow) verdicts.report(brokers.get(id)!, [{ brokerId: id, symptom: Symptom.SLOW_DISK }]);
