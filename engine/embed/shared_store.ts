@@ -5,6 +5,7 @@ import { openAlone } from "../cluster/store/store_opening.ts";
 import type { StoreOptions } from "../cluster/store/store_parts.ts";
 import { SILENT_LOGGER } from "../io/logger.ts";
 import { systemDisk } from "../io/system/disk_system.ts";
+import { refuseMachine } from "../storage/directory/machine_directory.ts";
 import { RemovalWatch } from "./removal_watch.ts";
 import { warnProgram } from "./warnings.ts";
 
@@ -16,6 +17,7 @@ export async function openSharedStore(options: Omit<StoreOptions, "disk">): Prom
   const disk = systemDisk({ readOnly: false, isEmbedded: true });
   makeDirectories(disk, options.dir);
   const dir = disk.realPath(options.dir);
+  refuseMachine(disk, dir);
   const { store } = await STORES.share(dir, {
     async open() {
       const opened = await openAlone({ ...options, disk, dir });

@@ -1,5 +1,5 @@
 import { LiveNode } from "../../tools/backup/live_node.ts";
-import { bytesOf, chunksOf } from "../../tools/backup/manifest.ts";
+import { brokersOf, bytesOf, chunksOf, partitionLogsOf } from "../../tools/backup/manifest.ts";
 import type { Manifest } from "../../tools/backup/manifest.ts";
 import { isoTime } from "../../tools/backup/restore_plan.ts";
 import { takeBackup } from "../../tools/backup/take_backup.ts";
@@ -7,7 +7,7 @@ import { damagedChunks } from "../../tools/backup/verify.ts";
 import { bytesText, counted } from "../../tools/shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { UsageError } from "../../core/model/errors.ts";
-import { nodeDirectories, withBackups } from "./backup_tools.ts";
+import { brokerLines, nodeDirectories, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES_FLAG } from "../data/data_directories.ts";
 import { warningLine } from "../../tools/shell/error_line.ts";
@@ -32,7 +32,7 @@ export const backupCommand: Command = {
   },
   notes: `
 TARGET is a local directory, or s3://BUCKET/PREFIX with the usual AWS_* variables, for all backups of one
-node. Each run copies only data added since the last.
+node. Each run copies only data added since the last. It covers all brokers of \`serve --brokers\`.
 
   millrace backup data /mnt/backups --keep 14
   millrace backup --verify /mnt/backups
@@ -63,6 +63,7 @@ async function backUp(flags: Flags, positionals: readonly string[], terminal: Te
   const gone = made.removed.length === 0 ? "" : `; removed backup ${made.removed.join(", ")}`;
   const line = `backup ${made.backup} of ${made.time}: ${counted(made.partitions, "partition")}, ${sizes}`;
   terminal.out(`${flags.switch("json") ? JSON.stringify(made) : line + gone}\n`);
+  if (!flags.switch("json")) terminal.out(brokerLines(made.brokers));
   if (made.lacks !== undefined) terminal.error(warningLine(lacksText(made.lacks, flags.has("keep"))));
   return 0;
 }
@@ -97,10 +98,14 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
   if (flags.switch("json")) {
     for (const row of rows) terminal.out(`${JSON.stringify(row)}\n`);
   } else {
-    const cells = rows.map(({ backup, bytes, partitions, state, time }) =>
-      [backup, time, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText),
+    const hasMachines = rows.some(({ brokers }) => brokers !== undefined);
+    const cells = rows.map(({ backup, brokers, bytes, partitions, state, time }) => {
+      const count = hasMachines ? [time === undefined ? null : (brokers?.length ?? 1)] : [];
+      return [backup, time, ...count, partitions, bytes === undefined ? null : bytesText(bytes), state].map(cellText);
+    });
+    terminal.out(
+      tableText(["backup", "time", ...(hasMachines ? ["brokers"] : []), "partitions", "size", "state"], cells),
     );
-    terminal.out(tableText(["backup", "time", "partitions", "size", "state"], cells));
     for (const problem of problems) terminal.out(`error: ${problem}\n`);
     for (const warning of rows.flatMap((row) => row.warnings ?? [])) terminal.out(`warning: ${warning}\n`);
     const isDamaged = rows.some(({ state }) => state === "damaged");
@@ -110,7 +115,14 @@ async function show(flags: Flags, positionals: readonly string[], terminal: Term
 }
 
 function summaryOf(manifest: Manifest) {
-  const { clusterId, logs, nodeId, timeMs } = manifest;
+  const { clusterId, machine, nodeId, timeMs } = manifest;
   const bytes = bytesOf(chunksOf(manifest));
-  return { time: isoTime(timeMs), clusterId, nodeId, partitions: logs.length, bytes };
+  const brokers = brokersOf(manifest).map((broker) => ({
+    slot: broker.slot,
+    nodeId: broker.nodeId,
+    directories: broker.directories.map(({ path }) => path),
+    partitions: broker.logs.length,
+  }));
+  const partitions = partitionLogsOf(manifest).length;
+  return { time: isoTime(timeMs), clusterId, nodeId, partitions, bytes, ...(machine && { brokers }) };
 }

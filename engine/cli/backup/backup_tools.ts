@@ -13,6 +13,7 @@ import { scans } from "../../io/scans.ts";
 import type { Flags, Terminal } from "../../tools/shell/command.ts";
 import { namedDirectories } from "../data/data_directories.ts";
 import { Progress } from "../../tools/shell/progress.ts";
+import { counted } from "../../tools/shell/units.ts";
 import { checkLocalPath } from "../../tools/shell/local_path.ts";
 import { defaultBucket, parseS3Url } from "../../core/config/remote_settings.ts";
 import { openObjects, storeSetup } from "../../io/objects/open_objects.ts";
@@ -93,4 +94,21 @@ export function requireWritable(path: string): void {
   if (!existsSync(path)) return requireWritable(dirname(path));
   if (disk.isDirectory(path) && disk.isWritable(path)) return;
   throw new UsageError(`${path} is not a directory that this user can write to: name another place`);
+}
+
+export interface BrokerSummary {
+  readonly slot: number;
+  readonly nodeId: number;
+  readonly directories: readonly string[];
+  readonly partitions: number;
+}
+
+/** One line for each broker of a machine. */
+export function brokerLines(brokers: readonly BrokerSummary[] = []): string {
+  return brokers
+    .map(
+      ({ directories, nodeId, partitions }) =>
+        `  node ${nodeId}: ${counted(partitions, "replica")} in ${directories.join(", ")}\n`,
+    )
+    .join("");
 }

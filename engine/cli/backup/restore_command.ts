@@ -1,3 +1,6 @@
+import { planBrokers } from "../../tools/backup/machine_restore.ts";
+import type { PlannedBroker } from "../../tools/backup/machine_restore.ts";
+import type { BrokerSummary } from "./backup_tools.ts";
 import { endOfLog, nameOf } from "../../tools/backup/manifest.ts";
 import { hasTieredTopics, requirePlaces, restore, rewindsRegistry } from "../../tools/backup/restore.ts";
 import { isoTime, planRestore } from "../../tools/backup/restore_plan.ts";
@@ -6,7 +9,7 @@ import { counted } from "../../tools/shell/units.ts";
 import { systemDisk } from "../../io/system/disk_system.ts";
 import { DataDirectoryError, UsageError } from "../../core/model/errors.ts";
 import { isInternalTopic } from "../../core/model/topic_name.ts";
-import { nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
+import { brokerLines, nodeDirectories, requireWritable, withBackups } from "./backup_tools.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
 import { DIRECTORIES_FLAG, namedDirectories } from "../data/data_directories.ts";
 import { warningLine } from "../../tools/shell/error_line.ts";
@@ -28,7 +31,7 @@ export const restoreCommand: Command = {
       value: "TOPIC:PARTITION:OFFSET",
       help: "omit this offset and all later ones; repeatable",
     },
-    standalone: { kind: "switch", help: "restore a cluster node as a standalone node" },
+    standalone: { kind: "switch", help: "restore a cluster node, or a machine's brokers, as one standalone node" },
     "dry-run": { kind: "switch", help: "only show where each partition would end" },
     force: { kind: "switch", help: "continue even if the backups lack data for that point" },
     json: { kind: "switch", help: "print the result as JSON" },
@@ -61,7 +64,9 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const tiered = hasTieredTopics(plan) && { hasTieredTopics: true };
     const registry = rewindsRegistry(plan) && { rewindsRegistry: true };
     const lacking = plan.manifest.lacks && { lacks: plan.manifest.lacks };
-    return { restored, directories: dirs, ...summaryOf(plan), ...znodes, ...tiered, ...registry, ...lacking };
+    const brokers = planBrokers(plan, places).map(brokerSummary);
+    const notes = { ...znodes, ...tiered, ...registry, ...lacking, ...(brokers.length > 1 && { brokers }) };
+    return { restored, directories: dirs, ...summaryOf(plan), ...notes };
   }).catch(withAdvice);
   const { backup, losses, partitions, restored, time } = outcome;
   if (flags.switch("json")) {
@@ -79,6 +84,10 @@ async function run(flags: Flags, positionals: readonly string[], terminal: Termi
     const znodes = outcome.hasZnodes === true ? " and the znodes" : "";
     const what = `${counted(partitions.length, "partition")}${znodes} as of ${time} from backup ${backup}`;
     terminal.out(`${restored ? "restored" : "would restore"} ${what} to ${dirs.join(", ")}\n`);
+    terminal.out(brokerLines(outcome.brokers));
+    if (restored && outcome.brokers !== undefined) {
+      terminal.out(`Start the machine with --brokers ${outcome.brokers.at(-1)!.slot}.\n`);
+    }
     if (outcome.lacks !== undefined) {
       const earlier = `backup ${outcome.lacks.join(", ")}`;
       terminal.out(`warning: the node of this backup lacked data of ${earlier}. To restore that, use --backup.\n`);
@@ -118,6 +127,10 @@ function pointOf(flags: Flags, terminal: Terminal): RestorePoint {
   );
   const backup = flags.number("backup", 1) ?? null;
   return { backup, timeMs, offsets, isStandalone: flags.switch("standalone") };
+}
+
+function brokerSummary({ places, plan: { logs, manifest }, slot }: PlannedBroker): BrokerSummary {
+  return { slot, nodeId: manifest.nodeId, directories: places.map(({ dir }) => dir), partitions: logs.length };
 }
 
 function summaryOf({ id, logs, losses, timeMs }: RestorePlan) {

@@ -10,26 +10,32 @@ import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_st
 import { removedPartitions } from "../../tools/salvage/removed_partitions.ts";
 import { imageIn, isOnlyCopy } from "../../tools/salvage/stored_image.ts";
 
+type AcceptsLoss = (name: PartitionName) => boolean;
+
 /**
  * A salvaged replica that is elected gives up records that its peers may have, and a salvaged tiered log hides records
- * that the object store has. So those have to be named. Throws UsageError.
+ * that the object store has. So those have to be named. Returns the rule for each broker. Throws UsageError.
  */
-export function lossAcceptedBy(flags: Flags, disk: Disk, dirs: readonly string[]): (name: PartitionName) => boolean {
+export function lossAcceptedBy(flags: Flags, disk: Disk, brokers: readonly (readonly string[])[]): AcceptsLoss[] {
   const named = flags.list("partition");
   if (!flags.switch("accept-loss")) {
     if (named.length > 0) throw new UsageError("--partition needs --accept-loss");
-    return () => false;
+    return brokers.map(() => () => false);
   }
-  if (new Set(dirs.map((dir) => ownerOf(disk, dir))).size > 1) {
+  if (brokers.some((dirs) => new Set(dirs.map((dir) => ownerOf(disk, dir))).size > 1)) {
     throw new UsageError("these data directories belong to different nodes: run --accept-loss for one node at a time");
   }
   for (const name of named) {
     const parsed = parsePartitionDirectory(name);
     const isOfTopic = parsed?.kind === "live" && parsed.topic !== METADATA_TOPIC_NAME;
-    if (isOfTopic && !name.includes("/") && isOrWasIn(disk, dirs, name)) continue;
+    if (isOfTopic && !name.includes("/") && brokers.some((dirs) => isOrWasIn(disk, dirs, name))) continue;
     throw new UsageError(`--partition ${name}: no such partition is here. Name its directory, such as orders-0`);
   }
-  if (named.length > 0) return ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
+  const isNamed: AcceptsLoss = ({ partition, topic }) => named.includes(partitionDirectoryName(topic, partition));
+  return brokers.map((dirs) => (named.length > 0 ? isNamed : onlyCopiesIn(disk, dirs)));
+}
+
+function onlyCopiesIn(disk: Disk, dirs: readonly string[]): AcceptsLoss {
   const image = imageIn(disk, dirs);
   if (image === null) {
     const advice = "name all data directories of the node, pass --config, or name the partition with --partition";

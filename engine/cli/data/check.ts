@@ -8,8 +8,9 @@ import type { Problem } from "../../tools/inspect/check_report.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { directoryProblems, findMetadataDir } from "../../tools/salvage/directory_problems.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
-import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
+import { DIRECTORIES, DIRECTORIES_FLAG, brokerDirectories, namedDirectories } from "./data_directories.ts";
 import { Progress } from "../../tools/shell/progress.ts";
+import { missingBrokerProblems } from "../../tools/salvage/missing_brokers.ts";
 import { removalProblems } from "../../tools/salvage/removed_partitions.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */
@@ -25,7 +26,7 @@ export const checkCommand: Command = {
   notes: `
 Read-only, and takes no lock: a directory in use is read up to the last complete batch.
 Exits with code 1 if it finds errors. Warnings are harmless: they concern files that the next start
-removes or rebuilds.`,
+removes or rebuilds. A machine's directory covers all its brokers.`,
   run: check,
 };
 
@@ -35,8 +36,12 @@ function check(flags: Flags, positionals: readonly string[], terminal: Terminal)
   for (const given of named) {
     if (!disk.isDirectory(resolve(given))) throw new UsageError(`${given}: there is no such directory`);
   }
-  const dirs = named.map((given) => resolve(given));
-  const areSound = named.map((given) => checkOne(disk, given, dirs, flags, terminal));
+  const brokers = brokerDirectories(disk, named);
+  const missing = missingBrokerProblems(disk, brokers.map((dirs) => dirs.map((given) => resolve(given))));
+  const areSound = brokers.flatMap((ofBroker) => {
+    const dirs = ofBroker.map((given) => resolve(given));
+    return ofBroker.map((given) => checkOne(disk, given, dirs, missing.splice(0), flags, terminal));
+  });
   return Promise.resolve(areSound.every((isSound) => isSound) ? 0 : 1);
 }
 
@@ -45,6 +50,7 @@ function checkOne(
   disk: Disk,
   given: string,
   nodeDirs: readonly string[],
+  ofMachine: readonly Problem[],
   flags: Flags,
   terminal: Terminal,
 ): boolean {
@@ -55,7 +61,7 @@ function checkOne(
     onProgress: ({ bytesDone, bytesTotal }) => progress.update(bytesDone, bytesTotal, "bytes"),
   }, nodeDirs);
   progress.end();
-  problems.push(...removalProblems(disk, dir, nodeDirs));
+  problems.push(...removalProblems(disk, dir, nodeDirs), ...ofMachine);
   // Without waiting for a reader, who may leave as `head` does: the exit code is told all the same.
   for (const problem of problems) {
     terminal.out(`${flags.switch("json") ? JSON.stringify(problem) : lineOf(problem)}\n`);

@@ -1,3 +1,6 @@
+import { resolve } from "node:path";
+import type { Disk } from "../../io/disk.ts";
+import { machineDirectories } from "../../storage/directory/machine_directory.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { withMetadataDirectory } from "../../core/config/metadata_directory.ts";
 import type { Flag, Flags } from "../../tools/shell/command.ts";
@@ -23,6 +26,16 @@ export function namedDirectories(command: string, flags: Flags, positionals: rea
   const all = withMetadataDirectory(directories ?? [], properties.get("metadata.log.dir")?.trim() ?? null);
   if (all.length > 0) return all;
   throw new UsageError(`--config ${path}: it has no log.dirs: name the data directory itself`);
+}
+
+/** The directories of each broker, the first's as the user wrote them. A further broker's may be among those. */
+export function brokerDirectories(disk: Disk, named: readonly string[]): (readonly string[])[] {
+  const further = machineDirectories(
+    disk,
+    named.map((given) => given.replace(/(?<=.)\/+$/, "")),
+  ).slice(1);
+  const covered = further.flatMap(({ dirs }) => dirs).map((dir) => resolve(dir));
+  return [named.filter((given) => !covered.includes(resolve(given))), ...further.map(({ dirs }) => dirs)];
 }
 
 function directoriesIn(list: string | undefined): readonly string[] | null {

@@ -1,4 +1,6 @@
 import { mkdirSync } from "node:fs";
+import { machineDirectories } from "../../storage/directory/machine_directory.ts";
+import { metaOf } from "../../tools/shell/node_directory.ts";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { SystemClock } from "../../io/clock.ts";
@@ -90,6 +92,11 @@ function format(flags: Flags, positionals: readonly string[], terminal: Terminal
     const advice = "serve it, or name another directory in log.dirs";
     throw new UsageError(`${formatted.dir} is formatted already: ${advice}`);
   }
+  if (found[0]!.meta === null)
+    refuseOtherBrokers(
+      found.map(({ dir }) => dir),
+      clusterId,
+    );
   const parts = { clock: new SystemClock(), random, nodeId };
   let ofCluster = clusterId ?? formatted?.meta?.clusterId ?? null;
   const isScript = flags.script !== null;
@@ -140,4 +147,18 @@ function inspect(dir: string, expected: ExpectedIdentity) {
   }
   const disk = systemDisk({ readOnly: false });
   return { dir, disk, meta: inspectDirectory(disk, dir, expected).meta };
+}
+
+/** Further brokers may have disks of their own, which outlive the first broker's. */
+function refuseOtherBrokers(dirs: readonly string[], clusterId: string | null): void {
+  const further = machineDirectories(systemDisk({ readOnly: true }), dirs)
+    .slice(1)
+    .flatMap((broker) => broker.dirs);
+  for (const dir of further) {
+    const theirs = metaOf(dir)?.clusterId ?? clusterId;
+    if (theirs === clusterId) continue;
+    throw new UsageError(
+      `${dir} has a broker of cluster ${theirs}: give that cluster's ID, or move the directory away`,
+    );
+  }
 }

@@ -10,7 +10,8 @@ import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import type { Command, Flags, Terminal } from "../../tools/shell/command.ts";
-import { DIRECTORIES, DIRECTORIES_FLAG, namedDirectories } from "./data_directories.ts";
+import { DIRECTORIES, DIRECTORIES_FLAG, brokerDirectories, namedDirectories } from "./data_directories.ts";
+import { missingBrokerProblems } from "../../tools/salvage/missing_brokers.ts";
 import { recoverOrSurvey } from "../../tools/salvage/recover.ts";
 import type { DirectoryRecovery, Finding } from "../../tools/salvage/recover_directory.ts";
 import { Progress } from "../../tools/shell/progress.ts";
@@ -33,17 +34,23 @@ refuses to start while it exists. This command replays and removes it, as Millra
 Without a journal and without --accept-loss, it changes nothing.
 
 --accept-loss reads every partition that has no other replica, and rewrites its damaged segments. The old
-files are kept in a -stray directory. Stop the broker first. Exits with code 1 if any partition stays damaged.`,
+files are kept in a -stray directory. Stop the broker first. Exits with code 1 if any partition stays damaged.
+A machine's directory covers all its brokers.`,
   run: recover,
 };
 
 function recover(flags: Flags, positionals: readonly string[], terminal: Terminal): Promise<number> {
   const named = namedDirectories("recover", flags, positionals);
-  for (const given of named) checkFormatted(systemDisk({ readOnly: true }), given);
-  const nodeDirs = named.map((given) => resolve(given));
-  const acceptsLoss = lossAcceptedBy(flags, systemDisk({ readOnly: true }), nodeDirs);
-  const findings = named.flatMap((given) => recoverOne(given, { nodeDirs, acceptsLoss }, flags, terminal));
-  return Promise.resolve(findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);
+  const disk = systemDisk({ readOnly: true });
+  const brokers = brokerDirectories(disk, named);
+  for (const given of brokers.flat()) checkFormatted(disk, given);
+  const resolved = brokers.map((dirs) => dirs.map((given) => resolve(given)));
+  const accepted = lossAcceptedBy(flags, disk, resolved);
+  const findings = brokers.flatMap((dirs, at) =>
+    dirs.flatMap((given) => recoverOne(given, { nodeDirs: resolved[at]!, acceptsLoss: accepted[at]! }, flags, terminal)));
+  const missing = missingBrokerProblems(disk, resolved);
+  for (const { message, path } of missing) terminal.error(`${path}: ${message}\n`);
+  return Promise.resolve(missing.length > 0 || findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);
 }
 
 function recoverOne(

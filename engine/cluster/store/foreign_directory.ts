@@ -5,6 +5,7 @@ import { FileMemo } from "../../io/file_memo.ts";
 import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { CLEAN_SHUTDOWN_FILE } from "../../storage/directory/clean_shutdown.ts";
 import { ANY_NODE, inspectDirectory } from "../../storage/directory/directory_state.ts";
+import { refuseMachine } from "../../storage/directory/machine_directory.ts";
 import { StoredVerdicts } from "../../storage/directory/stored_verdicts.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { ForeignCheckpoints } from "../../storage/log/foreign_checkpoints.ts";
@@ -66,6 +67,7 @@ function readImage(disk: Disk, dir: string): MetadataImage {
   if (inspectDirectory(disk, dir, ANY_NODE).meta === null) {
     throw new DataDirectoryError("FOREIGN", `${dir} holds no data directory: there is nothing to read`);
   }
+  refuseMachine(disk, dir);
   refuseLost(dir, topicsWithoutMetadata(disk, dir));
   return loadMetadata(disk, `${dir}/${METADATA_LOG_DIRECTORY}`, null).image;
 }

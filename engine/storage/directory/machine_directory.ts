@@ -6,6 +6,7 @@
  *   DIR/millrace.brokers/FILE     the supervisor's unfinished work (cli/serve/machine/machine_files.ts)
  */
 import { FIRST_SLOT } from "../../core/config/machine_config.ts";
+import { DataDirectoryError } from "../../core/model/errors.ts";
 import type { Disk } from "../../io/disk.ts";
 import { BROKERS_DIRECTORY, LOCK_FILE, LOST_AND_FOUND } from "../log/directory_names.ts";
 
@@ -24,4 +25,27 @@ export function furtherSlots(disk: Disk, dir: string): number[] {
     .filter((name) => /^[1-9]\d*$/.test(name) && Number(name) > FIRST_SLOT && isUsed(`${parent}/${name}`))
     .map(Number)
     .sort((one, other) => one - other);
+}
+
+export interface SlotDirectories {
+  readonly slot: number;
+  readonly dirs: readonly string[];
+}
+
+/** The directories in use of each broker, given those of the first. Throws DiskFault. */
+export function machineDirectories(disk: Disk, dirs: readonly string[]): SlotDirectories[] {
+  const found = dirs.flatMap((dir) => furtherSlots(disk, dir).map((slot) => ({ slot, dir: slotDirectory(dir, slot) })));
+  const further = Array.from(
+    Map.groupBy(found, ({ slot }) => slot),
+    ([slot, all]) => ({ slot, dirs: all.map(({ dir }) => dir) }),
+  );
+  return [{ slot: FIRST_SLOT, dirs }, ...further.sort((one, other) => one.slot - other.slot)];
+}
+
+/** For the library, which would see only the first broker's partitions. Throws DataDirectoryError, DiskFault. */
+export function refuseMachine(disk: Disk, dir: string): void {
+  const { length } = furtherSlots(disk, dir);
+  if (length === 0) return;
+  const advice = "use the millrace command on it, or connect as a Kafka client";
+  throw new DataDirectoryError("FOREIGN", `${dir} has the data of ${length + 1} brokers: ${advice}`);
 }

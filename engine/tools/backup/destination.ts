@@ -1,20 +1,49 @@
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import * as checkpoint from "../../storage/log/checkpoint_file.ts";
-import { LOCK_FILE, LOST_AND_FOUND, RESTORING_DIRECTORY } from "../../storage/log/directory_names.ts";
+import {
+  BROKERS_DIRECTORY,
+  LOCK_FILE,
+  LOST_AND_FOUND,
+  RESTORING_DIRECTORY,
+} from "../../storage/log/directory_names.ts";
 import { createLogEnvironment } from "../../storage/segment/log_environment.ts";
 import type { LogEnvironment } from "../../storage/segment/log_environment.ts";
-import { UsageError } from "../../core/model/errors.ts";
+import { DiskFault, UsageError } from "../../core/model/errors.ts";
 import type { DirectoryPlace } from "../../cluster/store/several_directories.ts";
 import { makeDirectories } from "../../cluster/store/held_directories.ts";
 import type { Tools } from "./tools.ts";
 
 const KEPT: readonly string[] = [LOCK_FILE, LOST_AND_FOUND];
 
-/** Throws UsageError unless the directory is absent, empty, or left over from an unfinished restore. */
+/**
+ * Throws UsageError unless the directory is absent, empty, or left over from an unfinished restore. Empty directories
+ * for further brokers may be there, because they can be mount points.
+ */
 export function requireVacant({ dir, disk }: DirectoryPlace): void {
-  if (!disk.exists(dir) || disk.isDirectory(`${dir}/${RESTORING_DIRECTORY}`)) return;
-  if (disk.isDirectory(dir) && disk.list(dir).every((name) => KEPT.includes(name))) return;
-  throw new UsageError(`${dir} is not empty, and a restore overwrites nothing: name a new directory`);
+  if (!disk.exists(dir)) return;
+  const isUnfinished = disk.isDirectory(`${dir}/${RESTORING_DIRECTORY}`);
+  const isSpare = (name: string): boolean => KEPT.includes(name) || name === BROKERS_DIRECTORY;
+  if (!isUnfinished && !(disk.isDirectory(dir) && disk.list(dir).every(isSpare))) {
+    throw new UsageError(`${dir} is not empty, and a restore overwrites nothing: name a new directory`);
+  }
+  // The marker says nothing about what a link leads to.
+  for (const path of slotPaths(disk, dir))
+    if (!isUnfinished || isLink(disk, dir, path)) requireVacant({ dir: path, disk });
+}
+
+function slotPaths(disk: Disk, dir: string): string[] {
+  const parent = `${dir}/${BROKERS_DIRECTORY}`;
+  const names = disk.isDirectory(parent) ? disk.list(parent) : [];
+  return names.filter((name) => name !== LOST_AND_FOUND).map((name) => `${parent}/${name}`);
+}
+
+function isLink(disk: Disk, dir: string, path: string): boolean {
+  return disk.exists(path) && disk.realPath(path) !== disk.realPath(dir) + path.slice(dir.length);
+}
+
+function empty(disk: Disk, dir: string, spared: readonly string[]): void {
+  for (const name of disk.list(dir))
+    if (!KEPT.includes(name) && !spared.includes(name)) disk.removeTree(`${dir}/${name}`);
 }
 
 /** A data directory being restored. Until `finish`, a marker in it prevents a broker from starting. */
@@ -36,9 +65,11 @@ export class Destination {
     if (lock === null) throw new UsageError(`another process uses ${dir}: name a new directory`);
     this.#lock = lock;
     requireVacant(this);
+    const isUnfinished = disk.isDirectory(`${dir}/${RESTORING_DIRECTORY}`);
     disk.makeDirectory(`${dir}/${RESTORING_DIRECTORY}`);
     disk.syncDirectory(dir);
     this.#empty();
+    if (isUnfinished) this.#removeSlots();
   }
 
   writeCheckpoints(): void {
@@ -62,8 +93,29 @@ export class Destination {
   }
 
   #empty(): void {
-    for (const name of this.disk.list(this.dir)) {
-      if (!KEPT.includes(name) && name !== RESTORING_DIRECTORY) this.disk.removeTree(`${this.dir}/${name}`);
+    empty(this.disk, this.dir, [RESTORING_DIRECTORY, BROKERS_DIRECTORY]);
+  }
+
+  /** The unfinished restore may have been of a backup with more brokers. Links and mount points stay, emptied. */
+  #removeSlots(): void {
+    const { dir, disk } = this;
+    const parent = `${dir}/${BROKERS_DIRECTORY}`;
+    for (const path of slotPaths(disk, dir)) {
+      if (disk.isDirectory(path)) empty(disk, path, []);
+      if (isLink(disk, dir, path) || !this.#removeUnlessMounted(path)) disk.syncDirectory(path);
+    }
+    if (!disk.isDirectory(parent)) return;
+    if (disk.list(parent).length > 0 || !this.#removeUnlessMounted(parent)) disk.syncDirectory(parent);
+  }
+
+  #removeUnlessMounted(path: string): boolean {
+    if (this.disk.exists(`${path}/${LOST_AND_FOUND}`)) return false;
+    try {
+      this.disk.removeTree(path);
+      return true;
+    } catch (error) {
+      if (error instanceof DiskFault && error.systemCode === "EBUSY") return false;
+      throw error;
     }
   }
 }

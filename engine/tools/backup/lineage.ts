@@ -1,13 +1,15 @@
 /**
  * How a node relates to the backups in its target. Cluster and node IDs prove nothing, because images fix them and
- * copies keep them, so this compares the histories of the Raft logs (cluster/raft/history/history.ts). No I/O.
+ * copies keep them, so this compares the histories of the Raft logs (cluster/raft/history/history.ts).
  */
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { NO_STAMP, endOf, relate, spansOf } from "../../cluster/raft/history/history.ts";
 import type { History } from "../../cluster/raft/history/history.ts";
-import { endOfLog, nameOf } from "./manifest.ts";
+import { brokersOf, endOfLog, nameOf, partitionLogsOf } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import type { RestoredFrom } from "./restored_from.ts";
+import { batchesOf } from "./saved_batches.ts";
+import type { Tools } from "./tools.ts";
 
 /** Whether the logs were founded separately. A restored log has lost its beginning, and so is nobody's stranger. */
 export function areStrangers(one: History, other: History): boolean {
@@ -52,10 +54,39 @@ function extendsHistory(later: History | undefined, earlier: History | undefined
 }
 
 function reachesAllEnds(later: Manifest, image: MetadataImage, earlier: Manifest): boolean {
-  const ends = new Map(later.logs.map((log) => [nameOf(log), endOfLog(log)]));
-  return earlier.logs.every((log) => {
+  const ends = new Map(partitionLogsOf(later).map((log) => [nameOf(log), endOfLog(log)]));
+  const nodeIds = brokersOf(later).map(({ nodeId }) => nodeId);
+  return partitionLogsOf(earlier).every((log) => {
     const topic = image.topic(log.topic);
-    const isAssigned = topic?.id === log.topicId && topic.partitions[log.partition]?.replicas.includes(later.nodeId);
+    const isAssigned =
+      topic?.id === log.topicId && topic.partitions[log.partition]?.replicas.some((id) => nodeIds.includes(id));
     return isAssigned !== true || (ends.get(nameOf(log)) ?? 0) >= endOfLog(log);
   });
+}
+
+/**
+ * A further broker's directory is gone after the count was lowered, and also after its disk was lost. Only in the first
+ * case do the partitions that it held still have their records, so this looks for the last batch of each.
+ */
+export async function keepsRecords(
+  tools: Tools,
+  { manifest: later }: BackedUpNode,
+  earlier: Manifest,
+): Promise<boolean> {
+  const directoryIds = brokersOf(later).map(({ directories }) => directories[0]!.id);
+  const gone = (earlier.machine?.further ?? []).filter(({ directories }) => !directoryIds.includes(directories[0]!.id));
+  const logs = new Map(partitionLogsOf(later).map((log) => [`${log.topicId} ${log.partition}`, log]));
+  for (const old of gone.flatMap((broker) => broker.logs).filter(({ isChosen }) => isChosen === true)) {
+    const [log, lastOffset] = [logs.get(`${old.topicId} ${old.partition}`), endOfLog(old) - 1];
+    const header = old.segments.findLast(({ lastBatch }) => lastBatch !== null)?.lastBatch?.header;
+    // Retention and compaction remove batches on purpose.
+    if (log === undefined || header === undefined || log.startOffset > lastOffset || log.cleanedOffset !== null)
+      continue;
+    const wanted = Buffer.from(header, "base64");
+    for await (const { bytes, start } of batchesOf(tools, log, lastOffset)) {
+      if (!wanted.equals(bytes.subarray(start, start + wanted.length))) return false;
+      break;
+    }
+  }
+  return true;
 }

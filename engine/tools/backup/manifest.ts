@@ -1,4 +1,5 @@
 import type { Uuid } from "../../core/base/uuid.ts";
+import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { sha256 } from "../../io/crypto/sha256.ts";
 import { partitionDirectoryName } from "../../storage/log/directory_names.ts";
 import type { SkippedRange } from "../../storage/log/skipped_note.ts";
@@ -54,6 +55,8 @@ export interface SavedLog {
   /** The offset up to which the log may have been compacted, or null if it never was. */
   readonly cleanedOffset: number | null;
   readonly segments: readonly SavedSegment[];
+  /** In a machine's backup: of its brokers' copies of the partition, a restore uses this one. */
+  readonly isChosen?: true;
 }
 
 export interface SavedFile extends Chunk {
@@ -98,14 +101,27 @@ export interface Manifest {
   readonly lacks?: readonly number[];
   /** The topics that existed at the backup time, but were deleted before the copy ended. */
   readonly deletedTopics?: readonly string[];
+  /** Set if the machine has further brokers. The other fields then describe its first broker. */
+  readonly machine?: SavedMachine;
 }
 
-/** Znodes need their own version: a release without znode support would not restore them and would delete chunks. */
-const [VERSION, VERSION_WITH_ZNODES] = [1, 2];
+export interface SavedMachine {
+  /** The cluster has no node elsewhere, so nobody can complete or contradict the restored logs. */
+  readonly isWholeCluster: boolean;
+  readonly further: readonly SavedBroker[];
+}
+
+export interface SavedBroker extends Manifest {
+  readonly slot: number;
+}
+
+/** A release that knows no znodes, or no further brokers, would not restore them and would delete their chunks. */
+const [VERSION, VERSION_WITH_ZNODES, VERSION_OF_MACHINE] = [1, 2, 3];
 
 /** The format has two lines: the SHA-256 of the JSON, then the JSON. */
 export function formatManifest(manifest: Manifest): Uint8Array {
-  const version = manifest.znodes === undefined ? VERSION : VERSION_WITH_ZNODES;
+  const ofNode = manifest.znodes === undefined ? VERSION : VERSION_WITH_ZNODES;
+  const version = manifest.machine === undefined ? ofNode : VERSION_OF_MACHINE;
   const json = JSON.stringify({ version, ...manifest });
   return Buffer.from(`${sha256(json)}\n${json}\n`);
 }
@@ -115,20 +131,21 @@ export function parseManifest(path: string, bytes: Uint8Array): Manifest {
   const [hash, json = ""] = new TextDecoder().decode(bytes).split("\n");
   if (hash !== sha256(json)) throw new DataDirectoryError("DAMAGED", `${path} does not match its checksum`);
   const manifest = JSON.parse(json) as Manifest & { readonly version: number };
-  if (manifest.version !== VERSION && manifest.version !== VERSION_WITH_ZNODES) {
+  if (![VERSION, VERSION_WITH_ZNODES, VERSION_OF_MACHINE].includes(manifest.version)) {
     throw new DataDirectoryError("NEWER_FORMAT", `${path} was written by a later release: use that release`);
   }
-  if (hasPlainNames(manifest)) return manifest;
+  if (brokersOf(manifest).every(hasPlainNames)) return manifest;
   throw new DataDirectoryError("DAMAGED", `${path} names files that no data directory has`);
 }
 
 /** Prevents path traversal, since these names are used in file paths. */
-function hasPlainNames(manifest: Manifest): boolean {
+function hasPlainNames(manifest: SavedBroker): boolean {
   return (
+    Number.isInteger(manifest.slot) &&
     filesOf(manifest).every(({ name }) => !name.includes("/")) &&
     manifest.logs.every((log) => topicNameInvalidReason(log.topic) === null) &&
     manifest.logs.every((log) => Number.isInteger(log.partition)) &&
-    chunksOf(manifest).every(({ hash }) => /^[0-9a-f]{64}$/.test(hash))
+    ownChunksOf(manifest).every(({ hash }) => /^[0-9a-f]{64}$/.test(hash))
   );
 }
 
@@ -140,7 +157,22 @@ function filesOf(manifest: Manifest): SavedFile[] {
   return [...raftLogsOf(manifest), ...manifest.directories].flatMap(({ files }) => files);
 }
 
+/** The first broker, then the further ones. */
+export function brokersOf(manifest: Manifest): SavedBroker[] {
+  return [{ ...manifest, slot: FIRST_SLOT }, ...(manifest.machine?.further ?? [])];
+}
+
+/** One log for each partition. */
+export function partitionLogsOf(manifest: Manifest): readonly SavedLog[] {
+  if (manifest.machine === undefined) return manifest.logs;
+  return brokersOf(manifest).flatMap(({ logs }) => logs.filter(({ isChosen }) => isChosen === true));
+}
+
 export function chunksOf(manifest: Manifest): Chunk[] {
+  return brokersOf(manifest).flatMap(ownChunksOf);
+}
+
+function ownChunksOf(manifest: Manifest): Chunk[] {
   return [...filesOf(manifest), ...[...raftLogsOf(manifest), ...manifest.logs].flatMap(batchChunksOf)];
 }
 

@@ -16,7 +16,7 @@ import { encodeSnapshot } from "../../cluster/metadata/log/snapshot.ts";
 import { DataDirectoryError, KafkaError, UsageError } from "../../core/model/errors.ts";
 import { LOG_CONFIG_DEFAULTS } from "../../core/config/log_config.ts";
 import { NO_OFFSET } from "../../core/model/offsets.ts";
-import type { Offset } from "../../core/model/offsets.ts";
+import type { Offset, TimestampMs } from "../../core/model/offsets.ts";
 import { plainBatch } from "../../core/model/records.ts";
 import {
   METADATA_TOPIC_NAME,
@@ -30,6 +30,9 @@ import { writeReplica } from "../../zookeeper/quorum/replica_file.ts";
 import { ZNODE_PARTITION } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID, writeFreshStart } from "../../zookeeper/stored_znodes.ts";
 import { Destination, requireVacant } from "./destination.ts";
+import { planBrokers } from "./machine_restore.ts";
+import type { PlannedBroker } from "./machine_restore.ts";
+import type { Clock } from "../../io/clock.ts";
 import { refuseSharedFolders } from "./letter_case.ts";
 import { batchChunksOf, bytesOf, endOfLog, nameOf } from "./manifest.ts";
 import type { SavedFile, SavedMetadata, SavedSegment, SavedZnodes } from "./manifest.ts";
@@ -50,23 +53,55 @@ import { RewoundMark } from "../../cluster/metadata/rewound.ts";
 export function requirePlaces(plan: RestorePlan, places: readonly DirectoryPlace[]): void {
   places.forEach(requireVacant);
   const paths = plan.manifest.directories.map(({ path }) => path);
-  if (places.length === paths.length || (places.length === 1 && plan.transactions !== null)) return;
+  if (places.length === paths.length || (places.length === 1 && !plan.keepsMetadata)) return;
   throw new UsageError(`backup ${plan.id} is of ${paths.join(", ")}: name one directory for each`);
 }
 
 /** Resolves once everything is fsynced. Rejects with DiskFault, DataDirectoryError, UsageError. */
-export async function restore(tools: Tools, plan: RestorePlan, places: readonly DirectoryPlace[]) {
+export async function restore(given: Tools, plan: RestorePlan, places: readonly DirectoryPlace[]) {
   requirePlaces(plan, places);
-  const destinations: Destination[] = [];
+  const brokers = planBrokers(plan, places);
+  const tools = brokers.length === 1 ? given : { ...given, clock: stoppedAt(given.clock, given.clock.wallMs()) };
+  const opened: Destination[] = [];
+  const open = (place: DirectoryPlace): Destination => opened[opened.push(new Destination(tools, place)) - 1]!;
   try {
-    for (const place of places) destinations.push(new Destination(tools, place));
-    refuseSharedFolders(plan.logs, destinations);
-    await new Restore(tools, plan, destinations).run();
+    // The first broker's directories are marked first and finished last, so the machine cannot start in between.
+    const all = brokers.map((broker) => ({ ...broker, destinations: broker.places.map(open) }));
+    for (const broker of all) refuseSharedFolders(broker.plan.logs, broker.destinations);
+    const shared = sharedBy(tools, plan, brokers);
+    for (const broker of all) await new Restore(tools, broker.plan, broker.destinations, shared).run();
   } catch (error) {
-    for (const destination of destinations) destination.abandon();
+    for (const destination of opened) destination.abandon();
     throw error;
   }
-  for (const destination of destinations.toReversed()) destination.finish();
+  for (const destination of opened.toReversed()) destination.finish();
+}
+
+/** What the restores of a machine's brokers have in common. */
+interface Shared {
+  /** By partition name. Null: a single node, whose logs tell as they are written. */
+  readonly ends: ReadonlyMap<string, number> | null;
+  readonly onWritten: (byteCount: number) => void;
+}
+
+function sharedBy({ onProgress }: Tools, { logs }: RestorePlan, brokers: readonly PlannedBroker[]): Shared {
+  const total = bytesOf(brokers.flatMap(({ plan }) => plan.logs).flatMap(batchChunksOf));
+  let done = 0;
+  return {
+    ends: brokers.length === 1 ? null : new Map(logs.map((log) => [nameOf(log), log.endOffset])),
+    onWritten: (count) => onProgress("restoring", (done += count), total),
+  };
+}
+
+/** Stops the wall clock, so that the replicas of a partition get the same markers and repairs, byte for byte. */
+function stoppedAt(clock: Clock, timeMs: TimestampMs): Clock {
+  return {
+    wallMs: () => timeMs,
+    monotonicMs: () => clock.monotonicMs(),
+    after: (delayMs, action) => clock.after(delayMs, action),
+    every: (periodMs, action) => clock.every(periodMs, action),
+    atEndOfTick: (action) => clock.atEndOfTick(action),
+  };
 }
 
 /** If true, the restored node uses the tiered store read-only, because the original node may still use it. */
@@ -94,18 +129,17 @@ class Restore {
   /** These logs are closed together so that they share fsyncs. */
   readonly #open: Log[] = [];
   readonly #appends: Promise<void>[] = [];
-  readonly #bytesTotal: number;
-  #bytesDone = 0;
+  readonly #shared: Shared;
 
-  constructor(tools: Tools, plan: RestorePlan, destinations: readonly Destination[]) {
+  constructor(tools: Tools, plan: RestorePlan, destinations: readonly Destination[], shared: Shared) {
     this.#tools = tools;
     this.#plan = plan;
     this.#destinations = destinations;
-    this.#bytesTotal = bytesOf(plan.logs.flatMap(batchChunksOf));
+    this.#shared = shared;
   }
 
   async run(): Promise<void> {
-    const { logs, manifest, transactions } = this.#plan;
+    const { keepsMetadata, logs, manifest } = this.#plan;
     // Internal topics come last, because their repairs need the end offsets of the other logs.
     const rank = ({ topic }: PlannedLog) => Number(isInternalTopic(topic));
     try {
@@ -113,12 +147,12 @@ class Restore {
         await this.#restoreLog(log);
         if (this.#open.length === SHARED_SYNC_MIN) await this.#closeLogs();
       }
-      if (transactions !== null) await this.#writeMetadata();
+      if (!keepsMetadata) await this.#writeMetadata();
       else if (manifest.clusterId !== ENSEMBLE_ID) await this.#copyRaftLog(0, manifest.metadata);
       if (manifest.znodes !== undefined) await this.#restoreZnodes(manifest.znodes);
       for (const [at, destination] of this.#destinations.entries()) {
         const { files } = manifest.directories[at]!;
-        const kept = files.filter(({ name }) => transactions === null || name === BOOTSTRAP_FILE);
+        const kept = files.filter(({ name }) => keepsMetadata || name === BOOTSTRAP_FILE);
         await this.#writeFiles(destination, destination.dir, kept);
         destination.writeCheckpoints();
       }
@@ -209,7 +243,7 @@ class Restore {
         if (batch.kind === "marker") written.markerTimes.set(batch.producerId, batch.timeMs);
       }
       yield bytes;
-      this.#tools.onProgress("restoring", (this.#bytesDone += bytes.length), this.#bytesTotal);
+      this.#shared.onWritten(bytes.length);
     }
   }
 
@@ -228,7 +262,8 @@ class Restore {
       const end = { ...producer, coordinatorEpoch, committed, transactionVersion: 0 };
       this.#note(log.appender.appendMarker(end, epoch));
     }
-    const endOf = (topic: string, partition: number) => this.#ends.get(nameOf({ topic, partition })) ?? 0;
+    const ends = this.#shared.ends ?? this.#ends;
+    const endOf = (topic: string, partition: number) => ends.get(nameOf({ topic, partition })) ?? 0;
     for (const run of recordRuns(await repairsOf({ tools, plan, endOf }, planned, committing))) {
       const batch = plainBatch(run, tools.clock.wallMs(), tools.crc32c);
       this.#note(log.appender.appendAsLeader([batch], epoch, "coordinator"));

@@ -5,7 +5,17 @@ import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_n
 import type { ZnodeState } from "../../zookeeper/quorum/znode_state.ts";
 import { ENSEMBLE_ID } from "../../zookeeper/stored_znodes.ts";
 import { endAtBackup, endAtTime } from "./truncation_points.ts";
-import { batchChunksOf, bytesOf, endOfLog, endOfSegment, logStartOf, nameOf } from "./manifest.ts";
+import { newestImage } from "./machine_backup.ts";
+import {
+  batchChunksOf,
+  brokersOf,
+  bytesOf,
+  endOfLog,
+  endOfSegment,
+  logStartOf,
+  nameOf,
+  partitionLogsOf,
+} from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { batchesOf, isCommit } from "./saved_batches.ts";
 import { imageAt, isKnown } from "./saved_metadata.ts";
@@ -42,6 +52,8 @@ export interface RestorePlan {
   readonly logs: readonly PlannedLog[];
   /** Null if the node rejoins its cluster, in which case its logs must stay as their leaders wrote them. */
   readonly transactions: TransactionsAt | null;
+  /** The metadata log is restored as it was saved. Otherwise it is rewritten for a single node. */
+  readonly keepsMetadata: boolean;
   /** The initial znode state. Null if there are no znodes, or if the node rejoins with its own copy. */
   readonly znodes: ZnodeState | null;
   /** User-facing notes on how the result differs from the actual state at the restore point. */
@@ -52,8 +64,9 @@ export interface RestorePlan {
 export async function planRestore(tools: Tools, point: RestorePoint): Promise<RestorePlan> {
   const id = point.backup ?? (await chooseBackup(tools, point.timeMs));
   const manifest = await tools.repository.manifest(id);
-  const rejoins = manifest.isMember && !point.isStandalone;
-  if (rejoins && (point.timeMs !== null || point.offsets.size > 0)) {
+  const rejoins = rejoinsCluster(manifest, point);
+  if (manifest.isMember && !point.isStandalone && (point.timeMs !== null || point.offsets.size > 0)) {
+    if (!rejoins) throw new UsageError("a machine's brokers can only go back as one node: add --standalone");
     throw new UsageError("one node of a cluster cannot go back alone: add --standalone");
   }
   requireReach(id, manifest, point);
@@ -68,12 +81,16 @@ export async function planRestore(tools: Tools, point: RestorePoint): Promise<Re
   return { ...plan, znodes, losses: [...plan.losses, ...later] };
 }
 
+function rejoinsCluster({ isMember, machine }: Manifest, { isStandalone }: RestorePoint): boolean {
+  return isMember && !isStandalone && machine?.isWholeCluster !== true;
+}
+
 type TopicsPlan = Omit<RestorePlan, "znodes">;
 
 function planWithoutTopics(id: number, manifest: Manifest, point: RestorePoint): TopicsPlan {
   if (point.offsets.size > 0) throw new UsageError(`--to-offset: backup ${id} has only znodes`);
   const [image, timeMs] = [EMPTY_IMAGE, point.timeMs ?? manifest.timeMs];
-  return { id, manifest, timeMs, image, newest: image, logs: [], transactions: null, losses: [] };
+  return { id, manifest, timeMs, image, newest: image, logs: [], transactions: null, keepsMetadata: true, losses: [] };
 }
 
 function requireReach(id: number, manifest: Manifest, { timeMs, timeOption = "--to-time" }: RestorePoint): void {
@@ -82,18 +99,22 @@ function requireReach(id: number, manifest: Manifest, { timeMs, timeOption = "--
 }
 
 async function planTopics(tools: Tools, id: number, manifest: Manifest, point: RestorePoint): Promise<TopicsPlan> {
-  const newest = await imageAt(tools, manifest.metadata, Infinity);
-  if (manifest.isMember && !point.isStandalone) {
-    const logs = manifest.logs.map((log) => ({ ...log, endOffset: endOfLog(log) }));
+  const images = await Array.fromAsync(brokersOf(manifest), async ({ metadata }) => ({
+    image: await imageAt(tools, metadata, Infinity),
+  }));
+  const newest = newestImage(images);
+  const keepsMetadata = manifest.isMember && !point.isStandalone;
+  if (rejoinsCluster(manifest, point)) {
+    const logs = partitionLogsOf(manifest).map((log) => ({ ...log, endOffset: endOfLog(log) }));
     const { timeMs } = manifest;
-    return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, losses: [] };
+    return { id, manifest, timeMs, image: newest, newest, logs, transactions: null, keepsMetadata, losses: [] };
   }
   const {
     image,
     logs: saved,
     losses,
   } = point.timeMs === null
-    ? { image: newest, logs: manifest.logs, losses: (manifest.deletedTopics ?? []).map(deletedText) }
+    ? { image: newest, logs: partitionLogsOf(manifest), losses: deletedTopicsOf(manifest).map(deletedText) }
     : await pastOf(tools, { id, manifest, newest }, point.timeMs, point.timeOption);
   const transactions = await transactionsAt(tools, saved, point.timeMs ?? manifest.timeMs);
   const { isCommitted, timeMs } = transactions;
@@ -123,8 +144,13 @@ async function planTopics(tools: Tools, id: number, manifest: Manifest, point: R
     tools.onProgress("searching", (done += bytesOf(batchChunksOf(log))), total);
     return { ...log, endOffset, startOffset: Math.min(log.startOffset, endOffset) };
   });
-  const ofCluster = manifest.isMember ? lossesOfMember(newest, manifest.nodeId) : [];
-  return { id, manifest, timeMs, image, newest, logs, transactions, losses: [...losses, ...ofCluster] };
+  const ofCluster =
+    manifest.isMember && manifest.machine?.isWholeCluster !== true ? lossesOfMember(newest, manifest) : [];
+  return { id, manifest, timeMs, image, newest, logs, transactions, keepsMetadata, losses: [...losses, ...ofCluster] };
+}
+
+function deletedTopicsOf(manifest: Manifest): string[] {
+  return [...new Set(brokersOf(manifest).flatMap(({ deletedTopics = [] }) => deletedTopics))];
 }
 
 function deletedText(topic: string): string {
@@ -150,9 +176,9 @@ async function pastOf(tools: Tools, { id, manifest, newest }: Chosen, timeMs: nu
   const { timestamp } = image.position;
   if (timestamp > timeMs) losses.push(`topics, configs and ACLs are those of ${isoTime(timestamp)}`);
   const ofImage = (all: readonly SavedLog[]) => all.filter((log) => isKnown(image, log)).map(unsettled);
-  const logs = new Map(ofImage(manifest.logs).map((log) => [nameOf(log), log]));
+  const logs = new Map(ofImage(partitionLogsOf(manifest)).map((log) => [nameOf(log), log]));
   const earlier = await backupBefore(tools, id, manifest);
-  for (const old of ofImage(earlier?.logs ?? [])) {
+  for (const old of ofImage(earlier === null ? [] : partitionLogsOf(earlier))) {
     const log = logs.get(nameOf(old));
     const whole = log === undefined ? old : joined(old, log);
     if (whole !== null) {
@@ -198,10 +224,11 @@ async function lossesOfTruncation(tools: Tools, log: SavedLog, offset: number, e
   return [];
 }
 
-function lossesOfMember(image: MetadataImage, nodeId: number): string[] {
+function lossesOfMember(image: MetadataImage, manifest: Manifest): string[] {
+  const [{ nodeId }, nodeIds] = [manifest, brokersOf(manifest).map((broker) => broker.nodeId)];
   if (!image.brokers.has(nodeId)) throw new UsageError(`--standalone: node ${nodeId} is not a broker`);
   return [...image.topics()].flatMap(({ name, partitions }) => {
-    const count = partitions.filter(({ isr }) => !isr.includes(nodeId)).length;
+    const count = partitions.filter(({ isr }) => !isr.some((id) => nodeIds.includes(id))).length;
     return count === 0 ? [] : `topic ${name}: ${count} of its partitions had no replica in sync on this node`;
   });
 }

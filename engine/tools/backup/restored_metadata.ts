@@ -6,9 +6,14 @@ import { nameOf } from "./manifest.ts";
 import type { RestorePlan } from "./restore_plan.ts";
 import { EPOCHS_SKIPPED, skippedProducerId } from "../../cluster/metadata/rewound.ts";
 
-export function restoredEpoch({ image, newest }: RestorePlan, topicId: Uuid, partition: number): LeaderEpoch {
+export function restoredEpoch(
+  { image, keepsMetadata, newest }: RestorePlan,
+  topicId: Uuid,
+  partition: number,
+): LeaderEpoch {
   const topic = newest.topicById(topicId) ?? image.topicById(topicId)!;
-  return (topic.partitions[partition]!.leaderEpoch + EPOCHS_SKIPPED) as LeaderEpoch;
+  // With the saved metadata, the first active controller skips the epochs.
+  return (topic.partitions[partition]!.leaderEpoch + (keepsMetadata ? 0 : EPOCHS_SKIPPED)) as LeaderEpoch;
 }
 
 /** Yields the plan's metadata, rewritten for a stopped single node with the given directory ids. */

@@ -1,5 +1,5 @@
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
-import { bytesOf, chunksOf } from "./manifest.ts";
+import { brokersOf, bytesOf, chunksOf } from "./manifest.ts";
 import type { Chunk } from "./manifest.ts";
 import { boundsOfChunks, requireRisingOffsets } from "./saved_batches.ts";
 import type { OffsetBounds } from "./saved_batches.ts";
@@ -12,7 +12,7 @@ export async function damagedChunks({ onProgress, repository }: Tools): Promise<
   for (const id of await repository.ids()) {
     const manifest = await repository.soundManifest(id);
     for (const chunk of manifest === null ? [] : chunksOf(manifest)) chunks.set(chunk.hash, chunk);
-    for (const log of manifest?.logs ?? []) {
+    for (const log of manifest === null ? [] : brokersOf(manifest).flatMap(({ logs }) => logs)) {
       for (const [hash, { from, upTo }] of boundsOfChunks(log)) {
         // Backups share chunks, and each may give one other neighbours.
         const known = allBounds.get(hash) ?? { from, upTo };

@@ -7,7 +7,7 @@ import type { PartitionId } from "../../cluster/tier/catalog/remote_segment.ts";
 import type { StoreNotes } from "../../cluster/tier/ownership/store_notes.ts";
 import { describeCopies, listCopies } from "../../cluster/tier/objects/stored_segments.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
-import { nameOf } from "./manifest.ts";
+import { nameOf, partitionLogsOf } from "./manifest.ts";
 import type { Manifest, SavedLog } from "./manifest.ts";
 import { withStore } from "./open_store.ts";
 
@@ -35,7 +35,7 @@ export class RemoteVerifier {
   async verify(backup: number, manifest: Manifest): Promise<RemoteFindings> {
     const findings: RemoteFindings = { missing: [], warnings: [] };
     const location = this.#named ?? manifest.store;
-    const logs = manifest.logs.filter(({ remote }) => remote !== undefined);
+    const logs = partitionLogsOf(manifest).filter(({ remote }) => remote !== undefined);
     if (logs.length === 0) return findings;
     try {
       if (location === undefined) throw new UsageError("name the tiered store with --remote");

@@ -1,7 +1,8 @@
 import { DataDirectoryError, UsageError } from "../../../core/model/errors.ts";
-import type { DiskLookup } from "../../../io/disk.ts";
+import type { Disk } from "../../../io/disk.ts";
 import { prepareRuntime } from "../../../io/runtime/prepare.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
+import { refuseMachine } from "../../../storage/directory/machine_directory.ts";
 import { META_PROPERTIES_FILE } from "../../../storage/directory/meta_properties.ts";
 import { LOCK_FILE, RESTORING_DIRECTORY } from "../../../storage/log/directory_names.ts";
 import { describeDamage } from "../../../storage/log/verdict.ts";
@@ -68,10 +69,11 @@ export function recover(given: string, options: RecoverOptions): DamagedPartitio
   return damaged;
 }
 
-function existing(disk: DiskLookup, given: string): string {
+function existing(disk: Disk, given: string): string {
   if (!disk.isDirectory(given)) throw new UsageError(`${given}: there is no such directory`);
   if (disk.isDirectory(`${given}/${RESTORING_DIRECTORY}`)) {
     throw new DataDirectoryError("DAMAGED", `${given} is only partly restored: call restoreDatabase again`);
   }
+  refuseMachine(disk, given);
   return disk.realPath(given);
 }
