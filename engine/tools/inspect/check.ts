@@ -38,7 +38,9 @@ import {
   LOST_AND_FOUND,
   METADATA_LOG_DIRECTORY,
   ZNODE_LOG_DIRECTORY,
+  BROKERS_DIRECTORY,
   REMOTE_INDEX_DIRECTORY,
+  MEMBER_STATE_FILE,
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
   parsePartitionDirectory,
@@ -236,7 +238,7 @@ class DirectoryChecker {
 
   #checkSubdirectory(name: string, checkpoints: Checkpoints): void {
     const path = `${this.#dir}/${name}`;
-    if (name === REMOTE_INDEX_DIRECTORY) return;
+    if (name === REMOTE_INDEX_DIRECTORY || name === BROKERS_DIRECTORY) return;
     if (name === METADATA_LOG_DIRECTORY && this.#options.isMetadataUnused === true) return;
     if (name === LOST_AND_FOUND) return this.#report.warning(path, "ignored; Apache Kafka would not start");
     if (name === JOURNAL_DIRECTORY) {
@@ -390,6 +392,7 @@ const ROOT_FILES: ReadonlySet<string> = new Set([
   LOST_NOTE_FILE,
   SCRUB_NOTE_FILE,
   CRASH_NOTE_FILE,
+  MEMBER_STATE_FILE,
   REMOTE_OWNER_FILE,
   RESERVE_FILE,
   PURGED_FILE,
