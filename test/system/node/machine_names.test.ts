@@ -1,8 +1,11 @@
 /** Brokers that advertise the same host say with machine.name which machine they are on. */
 import { expect, test } from "bun:test";
-import { TIMEOUT_MS, machines } from "../../support/node/machines.ts";
+import { TIMEOUT_MS, killAll } from "../../support/node/machines.ts";
+import { brokerFlags, roomyMachines } from "../../support/node/several_brokers.ts";
+import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
 
-const machine = machines();
+const machine = roomyMachines();
+const RELEASE = "95c8e38c";
 
 test(
   "the controller and the commands place replicas by machine.name",
@@ -22,6 +25,39 @@ test(
     await first.until("cluster", /old-0 has replicas that share a host, although another host has none/);
     await first.says("rebalance");
     expect(pairsOf(await first.says("topics --describe --topic old")).difference(new Set(["1,2", "3,4"])).size).toBe(0);
+    await killAll(first, ...others);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a machine with three brokers is treated as a single node, until other machines join",
+  async () => {
+    const [first, second, third] = [machine(), machine(), machine()];
+    await first.start(...brokerFlags(3), "--set", "machine.name=a");
+    await first.says("produce --topic t", "x\n");
+    await first.says("consume --topic t --group g --from-beginning --exit-at-end");
+    const describe = "topics --describe --topic __consumer_offsets";
+    expect(await first.says(describe)).toContain("ReplicationFactor: 1");
+    expect(await first.untilWell()).toMatch(/ machine .*\n(\d +\S+ +a +in service.*\n){3}/);
+
+    await second.start(...first.join, "--set", "machine.name=b");
+    await third.start(...first.join, "--set", "machine.name=c");
+    await first.until(describe, /(Replicas: [123],(4,5|5,4)\s[^]*){3}/);
+    await killAll(first, second, third);
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(!hasRelease(RELEASE))(
+  "an older release's controller stores the machine of a broker",
+  async () => {
+    const [old, node] = [machine(), machine()];
+    old.command = [process.execPath, await unpackRelease(RELEASE, machine().dir)];
+    await old.start();
+    await node.start(...old.join, ...brokerFlags(2), "--set", "machine.name=b");
+    await node.until("cluster", /^2 +\S+ +b +in service.*\n3 +\S+ +b +in service/m);
+    await killAll(old, node);
   },
   TIMEOUT_MS,
 );

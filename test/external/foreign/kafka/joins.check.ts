@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { printed } from "../../../support/cli/harness.ts";
 import { Member, startController } from "../../../support/programs/kafka_cluster.ts";
 import { Program } from "../../../support/programs/process.ts";
 import { whyNoKafka } from "../../../support/kafka/kafka.ts";
@@ -38,6 +39,20 @@ test.skipIf(WHY_NOT !== null)(
       "1: millrace: node.id 2 is in use: stop the broker that has it, or choose another",
       expect.stringContaining("is a broker: give the address of the controllers' own listener"),
     ]);
+    await member.stop();
+    await controller.kafka.kill();
+  },
+  TIMEOUT_MS,
+);
+
+test.skipIf(WHY_NOT !== null)(
+  "Kafka's controller stores the machine of a broker",
+  async () => {
+    const dir = join(root, "machine");
+    const controller = await startController(dir);
+    const member = await Member.create(dir, controller, 2, { "machine.name": "left" });
+    await member.start();
+    expect(await printed(["cluster", "-b", `127.0.0.1:${member.port}`])).toMatch(/^2 +\S+ +left +in service/m);
     await member.stop();
     await controller.kafka.kill();
   },

@@ -112,7 +112,8 @@ test("a rebalance of 20,000 partitions onto six machines of eight brokers forms 
   const before = { brokers: brokersOn(hosts), partitions: placed("abcdef", 20_000) };
   const after = afterMoves(before, planBalance(before).moves);
   expect(mostPartners(hosts, after.partitions)).toBe(1);
-  expect(spread(after, "replicas")).toBeLessThanOrEqual((0.1 * 60_000) / hosts.length);
+  const mean = 60_000 / hosts.length;
+  for (const { replicas } of loadsOf(after).values()) expect(Math.abs(replicas - mean)).toBeLessThan(0.07 * mean);
   expect(planBalance(after).moves).toEqual([]);
 });
 
