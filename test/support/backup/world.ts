@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Broker } from "../../../engine/server/kafka/broker.ts";
 import { backupCommand } from "../../../engine/cli/backup/backup_command.ts";
 import { checkCommand } from "../../../engine/cli/data/check.ts";
+import { recoverCommand } from "../../../engine/cli/data/recover.ts";
 import { parseCommand } from "../../../engine/tools/shell/command.ts";
 import { restoreCommand } from "../../../engine/cli/backup/restore_command.ts";
 import { configOf, systemMachine } from "../../../engine/embed/machine.ts";
@@ -29,7 +30,7 @@ export function newPaths(): () => string {
 }
 
 export const SILENT = { out() {}, error() {}, drained: () => Promise.resolve(), interactive: false };
-const COMMANDS = { backup: backupCommand, restore: restoreCommand, check: checkCommand };
+const COMMANDS = { backup: backupCommand, restore: restoreCommand, check: checkCommand, recover: recoverCommand };
 
 /** Runs a command in this process and resolves to its output. Rejects if the command fails. */
 export async function command(name: keyof typeof COMMANDS, ...args: (string | number)[]): Promise<string> {

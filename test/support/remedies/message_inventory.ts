@@ -16,6 +16,7 @@ export const USAGE_ONLY: readonly string[] = [
   "tools/ui/",
 ];
 
+const MACHINE_BACKUPS = "system/backup/machine.test.ts";
 const REMOVED = followed(MEMBERS, "lost for good is removed");
 const ADDED = followed(MEMBERS, "gets the voters that it lacks");
 const RESCUED = repeated(DISASTERS, "one is rescued");
@@ -104,8 +105,10 @@ const REMEDIES: readonly Entry[] = [
   ["storage/journal/stored_journal.ts", "millrace recover", followed(JOURNAL, "a damaged journal")],
   ["storage/log/read_only_log.ts", "millrace recover", followed(JOURNAL, "in conflict with the journal")],
   ["storage/log/verdict.ts", "--accept-loss", followed(SINGLE, "a damaged log is salvaged")],
-  ["tools/backup/restore_plan.ts", "--standalone", repeated("external/foreign/backup.check.ts", "one goes on alone")],
-  ["tools/backup/take_backup.ts", "another cluster", repeated(LINEAGE, "a restored node continues in the same target")],
+  ["cli/backup/restore_command.ts", "Start the machine with", followed(MACHINE_BACKUPS, "serves them whole")],
+  ["tools/backup/restore_plan.ts", "as one node", repeated(MACHINE_BACKUPS, "goes back in time as one node")],
+  ["tools/backup/restore_plan.ts", "alone: add --standalone", repeated("external/foreign/backup.check.ts", "one goes on alone")],
+  ["tools/backup/node_copy.ts", "another cluster", repeated(LINEAGE, "a restored node continues in the same target")],
   ["tools/client/cluster_risks.ts", "serve --join", REMOVED],
   ["tools/client/cluster_risks.ts", "add-controller", ADDED],
   ["tools/client/cluster_risks.ts", "quorum upgrade", ADDED],
