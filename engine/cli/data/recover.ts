@@ -47,7 +47,7 @@ function recover(flags: Flags, positionals: readonly string[], terminal: Termina
   const resolved = brokers.map((dirs) => dirs.map((given) => resolve(given)));
   const accepted = lossAcceptedBy(flags, disk, resolved);
   const findings = brokers.flatMap((dirs, at) =>
-    dirs.flatMap((given) => recoverOne(given, { nodeDirs: resolved[at]!, acceptsLoss: accepted[at]! }, flags, terminal)));
+    dirs.flatMap((dir) => recoverOne(dir, { nodeDirs: resolved[at]!, acceptsLoss: accepted[at]! }, flags, terminal)));
   const missing = missingBrokerProblems(disk, resolved);
   for (const { message, path } of missing) terminal.error(`${path}: ${message}\n`);
   return Promise.resolve(missing.length > 0 || findings.some(({ salvaged }) => salvaged === null) ? 1 : 0);

@@ -1,4 +1,4 @@
-/** Joins the copies of a machine's brokers into one backup, and chooses the copy that each partition is restored from. */
+/** Joins the copies of a machine's brokers into one backup, and chooses the one to restore of each partition. */
 import type { MetadataImage, PartitionImage } from "../../cluster/metadata/image.ts";
 import { firstBrokersOf } from "../../cluster/metadata/plans/machines.ts";
 import type { BackedUpNode } from "./lineage.ts";

@@ -17,7 +17,7 @@ async function deletedByRejection(isMovingDirectory: boolean, flags: Record<stri
   const deleted: string[] = [];
   const other = { name: "other", partitions: [{ partitionIndex: 0, isFutureKey: isMovingDirectory }] };
   const responses: Record<string, object> = {
-    DescribeCluster: { brokers: [{ brokerId: 1 }], machines: [] },
+    DescribeCluster: { brokers: [{ brokerId: 1, host: "localhost" }], machines: [], furtherBrokers: [] },
     ListPartitionReassignments: { topics: [] },
     Metadata: { topics: [{ name: "t", errorCode: 0, partitions: [{ partitionIndex: 0, replicaNodes: [1] }] }] },
     DescribeLogDirs: { results: [{ errorCode: 0, logDir: "/data", topics: [other] }] },

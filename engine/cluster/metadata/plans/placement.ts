@@ -21,7 +21,7 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
 /** Where replicas of new partitions go when the request leaves that to us. */
 export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
   const brokers = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
-  const usable = brokers.map((each) => ({ id: each.id, rack: each.rack, machine: machineOf(each), isFenced: each.fenced }));
+  const usable = brokers.map((one) => ({ id: one.id, rack: one.rack, machine: machineOf(one), isFenced: one.fenced }));
   return new ReplicaPlacer(usable, below);
 }
 
