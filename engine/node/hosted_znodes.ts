@@ -214,6 +214,7 @@ class HostedZnodes implements ZnodeRole {
         isLeading: () => voter.isLeading,
         mayVote: ({ id }) => endpointsOf(id).length > 0 && !this.#hasLeft(id),
         hasLeft: (id) => this.#hasLeft(id),
+        brokerOf: (id) => this.#image.brokers.get(id),
         endpointsOf,
       },
     });

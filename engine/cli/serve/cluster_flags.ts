@@ -21,6 +21,7 @@ import { OPENED, memberStateProperties } from "../../node/member_state.ts";
 import type { Properties } from "../../node/member_state.ts";
 import { readMemberState, writeMemberState } from "../../node/member_state_file.ts";
 import { takeLock } from "../../storage/directory/directory_lock.ts";
+import { furtherSlots } from "../../storage/directory/machine_directory.ts";
 import { LOCK_FILE } from "../../storage/log/directory_names.ts";
 
 const CLUSTER_CONFIGS = ["process.roles", "controller.quorum.voters", "controller.quorum.bootstrap.servers"];
@@ -70,8 +71,10 @@ async function storedMembershipProperties(start: NodeStart): Promise<Properties 
   const servers = before?.servers ?? [];
   const isFirst = servers.length === 0;
   if (isFirst && wanted === null) throw new UsageError("--controller-port none goes with --join only");
-  // No other node joined, or all have left. A lost metadata log proves neither.
-  if (isFirst && wanted === undefined && !hasOthers && !isBlank) return null;
+  // No other node joined, or all have left. A lost metadata log proves neither, and a further broker that the cluster
+  // has removed registers again as long as it has its directory.
+  const isAlone = !hasOthers && !isBlank && furtherSlots(systemDisk({ readOnly: true }), dirs[0]).length === 0;
+  if (isFirst && wanted === undefined && isAlone) return null;
   const controllerPort = wanted === undefined ? before!.controllerPort : wanted;
   const address =
     before === null

@@ -6,7 +6,7 @@ import { refuseError } from "../../cluster/client/coordinators.ts";
 import { securityTowardsBrokers, securityTowardsControllers } from "../../cluster/client/peer_security.ts";
 import { SystemRandom } from "../../io/random.ts";
 import { newDirectoryId } from "../../cluster/metadata/log/format.ts";
-import { KNOWN_FEATURES } from "../../cluster/metadata/known_features.ts";
+import { registeredFeatures } from "../../cluster/metadata/plans/machines.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError, UsageError } from "../../core/model/errors.ts";
@@ -192,7 +192,7 @@ async function reserveId(found: FoundCluster, member: BrokerConfig, directoryId:
         clusterId: found.clusterId,
         incarnationId: new SystemRandom().uuid(),
         listeners: registeredEndpoints(member),
-        features: KNOWN_FEATURES,
+        features: registeredFeatures(member),
         rack: member.text("broker.rack"),
         logDirs: [directoryId],
       },

@@ -27,6 +27,10 @@ function freeRun(length: number): number {
   }
 }
 
+export function brokerFlags(count: number): string[] {
+  return ["--brokers", String(count), "--set", `machine.port.step=${STEP}`];
+}
+
 export function childrenOf(pid: number): number[] {
   return readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g)?.map(Number) ?? [];
 }
@@ -49,7 +53,7 @@ export class Service extends Machine {
   }
 
   flags(count: number): string[] {
-    return ["--brokers", String(count), "--set", `machine.port.step=${STEP}`, "--health-port", String(this.healthPort)];
+    return [...brokerFlags(count), "--health-port", String(this.healthPort)];
   }
 
   serve(count: number, ...more: string[]): Promise<void> {
@@ -87,14 +91,14 @@ export class Service extends Machine {
 }
 
 /** Returns a factory for one test file. `afterAll` kills the services. */
-export function services(): () => Service {
+export function services(): (dir?: string) => Service {
   const root = mkdtempSync(join(tmpdir(), "millrace-services-"));
   const all: Service[] = [];
   afterAll(async () => {
     await killAll(...all);
     rmSync(root, { recursive: true, force: true });
   });
-  return () => all[all.push(new Service(join(root, `machine-${all.length}`))) - 1]!;
+  return (dir = join(root, `machine-${all.length}`)) => all[all.push(new Service(dir)) - 1]!;
 }
 
 /** One writer for each partition of a topic. */

@@ -24,12 +24,12 @@ import { millrace } from "../../support/cli/harness.ts";
 import { TIMEOUT_MS } from "../../support/node/machines.ts";
 import type { Machine } from "../../support/node/machines.ts";
 import { eventually } from "../../support/node/nodes.ts";
-import { brokerFlags, roomyMachines } from "../../support/node/several_brokers.ts";
+import { brokerFlags, services } from "../../support/node/services.ts";
 import { Program, run } from "../../support/programs/process.ts";
 import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
 import { adminAt, producerAt } from "../../support/testing/clients.ts";
 
-const [machine, path] = [roomyMachines(), newPaths()];
+const [machine, path] = [services(), newPaths()];
 const RELEASE = "95c8e38c";
 const NEWEST = { backup: null, timeMs: null, offsets: new Map(), isStandalone: false };
 afterEach(() => Program.killAll());
@@ -72,7 +72,7 @@ async function serveRestored(backups: string, ...flags: (string | number)[]): Pr
   const node = machine();
   const count = /Start the machine with --brokers (\d+)/.exec(await command("restore", backups, node.dir, ...flags));
   await command("check", "--strict", node.dir);
-  await node.start(...brokerFlags(Number(count?.[1] ?? 1)));
+  await node.start(...brokerFlags(Number(count?.[1] ?? 1)), "--controller-port", String(node.port + 1));
   return node;
 }
 

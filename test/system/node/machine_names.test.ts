@@ -1,10 +1,10 @@
 /** Brokers that advertise the same host say with machine.name which machine they are on. */
 import { expect, test } from "bun:test";
 import { TIMEOUT_MS, killAll } from "../../support/node/machines.ts";
-import { brokerFlags, roomyMachines } from "../../support/node/several_brokers.ts";
+import { brokerFlags, services } from "../../support/node/services.ts";
 import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
 
-const machine = roomyMachines();
+const machine = services();
 const RELEASE = "95c8e38c";
 
 test(

@@ -1,7 +1,9 @@
 import { existsSync, readdirSync, rmSync, rmdirSync } from "node:fs";
+import type { HostAndPort } from "../../../core/config/member_config.ts";
 import { DataDirectoryError, DiskFault } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
+import { readMemberState } from "../../../node/member_state_file.ts";
 import { furtherSlots, slotDirectory } from "../../../storage/directory/machine_directory.ts";
 import { BROKERS_DIRECTORY, LOST_AND_FOUND, parsePartitionDirectory } from "../../../storage/log/directory_names.ts";
 import { metaOf } from "../../../tools/shell/node_directory.ts";
@@ -36,14 +38,15 @@ export class MachineFiles {
     return [...all].filter((slot) => !removed.includes(slot)).sort((one, other) => one - other);
   }
 
-  /** Null if the slot is empty, or its meta.properties is unreadable, which its broker reports. */
+  /** Null if the slot is empty or unreadable. */
   nodeIdOf(slot: number): number | null {
-    try {
-      return metaOf(slotDirectory(this.#dirs[0], slot))?.nodeId ?? null;
-    } catch (error) {
-      if (error instanceof DataDirectoryError || error instanceof DiskFault) return null;
-      throw error;
-    }
+    return unlessDamaged(() => metaOf(slotDirectory(this.#dirs[0], slot)))?.nodeId ?? null;
+  }
+
+  /** Whether the broker knew a controller at this address when it last started. */
+  remembers(slot: number, { host, port }: HostAndPort): boolean {
+    const state = unlessDamaged(() => readMemberState(this.#disk, slotDirectory(this.#dirs[0], slot)));
+    return state?.servers.some((server) => server.host === host && server.port === port) === true;
   }
 
   get hasRemovals(): boolean {
@@ -105,6 +108,16 @@ export class MachineFiles {
 
   #unmark(name: string): void {
     if (this.#disk.remove(`${this.#folder}/${name}`)) this.#disk.syncDirectory(this.#folder);
+  }
+}
+
+/** The broker reports the damage when it starts. */
+function unlessDamaged<Value>(read: () => Value): Value | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DataDirectoryError || error instanceof DiskFault) return null;
+    throw error;
   }
 }
 

@@ -1,5 +1,6 @@
 /** What a supervisor and the process of one of its brokers tell each other. */
 import type { Listener } from "../../../core/config/listener.ts";
+import type { HostAndPort } from "../../../core/config/member_config.ts";
 import type { Problem } from "../../../core/model/problem.ts";
 import type { Properties } from "../../../node/member_state.ts";
 import type { Health } from "../../../server/net/health.ts";
@@ -30,6 +31,8 @@ export interface FirstPlace {
   readonly listeners: readonly Listener[];
   readonly advertised: readonly Listener[];
   readonly controllers: readonly Listener[];
+  /** Where other nodes reach its controller. Null if it runs none. */
+  readonly controller: HostAndPort | null;
   readonly interBrokerListener: string;
   /** Its controller.quorum.auto.grow.enable, as a member of a cluster. */
   readonly isGrowing: boolean;

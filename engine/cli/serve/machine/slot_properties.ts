@@ -1,4 +1,5 @@
 /** Derives the properties of a machine's further brokers from those of its first. */
+import { controllerEndpoints } from "../../../cluster/member/controller_endpoints.ts";
 import { registeredEndpoints } from "../../../cluster/store/store_settings.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { PORT_MAX, formatListener } from "../../../core/config/listener.ts";
@@ -38,6 +39,7 @@ export function placeOf(config: BrokerConfig, hostName: string): FirstPlace {
   return {
     listeners,
     controllers,
+    controller: isInCluster ? (controllerEndpoints(config, hostName)[0] ?? null) : null,
     advertised: isInCluster ? registeredEndpoints(config, hostName) : [...advertised.values()],
     interBrokerListener: isInCluster ? interBrokerListener(config) : nodeListener(config).name,
     isGrowing: !isInCluster || config.flag("controller.quorum.auto.grow.enable"),

@@ -78,7 +78,12 @@ export class SupervisedBroker {
     return this.#running;
   }
 
-  /** Resolves to whether the first attempt brings it into service. A removed broker may be started again. */
+  /** Resolves to whether the first attempt brings it into service. */
+  get attempted(): Promise<boolean> {
+    return this.#attempted.promise;
+  }
+
+  /** Resolves like `attempted`. A removed broker may be started again. */
   start(): Promise<boolean> {
     if (this.#lifetime.isStopped) return Promise.resolve(false);
     this.#running = this.#keepRunning();

@@ -122,7 +122,14 @@ class Supervisor implements Machine {
     await Promise.race([this.#placed.promise, firstStarted]);
     if (this.#lifetime.isStopped) return;
     this.#assignments.check(this.#place!);
-    const returning = further.filter(({ slot }) => !added.includes(slot)).map((broker) => broker.start());
+    const { controller } = this.#place!;
+    const returning = further
+      .filter(({ slot }) => !added.includes(slot))
+      .map(async (broker) => {
+        // After a restore or a move, only the first broker knows where the controllers are now.
+        const isMoved = controller !== null && !files.remembers(broker.slot, controller);
+        if (!isMoved || (await first.attempted)) await broker.start();
+      });
     await firstStarted;
     if (this.#lifetime.isStopped) return;
     if (files.hasRemovals) files.tidy();

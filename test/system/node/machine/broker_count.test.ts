@@ -105,3 +105,22 @@ test(
   },
   TIMEOUT_MS,
 );
+
+test(
+  "a broker that the cluster has removed stays stopped, and returns at the next start",
+  async () => {
+    const node = service();
+    await node.serve(2);
+    await node.untilSettled(2);
+    await node.says("cluster remove 2");
+    await eventually(
+      () => node.health(),
+      ({ brokers, status }) => status === "ok" && brokers![1]!.state === "removed",
+    );
+    expect(await node.program!.stop()).toBe(0);
+    await node.serve(2);
+    expect(await node.health()).toMatchObject({ status: "ok", brokers: [{ nodeId: 1 }, { nodeId: 2, restarts: 0 }] });
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
