@@ -7,12 +7,15 @@ import { machineFacts, machineLine, touchMib } from "./load/machine.ts";
 import { kafkaLibrary } from "./load/targets.ts";
 import { inRounds } from "./pairs.ts";
 import { javaClient, rdkafkaClient } from "./zones/clients.ts";
+import { idleMemoryOf, idleMemoryText } from "./zones/idle_memory.ts";
+import type { IdleMemory } from "./zones/idle_memory.ts";
 import { Network } from "./zones/network.ts";
 import { readOptions } from "./zones/options.ts";
 import { LEGEND, resultOf, rowText, samplesText, warmUpText } from "./zones/report.ts";
 import type { RowResult } from "./zones/report.ts";
 import type { Row } from "./zones/rows.ts";
-import { Side, isKafka } from "./zones/sides.ts";
+import { Cluster, formatSides, isKafka } from "./zones/sides.ts";
+import type { Side } from "./zones/sides.ts";
 import { takeSlice } from "./zones/slice.ts";
 import type { Sample, Timing } from "./zones/slice.ts";
 import { warmUp } from "./zones/warm_up.ts";
@@ -20,6 +23,7 @@ import type { WarmUp } from "./zones/warm_up.ts";
 
 /** Longer than a follower's backoff after a lost connection. */
 const RECONNECT_MS = 2_000;
+const REPLICAS = 3;
 
 const options = readOptions();
 const { rows } = options;
@@ -32,13 +36,13 @@ const clients = { java: javaClient(await kafkaLibrary()), librdkafka: rdkafkaCli
 if (!enterNetworkNamespace()) throw new Error("this benchmark needs a network namespace: unshare, ip, and maybe root");
 const machine = machineFacts();
 
-const sides: Side[] = [];
 const clientTls = rows.some(({ isTls }) => isTls) ? "clients" : "none";
-for (const name of options.sides) {
+const sides = await formatSides(options.sides, (name) => {
   tell(`formatting ${name}`);
-  sides.push(await Side.format(name, options.isAllTls ? "all" : clientTls, options));
-}
-const network = new Network(sides.flatMap((side) => [...side.ports(false), ...side.ports(true)]));
+  return Cluster.format(name, options.isAllTls ? "all" : clientTls, options);
+});
+const clusters = [...new Set(sides.map(({ cluster }) => cluster))];
+const network = new Network(clusters.flatMap((cluster) => [...cluster.ports(false), ...cluster.ports(true)]));
 /** By workload: the highest throughput so far, which predicts how much page cache a slice needs. */
 const peakMegabytes = new Map<string, number>();
 
@@ -55,39 +59,60 @@ async function measureRow(row: Row): Promise<RowResult> {
   const taken = await inRounds(sides, options, async (side, round) => {
     // One side's dirty pages must not slow the next side's fsyncs.
     await mustRun(["sync", "--file-system", tmpdir()]);
-    touchMib(side.pids.length * (peakMegabytes.get(row.name) ?? 0) * (options.leadSeconds + options.seconds));
+    touchMib(REPLICAS * (peakMegabytes.get(row.name) ?? 0) * (options.leadSeconds + options.seconds));
     return measure(`round ${round + 1} of ${options.rounds}`, side, row, options);
   });
   return resultOf(row, options.sides, taken);
 }
 
-const warmUps: WarmUp[] = [];
+const warmUps = new Map<Cluster, WarmUp>();
 const results: RowResult[] = [];
-let failure: string | null = null;
-try {
+const idleMemory: IdleMemory[] = [];
+
+async function measureRows(): Promise<void> {
   // Without a delay the warm-up makes more requests, and so ends sooner.
   await network.use(rows[0]!.path, 0);
-  for (const side of sides) {
-    tell(`starting ${side.name}`);
-    await side.start();
-    const secondsMax = isKafka(side.name) ? options.warmKafkaSeconds : options.warmMillraceSeconds;
-    warmUps.push(await warmUp(rows, secondsMax, (row, timing) => measure("warm-up", side, row, timing)));
-    print(warmUpText(side.name, warmUps.at(-1)!));
+  for (const cluster of clusters) {
+    const { name } = cluster;
+    tell(`starting ${name}`);
+    await cluster.start();
+    const secondsMax = isKafka(name) ? options.warmKafkaSeconds : options.warmMillraceSeconds;
+    const warmed = await warmUp(rows, secondsMax, (row, timing) => measure("warm-up", { name, cluster }, row, timing));
+    warmUps.set(cluster, warmed);
+    print(warmUpText(name, warmed));
   }
   for (const row of rows) {
     results.push(await measureRow(row));
     print(rowText(results.at(-1)!));
   }
+}
+
+async function measureIdle(seconds: number): Promise<void> {
+  for (const cluster of clusters) await cluster.start();
+  await Bun.sleep(seconds * 1_000);
+  idleMemory.push(...clusters.flatMap(({ machines, name }) => idleMemoryOf(name, machines)));
+  print(idleMemoryText(idleMemory));
+}
+
+let failure: string | null = null;
+try {
+  await (options.idleSeconds === null ? measureRows() : measureIdle(options.idleSeconds));
 } catch (error) {
   // The completed rows are still reported.
   failure = String(error);
   console.error(error);
 }
 
-for (const { disturbances, name } of sides) for (const line of disturbances) print(`${name}: ${line}`);
-print(`${LEGEND}\n${machineLine(machine)}`);
+for (const { disturbances, name } of clusters) for (const line of disturbances) print(`${name}: ${line}`);
+if (rows.length > 0) print(LEGEND);
+print(machineLine(machine));
 if (options.isJson) {
-  const about = sides.map(({ name, properties }, at) => ({ name, properties, warmUp: warmUps[at] }));
-  await Bun.write(Bun.stdout, `${JSON.stringify({ machine, options, sides: about, rows: results, failure })}\n`);
+  const about = sides.map(({ cluster, name }) => ({
+    name,
+    properties: cluster.properties,
+    warmUp: warmUps.get(cluster),
+  }));
+  const report = { machine, options, sides: about, rows: results, idleMemory, failure };
+  await Bun.write(Bun.stdout, `${JSON.stringify(report)}\n`);
 }
 process.exit(failure === null ? 0 : 1);

@@ -13,18 +13,34 @@ import { BenchCluster, type ClusterBroker } from "../load/clusters.ts";
 import { LAUNCHER_ENVIRONMENT, newDir } from "../load/targets.ts";
 
 const IDS = [1, 2, 3];
+const PORT_RUN_ATTEMPTS = 5;
 export const TIMEOUT_MS = 120_000;
 
 /** How nodes of Millrace or of Apache Kafka are run, given their properties file. */
 export interface Kind {
   readonly name: "millrace" | "kafka";
-  /** Each of the three nodes stands for a machine with this many brokers. Only its first is a controller. */
+  /** Millrace only: each node stands for a machine, and is started with this as --brokers. */
   readonly brokersPerMachine?: number;
   readonly environment?: Readonly<Record<string, string>>;
   readonly properties: Readonly<Record<string, string>>;
   untilReady(program: Program, port: number): Promise<unknown>;
   format(file: string): readonly string[];
   serve(file: string): readonly string[];
+}
+
+interface NewTopic {
+  readonly name: string;
+  readonly numPartitions: number;
+  readonly replicationFactor: number;
+  readonly assignments: { partitionIndex: number; brokerIds: number[] }[];
+}
+
+function consecutivePorts(count: number): number[] {
+  for (let attempt = 0; attempt < PORT_RUN_ATTEMPTS; attempt++) {
+    const ports = freePorts(count);
+    if (ports.every((port, at) => port === ports[0]! + at)) return ports;
+  }
+  throw new Error(`found no ${count} consecutive free ports`);
 }
 
 export class TrioNode implements ClusterBroker {
@@ -53,7 +69,9 @@ export class TrioNode implements ClusterBroker {
   async start(): Promise<void> {
     if (this.#program?.hasExited === false) return;
     const env = { ...LAUNCHER_ENVIRONMENT, ...this.#kind.environment };
-    this.#program = Program.start(this.#kind.serve(this.#file), { env });
+    const { brokersPerMachine = 1 } = this.#kind;
+    const brokers = brokersPerMachine > 1 ? ["--brokers", String(brokersPerMachine)] : [];
+    this.#program = Program.start([...this.#kind.serve(this.#file), ...brokers], { env });
     await this.#kind.untilReady(this.#program, this.port);
   }
 
@@ -69,29 +87,32 @@ export class TrioNode implements ClusterBroker {
 export class Trio extends BenchCluster {
   readonly dir: string;
   readonly nodes: readonly TrioNode[];
+  /** The plaintext ports of all brokers. */
+  readonly ports: readonly number[];
   /** Client TLS ports. Empty unless the properties name a key store. */
   readonly tlsPorts: readonly number[];
 
   /** Formats the nodes without starting them. The directory is removed when this process exits. */
   static async format(kind: Kind, directories = [""]): Promise<Trio> {
     const dir = newDir(null, kind.name);
-    const ids = Array.from({ length: IDS.length * (kind.brokersPerMachine ?? 1) }, (_, index) => index + 1);
-    const [ports, controllerPorts] = [freePorts(ids.length), freePorts(IDS.length)];
-    const tlsPorts = "ssl.keystore.location" in kind.properties ? freePorts(ids.length) : [];
+    const { brokersPerMachine = 1 } = kind;
+    const portsByNode = (): number[][] => IDS.map(() => consecutivePorts(brokersPerMachine));
+    const [ports, controllerPorts] = [portsByNode(), freePorts(IDS.length)];
+    const tlsPorts = "ssl.keystore.location" in kind.properties ? portsByNode() : [];
     const nodes = await Promise.all(
-      ids.map(async (id, index) => {
+      IDS.map(async (id, index) => {
         const file = join(dir, `${id}.properties`);
-        const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]}`;
-        const controller = IDS.includes(id) ? `,CONTROLLER://127.0.0.1:${controllerPorts[index]}` : "";
+        const port = ports[index]![0]!;
+        const tls = tlsPorts.length === 0 ? "" : `,SSL://127.0.0.1:${tlsPorts[index]![0]}`;
         writeFileSync(
           file,
           formatProperties(
             Object.entries({
-              "process.roles": controller === "" ? "broker" : "broker,controller",
+              "process.roles": "broker,controller",
               "node.id": String(id),
               "controller.quorum.voters": IDS.map((voter, at) => `${voter}@127.0.0.1:${controllerPorts[at]}`).join(),
               "controller.listener.names": "CONTROLLER",
-              listeners: `PLAINTEXT://127.0.0.1:${ports[index]}${controller}${tls}`,
+              listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPorts[index]}${tls}`,
               "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
               "log.dirs": directories.map((name) => join(dir, String(id), name)).join(),
               "min.insync.replicas": "2",
@@ -99,21 +120,30 @@ export class Trio extends BenchCluster {
               "auto.leader.rebalance.enable": "false",
               // With a longer delay, the warm-up fills the disk.
               "log.segment.delete.delay.ms": "100",
+              // All brokers advertise the same host, which would make them one machine.
+              ...(brokersPerMachine > 1 && { "machine.name": `machine-${id}`, "machine.port.step": "1" }),
               ...kind.properties,
             }),
           ),
         );
         await mustRun(kind.format(file));
-        return new TrioNode(kind, id, ports[index]!, file);
+        return new TrioNode(kind, id, port, file);
       }),
     );
-    return new Trio(kind.name, dir, nodes, tlsPorts);
+    return new Trio(kind.name, dir, nodes, ports.flat(), tlsPorts.flat());
   }
 
-  private constructor(name: string, dir: string, nodes: readonly TrioNode[], tlsPorts: readonly number[]) {
+  private constructor(
+    name: string,
+    dir: string,
+    nodes: readonly TrioNode[],
+    ports: readonly number[],
+    tlsPorts: readonly number[],
+  ) {
     super(name, nodes);
     this.dir = dir;
     this.nodes = nodes;
+    this.ports = ports;
     this.tlsPorts = tlsPorts;
   }
 
@@ -128,16 +158,22 @@ export class Trio extends BenchCluster {
     return this.nodes[response.topics[0]!.partitions[0]!.leaderId - 1]!;
   }
 
-  /**
-   * Creates a topic with leaders spread evenly over the nodes. A partition's replicas are the nth brokers of the three
-   * machines. Retries until the topic exists.
-   */
+  /** Creates a topic with leaders spread evenly over the nodes. Retries until the topic exists. */
   async spread(name: string, partitions: number, { port } = this.leader): Promise<void> {
-    const assignments = Array.from({ length: partitions }, (_, partitionIndex) => {
-      const first = IDS.length * Math.floor((partitionIndex % this.nodes.length) / IDS.length);
-      return { partitionIndex, brokerIds: IDS.map((_id, at) => first + IDS[(partitionIndex + at) % IDS.length]!) };
-    });
-    const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] }];
+    const assignments = Array.from({ length: partitions }, (_, partitionIndex) => ({
+      partitionIndex,
+      brokerIds: IDS.map((_id, at) => IDS[(partitionIndex + at) % IDS.length]!),
+    }));
+    await this.#create(port, { name, numPartitions: -1, replicationFactor: -1, assignments });
+  }
+
+  /** Creates a topic with three replicas, which the cluster places. Retries until the topic exists. */
+  async place(name: string, numPartitions: number): Promise<void> {
+    await this.#create(this.leader.port, { name, numPartitions, replicationFactor: IDS.length, assignments: [] });
+  }
+
+  async #create(port: number, topic: NewTopic): Promise<void> {
+    const topics = [{ ...topic, configs: [] }];
     await eventually(
       async () =>
         (await ask(port, createTopicsRequest, createTopicsResponse, { topics, timeoutMs: TIMEOUT_MS })).topics[0]!,

@@ -107,6 +107,7 @@ public class Workload {
       if (thread.isAlive()) throw new TimeoutException("closing a client");
     }
     return "{\"recordsPerSecond\":" + acks.count / seconds + ",\"errors\":" + errors
+        + (number("consumers", 0) > 0 ? ",\"consumedPerSecond\":" + arrivals.count / seconds : "")
         + (hasLight() ? lightAcks : acks).jsonFields("ack") + arrivals.jsonFields("endToEnd") + "}";
   }
 

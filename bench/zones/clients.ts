@@ -8,6 +8,8 @@ import type { Row, Workload } from "./rows.ts";
 
 export interface ClientFigures {
   readonly recordsPerSecond: number;
+  /** Below recordsPerSecond if the consumers fall behind. */
+  readonly consumedPerSecond?: number;
   readonly errors: number;
   readonly ackP50Ms?: number;
   readonly ackP99Ms?: number;

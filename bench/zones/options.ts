@@ -6,14 +6,17 @@ import type { Row } from "./rows.ts";
 import { parseSides } from "./sides.ts";
 import type { Timing } from "./slice.ts";
 
-const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited]...] [options]   without rows: every workload at 2 ms
+const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]...] [options]
+  without rows       every workload at 2 ms
   workloads          ${[...WORKLOADS.keys()].join(" ")}
   @0                 plain loopback
   :tls               the clients use TLS
   :packets           delay packets below TCP, where socket buffers count, instead of bytes in a proxy
   :limited           each broker thread gets only a share of a core; needs root and cgroup v1
+  :capped            as :limited, and each machine gets only --machine-cores such shares
   --sides A,B,...    millrace, os, two-brokers, four-brokers, kafka, kafka-tuned, or the path of a checkout
                      (default millrace,kafka,kafka-tuned); ratios are the first side divided by each other side
+                     kafka:NETWORK:IO:FETCHERS is the cluster of the side kafka with these thread counts
   --rounds N         slices of each side in a row (default 3)
   --seconds N        measured time of a slice (default 5), after --lead N unmeasured seconds (default 1.5)
   --warm-kafka N     most seconds of warm-up for each Kafka side (default 600)
@@ -21,7 +24,9 @@ const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited]...]
   --tls              TLS in every row, for clients and for replication
   --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
   --fetching         Millrace's followers fetch, as they do while they catch up, instead of streaming
-  --thread-share N   the share in :limited rows, from 0.05 to 1 (default 0.07)
+  --thread-share N   the share in :limited and :capped rows, from 0.025 to 1 (default 0.07)
+  --machine-cores N  the shares of a machine in :capped rows (default 8)
+  --idle N           instead of rows, measure the memory of each process after N idle seconds
   --json             every sample as one JSON document; the tables go to stderr`;
 
 export interface Options extends Timing {
@@ -33,6 +38,8 @@ export interface Options extends Timing {
   readonly isAllTls: boolean;
   readonly hasThreads: boolean;
   readonly isFetching: boolean;
+  /** Null: the rows are measured. */
+  readonly idleSeconds: number | null;
   readonly isJson: boolean;
 }
 
@@ -60,6 +67,8 @@ function parseOptions(): Options {
       threads: { type: "boolean", default: false },
       fetching: { type: "boolean", default: false },
       "thread-share": { type: "string", default: "0.07" },
+      "machine-cores": { type: "string", default: "8" },
+      idle: { type: "string" },
       json: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -73,8 +82,9 @@ function parseOptions(): Options {
     if (Number.isFinite(value) && value >= min) return value;
     throw new UsageError(`--${name} ${values[name]}: give a number of at least ${min}`);
   };
+  if (values.idle !== undefined && positionals.length > 0) throw new UsageError("--idle takes no rows");
   return {
-    rows: parseRows(positionals, values.tls),
+    rows: values.idle === undefined ? parseRows(positionals, values.tls) : [],
     sides: parseSides(values.sides),
     rounds: Math.ceil(number("rounds", 1)),
     seconds: number("seconds", 0.5),
@@ -84,7 +94,9 @@ function parseOptions(): Options {
     isAllTls: values.tls,
     hasThreads: values.threads,
     isFetching: values.fetching,
-    threadShare: number("thread-share", 0.05),
+    threadShare: number("thread-share", 0.025),
+    machineCores: number("machine-cores", 1),
+    idleSeconds: values.idle === undefined ? null : number("idle", 0),
     isJson: values.json,
   };
 }

@@ -13,6 +13,7 @@ type Metric = Exclude<keyof Sample, "errors">;
 
 const LABELS: Readonly<Record<Metric, string>> = {
   recordsPerSecond: "records/s",
+  consumedPerSecond: "consumed/s",
   megabytesPerSecond: "MB/s",
   ackP50Ms: "ack-p50",
   ackP99Ms: "ack-p99",
@@ -91,7 +92,7 @@ function ratioWithRange(ours: readonly number[], theirs: readonly number[]): Rat
   return { median: ratioOf(ours, theirs).median, min: Math.min(...rounds), max: Math.max(...rounds) };
 }
 
-export function rowText({ isTls, path, sides, title }: RowResult): string {
+export function rowText({ isCapped, isLimited, isTls, path, sides, title }: RowResult): string {
   const figures = tableText(
     ["side", ...Object.values(LABELS), "errors"],
     sides.map(({ errors, medians, name }) => [name, ...METRICS.map((key) => shortNumber(medians[key]!)), `${errors}`]),
@@ -108,7 +109,8 @@ export function rowText({ isTls, path, sides, title }: RowResult): string {
   const stalls = sides
     .filter(({ samples }) => samples.some(({ recordsPerSecond }) => recordsPerSecond === 0))
     .map(({ name }) => `${name} STALLED: a slice without any ack is missing from its latency and CPU figures\n`);
-  const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""})\n`;
+  const limit = isLimited ? `; limited threads${isCapped ? " and machines" : ""} stand in for more cores` : "";
+  const head = `${title} (${PATH_TEXTS[path]}${isTls ? ", TLS" : ""}${limit})\n`;
   return [head, figures, sides.length > 1 ? ratios : "", ...warnings, ...stalls].join("");
 }
 

@@ -44,6 +44,8 @@ export interface Row {
   readonly isTls: boolean;
   /** Each broker thread gets only a share of a core. */
   readonly isLimited: boolean;
+  /** Each machine also has only a few such cores. */
+  readonly isCapped: boolean;
 }
 
 /** Returns the rows in the order in which they must run. */
@@ -55,12 +57,13 @@ export function parseRows(texts: readonly string[], isAllTls: boolean): Row[] {
 
 function parseRow(title: string, isAllTls: boolean): Row {
   const [, name = "", rtt, suffixes = ""] =
-    /^([a-z\d-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited)*)$/.exec(title) ?? [];
+    /^([a-z\d-]+)@(\d{1,3}(?:\.\d+)?)((?::tls|:packets|:limited|:capped)*)$/.exec(title) ?? [];
   const workload = WORKLOADS.get(name);
-  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets][:limited]`);
+  if (workload === undefined) throw new UsageError(`${title}: write WORKLOAD@RTT_MS[:tls][:packets][:limited|:capped]`);
   const rttMs = Number(rtt);
   const usualPath = rttMs === 0 ? "direct" : "proxy";
   const path = suffixes.includes(":packets") ? "packets" : usualPath;
   const isTls = isAllTls || suffixes.includes(":tls");
-  return { title, name, workload, rttMs, path, isTls, isLimited: suffixes.includes(":limited") };
+  const isCapped = suffixes.includes(":capped");
+  return { title, name, workload, rttMs, path, isTls, isLimited: isCapped || suffixes.includes(":limited"), isCapped };
 }

@@ -9,6 +9,10 @@ import { kafkaKind, launchedKind } from "../nodes/kinds.ts";
 import { Trio } from "../nodes/trio.ts";
 import { KEYS } from "../security/sides.ts";
 import type { Properties } from "../security/sides.ts";
+import { DEFAULT_THREADS, changeThreads, threadCountsOf } from "./kafka_threads.ts";
+import type { ThreadCounts } from "./kafka_threads.ts";
+import { pidsOf, processesOf } from "./processes.ts";
+import type { MachineProcesses } from "./processes.ts";
 import type { Row } from "./rows.ts";
 
 const MIB = 2 ** 20;
@@ -53,35 +57,57 @@ const TLS_PROPERTIES = {
 };
 
 export function isKafka(name: string): boolean {
-  return name === "kafka" || name === "kafka-tuned";
+  return threadCountsOf(name) !== null || name === "kafka-tuned";
 }
 
 export function parseSides(text: string): string[] {
   const names = text.split(",");
   const unknown = names.find((name) => name === "" || !existsSync(launcherOf(name)));
   if (unknown === undefined) return names;
-  throw new UsageError(`--sides ${unknown}: write ${Object.keys(PROPERTIES).join(", ")}, or the path of a checkout`);
+  const known = `${Object.keys(PROPERTIES).join(", ")}, kafka:NETWORK:IO:FETCHERS`;
+  throw new UsageError(`--sides ${unknown}: write ${known}, or the path of a checkout`);
 }
 
 function launcherOf(name: string): string {
-  return resolve(Object.hasOwn(PROPERTIES, name) ? join(import.meta.dir, "../..") : name, "engine/cli/launcher.mjs");
+  const isCheckout = !Object.hasOwn(PROPERTIES, name) && !isKafka(name);
+  return resolve(isCheckout ? name : join(import.meta.dir, "../.."), "engine/cli/launcher.mjs");
 }
 
-export class Side {
+/** One of the compared configurations. Those of Kafka that differ only in thread counts share a cluster. */
+export interface Side {
+  readonly name: string;
+  readonly cluster: Cluster;
+}
+
+export async function formatSides(
+  names: readonly string[],
+  format: (name: string) => Promise<Cluster>,
+): Promise<Side[]> {
+  const sides: Side[] = [];
+  for (const name of names) {
+    // A name that is given twice asks for a second cluster.
+    const isVariant = threadCountsOf(name) !== null && sides.every((side) => side.name !== name);
+    const shared = isVariant ? sides.find((side) => threadCountsOf(side.name) !== null) : undefined;
+    sides.push({ name, cluster: shared?.cluster ?? (await format(name)) });
+  }
+  return sides;
+}
+
+export class Cluster {
   readonly name: string;
   readonly properties: Properties;
-  /** The brokers themselves, which may be children of the launcher. */
-  pids: readonly number[] = [];
+  machines: readonly MachineProcesses[] = [];
   readonly #trio: Trio;
   /** By partition count. */
   readonly #topics = new Map<number, { readonly name: string; bytes: number }>();
   #topicCount = 0;
+  #kafkaThreads: ThreadCounts = DEFAULT_THREADS;
 
   static async format(
     name: string,
     tls: keyof typeof TLS_PROPERTIES,
     { hasThreads = false, isFetching = false } = {},
-  ): Promise<Side> {
+  ): Promise<Cluster> {
     const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
     const threads = hasThreads && !isKafka(name) ? THREADS : NO_THREADS;
     const properties = {
@@ -98,7 +124,7 @@ export class Side {
       environment: threads.environment,
       properties: { ...properties, ...TLS_PROPERTIES[tls] },
     });
-    return new Side(name, properties, trio);
+    return new Cluster(name, properties, trio);
   }
 
   private constructor(name: string, properties: Properties, trio: Trio) {
@@ -108,7 +134,12 @@ export class Side {
   }
 
   ports(isTls: boolean): readonly number[] {
-    return isTls ? this.#trio.tlsPorts : this.#trio.nodes.map(({ port }) => port);
+    return isTls ? this.#trio.tlsPorts : this.#trio.ports;
+  }
+
+  /** The brokers and their supervisors. */
+  get pids(): readonly number[] {
+    return this.machines.flatMap(pidsOf);
   }
 
   /** What Millrace's nodes have logged about sick brokers and shrunken ISRs. */
@@ -119,25 +150,32 @@ export class Side {
   async start(): Promise<void> {
     await this.#trio.makeWhole();
     const machine = new SystemMachineWatch();
-    this.pids = await Promise.all(
-      this.#trio.nodes.map(async ({ pid }) => {
-        const children = (await Bun.file(`/proc/${pid}/task/${pid}/children`).text()).trim();
-        return machine.commandLine(pid).includes("launcher.mjs") ? Number(children) : pid;
-      }),
-    );
+    this.machines = this.#trio.nodes.map(({ pid }) => processesOf(pid, BROKERS_PER_MACHINE[this.name] ?? 1));
     // A broker outlives its killed launcher for a moment, and would write while its directory is being removed.
     process.prependListener("exit", () => {
       for (const pid of this.pids) if (machine.commandLine(pid).includes(this.#trio.dir)) process.kill(pid, "SIGKILL");
     });
   }
 
-  /** Returns the row's topic once all ISRs are full and the leaders are spread evenly. */
+  /** Applies the thread counts of one of the sides that share this cluster. */
+  async runAs(side: string): Promise<void> {
+    const wanted = threadCountsOf(side);
+    if (wanted === null) return;
+    await changeThreads(this.#trio.nodes, this.#kafkaThreads, wanted);
+    this.#kafkaThreads = wanted;
+  }
+
+  /** Returns the row's topic once all ISRs are full and the preferred replicas lead. */
   async topicFor({ workload: { partitions } }: Row): Promise<string> {
-    const dead = this.#trio.nodes.find(({ pid }) => !existsSync(`/proc/${pid}`));
-    if (dead !== undefined) throw new Error(`${this.name}: node ${dead.id} exited\n${dead.log.slice(-2_000)}`);
+    // A broker that its supervisor has restarted would run without a limit, and uncounted.
+    const dead = this.machines.findIndex((machine) => pidsOf(machine).some((pid) => !existsSync(`/proc/${pid}`)));
+    if (dead >= 0) {
+      const { id, log } = this.#trio.nodes[dead]!;
+      throw new Error(`${this.name}: a process of node ${id} exited\n${log.slice(-2_000)}`);
+    }
     if (!this.#topics.has(partitions)) {
       const name = `load-${this.#topicCount++}`;
-      await this.#trio.spread(name, partitions);
+      await this.#trio.place(name, partitions);
       this.#topics.set(partitions, { name, bytes: 0 });
     }
     await this.#trio.makeWhole();

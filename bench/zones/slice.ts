@@ -6,15 +6,16 @@ import { loopCpuSeconds, processCpuSeconds, threadTimes } from "../load/machine.
 import { COMPILERS, compiledMsBetween, compilerTimes } from "../load/warming.ts";
 import type { CompilerTimes } from "../load/warming.ts";
 import type { ClientFigures, Clients } from "./clients.ts";
+import { pidsOf } from "./processes.ts";
 import type { Row } from "./rows.ts";
 import { isKafka } from "./sides.ts";
-import type { Side } from "./sides.ts";
+import type { Cluster, Side } from "./sides.ts";
 import { limitThreads } from "./thread_quota.ts";
 
 const MACHINES = 3;
 export const PROJECTED_CORES = 8;
 
-/** CPU times are sums over the three machines. */
+/** CPU times are sums over the three machines, and include the supervisors. */
 export interface Sample extends ClientFigures {
   readonly megabytesPerSecond: number;
   readonly cpuMicrosPerRecord: number;
@@ -37,6 +38,8 @@ export interface Timing {
   readonly seconds: number;
   /** The share of a core to which each broker thread is limited in a limited row. Absent: no limit. */
   readonly threadShare?: number;
+  /** How many such shares each machine has in a capped row. */
+  readonly machineCores?: number;
 }
 
 interface Usage extends MachineUsage {
@@ -44,27 +47,31 @@ interface Usage extends MachineUsage {
   readonly cpuSeconds: number;
   readonly loopSeconds: number;
   readonly compilers: CompilerTimes;
-  /** By broker. */
+  /** By machine. */
   readonly threads: readonly ReturnType<typeof threadTimes>[];
 }
 
 export async function takeSlice(clients: Clients, side: Side, row: Row, timing: Timing): Promise<Sample> {
-  const servers = side.ports(row.isTls).map((port) => `127.0.0.1:${port}`);
-  const load = await clients[row.workload.client](row, servers.join(), await side.topicFor(row));
-  using _limit = row.isLimited && timing.threadShare !== undefined ? limitThreads(side.pids, timing.threadShare) : null;
+  const { cluster } = side;
+  await cluster.runAs(side.name);
+  const servers = cluster.ports(row.isTls).map((port) => `127.0.0.1:${port}`);
+  const load = await clients[row.workload.client](row, servers.join(), await cluster.topicFor(row));
+  using limit = limitFor(cluster, row, timing);
   await Bun.sleep(timing.leadSeconds * 1_000);
   await load.begin();
-  const before = usageOf(side);
+  const before = usageOf(cluster);
   await Bun.sleep(timing.seconds * 1_000);
-  const after = usageOf(side);
+  const after = usageOf(cluster);
   const figures = await load.end();
+  // Under the limit, replacing the topic can take longer than the slice.
+  limit?.[Symbol.dispose]();
   const rate = figures.recordsPerSecond;
-  await side.noteWritten(row, rate * (timing.leadSeconds + timing.seconds));
+  await cluster.noteWritten(row, rate * (timing.leadSeconds + timing.seconds));
 
   const seconds = after.seconds - before.seconds;
   const cores = (key: Exclude<keyof Usage, "compilers" | "threads">): number => (after[key] - before[key]) / seconds;
   const megabytesPerSecond = (rate * row.workload.recordBytes) / 1e6;
-  const brokersPerMachine = side.pids.length / MACHINES;
+  const brokersPerMachine = cluster.machines[0]!.brokers.length;
   const busiestCores = busiestSeconds(before, after) / seconds;
   const machineBound = (MACHINES * PROJECTED_CORES) / cores("cpuSeconds");
   const threadBound = isKafka(side.name) ? Infinity : MACHINES / busiestCores;
@@ -81,23 +88,27 @@ export async function takeSlice(clients: Clients, side: Side, row: Row, timing: 
   };
 }
 
-/** The sum over the machines, which take the brokers in turn. */
-function busiestSeconds(before: Usage, after: Usage): number {
-  const busiestMs = after.threads.map((threads, broker) => {
-    const workers = [...threads].filter(([, { name }]) => !COMPILERS.test(name));
-    return Math.max(...workers.map(([id, { ms }]) => ms - (before.threads[broker]!.get(id)?.ms ?? 0)));
-  });
-  const byMachine = Map.groupBy(busiestMs, (_, broker) => broker % MACHINES);
-  return [...byMachine.values()].reduce((sum, brokers) => sum + Math.max(...brokers), 0) / 1_000;
+function limitFor({ machines }: Cluster, row: Row, { machineCores, threadShare }: Timing): Disposable | null {
+  if (!row.isLimited || threadShare === undefined) return null;
+  return limitThreads(machines.map(pidsOf), { threadShare, machineCores: row.isCapped ? machineCores : undefined });
 }
 
-function usageOf({ pids }: Side): Usage {
+/** The sum over the machines. */
+function busiestSeconds(before: Usage, after: Usage): number {
+  const busiestMs = after.threads.map((threads, machine) => {
+    const workers = [...threads].filter(([, { name }]) => !COMPILERS.test(name));
+    return Math.max(...workers.map(([id, { ms }]) => ms - (before.threads[machine]!.get(id)?.ms ?? 0)));
+  });
+  return busiestMs.reduce((sum, ms) => sum + ms, 0) / 1_000;
+}
+
+function usageOf({ machines, pids }: Cluster): Usage {
   return {
     ...new SystemMachineWatch().machineUsage()!,
     seconds: performance.now() / 1_000,
     cpuSeconds: pids.reduce((sum, pid) => sum + processCpuSeconds(pid), 0),
-    loopSeconds: pids.reduce((sum, pid) => sum + loopCpuSeconds(pid), 0),
+    loopSeconds: machines.flatMap(({ brokers }) => brokers).reduce((sum, pid) => sum + loopCpuSeconds(pid), 0),
     compilers: new Map(pids.flatMap((pid) => [...compilerTimes(pid)])),
-    threads: pids.map(threadTimes),
+    threads: machines.map((machine) => new Map(pidsOf(machine).flatMap((pid) => [...threadTimes(pid)]))),
   };
 }

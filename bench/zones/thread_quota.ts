@@ -4,23 +4,44 @@ import { UsageError } from "../../engine/core/model/errors.ts";
 
 /** Only version 1 puts the threads of one process into different groups without further setup. */
 const CPU_CGROUP = "/sys/fs/cgroup/cpu";
-const PERIOD_MICROS = 20_000;
+const PERIOD_MICROS_MIN = 20_000;
+/** Linux refuses a smaller one, so a small share needs a longer period. */
+const QUOTA_MICROS_MIN = 1_000;
 /** A new thread starts in the group of the thread that started it. */
 const ASSIGN_MS = 200;
 
-/** The limit lasts until the result is disposed of. */
-export function limitThreads(pids: readonly number[], share: number): Disposable {
+export interface CpuLimit {
+  readonly threadShare: number;
+  /** How many such shares all threads of a machine get together. Absent: no limit. */
+  readonly machineCores?: number | undefined;
+}
+
+export function periodMicros(threadShare: number): number {
+  return Math.max(PERIOD_MICROS_MIN, Math.ceil(QUOTA_MICROS_MIN / threadShare));
+}
+
+/** `machines` has the processes of each machine. The limit lasts until the result is disposed of. */
+export function limitThreads(machines: readonly (readonly number[])[], limit: CpuLimit): Disposable {
   if (!existsSync(`${CPU_CGROUP}/tasks`)) throw new UsageError(`--thread-share needs cgroup v1 at ${CPU_CGROUP}`);
-  const groups = new Map<string, string>();
+  const { machineCores, threadShare } = limit;
+  const period = periodMicros(threadShare);
+  const groups = new Set<string>();
+  const create = (group: string, cores: number): string => {
+    mkdirSync(group);
+    groups.add(group);
+    writeFileSync(`${group}/cpu.cfs_period_us`, String(period));
+    writeFileSync(`${group}/cpu.cfs_quota_us`, String(Math.round(cores * threadShare * period)));
+    return group;
+  };
+  const parents = machines.map(([pid]) =>
+    machineCores === undefined ? CPU_CGROUP : create(`${CPU_CGROUP}/millrace-bench-machine-${pid}`, machineCores),
+  );
   const assign = (): void => {
-    for (const thread of pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`))) {
-      if (groups.has(thread)) continue;
-      const group = `${CPU_CGROUP}/millrace-bench-${thread}`;
-      mkdirSync(group);
-      groups.set(thread, group);
-      writeFileSync(`${group}/cpu.cfs_period_us`, String(PERIOD_MICROS));
-      writeFileSync(`${group}/cpu.cfs_quota_us`, String(Math.round(share * PERIOD_MICROS)));
-      move(thread, group);
+    for (const [machine, pids] of machines.entries()) {
+      for (const thread of pids.flatMap(threadsOfProcess)) {
+        const group = `${parents[machine]}/millrace-bench-${thread}`;
+        if (!groups.has(group)) move(thread, create(group, 1));
+      }
     }
   };
   assign();
@@ -28,9 +49,20 @@ export function limitThreads(pids: readonly number[], share: number): Disposable
   return {
     [Symbol.dispose](): void {
       clearInterval(timer);
-      for (const group of groups.values()) remove(group);
+      // A machine's group can go only after those of its threads.
+      for (const group of [...groups].toReversed()) remove(group);
+      groups.clear();
     },
   };
+}
+
+/** The slice reports a broker that has exited. An error in the timer would leave the groups behind. */
+function threadsOfProcess(pid: number): string[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`);
+  } catch {
+    return [];
+  }
 }
 
 function remove(group: string): void {

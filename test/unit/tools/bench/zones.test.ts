@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
+import { DEFAULT_THREADS, stepsBetween, threadCountsOf } from "../../../../bench/zones/kafka_threads.ts";
 import { resultOf, rowText } from "../../../../bench/zones/report.ts";
 import { parseRows } from "../../../../bench/zones/rows.ts";
 import type { Sample } from "../../../../bench/zones/slice.ts";
+import { periodMicros } from "../../../../bench/zones/thread_quota.ts";
 import { warmUp } from "../../../../bench/zones/warm_up.ts";
 
 function sample(recordsPerSecond: number, jitPercent: number): Sample {
@@ -20,6 +22,26 @@ test("rows that need the proxy run first", () => {
 
 test.each(["bulk", "other@2", "bulk@-1", "bulk@2:udp"])("the row %s is refused", (text) => {
   expect(() => parseRows([text], false)).toThrow("WORKLOAD@RTT_MS");
+});
+
+test("a capped row is also limited", () => {
+  expect(parseRows(["keyed@2:limited", "keyed@2:capped"], false)).toMatchObject([
+    { isLimited: true, isCapped: false },
+    { isLimited: true, isCapped: true },
+  ]);
+});
+
+test("a small share gets a period in which its quota is a millisecond", () => {
+  expect([0.07, 0.05, 0.025].map(periodMicros)).toEqual([20_000, 20_000, 40_000]);
+});
+
+test("Kafka's thread counts change by at most a factor of two at a time", () => {
+  expect(stepsBetween(DEFAULT_THREADS, threadCountsOf("kafka:8:1:3")!).map(Object.values)).toEqual([
+    [6, 4, 2],
+    [8, 2, 3],
+    [8, 1, 3],
+  ]);
+  expect(["kafka:0:8:1", "kafka:3:8", "kafka-tuned"].map(threadCountsOf)).toEqual([null, null, null]);
 });
 
 test("the warm-up ends once the JIT is quiet in every workload in succession", async () => {
