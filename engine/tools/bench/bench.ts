@@ -49,7 +49,7 @@ confidence interval. A and B are addresses, or these brokers, started locally wi
 If a C compiler is available, a minimal C server runs as a baseline ("floor" in the report). Each slice
 lasts 2s after 0.5s of warm-up. --flush defaults to os, or to commit for the durable load.
 With --nodes 3, millrace and kafka run as clusters with replication factor 3 and acks=all. Each slice then
-has 2s of warm-up, and there is no baseline.
+has 2s of warm-up, and there is no baseline. With --brokers, each node of millrace runs several brokers.
 
 Batches are encoded once, so requests differ in little more than their correlation ID. Requests that are due
 at the same time share one write. A run creates topics named millrace-bench-*, checks the acknowledged

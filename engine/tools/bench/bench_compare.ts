@@ -7,6 +7,7 @@ import { FLOOR, calibrationMs, compareSides, touchMemory } from "./compare.ts";
 import type { RejectRule, SideFacts } from "./compare.ts";
 import { openFloor } from "./floor.ts";
 import type { Floor } from "./floor.ts";
+import { BROKERS_FLAGS, brokerCountOf } from "./machine_brokers.ts";
 import { SIDES_ADVICE, checkSide, openSide } from "./open_side.ts";
 import { LOAD_KINDS } from "./plan.ts";
 import type { LoadPlan } from "./plan.ts";
@@ -27,6 +28,7 @@ import { securityOf } from "../shell/connection_flags.ts";
 export const COMPARE_FLAGS: Record<string, Flag> = {
   "load": { kind: "text", value: "LOAD", help: "compare: load to run (default produce)" },
   ...CLUSTER_FLAGS,
+  ...BROKERS_FLAGS,
   "pairs": { kind: "text", value: "N", help: "compare: number of valid slice pairs (default 10)" },
   "first-warm-up": {
     kind: "text",
@@ -82,6 +84,7 @@ interface Opened {
 export async function compare(flags: Flags, names: readonly string[], terminal: Terminal): Promise<number> {
   const [first, second] = checkedNames(flags, names);
   const { plan, cluster } = withCluster(comparedPlan(flags), flags, names);
+  const brokers = brokerCountOf(flags, names, plan, 1);
   checkPage(flags);
   const facts = runFacts();
   const host = new SystemProcessHost();
@@ -95,6 +98,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
     host,
     clock: world.clock,
     millrace: isOneFile() ? [process.execPath] : [process.execPath, process.argv[1]!],
+    brokers,
     kafkaLibs: flags.text("kafka-libs") ?? null,
     flush: plan.flush === "commit" ? "commit" : "os",
     tell: (line) => terminal.error(`${line}\n`),
@@ -134,7 +138,7 @@ export async function compare(flags: Flags, names: readonly string[], terminal: 
       onSlice: (slice, done) =>
         progress(`[${done}/${pairs} pairs]${sliceText({ sides, floor: floor?.facts ?? null }, slice)}`),
     });
-    const comparison = cluster === null ? measured : { ...measured, cluster };
+    const comparison = { ...measured, ...(cluster !== null && { cluster }), ...(brokers > 1 && { brokers }) };
     const json = (): string => `${JSON.stringify({ facts, comparison, leads: leadsOf(comparison) })}\n`;
     terminal.out(flags.switch("json") ? json() : compareText(comparison, facts));
     writePage(flags, () => compareHtml(comparison, facts));

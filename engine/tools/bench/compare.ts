@@ -47,6 +47,8 @@ export interface Comparison {
   readonly plan: LoadPlan;
   /** Present if the sides were started as clusters. */
   readonly cluster?: ClusterShape;
+  /** In each node of Millrace. Present if there are several. */
+  readonly brokers?: number;
   readonly sides: readonly [SideFacts, SideFacts];
   /** Measured in the same rounds; null: there is none for this load or on this machine. */
   readonly floor: SideFacts | null;

@@ -31,6 +31,7 @@ export interface ProcessHost {
   /** Of a directory that `newDirectory` made. */
   removeDirectory(path: string): void;
   freePort(): Promise<number>;
+  isPortFree(port: number): Promise<boolean>;
   /** The runtime that runs this program. */
   readonly runtime: string;
   readonly isLinux: boolean;
@@ -101,7 +102,7 @@ export class SystemProcessHost implements ProcessHost {
 
   removeDirectory(path: string): void {
     if (!this.#directories.delete(path)) return;
-    rmSync(path, { recursive: true, force: true });
+    rmSync(path, { recursive: true, force: true, maxRetries: REMOVALS_MAX });
   }
 
   /** This process ends: so do the programs that still run, and the directories go. */
@@ -114,15 +115,23 @@ export class SystemProcessHost implements ProcessHost {
   }
 
   freePort(): Promise<number> {
-    return new Promise((resolve, reject) => {
-      const server = createServer();
-      server.on("error", reject);
-      server.listen(0, "127.0.0.1", () => {
-        const { port } = server.address() as { port: number };
-        server.close(() => resolve(port));
-      });
-    });
+    return listenBriefly(0);
   }
+
+  isPortFree(port: number): Promise<boolean> {
+    return listenBriefly(port).then(() => true, () => false);
+  }
+}
+
+function listenBriefly(wanted: number): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const server = createServer();
+    server.on("error", reject);
+    server.listen(wanted, "127.0.0.1", () => {
+      const { port } = server.address() as { port: number };
+      server.close(() => resolve(port));
+    });
+  });
 }
 
 function spawnInto(printed: OutputFile, command: readonly string[]): Program {

@@ -1,4 +1,5 @@
 import { clusterLines } from "./cluster_shape.ts";
+import { brokerLines } from "./machine_brokers.ts";
 import { FLOOR, ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideFacts, SideIndex, Slice } from "./compare.ts";
 import { conditionNotes } from "./conditions_text.ts";
@@ -128,6 +129,7 @@ export function compareText(comparison: Comparison, facts: RunFacts): string {
     "",
     planText(comparison.plan),
     ...clusterLines(comparison.cluster),
+    ...brokerLines(comparison.brokers),
     ...sideLines(comparison),
     countText(comparison),
     ruleText(comparison.rule),

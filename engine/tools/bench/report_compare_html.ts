@@ -1,4 +1,5 @@
 import { clusterLines } from "./cluster_shape.ts";
+import { brokerLines } from "./machine_brokers.ts";
 import { ruleText, usedSlices } from "./compare.ts";
 import type { Comparison, SideIndex } from "./compare.ts";
 import { figuresOf } from "./load_result.ts";
@@ -29,7 +30,7 @@ export function compareHtml(comparison: Comparison, facts: RunFacts): string {
     tilesHtml(tilesOf(comparison)),
     ...[...warningLines(comparison), ...leadLines(comparison)].map((line) => paragraph(line)),
     paragraph(planText(comparison.plan)),
-    ...clusterLines(comparison.cluster).map((line) => paragraph(line)),
+    ...[...clusterLines(comparison.cluster), ...brokerLines(comparison.brokers)].map((line) => paragraph(line)),
     paragraph(`A is ${one.name}, B is ${other.name}. ${machineText(facts)}.`),
     plotsHtml([
       roundsPlot(comparison, names),

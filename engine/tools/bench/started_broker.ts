@@ -1,7 +1,9 @@
 import { Cluster } from "../../cluster/client/cluster.ts";
 import { pause } from "../../io/clock.ts";
 import type { Clock } from "../../io/clock.ts";
+import { PortRuns, brokerFlags } from "./machine_brokers.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
+import { processTree } from "./process_tree.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { metadataRequest, metadataResponse } from "../../core/wire/api/03_metadata.ts";
 
@@ -14,7 +16,7 @@ export interface Side {
   /** From its start to its first answer. */
   readonly startMs: number | null;
   readonly program: ChildProgram | null;
-  /** The processes of a cluster that was started here. */
+  /** The processes of a cluster, or of a node with several brokers, that was started here. */
   readonly nodePids?: readonly number[];
   /** It syncs as it was told at its start: topics need not say so, and cannot. */
   readonly flushesAsStarted: boolean;
@@ -28,6 +30,8 @@ export interface StartOptions {
   readonly clock: Clock;
   /** How this program was started, without its arguments. */
   readonly millrace: readonly string[];
+  /** In each node of Millrace. Absent: one. */
+  readonly brokers?: number;
   readonly kafkaLibs: string | null;
   readonly flush: "os" | "commit";
   /** Says what takes long. */
@@ -45,22 +49,23 @@ export const MATCHED_PROPERTIES: Readonly<Record<string, string>> = {
 };
 
 export async function startMillrace(options: StartOptions): Promise<Side> {
-  const { host, millrace, flush } = options;
+  const { host, millrace, flush, brokers = 1 } = options;
   const dir = host.newDirectory("millrace");
-  const port = await host.freePort();
+  const port = await new PortRuns(host).take(brokers);
   const sets = Object.entries(MATCHED_PROPERTIES).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
   const command = [
     ...millrace, "serve", "--port", String(port), "--dir", `${dir}/data`, "--flush", flush,
-    "--log-level", "error", ...sets,
+    "--log-level", "error", ...sets, ...brokerFlags(brokers),
   ];
-  return startBroker("millrace", command, { dir, port }, options);
+  const side = await startBroker("millrace", command, { dir, port, brokers }, options);
+  return brokers === 1 ? side : { ...side, nodePids: processTree(side.program!.pid) };
 }
 
 /** Starts `command` and waits until it names itself as a broker at `port`. `dir` goes when it stops. */
 export async function startBroker(
   name: string,
   command: readonly string[],
-  { dir, port }: { dir: string; port: number },
+  { dir, port, brokers = 1 }: { dir: string; port: number; brokers?: number },
   { host, clock }: StartOptions,
 ): Promise<Side> {
   const startedAt = clock.monotonicMs();
@@ -74,7 +79,7 @@ export async function startBroker(
     host.removeDirectory(dir);
   };
   try {
-    await ready(name, [program], address, clock);
+    await ready(name, [program], address, clock, brokers);
   } catch (error) {
     program.signal("SIGKILL");
     await stop();
@@ -85,12 +90,13 @@ export async function startBroker(
   return { ...about, flushesAsStarted: false, refusedConfigs: [] };
 }
 
-/** Asks until it names a broker for each of the programs. */
+/** Asks until it names so many brokers. */
 export async function ready(
   name: string,
   programs: readonly ChildProgram[],
   address: string,
   clock: Clock,
+  brokers: number,
 ): Promise<void> {
   const deadline = clock.monotonicMs() + READY_MS_MAX;
   for (;;) {
@@ -99,7 +105,7 @@ export async function ready(
       await program.exited;
       throw new UsageError(`${name} ended as soon as it was started: ${lastLine(program.output)}`);
     }
-    if ((await countBrokers(address, clock)) >= programs.length) return;
+    if ((await countBrokers(address, clock)) >= brokers) return;
     if (clock.monotonicMs() > deadline) {
       throw new UsageError(`${name} was not ready in ${READY_MS_MAX / 1000} s`);
     }

@@ -4,7 +4,9 @@ import { startDelayProxy } from "../../io/system/delay_proxy.ts";
 import type { DelayProxy } from "../../io/system/delay_proxy.ts";
 import type { ClusterShape } from "./cluster_shape.ts";
 import { KAFKA_CLUSTER_ID, kafkaCommand, kafkaFormatCommand, kafkaLibs } from "./kafka_side.ts";
+import { PortRuns, brokerFlags } from "./machine_brokers.ts";
 import type { ChildProgram, ProcessHost } from "./process_host.ts";
+import { processTree } from "./process_tree.ts";
 import { MATCHED_PROPERTIES, ready, runToEnd } from "./started_broker.ts";
 import type { Side, StartOptions } from "./started_broker.ts";
 
@@ -15,6 +17,8 @@ interface Commands {
 
 interface Node {
   readonly id: number;
+  /** They have consecutive ports, from those below. */
+  readonly brokers: number;
   readonly port: number;
   readonly controllerPort: number;
   /** The proxy's port, if there is a proxy. */
@@ -22,8 +26,6 @@ interface Node {
   readonly file: string;
   readonly dataDir: string;
 }
-
-const PORTS_PER_NODE = 3;
 
 export async function startCluster(name: string, shape: ClusterShape, options: StartOptions): Promise<Side> {
   const { clock, host } = options;
@@ -39,8 +41,11 @@ export async function startCluster(name: string, shape: ClusterShape, options: S
     host.removeDirectory(dir);
   };
   try {
-    const nodes = await planNodes(host, shape, dir);
-    const routes = nodes.map(({ advertisedPort, port }) => ({ from: advertisedPort, to: port }));
+    const brokers = name === "kafka" ? 1 : (options.brokers ?? 1);
+    const nodes = await planNodes(host, shape, brokers, dir);
+    const routes = nodes.flatMap(({ advertisedPort, port }) =>
+      Array.from({ length: brokers }, (_, at) => ({ from: advertisedPort + at, to: port + at })),
+    );
     if (shape.rttMs > 0) proxy = await startDelayProxy(routes, shape.rttMs);
     for (const node of nodes) {
       host.writeFile(node.file, propertiesOf(node, nodes, shape));
@@ -48,14 +53,14 @@ export async function startCluster(name: string, shape: ClusterShape, options: S
     }
     const startedAt = clock.monotonicMs();
     for (const { file } of nodes) programs.push(host.start(commands.serve(file)));
-    for (const { port } of nodes) await ready(name, programs, `127.0.0.1:${port}`, clock);
+    for (const { port } of nodes) await ready(name, programs, `127.0.0.1:${port}`, clock, nodes.length * brokers);
     return {
       name,
       address: nodes.map(({ advertisedPort }) => `127.0.0.1:${advertisedPort}`).join(),
       commandLine: commands.serve(nodes[0]!.file).join(" "),
       startMs: clock.monotonicMs() - startedAt,
       program: programs[0]!,
-      nodePids: programs.map(({ pid }) => pid),
+      nodePids: programs.flatMap(({ pid }) => processTree(pid)),
       flushesAsStarted: false,
       refusedConfigs: [],
       stop,
@@ -71,22 +76,24 @@ async function commandsOf(name: string, options: StartOptions): Promise<Commands
     const libs = await kafkaLibs(options);
     return { format: (file) => kafkaFormatCommand(libs, file), serve: (file) => kafkaCommand(libs, file) };
   }
-  const { flush, millrace } = options;
+  const { brokers = 1, flush, millrace } = options;
+  const flags = ["--flush", flush, "--log-level", "error", ...brokerFlags(brokers)];
   return {
     format: (file) => [...millrace, "format", "--cluster-id", KAFKA_CLUSTER_ID, "--config", file],
-    serve: (file) => [...millrace, "serve", "--config", file, "--flush", flush, "--log-level", "error"],
+    serve: (file) => [...millrace, "serve", "--config", file, ...flags],
   };
 }
 
-async function planNodes(host: ProcessHost, { nodes, rttMs }: ClusterShape, dir: string): Promise<Node[]> {
-  // Requested together, because the system may hand out a released port again.
-  const ports = await Promise.all(Array.from({ length: nodes * PORTS_PER_NODE }, () => host.freePort()));
-  return Array.from({ length: nodes }, (_, index) => {
-    const [port, controllerPort, proxyPort] = ports.slice(index * PORTS_PER_NODE) as [number, number, number];
-    const id = index + 1;
-    const advertisedPort = rttMs > 0 ? proxyPort : port;
-    return { id, port, controllerPort, advertisedPort, file: `${dir}/${id}.properties`, dataDir: `${dir}/${id}` };
-  });
+async function planNodes(host: ProcessHost, shape: ClusterShape, brokers: number, dir: string): Promise<Node[]> {
+  const ports = new PortRuns(host);
+  const nodes: Node[] = [];
+  for (let id = 1; id <= shape.nodes; id++) {
+    const [port, controllerPort] = [await ports.take(brokers), await ports.take(1)];
+    const advertisedPort = shape.rttMs > 0 ? await ports.take(brokers) : port;
+    const paths = { file: `${dir}/${id}.properties`, dataDir: `${dir}/${id}` };
+    nodes.push({ id, brokers, port, controllerPort, advertisedPort, ...paths });
+  }
+  return nodes;
 }
 
 function propertiesOf(node: Node, nodes: readonly Node[], shape: ClusterShape): string {
@@ -100,6 +107,8 @@ function propertiesOf(node: Node, nodes: readonly Node[], shape: ClusterShape): 
       "advertised.listeners": `PLAINTEXT://127.0.0.1:${node.advertisedPort}`,
       "log.dirs": node.dataDir,
       "min.insync.replicas": String(shape.minInSyncReplicas),
+      // All nodes advertise the same host, which would make them one machine.
+      ...(node.brokers > 1 && { "machine.name": `node-${node.id}` }),
       ...MATCHED_PROPERTIES,
     }),
   );

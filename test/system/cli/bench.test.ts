@@ -80,6 +80,25 @@ describe("bench", () => {
     expect(comparison.slices.at(-1).result).toMatchObject({ target: { nodes: 3 }, check: { problem: null } });
     expect(readFileSync(html, "utf8")).toMatch(/replication factor 3.*round trip of 2 ms/s);
   });
+
+  test.each([
+    ["--nodes 1", 2],
+    ["--nodes 3 --rtt-ms 2", 6],
+  ])("compares nodes of two brokers, and counts all their processes: %s", async (shape, brokers) => {
+    const html = join(world.root, `brokers-${brokers}.html`);
+    const args = `compare millrace millrace ${shape} --brokers 2 --partitions 6 --connections 6 --pairs 1 ` +
+      "--duration 2s --warm-up 10ms --first-warm-up 10ms --steal-max 100 --foreign-max 100 --slower-max 9999 " +
+      "--batch-size 1k --in-flight 1 --no-touch --no-floor --json";
+    const { comparison } = JSON.parse(await printed(["bench", ...args.split(" "), "--html", html]));
+    expect(comparison).toMatchObject({ brokers: 2, pairs: 1 });
+    const { result } = comparison.slices.at(-1);
+    expect(result).toMatchObject({ target: { nodes: brokers }, check: { problem: null } });
+    expect(readFileSync(html, "utf8")).toContain("runs 2 brokers");
+    if (process.platform !== "linux") return;
+    // No broker is smaller than this, and the supervisors alone would stay below the sum.
+    expect(result.usage.brokerResidentBytes).toBeGreaterThan(brokers * 50 * 2 ** 20);
+    expect(result.usage.brokerCpuSeconds).toBeGreaterThan(0.05);
+  });
 });
 
 describe("Ctrl-C ends a comparison in one line and leaves nothing", () => {
@@ -131,6 +150,8 @@ describe("bench refuses in one line:", () => {
   test.each([
     ["kfake --nodes 3", "kfake does not replicate"],
     ["127.0.0.1:1 --nodes 3", "127.0.0.1:1 is not started by this command"],
+    ["millrace --brokers 0", "auto, or a number from 1 to 64"],
+    ["millrace --brokers 2", "give --partitions 2 or more"],
     ["millrace --nodes 2", "give 1 or 3"],
     ["millrace --rtt-ms 20", "--rtt-ms needs --nodes 3"],
     ["millrace --nodes 3 --rtt-ms 201", "give at most 200"],
@@ -141,6 +162,7 @@ describe("bench refuses in one line:", () => {
 
   test("a comparison of what is not there", async () => {
     expect(await refused("compare", "millrace")).toContain("name two brokers");
+    expect(await refused("compare", "kafka", "kfake", "--brokers", "2")).toContain("only to the side millrace");
     for (const name of ["other", "floor"]) {
       expect(await refused("compare", "millrace", name)).toContain(
         `${name}: give the address of a broker, HOST:PORT, or millrace, kafka, kfake, kfake-memory to start one; ` +
