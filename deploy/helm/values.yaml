@@ -11,6 +11,9 @@ image:
 
 # Change this with `helm upgrade`, which moves the data. `kubectl scale` does not.
 replicas: 3
+# One for every four CPUs of a pod uses them all. Each further broker adds 100 to the ports, and 1000 to the node ID.
+# A change restarts the pods, and moves the data.
+brokersPerPod: 1
 # How many of the first pods are also controllers: 1, 3 or 5. It cannot change after the first install.
 # 0 keeps the installed number, and at the first install means 3, or 1 with fewer than three replicas.
 controllers: 0
@@ -40,7 +43,8 @@ rollingUpdate:
   paused: false
   # The pause after each pod. It must exceed the DNS TTL, because a new pod has a new address.
   minReadySeconds: 35
-  # The time for handing over leaderships and for the last fsync.
+  # The time for handing over leaderships and for the last fsync. Handing over takes up to 30 s, or up to 60 s
+  # with several brokers in a pod.
   terminationGracePeriodSeconds: 120
 
 podDisruptionBudget:
@@ -65,7 +69,7 @@ sasl:
 external:
   # None, NodePort or LoadBalancer: a service for each pod, for clients outside Kubernetes.
   type: None
-  # NodePort: pod N gets this port plus N.
+  # NodePort: pod N gets this port plus N, and each further broker of it 100 more.
   firstNodePort: 31090
   # NodePort: the advertised host. Defaults to the address of the pod's Kubernetes node.
   host: ""

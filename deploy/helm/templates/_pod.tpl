@@ -93,7 +93,9 @@ containers:
       - secretRef: { name: {{ quote . }} }
     {{- end }}
     ports:
-      - { name: kafka, containerPort: 9092 }
+      {{- range include "millrace.slots" . | fromJsonArray }}
+      - { name: kafka{{ .suffix }}, containerPort: {{ add 9092 .offset }} }
+      {{- end }}
       - { name: metrics, containerPort: 9644 }
     # The recovery of one large log can delay the response, so two minutes of silence are allowed.
     livenessProbe:

@@ -21,7 +21,7 @@
 {{- $_ := set $own "listener.name.external.ssl.keystore.type" "PEM" -}}
 {{- $_ := set $own "listener.name.external.ssl.keystore.location" "/run/millrace/external-keystore.pem" -}}
 {{- end -}}
-{{- $reserved := concat (keys $own) (list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "log.dir" "metadata.log.dir") -}}
+{{- $reserved := concat (keys $own) (list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "log.dir" "metadata.log.dir" "machine.name" "machine.port.step" "machine.slot") -}}
 {{- if .Values.racks.enabled }}{{ $reserved = append $reserved "broker.rack" }}{{ end -}}
 
 {{- /* A pod waits for its controllers for as long as they take, instead of exiting after a minute. */ -}}

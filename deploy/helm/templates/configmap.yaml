@@ -9,3 +9,5 @@ data:
   maintenance: " {{ join " " .Values.maintenance }} "
   server.properties: |
     {{- include "millrace.properties" . | trim | nindent 4 }}
+    {{- /* Also 1, which a volume with further brokers needs. It is not in the pods' checksum: their ports change with it. */}}
+    machine.brokers={{ include "millrace.brokersPerPod" . }}

@@ -32,10 +32,11 @@ spec:
       containers:
         - name: {{ .name }}
           {{- include "millrace.container" $ | nindent 10 }}
-          {{- include "millrace.command" (dict "root" $ "scripts" (list "common.sh" .script)) | nindent 10 }}
+          {{- include "millrace.command" (dict "root" $ "scripts" (list "common.sh" "node-ids.sh" .script)) | nindent 10 }}
           env:
             {{- include "millrace.credentialsEnv" $ | nindent 12 }}
             - { name: REPLICAS, value: {{ $.Values.replicas | quote }} }
+            - { name: BROKERS_PER_POD, value: {{ include "millrace.brokersPerPod" $ | quote }} }
             - { name: IS_INSTALL, value: {{ $.Release.IsInstall | quote }} }
             - { name: IS_HELD, value: {{ $isHeld | quote }} }
             - { name: HAS_GROWN, value: {{ $hasGrown | quote }} }

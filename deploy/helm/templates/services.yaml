@@ -1,4 +1,5 @@
 {{- $name := include "millrace.name" . -}}
+{{- $slots := include "millrace.slots" . | fromJsonArray -}}
 # Every service includes pods that are not ready: nodes must find each other to become ready, and strict readiness
 # fails on all pods while one is missing.
 apiVersion: v1
@@ -11,8 +12,10 @@ spec:
   publishNotReadyAddresses: true
   selector: {{- include "millrace.selector" . | nindent 4 }}
   ports:
-    - { name: internal, port: 9091 }
-    - { name: kafka, port: 9092 }
+    {{- range $slots }}
+    - { name: internal{{ .suffix }}, port: {{ add 9091 .offset }} }
+    - { name: kafka{{ .suffix }}, port: {{ add 9092 .offset }} }
+    {{- end }}
     - { name: controller, port: 9093 }
     {{- if .Values.zookeeper.enabled }}
     - { name: zookeeper, port: 2181 }
@@ -52,10 +55,12 @@ spec:
   selector:
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $id }}
   ports:
-    - name: kafka
-      port: 9094
+    {{- range $slots }}
+    - name: kafka{{ .suffix }}
+      port: {{ add 9094 .offset }}
       {{- if eq $external.type "NodePort" }}
-      nodePort: {{ add $external.firstNodePort $id }}
+      nodePort: {{ add $external.firstNodePort $id .offset }}
       {{- end }}
+    {{- end }}
 {{- end }}
 {{- end }}

@@ -1,4 +1,5 @@
 {{- include "millrace.validate" . -}}
+{{- include "millrace.validateBrokers" . -}}
 {{- $name := include "millrace.name" . -}}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseNodeIds, selectNodes } from "../../../../engine/tools/admin/cluster/node_ids.ts";
 import { helmProgram, whyNoHelm } from "../../../support/kubernetes/programs.ts";
 import { mustRun, run } from "../../../support/programs/process.ts";
 import type { RunResult } from "../../../support/programs/process.ts";
@@ -63,6 +64,23 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
   test("scaling leaves the pod template as it is", async () => {
     const [three, five] = [await render(), await render("replicas=5")].map((all) => all["StatefulSet log-millrace"]);
     expect(five).toMatchObject({ spec: { ...(three as { spec: object }).spec, replicas: 5 } });
+  });
+
+  test("further brokers get their ports, and replace the pods", async () => {
+    const external = 'external={"type":"NodePort","allowAnonymous":true}';
+    const [one, two] = [await render(external), await render(external, "brokersPerPod=2")];
+    const ports = [
+      { name: "kafka", port: 9094, nodePort: 31092 },
+      { name: "kafka-2", port: 9194, nodePort: 31192 },
+    ];
+    expect(two["Service log-millrace-2-external"]).toHaveProperty("spec.ports", ports);
+    const internal = expect.arrayContaining([{ name: "internal-2", port: 9191 }]);
+    expect(two["Service log-millrace-nodes"]).toHaveProperty("spec.ports", internal);
+    expect(two["StatefulSet log-millrace"]).not.toEqual(one["StatefulSet log-millrace"]);
+    for (const [at, objects] of [one, two].entries()) {
+      const count = expect.stringContaining(`\nmachine.brokers=${at + 1}\n`);
+      expect(objects["ConfigMap log-millrace"]).toHaveProperty(["data", "server.properties"], count);
+    }
   });
 
   test("properties keep their text", async () => {
@@ -143,6 +161,11 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
     ["controllers=5", "set replicas to at least"],
     ['properties={"listeners":"A://:1"}', "the chart sets listeners"],
     ['properties={"log.flush.interval.messages":9223372036854775807}', "put its value in quotes"],
+    ['brokersPerPod="auto"', "brokersPerPod"],
+    ['properties={"machine.brokers":2}', "set brokersPerPod instead"],
+    ['extraArgs=["--brokers=2"]', "set brokersPerPod instead"],
+    ['extraEnv=[{"name":"KAFKA_MACHINE_BROKERS","value":"2"}]', "set brokersPerPod instead"],
+    ['properties={"machine.name":"a"}', "the chart sets machine.name"],
     ["sasl.acls=true", "set sasl.secretName"],
     ['external.type="NodePort"', "anybody outside Kubernetes"],
     ['external.domain="example.org"', "go together"],
@@ -150,6 +173,22 @@ describe.skipIf(WHY_NOT !== null)("the Helm chart", () => {
   ])("refuses %s", async (value, advice) => {
     expect(await template(value)).toMatchObject({ code: 1, stderr: expect.stringContaining(advice) });
   });
+});
+
+test("the jobs drain removed pods and surplus brokers, and unregister only the pods", async () => {
+  const known = [0, 2, 3, 1000, 1002, 1003, 2000, 2003];
+  const selectedBy = async (name: string): Promise<number[][]> => {
+    const scripts = ["node-ids.sh", name].map((each) => readFileSync(join(CHART, "scripts", each), "utf8"));
+    const stubs = 'exit_at_first_install() { :; }; millrace() { echo "$@"; }\n';
+    const env = { REPLICAS: "3", BROKERS_PER_POD: "2", HAS_GROWN: "true" };
+    const { stdout } = await mustRun(["bash", "-c", stubs + scripts.join("")], { env });
+    return stdout.match(/\d+\.\.\S*/g)!.map((ids) => selectNodes(parseNodeIds([ids], ids), known));
+  };
+  expect(await selectedBy("drain.sh")).toEqual([[3, 1003, 2000, 2003]]);
+  expect(await selectedBy("balance.sh")).toEqual([
+    [3, 1003, 2003],
+    [0, 2, 1000, 1002, 2000],
+  ]);
 });
 
 test("a pod does not take a volume that it cannot search for an unused one", async () => {

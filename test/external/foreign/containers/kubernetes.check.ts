@@ -213,6 +213,31 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await load.goesOn();
   });
 
+  test("1 to 2 to 1 brokers in a pod moves the replicas, and keeps those of a partition in different pods", async () => {
+    const expectApart = async (): Promise<void> => {
+      const lists = (await millrace("topics", "--describe")).match(/(?<=Replicas: )[\d,]+/g)!;
+      const pods = lists.map((list) => list.split(",").map((id) => Number(id) % 1000));
+      expect(pods.map((each) => [...new Set(each)].sort())).toEqual(pods.map(() => [0, 1, 2]));
+    };
+    const untilReplicas = (what: string, isWanted: (counts: number[]) => boolean): Promise<void> =>
+      until(what, async () => isWanted(Object.values(await replicasByNode().catch(() => ({})))));
+    const [raise, lower] = commandsWith("brokersPerPod=2");
+    await follow([raise!]);
+    await rolledOut();
+    await untilReplicas("six brokers share the replicas", (counts) => counts.length === 6 && Math.min(...counts) > 4);
+    await until("the moves have ended", async () => !(await millrace("reassign", "--list")).includes("orders"));
+    await expectApart();
+    await load.goesOn();
+    expect(await inPod("millrace-1", "curl", "--silent", "127.0.0.1:9644/metrics")).toContain('broker_id="1001"');
+    expect((await upgrade("--set=replicas=4,brokersPerPod=3")).stderr).toContain("in separate upgrades");
+    await follow([lower!]);
+    await rolledOut();
+    await untilReplicas("the surplus brokers are gone", (counts) => counts.length === 3);
+    expect(await replicasByNode()).toEqual({ 0: 16, 1: 16, 2: 16 });
+    expect(await podsField(".status.containerStatuses[0].restartCount")).toBe("0 0 0");
+    await load.goesOn();
+  });
+
   test("while a node is missing, no other is evicted or upgraded, and it returns with an empty disk", async () => {
     await cluster.kubectl("delete", "pvc/data-millrace-1", "pod/millrace-1");
     const allowed = () => cluster.kubectl("get", "pdb/millrace", "--output=jsonpath={.status.currentHealthy}");
