@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kafka, Partitioners, logLevel } from "kafkajs";
-import { MAIN } from "../../support/cli/harness.ts";
+import { MAIN, printed } from "../../support/cli/harness.ts";
 import { eventually } from "../../support/node/nodes.ts";
 import { scrape } from "../../support/scrape.ts";
 import type { Series } from "../../support/scrape.ts";
@@ -30,6 +30,8 @@ const PARTITIONS = 6;
 /** For each alert: series, with values minute by minute that keep it quiet, and values that make it fire. */
 const ALERT_CASES: Record<string, [series: string, quiet: string, firing: string]> = {
   NodeDown: ["up{}", "1+0x70", "0+0x70"],
+  BrokerDown: ['millrace_machine_broker_up{broker_id="2"}', "1+0x70", "0+0x70"],
+  BrokerRestarts: ['millrace_machine_broker_restarts_total{broker_id="2"}', "0+0x65 1+0x5", "0+1x70"],
   NoActiveController: ["kafka_controller_kafkacontroller_activecontrollercount{}", "1+0x70", "0+0x70"],
   OfflinePartitions: ["kafka_controller_kafkacontroller_offlinepartitionscount{}", "0+0x70", "2+0x70"],
   UnderMinIsr: ["kafka_server_replicamanager_underminisrpartitioncount{}", "0+0x70", "2+0x70"],
@@ -57,11 +59,13 @@ interface Found {
 
 interface Dashboard {
   readonly templating: { list: { type: string; query: string }[] };
-  readonly panels: { targets?: { expr: string }[] }[];
+  readonly panels: { targets?: { expr: string; legendFormat: string }[] }[];
 }
 
 const root = mkdtempSync(join(tmpdir(), "millrace-prometheus-"));
 const [port, metricsPort, prometheusPort] = [freePort(), freePort(), freePort()];
+/** A second cluster, of one machine with two brokers. It has a Prometheus of its own. */
+const machinePrometheusPort = freePort();
 const kafka = new Kafka({ brokers: [`127.0.0.1:${port}`], logLevel: logLevel.NOTHING, connectionTimeout: 60_000 });
 const admin = kafka.admin();
 /** One entry per produce request. Each request has one record per partition. */
@@ -73,10 +77,8 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-async function query(expression: string): Promise<Found[]> {
-  const response = await fetch(
-    `http://127.0.0.1:${prometheusPort}/api/v1/query?query=${encodeURIComponent(expression)}`,
-  );
+async function query(expression: string, at = prometheusPort): Promise<Found[]> {
+  const response = await fetch(`http://127.0.0.1:${at}/api/v1/query?query=${encodeURIComponent(expression)}`);
   if (!response.ok) throw new Error(`${expression}: ${await response.text()}`);
   return ((await response.json()) as { data: { result: Found[] } }).data.result;
 }
@@ -103,27 +105,49 @@ async function startBoth(): Promise<void> {
   await admin.createTopics({ topics: [{ topic: "orders", numPartitions: PARTITIONS }] });
   // When the node runs from source, it compiles these handlers on first use.
   await Promise.all([scrape(metricsPort), admin.describeGroups(["billing"])]);
+  await startPrometheus(prometheusPort, metricsPort);
+  await eventually(
+    () => samplesOf(MESSAGES_IN),
+    (samples) => samples.size > 0,
+  );
+}
+
+async function startPrometheus(ownPort: number, scrapedPort: number): Promise<void> {
+  const file = join(root, `prometheus-${ownPort}.yml`);
   writeFileSync(
-    join(root, "prometheus.yml"),
+    file,
     readFileSync(join(DOCS, "prometheus.yml"), "utf8")
       .replaceAll("15s", `${SCRAPE_SECONDS}s`)
-      .replace("9644", String(metricsPort))
+      .replace("9644", String(scrapedPort))
       .replace("alerts.yml", ALERTS),
   );
   await startPeer(
     "Prometheus",
     [
       "prometheus",
-      `--config.file=${join(root, "prometheus.yml")}`,
-      `--storage.tsdb.path=${join(root, "tsdb")}`,
-      `--web.listen-address=127.0.0.1:${prometheusPort}`,
+      `--config.file=${file}`,
+      `--storage.tsdb.path=${join(root, `tsdb-${ownPort}`)}`,
+      `--web.listen-address=127.0.0.1:${ownPort}`,
     ],
     { untilReady: (program) => program.waitFor(/Server is ready to receive web requests/, 120_000) },
   );
-  await eventually(
-    () => samplesOf(MESSAGES_IN),
-    (samples) => samples.size > 0,
-  );
+}
+
+async function startMachine(): Promise<void> {
+  const [first, second, scrapedPort] = [freePort(), freePort(), freePort()];
+  const [low, step] = [Math.min(first, second), Math.abs(second - first)];
+  const flags = `--brokers 2 --port ${low} --set machine.port.step=${step} --metrics-port ${scrapedPort}`.split(" ");
+  const command = [process.execPath, MAIN, "serve", "--dir", join(root, "machine"), ...flags];
+  await Program.start(command).waitFor(/^millrace ready/m, 120_000);
+  await printed(["topics", "-b", `127.0.0.1:${low}`, "--create", "--topic", "orders", "--partitions", `${PARTITIONS}`]);
+  await startPrometheus(machinePrometheusPort, scrapedPort);
+}
+
+function withVariables(expression: string): string {
+  return expression
+    .replaceAll("$job", "millrace")
+    .replaceAll(/\$(instance|topic)/g, ".+")
+    .replaceAll("$__rate_interval", "5m");
 }
 
 /** Leaves a lagging group, and a partition whose first records are deleted. */
@@ -198,6 +222,7 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
   beforeAll(
     async () => {
       await startBoth();
+      await startMachine();
       await load();
     },
     (SECONDS + 600) * 1000,
@@ -234,17 +259,40 @@ describe.skipIf(!HAS_PROMETHEUS)("Prometheus", () => {
       ...Object.values(ALERT_CASES).map(([series]) => series),
     ];
     for (const expression of expressions) {
-      const filled = expression
-        .replaceAll("$job", "millrace")
-        .replaceAll(/\$(instance|topic)/g, ".+")
-        .replaceAll("$__rate_interval", "5m");
+      const filled = withVariables(expression);
+      const at = filled.startsWith("millrace_machine_") ? machinePrometheusPort : prometheusPort;
       expect(
-        (await query(filled)).some(({ value }) => Number.isFinite(Number(value[1]))),
+        (await query(filled, at)).some(({ value }) => Number.isFinite(Number(value[1]))),
         filled,
       ).toBe(true);
     }
     console.log(`${expressions.length} queries give data`);
   });
+
+  test("with two brokers behind one instance, totals count each once, and no two lines have one legend", async () => {
+    const ofMachine = (expression: string): Promise<Found[]> => query(expression, machinePrometheusPort);
+    await eventually(
+      () => ofMachine("rate(process_cpu_seconds_total[5m])"),
+      (found) => found.length >= 2,
+    );
+    const totals = [
+      "max(kafka_brokers)",
+      "sum(kafka_controller_kafkacontroller_activecontrollercount)",
+      'sum(kafka_topic_partition_replicas{topic="orders"})',
+      "count(process_open_fds / process_max_fds)",
+      "sum(millrace_machine_broker_up)",
+    ];
+    const values = await Promise.all(totals.map(async (total) => Number((await ofMachine(total))[0]?.value[1])));
+    expect(values).toEqual([2, 1, PARTITIONS, 2, 2]);
+    const { panels } = JSON.parse(readFileSync(join(DOCS, "dashboard.json"), "utf8")) as Dashboard;
+    for (const { expr, legendFormat } of panels.flatMap(({ targets = [] }) => targets)) {
+      const legends = (await ofMachine(withVariables(expr))).map(({ metric }) =>
+        legendFormat.replaceAll(/\{\{(\w+)\}\}/g, (_, label: string) => metric[label] ?? ""),
+      );
+      expect([...new Set(legends)], expr).toEqual(legends);
+    }
+    expect(await ofMachine('ALERTS{alertname=~"Millrace(Broker.*|NoActiveController)"}')).toEqual([]);
+  }, 360_000);
 
   test("promtool takes the page and the files; each alert fires when it should, and only then", async () => {
     await mustRun(["promtool", "check", "config", join(DOCS, "prometheus.yml")]);
