@@ -230,6 +230,14 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await load.goesOn();
     expect(await inPod("millrace-1", "curl", "--silent", "127.0.0.1:9644/metrics")).toContain('broker_id="1001"');
     expect((await upgrade("--set=replicas=4,brokersPerPod=3")).stderr).toContain("in separate upgrades");
+    for (const [replicas, ids] of [
+      [4, "0,1,2,3,1000,1001,1002,1003"],
+      [3, "0,1,2,1000,1001,1002"],
+    ]) {
+      expect(await upgrade(`--set=replicas=${replicas}`)).toMatchObject({ code: 0 });
+      expect(Object.keys(await replicasByNode()).join()).toBe(ids as string);
+    }
+    await expectApart();
     await follow([lower!]);
     await rolledOut();
     await untilReplicas("the surplus brokers are gone", (counts) => counts.length === 3);
