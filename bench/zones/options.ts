@@ -24,7 +24,7 @@ const USAGE = `bun bench/zones.ts [WORKLOAD@RTT_MS[:tls][:packets][:limited|:cap
   --tls              TLS in every row, for clients and for replication
   --threads          Millrace uses its network and I/O threads, as it does under load with spare cores
   --fetching         Millrace's followers fetch, as they do while they catch up, instead of streaming
-  --thread-share N   the share in :limited and :capped rows, from 0.025 to 1 (default 0.07)
+  --thread-share N   the share in :limited and :capped rows, from 0.01 to 1 (default 0.07)
   --machine-cores N  the shares of a machine in :capped rows (default 8)
   --idle N           instead of rows, measure the memory of each process after N idle seconds
   --json             every sample as one JSON document; the tables go to stderr`;
@@ -94,7 +94,7 @@ function parseOptions(): Options {
     isAllTls: values.tls,
     hasThreads: values.threads,
     isFetching: values.fetching,
-    threadShare: number("thread-share", 0.025),
+    threadShare: number("thread-share", 0.01),
     machineCores: number("machine-cores", 1),
     idleSeconds: values.idle === undefined ? null : number("idle", 0),
     isJson: values.json,
