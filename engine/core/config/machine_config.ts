@@ -9,6 +9,14 @@ const NAME_LENGTH_MAX = 255;
 /** A machine's brokers are numbered from here. The first has the ports, directories and roles of the properties. */
 export const FIRST_SLOT = 1;
 
+/** With many small batches, a broker's loop is full at about three busy cores. */
+const CPUS_PER_BROKER = 4;
+
+/** What `auto` stands for on a machine without data. */
+export function autoBrokerCount(processors: number): number {
+  return Math.max(1, Math.min(BROKERS_MAX, Math.floor(processors / CPUS_PER_BROKER)));
+}
+
 export function checkBrokerCount(value: ConfigValue): string | null {
   const isCount = /^[1-9]\d*$/.test(String(value)) && Number(value) <= BROKERS_MAX;
   return isCount || value === "auto" ? null : `Value must be auto, or a number from 1 to ${BROKERS_MAX}`;

@@ -84,7 +84,7 @@ interface Opened {
 export async function compare(flags: Flags, names: readonly string[], terminal: Terminal): Promise<number> {
   const [first, second] = checkedNames(flags, names);
   const { plan, cluster } = withCluster(comparedPlan(flags), flags, names);
-  const brokers = brokerCountOf(flags, names, plan, 1);
+  const brokers = brokerCountOf(flags, names, plan);
   checkPage(flags);
   const facts = runFacts();
   const host = new SystemProcessHost();

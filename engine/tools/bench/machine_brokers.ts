@@ -1,6 +1,7 @@
 /** `bench compare --brokers`: each node of Millrace that is started runs several brokers. */
-import { checkBrokerCount } from "../../core/config/machine_config.ts";
+import { autoBrokerCount, checkBrokerCount } from "../../core/config/machine_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
+import { processorShare } from "../../io/machine_share.ts";
 import type { Flag, Flags } from "../shell/command.ts";
 import type { LoadPlan } from "./plan.ts";
 import type { ProcessHost } from "./process_host.ts";
@@ -11,14 +12,14 @@ export const BROKERS_FLAGS: Record<string, Flag> = {
 
 const PORT_ATTEMPTS_MAX = 100;
 
-/** `autoCount` is what `auto` stands for. Throws UsageError for a count that cannot be honoured. */
-export function brokerCountOf(flags: Flags, names: readonly string[], plan: LoadPlan, autoCount: number): number {
+/** Throws UsageError for a count that cannot be honoured. */
+export function brokerCountOf(flags: Flags, names: readonly string[], plan: LoadPlan): number {
   const text = flags.text("brokers");
   if (text === undefined) return 1;
   const problem = checkBrokerCount(text);
   if (problem !== null) throw new UsageError(`--brokers ${text}: ${problem}`);
   if (!names.includes("millrace")) throw new UsageError("--brokers applies only to the side millrace");
-  const count = text === "auto" ? autoCount : Number(text);
+  const count = text === "auto" ? autoBrokerCount(processorShare()) : Number(text);
   if (plan.topics * plan.partitions >= count) return count;
   throw new UsageError(`a broker without a partition would be idle: give --partitions ${count} or more`);
 }
