@@ -10,18 +10,19 @@ groups:
           summary: "{{ $labels.instance }} is down"
           description: Check that the process is running, and read the end of its log.
       # The supervisor of a machine with several brokers keeps serving the metrics while one of them is down.
+      # These two go by slot, because a broker that has not served yet has no broker_id.
       - alert: MillraceBrokerDown
-        expr: millrace_machine_broker_up{job=~"millrace.*"} == 0
+        expr: max without (broker_id) (millrace_machine_broker_up{job=~"millrace.*"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "broker {{ $labels.broker_id }} on {{ $labels.instance }} is down"
+          summary: "the broker in slot {{ $labels.slot }} of {{ $labels.instance }} is down"
           description: GET /health on the machine shows its state, and the machine's log the reason.
       - alert: MillraceBrokerRestarts
-        expr: increase(millrace_machine_broker_restarts_total{job=~"millrace.*"}[15m]) > 2
+        expr: sum without (broker_id) (increase(millrace_machine_broker_restarts_total{job=~"millrace.*"}[15m])) > 2
         labels: { severity: warning }
         annotations:
-          summary: "broker {{ $labels.broker_id }} on {{ $labels.instance }} keeps restarting"
+          summary: "the broker in slot {{ $labels.slot }} of {{ $labels.instance }} keeps restarting"
           description: The machine's log shows why it exits. If it was killed, look for a lack of memory.
       - alert: MillraceNoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"millrace.*"}) != 1

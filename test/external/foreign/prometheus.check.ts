@@ -30,8 +30,8 @@ const PARTITIONS = 6;
 /** For each alert: series, with values minute by minute that keep it quiet, and values that make it fire. */
 const ALERT_CASES: Record<string, [series: string, quiet: string, firing: string]> = {
   NodeDown: ["up{}", "1+0x70", "0+0x70"],
-  BrokerDown: ['millrace_machine_broker_up{broker_id="2"}', "1+0x70", "0+0x70"],
-  BrokerRestarts: ['millrace_machine_broker_restarts_total{broker_id="2"}', "0+0x65 1+0x5", "0+1x70"],
+  BrokerDown: ['millrace_machine_broker_up{slot="2"}', "1+0x70", "0+0x70"],
+  BrokerRestarts: ['millrace_machine_broker_restarts_total{slot="2"}', "0+0x65 1+0x5", "0+1x70"],
   NoActiveController: ["kafka_controller_kafkacontroller_activecontrollercount{}", "1+0x70", "0+0x70"],
   OfflinePartitions: ["kafka_controller_kafkacontroller_offlinepartitionscount{}", "0+0x70", "2+0x70"],
   UnderMinIsr: ["kafka_server_replicamanager_underminisrpartitioncount{}", "0+0x70", "2+0x70"],
