@@ -240,6 +240,24 @@ describe.skipIf(whyNot !== null)("the image", () => {
   );
 
   test(
+    "KAFKA_MACHINE_BROKERS runs two brokers on published ports, and a stop ends both cleanly",
+    async () => {
+      const ports = [9092, 9192].flatMap((port) => ["--publish", `127.0.0.1:${port}:${port}`]);
+      const env = ["--env", "KAFKA_MACHINE_BROKERS=2", "--env", "KAFKA_NUM_PARTITIONS=4"];
+      const id = await host.podman.must("run", "--detach", ...ports, ...env, IMAGE);
+      await until("the health check", async () => (await host.podman.run("healthcheck", "run", id)).code === 0);
+      const client = clientOf("127.0.0.1:9192");
+      await produce(client, "orders", "-X", "sticky.partitioning.linger.ms=0");
+      expect(new Set((await kcat(client, ["-L", "-t", "orders"])).stdout.match(/leader \d+/g)).size).toBe(2);
+      await expectRecords(client, "orders");
+      await host.podman.must("stop", "--time", "90", id);
+      expect(await host.podman.must("wait", id)).toBe("0");
+      await host.podman.must("rm", "--volumes", id);
+    },
+    TIMEOUT_MS,
+  );
+
+  test(
     "variables with dots and hyphens are read, and a config folder that cannot be entered is refused",
     async () => {
       const start = (...args: string[]): Promise<RunResult> =>
