@@ -1,7 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import { loadsOf, movesTo } from "./layout.ts";
 import type { BalanceBroker, BrokerLoad, Layout, Move, SizedPartition } from "./layout.ts";
-import { failureDomainsOf } from "../metadata/plans/failure_domains.ts";
+import { failureDomainsOf, sharedMachineIds } from "../metadata/plans/failure_domains.ts";
 import { Partners } from "../metadata/plans/partners.ts";
 
 export interface DraftPartition {
@@ -29,10 +29,12 @@ export class Draft {
   readonly partners: Partners<BalanceBroker>;
   readonly #byId: ReadonlyMap<number, DraftBroker>;
   readonly #racks: ReadonlyMap<number, string | null>;
+  readonly #machines: ReadonlyMap<number, number>;
 
   constructor(layout: Layout) {
     const loads = loadsOf(layout);
     this.#racks = failureDomainsOf(layout.brokers);
+    this.#machines = sharedMachineIds(layout.brokers);
     this.partners = new Partners(layout.brokers.filter(({ isCordoned }) => !isCordoned));
     this.brokers = layout.brokers
       .filter(({ isCordoned, isFenced }) => !isCordoned && !isFenced)
@@ -50,12 +52,19 @@ export class Draft {
     return this.#byId.get(id);
   }
 
-  /** Counts the replicas in the rack of broker `id`, if it has one, except the one on `leaving`. */
+  /**
+   * Weighs the replicas in the rack of broker `id`, if it has one, except the one on `leaving`. Among equal counts,
+   * those on its machine decide.
+   */
   sharingRack({ replicas }: DraftPartition, id: number, leaving: number): number {
     const rack = this.#racks.get(id) ?? null;
     if (rack === null) return 0;
     let count = 0;
-    for (const other of replicas) if (other !== leaving && this.#racks.get(other) === rack) count++;
+    const machine = this.#machines.get(id);
+    for (const other of replicas) {
+      if (other === leaving || this.#racks.get(other) !== rack) continue;
+      count += replicas.length + Number(machine !== undefined && this.#machines.get(other) === machine);
+    }
     return count;
   }
 

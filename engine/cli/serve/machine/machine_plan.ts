@@ -1,6 +1,6 @@
 /** Decides from the flags and the data directory which brokers a machine runs. */
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
-import { BROKERS_MAX, FIRST_SLOT } from "../../../core/config/machine_config.ts";
+import { FIRST_SLOT, autoBrokerCount } from "../../../core/config/machine_config.ts";
 import { clusterRole } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { processorShare } from "../../../io/machine_share.ts";
@@ -9,9 +9,6 @@ import type { Flags } from "../../../tools/shell/command.ts";
 import { directoriesOf, metaOf } from "../../../tools/shell/node_directory.ts";
 import { WHOLE_MACHINE } from "../node_start.ts";
 import { MachineFiles } from "./machine_files.ts";
-
-/** With many small batches, a broker's loop is full at about three busy cores. */
-const CPUS_PER_BROKER = 4;
 
 export interface MachinePlan {
   /** Slots above it are drained and removed. */
@@ -28,7 +25,7 @@ export interface MachinePlan {
 /** `auto` never lowers the count, so that a smaller CPU limit does not move data. */
 export function brokerCount(wanted: string, processors: number, lastSlot: number): number {
   if (wanted !== "auto") return Number(wanted);
-  return Math.max(lastSlot, Math.min(BROKERS_MAX, Math.floor(processors / CPUS_PER_BROKER)));
+  return Math.max(lastSlot, autoBrokerCount(processors));
 }
 
 /** Returns null for a single broker, which needs no supervisor. Throws UsageError and DataDirectoryError. */

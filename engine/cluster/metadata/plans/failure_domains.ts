@@ -16,6 +16,17 @@ export function sharedMachinesOf<Broker extends LocatedBroker>(brokers: readonly
   return machines.size === 1 || machines.size === located.length ? [] : [...machines.values()];
 }
 
+/** By broker ID. Empty where `sharedMachinesOf` is. */
+export function sharedMachineIds(brokers: readonly LocatedBroker[]): Map<number, number> {
+  return new Map(sharedMachinesOf(brokers).flatMap((machine, index) => machine.map(({ id }) => [id, index] as const)));
+}
+
+/** How many of `others` are on the machine of broker `id`. `machines` is from `sharedMachineIds`. */
+export function neighboursAmong(machines: ReadonlyMap<number, number>, id: number, others: readonly number[]): number {
+  const machine = machines.get(id);
+  return machine === undefined ? 0 : others.filter((other) => machines.get(other) === machine).length;
+}
+
 /**
  * By broker ID: what fails as one, named by one of its brokers. That is its machine. Where all share one machine, it is
  * its service, since those are what an operator stops one at a time.

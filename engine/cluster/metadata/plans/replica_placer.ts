@@ -1,7 +1,7 @@
 import { Refusal } from "./plan.ts";
 import type { Below } from "./plan.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
-import { failureDomainsOf } from "./failure_domains.ts";
+import { failureDomainsOf, neighboursAmong, sharedMachineIds } from "./failure_domains.ts";
 import type { LocatedBroker } from "./failure_domains.ts";
 import { PartnerChoice } from "./partner_choice.ts";
 
@@ -14,21 +14,22 @@ export interface UsableBroker extends LocatedBroker {
 class Ring {
   readonly #ids: number[];
   #start: number;
-  #taken = 0;
 
   constructor(ids: readonly number[], below: Below) {
     this.#ids = ids.toSorted((one, other) => one - other);
     this.#start = ids.length === 0 ? 0 : below(ids.length);
   }
 
-  /** Returns null once the current partition has used every broker. */
-  next(): number | null {
-    if (this.#taken === this.#ids.length) return null;
-    return this.#ids[(this.#start + this.#taken++) % this.#ids.length]!;
+  /** The first broker that `fits` for the current partition, or null. */
+  next(fits: (id: number) => boolean): number | null {
+    for (let step = 0; step < this.#ids.length; step++) {
+      const id = this.#ids[(this.#start + step) % this.#ids.length]!;
+      if (fits(id)) return id;
+    }
+    return null;
   }
 
   moveOn(): void {
-    this.#taken = 0;
     if (this.#ids.length > 0) this.#start = (this.#start + 1) % this.#ids.length;
   }
 
@@ -48,7 +49,8 @@ interface Rack {
  *   racks      a: 1 4    b: 2 5    c: 3
  *   partition 0   1 2 3       1: 5 3 4       2: 3 1 2 ...
  *
- * Replicas spread over the racks, leaders over racks and brokers. The first replica, the preferred leader, is unfenced.
+ * Replicas spread over the racks, and within a rack over its machines; leaders spread over racks and brokers.
+ * The first replica, the preferred leader, is unfenced.
  * When each broker has led once the order is reshuffled, so that the same brokers do not always go together.
  * Where machines have several brokers, PartnerChoice has the last word on which of them it is.
  *
@@ -58,6 +60,7 @@ export class ReplicaPlacer {
   readonly #racks: Rack[];
   readonly #below: Below;
   readonly #partners: PartnerChoice;
+  readonly #machines: ReadonlyMap<number, number>;
   readonly #brokerCount: number;
   readonly #inServiceCount: number;
   #firstRack: number;
@@ -77,6 +80,7 @@ export class ReplicaPlacer {
     });
     this.#below = below;
     this.#partners = new PartnerChoice(brokers, below);
+    this.#machines = sharedMachineIds(brokers);
     this.#brokerCount = brokers.length;
     this.#inServiceCount = brokers.filter(({ isFenced }) => !isFenced).length;
     this.#firstRack = this.#racks.length === 0 ? 0 : below(this.#racks.length);
@@ -87,6 +91,8 @@ export class ReplicaPlacer {
     if (this.#placed === this.#inServiceCount && this.#inServiceCount > 1) this.#reshuffle();
     const leader = this.#takeLeader();
     const replicas = [leader.id];
+    const isFree = (id: number): boolean => !replicas.includes(id);
+    const isApart = (id: number): boolean => isFree(id) && neighboursAmong(this.#machines, id, replicas) === 0;
     let mustSkip = true; // skip the leader's rack once: it already has a replica
     for (let rack = this.#firstRack; replicas.length < replicationFactor; rack = this.#after(rack)) {
       if (rack === leader.rack && mustSkip) {
@@ -94,7 +100,7 @@ export class ReplicaPlacer {
         continue;
       }
       const { fenced, inService } = this.#racks[rack]!;
-      const id = inService.next() ?? fenced.next();
+      const id = inService.next(isApart) ?? fenced.next(isApart) ?? inService.next(isFree) ?? fenced.next(isFree);
       if (id !== null) replicas.push(id);
     }
     this.#placed++;
@@ -125,7 +131,7 @@ export class ReplicaPlacer {
 
   #takeLeader(): { id: number; rack: number } {
     for (let rack = this.#firstRack; ; rack = this.#after(rack)) {
-      const id = this.#racks[rack]!.inService.next();
+      const id = this.#racks[rack]!.inService.next(() => true);
       if (id !== null) return { id, rack };
     }
   }

@@ -1,4 +1,4 @@
-import { failureDomainsOf } from "./failure_domains.ts";
+import { failureDomainsOf, neighboursAmong, sharedMachineIds } from "./failure_domains.ts";
 import type { LocatedBroker } from "./failure_domains.ts";
 import { Partners } from "./partners.ts";
 
@@ -19,6 +19,7 @@ export function planFactor(
 ): Omit<PlacedPartition, "isr">[] {
   const load = new Map(brokers.map(({ id }) => [id, 0]));
   const partners = new Partners(brokers);
+  const machines = sharedMachineIds(brokers);
   const racks = new Map(Array.from(failureDomainsOf(brokers), ([id, domain]) => [id, domain ?? `broker ${id}`]));
   for (const id of partitions.flatMap(({ replicas }) => replicas)) load.set(id, (load.get(id) ?? 0) + 1);
   return partitions
@@ -27,7 +28,9 @@ export function planFactor(
       const replicas = kept(partition, factor);
       while (replicas.length < factor) {
         const taken = new Set(replicas.map((id) => racks.get(id)));
-        const rank = (id: number) => (taken.has(racks.get(id)) ? factor : 0) + partners.strangers(id, replicas);
+        const rank = (id: number) =>
+          factor * ((taken.has(racks.get(id)) ? factor : 0) + neighboursAmong(machines, id, replicas)) +
+          partners.strangers(id, replicas);
         const [next] = brokers
           .map(({ id }) => id)
           .filter((id) => !replicas.includes(id))

@@ -226,7 +226,9 @@ describe.skipIf(WHY_NOT !== null)("the chart in Kubernetes", () => {
     await rolledOut();
     await untilReplicas("six brokers share the replicas", (counts) => counts.length === 6 && Math.min(...counts) > 4);
     await until("the moves have ended", async () => !(await millrace("reassign", "--list")).includes("orders"));
+    await millrace("topics", "--create", "--topic", "apart", "--partitions", "12", "--replication-factor", "3");
     await expectApart();
+    await millrace("topics", "--delete", "--topic", "apart");
     await load.goesOn();
     expect(await inPod("millrace-1", "curl", "--silent", "127.0.0.1:9644/metrics")).toContain('broker_id="1001"');
     expect((await upgrade("--set=replicas=4,brokersPerPod=3")).stderr).toContain("in separate upgrades");

@@ -4,7 +4,7 @@ import type { Layout } from "../../../../engine/cluster/balance/layout.ts";
 import { planSpread } from "../../../../engine/cluster/balance/plan_spread.ts";
 
 /** The last digit of an ID is its machine, and the tens are its rank there. */
-const broker = (id: number) => ({ id, rack: null, host: `m${id % 10}`, isFenced: false, isCordoned: false });
+const broker = (id: number) => ({ id, rack: null, machine: `m${id % 10}`, isFenced: false, isCordoned: false });
 const idsOn = (machine: number, count: number) => Array.from({ length: count }, (_, rank) => 10 * rank + machine);
 const machinesOf = ({ partitions }: Layout) => partitions.map(({ replicas }) => replicas.map((id) => id % 10));
 

@@ -143,3 +143,36 @@ test.each([
   verdicts.review(brokers, 0);
   expect(verdicts.verdicts.map(({ brokerId }) => brokerId)).toEqual(sick);
 });
+
+test.each(["aaa", "aab", "aaaab"])("with the racks %s, replicas within a rack stay on different machines", (racks) => {
+  const hosts = "vwxyz".slice(0, racks.length);
+  // One machine has a third broker, so that there are no columns.
+  const brokers = brokersOn(`${hosts}${hosts}v`).map((each) => ({
+    ...each,
+    rack: racks[hosts.indexOf(each.machine)]!,
+  }));
+  const sharing = (all: readonly { replicas: readonly number[] }[]) =>
+    all.filter(({ replicas }) => {
+      const inRackA = replicas.filter((id) => brokers[id]!.rack === "a");
+      return new Set(inRackA.map((id) => brokers[id]!.machine)).size < inRackA.length;
+    });
+  const named = (place: () => number[]) =>
+    Array.from({ length: 60 }, (_, partition) => ({ topic: "t", partition, replicas: place(), isr: [], bytes: MIB }));
+
+  const down = brokers.map((each) => ({ ...each, isFenced: each.machine === "w" }));
+  for (const placer of [brokers, down].map((some) => new ReplicaPlacer(some, new Chance(1).below))) {
+    expect(sharing(named(() => placer.place(3)))).toEqual([]);
+  }
+  expect(
+    sharing(
+      planFactor(
+        named(() => [0]),
+        () => true,
+        brokers,
+        3,
+      ),
+    ),
+  ).toEqual([]);
+  const crowded = { brokers, partitions: named(() => [0, racks.length, racks.length - 1]) };
+  expect(sharing(afterMoves(crowded, planBalance(crowded).moves).partitions)).toEqual([]);
+});
