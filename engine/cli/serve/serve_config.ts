@@ -1,6 +1,6 @@
 /** Reads the configuration of `serve` from its file, its environment and its flags. */
 import { existsSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { Logger } from "../../io/logger.ts";
 import { META_PROPERTIES_FILE } from "../../storage/directory/meta_properties.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
@@ -25,7 +25,7 @@ import { applyListenerFlags } from "../../tools/shell/listener_flags.ts";
 import { securedSettings } from "../../tools/shell/secure_folder.ts";
 import { checkDirectoryNames, parseServerProperties, unknownProperty } from "../../tools/shell/server_properties.ts";
 import type * as EnvironmentProperties from "../../tools/images/environment_properties.ts";
-import { DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
+import { BROKERS_DIRECTORY, DEFAULT_DIRECTORY } from "../../storage/log/directory_names.ts";
 import type * as RemoteFlag from "./remote_flag.ts";
 
 export interface ServeConfig {
@@ -161,6 +161,7 @@ const DIRECTORY_NAMES: readonly string[] = ["log.dirs", "log.dir"];
 /** Kafka's container images format a new directory by themselves. A joining node learns the cluster ID first. */
 export function prepareDirectories(flags: Flags, { bitnami, config, host }: ServeConfig, logger: Logger): void {
   const warn = (text: string): void => logger.warn(text);
+  for (const dir of config.dataDirectories) refuseSlot(resolve(dir));
   for (const dir of config.dataDirectories) warnIfNested(resolve(dir), warn);
   if (isInImage(host)) {
     const { checkVolumeAccess } = require("./volume_access.ts") as typeof VolumeAccess;
@@ -170,6 +171,12 @@ export function prepareDirectories(flags: Flags, { bitnami, config, host }: Serv
   if (!flags.switch("from-environment") || flags.has("join")) return;
   const { formatFirst } = require("./first_format.ts") as typeof FirstFormat;
   formatFirst(config, host.variables, bitnami?.scramUsers ?? [], warn);
+}
+
+function refuseSlot(dir: string): void {
+  const folder = [dir, dirname(dir)].find((path) => basename(path) === BROKERS_DIRECTORY);
+  if (folder === undefined) return;
+  throw new UsageError(`${dir} is part of a machine's directory: serve ${dirname(folder)} with --brokers`);
 }
 
 /** Only a warning, because the outer directory may be out of use. */

@@ -149,7 +149,7 @@ const USAGE_MESSAGES: Readonly<Record<string, readonly string[]>> = {
   "cli/serve/replace_node.ts": ["no such node"],
   "cli/serve/secure.ts": ["is ready"],
   "cli/serve/serve.ts": ["is a folder", "using the settings"],
-  "cli/serve/serve_config.ts": ["are not read", "machine.slot"],
+  "cli/serve/serve_config.ts": ["are not read", "machine.slot", "part of a machine"],
   "cli/serve/machine/machine_plan.ts": ["only a controller"],
   "cli/serve/machine/slot_properties.ts": ["that clients use"],
   "core/config/machine_config.ts": ["millrace serve"],

@@ -45,6 +45,7 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
     return null;
   }
   checkSettings(flags, config);
+  refuseCopies(files, dirs[0], existing);
   const wanted = Array.from({ length: count }, (_, index) => FIRST_SLOT + index);
   const added = wanted.filter((slot) => slot > FIRST_SLOT && !existing.includes(slot));
   const slots = [...wanted, ...existing.filter((slot) => slot > count)];
@@ -60,6 +61,15 @@ function checkSettings(flags: Flags, config: BrokerConfig): void {
     throw new UsageError("--brokers derives the further ports from the first broker's: give another port than 0");
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a single broker: leave out --brokers at first");
+}
+
+/** Whichever of the two registered first would serve, and the copy may be the older one. */
+function refuseCopies(files: MachineFiles, dir: string, existing: readonly number[]): void {
+  for (const [nodeId, slots] of Map.groupBy([FIRST_SLOT, ...existing], (slot) => files.nodeIdOf(slot))) {
+    if (nodeId === null || slots.length === 1) continue;
+    const paths = slots.map((slot) => slotDirectory(dir, slot)).join(" and ");
+    throw new UsageError(`${paths} are each node ${nodeId}: move the copy away, since a new broker starts empty`);
+  }
 }
 
 function planReplace(

@@ -1,6 +1,6 @@
 /** The number of brokers on a single machine changes, and no data is lost or left unserved. */
 import { expect, test } from "bun:test";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Writers, services } from "../../../support/node/services.ts";
@@ -80,7 +80,7 @@ test(
 );
 
 test(
-  "a directory that is missing is refused, and one that was half deleted is finished",
+  "a directory that is missing or copied is refused, and one that was half deleted is finished",
   async () => {
     const node = service();
     const folder = `${node.dir}/millrace.brokers`;
@@ -92,6 +92,10 @@ test(
     expect(await node.refusal(...node.flags(2))).toContain("the first broker's data is gone");
     renameSync(`${node.dir}-meta`, `${node.dir}/meta.properties`);
     expect(await node.refusal(...node.flags(2), "--replace", "9")).toContain("no broker in");
+
+    expect(await node.refusal("--set", `log.dirs=${folder}/2`)).toContain(`serve ${node.dir} with --brokers`);
+    cpSync(`${folder}/2`, `${folder}/3`, { recursive: true });
+    expect(await node.refusal(...node.flags(3))).toContain("are each node 2: move the copy away");
 
     rmSync(`${folder}/2`, { recursive: true });
     mkdirSync(`${folder}/3/copied-0`, { recursive: true });
