@@ -17,6 +17,8 @@ export interface MemberState {
   readonly controllerPort: number | null;
   /** The bootstrap controllers; empty for the cluster's first node. */
   readonly servers: readonly HostAndPort[];
+  /** Of a broker that `--brokers` has added: the node ID of its machine's first broker. */
+  readonly firstNodeId?: number;
 }
 
 export type Properties = ReadonlyMap<string, string>;

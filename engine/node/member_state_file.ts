@@ -7,11 +7,13 @@ import { formatProperties, parseProperties } from "../core/config/properties.ts"
 import type { Disk } from "../io/disk.ts";
 import type { MemberState } from "./member_state.ts";
 
-export function writeMemberState(disk: Disk, dir: string, { address, controllerPort, servers }: MemberState): void {
+export function writeMemberState(disk: Disk, dir: string, state: MemberState): void {
+  const { address, controllerPort, firstNodeId, servers } = state;
   const text = formatProperties([
     ["address", formatHostAndPort(address.host, address.port)],
     ["controller.port", String(controllerPort ?? "none")],
     ["joined", servers.map(({ host, port }) => formatHostAndPort(host, port)).join(",")],
+    ...(firstNodeId === undefined ? [] : [["first.node.id", String(firstNodeId)] as const]),
   ]);
   disk.replaceFile(`${dir}/${MEMBER_STATE_FILE}`, new TextEncoder().encode(text));
 }
@@ -29,5 +31,7 @@ export function readMemberState(disk: Disk, dir: string): MemberState | null {
     throw new DataDirectoryError("DAMAGED", `${path} is damaged: ${advice}`);
   }
   const servers = joined.split(",").flatMap((text) => parseAddress(text) ?? []);
-  return { address, controllerPort: port === "none" ? null : Number(port), servers };
+  const first = texts.get("first.node.id");
+  const ofMachine = first === undefined ? {} : { firstNodeId: Number(first) };
+  return { address, controllerPort: port === "none" ? null : Number(port), servers, ...ofMachine };
 }

@@ -12,6 +12,7 @@ import { DIRECTORIES, DIRECTORIES_FLAG, brokerDirectories, namedDirectories } fr
 import { Progress } from "../../tools/shell/progress.ts";
 import { missingBrokerProblems } from "../../tools/salvage/missing_brokers.ts";
 import { removalProblems } from "../../tools/salvage/removed_partitions.ts";
+import { strangeSlotTexts } from "./strange_slots.ts";
 
 /** `millrace check`: everything in a data directory read and verified. */
 export const checkCommand: Command = {
@@ -37,10 +38,13 @@ function check(flags: Flags, positionals: readonly string[], terminal: Terminal)
     if (!disk.isDirectory(resolve(given))) throw new UsageError(`${given}: there is no such directory`);
   }
   const brokers = brokerDirectories(disk, named);
-  const missing = missingBrokerProblems(disk, brokers.map((dirs) => dirs.map((given) => resolve(given))));
+  const ofMachine = missingBrokerProblems(disk, brokers.map((dirs) => dirs.map((given) => resolve(given))));
+  for (const message of strangeSlotTexts(disk, brokers.map(([dir]) => resolve(dir!)))) {
+    ofMachine.push({ severity: "error", path: resolve(brokers[0]![0]!), message });
+  }
   const areSound = brokers.flatMap((ofBroker) => {
     const dirs = ofBroker.map((given) => resolve(given));
-    return ofBroker.map((given) => checkOne(disk, given, dirs, missing.splice(0), flags, terminal));
+    return ofBroker.map((given) => checkOne(disk, given, dirs, ofMachine.splice(0), flags, terminal));
   });
   return Promise.resolve(areSound.every((isSound) => isSound) ? 0 : 1);
 }

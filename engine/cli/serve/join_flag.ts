@@ -24,7 +24,7 @@ import { JoinTarget } from "../../node/join_target.ts";
 import type { FoundCluster } from "../../node/join_target.ts";
 import { checkControllerLogin, configWith } from "../../node/member_settings.ts";
 import { directoriesOf, knownCluster, metaOf, ensureFormatted } from "../../tools/shell/node_directory.ts";
-import { WHOLE_MACHINE, checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
+import { DataGone, FIRST_NODE_FLAG, WHOLE_MACHINE, checkPorts, controllerPortFlag, ownAddress } from "./node_start.ts";
 import type { NodeStart } from "./node_start.ts";
 import { besideOthers, hostTowards, returningAddress } from "./own_host.ts";
 import { checkReplaceable, replaceVoter } from "./replace_node.ts";
@@ -56,7 +56,8 @@ export async function joinByFlags(start: NodeStart, at: HostAndPort): Promise<Pr
   }
   const wanted = controllerPortFlag(start.flags);
   const controllerPort = wanted === undefined ? (remembered?.controllerPort ?? null) : wanted;
-  const draft = { address, controllerPort, servers: [at] };
+  const firstNodeId = start.flags.number(FIRST_NODE_FLAG);
+  const draft = { address, controllerPort, servers: [at], ...(firstNodeId !== undefined && { firstNodeId }) };
   const member = configWith(config, memberStateProperties(config, config.nodeId, draft));
   checkPorts(start.net, member);
   const target = new JoinTarget(at, securityTowardsBrokers(member));
@@ -162,11 +163,13 @@ function newId(config: BrokerConfig, found: FoundCluster, own: HostAndPort): num
   const before = brokerAt(found, own);
   if (before !== undefined) {
     const text = `${formatHostAndPort(own.host, own.port)} is node ${before}, whose data is gone`;
-    throw new UsageError(`${text}: see --dir; if its disk is lost, add --replace ${before}`);
+    if (!isFurther(config)) throw new UsageError(`${text}: see --dir; if its disk is lost, add --replace ${before}`);
+    const advice = `mount its disk at ${directoriesOf(config)[0]}; only if that is lost, add --replace ${before}`;
+    throw new DataGone(`${text}: ${advice}`);
   }
-  const known = [...idsOf(found), ...found.observers.map(({ id }) => id)];
   // Nobody chose a further broker's ID, so it may take another.
-  if (!config.isSet("node.id") || (isFurther(config) && known.includes(config.nodeId))) return Math.max(...known) + 1;
+  const isOpen = !config.isSet("node.id") || (isFurther(config) && idsOf(found).includes(config.nodeId));
+  if (isOpen) return Math.max(...idsOf(found), ...found.observers.map(({ id }) => id)) + 1;
   checkUnused(found, config.nodeId);
   return config.nodeId;
 }

@@ -11,6 +11,12 @@ import { isFree, namedHost, nodeListener } from "../../node/member_state.ts";
 /** The value of --replace for a further broker whose machine has lost its first broker, too. */
 export const WHOLE_MACHINE = "machine";
 
+/** Only a supervisor gives this flag, to its further brokers. */
+export const FIRST_NODE_FLAG = "first-node-id";
+
+/** A further broker's directory is empty, although the cluster knows that broker. Its disk may yet be mounted. */
+export class DataGone extends UsageError {}
+
 /** The inputs of `serve` that are needed to determine the node's cluster membership. */
 export interface NodeStart {
   readonly flags: Flags;

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { TopicRequest } from "../../cluster/metadata/plans/plan_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
+import { FIRST_SLOT } from "../../core/config/machine_config.ts";
 import { clusterRole, isMember } from "../../core/config/member_config.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
@@ -28,6 +29,7 @@ import type * as DeclaredTopics from "./declared_topics.ts";
 import type * as Founders from "./founders.ts";
 import type { KeptWarnings } from "./kept_warnings.ts";
 import { watchLoop } from "./loop_watch.ts";
+import type * as MissingSlots from "./machine/missing_slots.ts";
 import { isUnused, tellOfController, tellOfStore } from "./node_log.ts";
 import type { NodeLog } from "./node_log.ts";
 import type { NodeStart } from "./node_start.ts";
@@ -173,6 +175,9 @@ async function serveAs(config: BrokerConfig, run: Run, joinGraceMs = 0): Promise
   if (broker !== null && run.scramUsers !== null) {
     const { storedUserWarnings } = require("../../tools/images/stored_users.ts") as typeof StoredUsers;
     for (const text of storedUserWarnings(broker.store.image, run.scramUsers)) run.settings.warn(text);
+  }
+  if (node.member !== null && config.number("machine.slot") <= FIRST_SLOT) {
+    (require("./machine/missing_slots.ts") as typeof MissingSlots).watchMissingSlots(broker!.store, dirs, logger);
   }
   status.inService();
   const page = pagePlan === null || broker === null ? null : servePage(pagePlan, broker, probe);

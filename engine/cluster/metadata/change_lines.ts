@@ -109,7 +109,9 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
 function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
   const [from, to] = [changed.before.leader, changed.now.leader];
   if (from === to) return;
-  if (isUncleanElection(changed)) {
+  if (isUncleanElection(changed) && changed.now.replicas.length === 1) {
+    yield ["warn", "the only replica leads again after an unclean shutdown, with what its disk has", { brokerId: to }];
+  } else if (isUncleanElection(changed)) {
     yield ["error", "unclean leader election: records may be lost", { brokerId: to }];
   } else if (from < 0) {
     yield ["info", "partitions have a leader again", { brokerId: to }];

@@ -3,6 +3,7 @@ import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { formatHostAndPort } from "../../../core/config/listener.ts";
 import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
+import { UsageError } from "../../../core/model/errors.ts";
 import { releaseVersion } from "../../../io/system/version.ts";
 import { configWith } from "../../../node/member_settings.ts";
 import type { Properties } from "../../../node/member_state.ts";
@@ -11,6 +12,7 @@ import { directoriesOf, metaOf } from "../../../tools/shell/node_directory.ts";
 import { isEmptyNode } from "../founders.ts";
 import { LOG_FLAGS } from "../log_flags.ts";
 import type { NodeLog } from "../node_log.ts";
+import { FIRST_NODE_FLAG } from "../node_start.ts";
 import type { NodePlan } from "../serve_node.ts";
 import type { MachinePlan } from "./machine_plan.ts";
 import type { Assignment, FirstPlace } from "./messages.ts";
@@ -47,6 +49,10 @@ export class Assignments {
     const { machine, node } = this.#settings;
     checkSlotPorts(node.config, place, machine.slots, this.#otherPorts);
     this.firstAddress(place);
+    const orphan = machine.slots.find((slot) => slot > FIRST_SLOT && machine.files.nodeIdOf(slot) !== null);
+    if (place.isMember || orphan === undefined) return;
+    const advice = "restore all of the machine from one backup";
+    throw new UsageError(`the first broker's data is from before broker ${orphan} was added: ${advice}`);
   }
 
   firstAddress(place: FirstPlace): HostAndPort {
@@ -83,6 +89,7 @@ export class Assignments {
         ...Object.fromEntries(Object.keys(LOG_FLAGS).map((name) => [name, node.flags.values[name]])),
         join: formatHostAndPort(host, port),
         replace: isNew ? machine.replace.added : undefined,
+        [FIRST_NODE_FLAG]: machine.files.nodeIdOf(FIRST_SLOT)?.toString(),
         "controller-port": "none",
         "page-port": "off",
       },

@@ -1,12 +1,12 @@
 /** Moves a machine's replicas to the brokers that it keeps, after their count was raised or lowered. */
 import type { BalanceAdmin } from "../../../cluster/balance/balance_admin.ts";
-import { copiedBytes, keyOf } from "../../../cluster/balance/layout.ts";
+import { addedBy, copiedBytes, keyOf } from "../../../cluster/balance/layout.ts";
 import type { Move } from "../../../cluster/balance/layout.ts";
 import { MOVES_AT_ONCE, Mover, SILENCE_MS_MAX } from "../../../cluster/balance/mover.ts";
 import type { MoveProgress } from "../../../cluster/balance/mover.ts";
 import { planSpread } from "../../../cluster/balance/plan_spread.ts";
 import { survey } from "../../../cluster/balance/survey.ts";
-import { foreignMoves } from "../../../cluster/balance/throttles.ts";
+import { clearThrottles, foreignMoves } from "../../../cluster/balance/throttles.ts";
 import { Cluster } from "../../../cluster/client/cluster.ts";
 import { securityTowardsBrokers } from "../../../cluster/client/peer_security.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
@@ -96,6 +96,13 @@ async function spread(admin: BalanceAdmin, change: CountChange): Promise<void> {
     const { layout, running } = await survey(admin, pause);
     const moves = planSpread(layout, kept, surplus);
     const own = running.filter(({ to }) => to.some((id) => kept.includes(id)));
+    // The previous count has begun these, and they may be the reason why it was taken back.
+    const outdated = running.filter((move) => addedBy(move).some((id) => surplus.includes(id)));
+    if (outdated.length > 0) {
+      await admin.reassign(outdated.map((move) => ({ ...move, to: move.from })));
+      continue;
+    }
+    if (moves.length + running.length === 0) await clearThrottles(admin);
     if (moves.length + own.length === 0) return;
     const [foreign] = await foreignMoves(admin, running, "command");
     if (foreign !== undefined) throw new UsageError(`somebody else is reassigning ${keyOf(foreign)}`);

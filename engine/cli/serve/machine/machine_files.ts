@@ -15,7 +15,7 @@ const REMOVED_FILE = /^(\d+)\.removed$/;
  * MachineFiles: the directories of a machine's further brokers, and the marker files by which a supervisor resumes
  * what a crash has interrupted.
  *
- *   millrace.brokers/spread-pending   the count was raised, and the new brokers may not have their replicas yet
+ *   millrace.brokers/spread-pending   the count has changed, and the replicas may not be in place yet
  *   millrace.brokers/3.removed        the cluster has removed broker 3, and its directories are being deleted
  *
  * Errors: DiskFault.
@@ -41,6 +41,11 @@ export class MachineFiles {
   /** Null if the slot is empty or unreadable. */
   nodeIdOf(slot: number): number | null {
     return unlessDamaged(() => metaOf(slotDirectory(this.#dirs[0], slot)))?.nodeId ?? null;
+  }
+
+  /** Of the further brokers. Null if a disk has failed. */
+  readableNodeIds(): number[] | null {
+    return unlessDamaged(() => this.slots().flatMap((slot) => this.nodeIdOf(slot) ?? []));
   }
 
   /** Whether the broker knew a controller at this address when it last started. */

@@ -4,7 +4,9 @@ import { FIRST_SLOT, autoBrokerCount } from "../../../core/config/machine_config
 import { clusterRole } from "../../../core/config/member_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { processorShare } from "../../../io/machine_share.ts";
+import { systemDisk } from "../../../io/system/disk_system.ts";
 import { slotDirectory } from "../../../storage/directory/machine_directory.ts";
+import { strangeSlotTexts } from "../../data/strange_slots.ts";
 import type { Flags } from "../../../tools/shell/command.ts";
 import { directoriesOf, metaOf } from "../../../tools/shell/node_directory.ts";
 import { WHOLE_MACHINE } from "../node_start.ts";
@@ -45,7 +47,9 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
     return null;
   }
   checkSettings(flags, config);
-  refuseCopies(files, dirs[0], existing);
+  const slotDirs = [FIRST_SLOT, ...existing].map((slot) => slotDirectory(dirs[0], slot));
+  const [strange] = strangeSlotTexts(systemDisk({ readOnly: true }), slotDirs);
+  if (strange !== undefined) throw new UsageError(strange);
   const wanted = Array.from({ length: count }, (_, index) => FIRST_SLOT + index);
   const added = wanted.filter((slot) => slot > FIRST_SLOT && !existing.includes(slot));
   const slots = [...wanted, ...existing.filter((slot) => slot > count)];
@@ -61,15 +65,6 @@ function checkSettings(flags: Flags, config: BrokerConfig): void {
     throw new UsageError("--brokers derives the further ports from the first broker's: give another port than 0");
   }
   if (flags.switch("adopt")) throw new UsageError("--adopt is for a single broker: leave out --brokers at first");
-}
-
-/** Whichever of the two registered first would serve, and the copy may be the older one. */
-function refuseCopies(files: MachineFiles, dir: string, existing: readonly number[]): void {
-  for (const [nodeId, slots] of Map.groupBy([FIRST_SLOT, ...existing], (slot) => files.nodeIdOf(slot))) {
-    if (nodeId === null || slots.length === 1) continue;
-    const paths = slots.map((slot) => slotDirectory(dir, slot)).join(" and ");
-    throw new UsageError(`${paths} are each node ${nodeId}: move the copy away, since a new broker starts empty`);
-  }
 }
 
 function planReplace(

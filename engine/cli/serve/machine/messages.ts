@@ -34,6 +34,8 @@ export interface FirstPlace {
   /** Where other nodes reach its controller. Null if it runs none. */
   readonly controller: HostAndPort | null;
   readonly interBrokerListener: string;
+  /** False for a single node that no other has joined. */
+  readonly isMember: boolean;
   /** Its controller.quorum.auto.grow.enable, as a member of a cluster. */
   readonly isGrowing: boolean;
 }
@@ -71,4 +73,4 @@ export type FromBroker =
   | { readonly kind: "answer"; readonly question: Question; readonly answer: Answers[Question] }
   | { readonly kind: "signalled"; readonly signal: string }
   | { readonly kind: "removed"; readonly replicas: number }
-  | { readonly kind: "failed"; readonly reason: string };
+  | { readonly kind: "failed"; readonly reason: string; readonly isDataGone: boolean };

@@ -42,6 +42,7 @@ export function placeOf(config: BrokerConfig, hostName: string): FirstPlace {
     controller: isInCluster ? (controllerEndpoints(config, hostName)[0] ?? null) : null,
     advertised: isInCluster ? registeredEndpoints(config, hostName) : [...advertised.values()],
     interBrokerListener: isInCluster ? interBrokerListener(config) : nodeListener(config).name,
+    isMember: isInCluster,
     isGrowing: !isInCluster || config.flag("controller.quorum.auto.grow.enable"),
   };
 }

@@ -1,10 +1,9 @@
+import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
-import { nextBackoffMs, within } from "../../../io/async/wait.ts";
-import { spawnSelf } from "../../../io/bun/programs.ts";
+import { nextBackoffMs } from "../../../io/async/wait.ts";
 import type { OwnProcess } from "../../../io/bun/programs.ts";
-import type { Clock } from "../../../io/clock.ts";
+import type { Cancel, Clock } from "../../../io/clock.ts";
 import type { Logger } from "../../../io/logger.ts";
-import { SUPERVISED_VARIABLE } from "./messages.ts";
 import type { Answers, Assignment, FirstPlace, FromBroker, Question, ServingBroker, ToBroker } from "./messages.ts";
 
 const BACKOFF_MS_MIN = 250;
@@ -13,9 +12,12 @@ const BACKOFF_MS_MAX = 30_000;
 const STABLE_MS = 60_000;
 /** Time for a signal to the whole service to reach the supervisor, too. */
 const OWN_SIGNAL_MS = 250;
-/** A broker that stops is killed when it has not responded for this long. */
-const SILENCE_MS_MAX = 60_000;
-const STOP_POLL_MS = 1_000;
+/** A broker is killed after a minute of silence. Counting polls leaves out a pause of the whole machine. */
+const POLL_MS = 5_000;
+const SILENT_POLLS_MAX = 12;
+
+/** What a listener advises, and what helps a further broker. */
+const [PORT_ADVICE, STEP_ADVICE] = ["choose another port with --port", "set another machine.port.step"];
 
 export type BrokerState = "waiting" | "starting" | "serving" | "down" | "stopping" | "stopped" | "removed";
 
@@ -25,7 +27,8 @@ export interface SupervisedOptions {
   readonly storedNodeId: number | null;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called for each start. */
+  /** Both are called for each start. */
+  readonly spawn: (onMessage: (message: FromBroker) => void) => OwnProcess<ToBroker>;
   readonly assignment: () => Assignment;
   /** A broker that fails before it has ever served stays stopped, unless this is set. */
   readonly retriesFirstStart: boolean;
@@ -46,6 +49,8 @@ export class SupervisedBroker {
   readonly slot: number;
   state: BrokerState = "waiting";
   restarts = 0;
+  /** False as long as a failure leaves it stopped. */
+  isRetried: boolean;
   /** From its last ready line. */
   serving: ServingBroker | null = null;
   failure: string | null = null;
@@ -58,10 +63,12 @@ export class SupervisedBroker {
   #process: OwnProcess<ToBroker> | null = null;
   #running: Promise<void> = Promise.resolve();
   #servingSinceMs = Infinity;
+  #isStartCancelled = false;
 
   constructor(options: SupervisedOptions) {
     this.#options = options;
     this.slot = options.slot;
+    this.isRetried = options.retriesFirstStart;
     this.#lifetime = new Lifetime(options.clock);
   }
 
@@ -107,28 +114,34 @@ export class SupervisedBroker {
 
   /** A controlled shutdown. Resolves to false if the broker's last process has failed. */
   async stop(signal: string): Promise<boolean> {
-    const { clock, logger } = this.#options;
     this.stopRestarting();
+    this.#isStartCancelled = this.state === "starting";
     if (this.#process !== null) this.state = "stopping";
     this.#process?.send({ kind: "stop", signal });
-    while (this.#process !== null) {
-      if ((await within(clock, SILENCE_MS_MAX, this.ask("serving"))) === undefined) {
-        logger.error("a broker does not respond to the shutdown, and is killed", { slot: this.slot });
-        this.#process?.kill();
-      }
-      await within(clock, STOP_POLL_MS, this.#running);
-    }
     await this.#running;
     return this.failure === null;
   }
 
+  /** Recovery may block a broker's loop for long, so a start has no deadline. */
+  #killIfSilent(running: OwnProcess<ToBroker>): Cancel {
+    const { clock, logger } = this.#options;
+    let silentPolls = 0;
+    return clock.every(POLL_MS, () => {
+      if (this.state === "starting") return;
+      if (silentPolls === 0) void this.ask("serving").then(() => (silentPolls = 0));
+      if (silentPolls++ !== SILENT_POLLS_MAX) return;
+      logger.error("a broker has not responded for a minute, and is killed", { slot: this.slot, nodeId: this.nodeId });
+      running.kill();
+    });
+  }
+
   async #keepRunning(): Promise<void> {
-    const { clock, logger, retriesFirstStart } = this.#options;
+    const { clock, logger } = this.#options;
     for (let backoffMs = 0; !this.#lifetime.isStopped;) {
       await this.#runOnce();
       this.#attempted.resolve(false);
       if (this.replicasLeft !== null) return void (this.state = "removed");
-      if (this.#lifetime.isStopped || (this.serving === null && !retriesFirstStart)) break;
+      if (this.#lifetime.isStopped || !this.isRetried) break;
       const wasStable = clock.monotonicMs() - this.#servingSinceMs > STABLE_MS;
       backoffMs = nextBackoffMs(wasStable ? 0 : backoffMs, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
       this.state = "down";
@@ -147,19 +160,20 @@ export class SupervisedBroker {
     let reason: string | null = null;
     try {
       const assignment = this.#options.assignment();
-      const env = { ...process.env, [SUPERVISED_VARIABLE]: String(this.slot) };
-      this.#process = spawnSelf<ToBroker, FromBroker>(["serve"], env, (message) => {
-        if (message.kind === "failed") reason = message.reason;
-        else this.#receive(message);
+      this.#process = this.#options.spawn((message) => {
+        if (message.kind !== "failed") return this.#receive(message);
+        reason = this.slot === FIRST_SLOT ? message.reason : message.reason.replace(PORT_ADVICE, STEP_ADVICE);
+        this.isRetried ||= message.isDataGone;
       });
       this.#process.send({ kind: "start", assignment });
     } catch (error) {
       // The other brokers go on serving while the machine is out of memory or processes.
       return void (this.failure = `its process cannot start: ${(error as Error).message}`);
     }
-    const end = await this.#process.ended;
+    const end = await this.#process.ended.finally(this.#killIfSilent(this.#process));
     this.#process = null;
-    this.failure = end === 0 ? null : (reason ?? (typeof end === "number" ? `exit code ${end}` : `killed by ${end}`));
+    const isClean = end === 0 || (end === 1 && this.#isStartCancelled);
+    this.failure = isClean ? null : (reason ?? (typeof end === "number" ? `exit code ${end}` : `killed by ${end}`));
     for (const { resolve } of this.#questions.values()) resolve(null);
     this.#questions.clear();
   }
@@ -170,7 +184,7 @@ export class SupervisedBroker {
         return this.#options.placed?.(message.place);
       case "ready":
         if (this.state === "starting") this.state = "serving";
-        [this.serving, this.failure] = [message.broker, null];
+        [this.serving, this.failure, this.isRetried] = [message.broker, null, true];
         this.#servingSinceMs = this.#options.clock.monotonicMs();
         return this.#attempted.resolve(true);
       case "answer":

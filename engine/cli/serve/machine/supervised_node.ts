@@ -16,6 +16,7 @@ import { isForPeople } from "../../../tools/shell/process.ts";
 import { parseServerProperties } from "../../../tools/shell/server_properties.ts";
 import { Signals } from "../../../tools/shell/signals.ts";
 import { openLog } from "../node_log.ts";
+import { DataGone } from "../node_start.ts";
 import type { NodeStatus } from "../node_status.ts";
 import { addressesOf } from "../ready_lines.ts";
 import { serveNode } from "../serve_node.ts";
@@ -61,7 +62,7 @@ export async function serveSupervised(terminal: Terminal): Promise<number> {
     });
   } catch (error) {
     if (!isForPeople(error)) throw error;
-    await send({ kind: "failed", reason: errorLine(error) });
+    await send({ kind: "failed", reason: errorLine(error), isDataGone: error instanceof DataGone });
     return 1;
   } finally {
     process.off("disconnect", onOrphaned);

@@ -4,6 +4,7 @@ import { FIRST_SLOT } from "../../../core/config/machine_config.ts";
 import { DiskFault, KafkaError, UsageError } from "../../../core/model/errors.ts";
 import type { Problem } from "../../../core/model/problem.ts";
 import { Lifetime } from "../../../io/async/lifetime.ts";
+import { spawnSelf } from "../../../io/bun/programs.ts";
 import { keepingAlive } from "../../../io/keep_alive.ts";
 import type { Platform } from "../../../io/platform.ts";
 import type { Terminal } from "../../../tools/shell/command.ts";
@@ -17,6 +18,7 @@ import type { MachineSettings } from "./assignments.ts";
 import type * as CountChanges from "./count_change.ts";
 import { MachineStatus, nameOf } from "./machine_status.ts";
 import type { Machine } from "./machine_status.ts";
+import { SUPERVISED_VARIABLE } from "./messages.ts";
 import type { FirstPlace } from "./messages.ts";
 import { SupervisedBroker } from "./supervised_broker.ts";
 
@@ -83,6 +85,7 @@ class Supervisor implements Machine {
         storedNodeId: machine.files.nodeIdOf(slot),
         clock: platform.clock,
         logger: log.logger,
+        spawn: (onMessage) => spawnSelf(["serve"], { ...process.env, [SUPERVISED_VARIABLE]: String(slot) }, onMessage),
         assignment: () =>
           slot === FIRST_SLOT ? this.#assignments.first(broker) : this.#assignments.further(slot, this.#place!),
         retriesFirstStart: slot > FIRST_SLOT && !machine.added.includes(slot),
@@ -116,7 +119,7 @@ class Supervisor implements Machine {
   }
 
   async #start(): Promise<void> {
-    const { added, files } = this.#options.machine;
+    const { added, count, files, slots } = this.#options.machine;
     const [first, ...further] = this.brokers as [SupervisedBroker, ...SupervisedBroker[]];
     const firstStarted = this.#require(first);
     await Promise.race([this.#placed.promise, firstStarted]);
@@ -133,18 +136,17 @@ class Supervisor implements Machine {
     await firstStarted;
     if (this.#lifetime.isStopped) return;
     if (files.hasRemovals) files.tidy();
-    if (added.length > 0) files.beginSpread();
+    // Also for a lower count: if the operator takes that back, the replicas have to return.
+    if (added.length > 0 || slots.length > count) files.beginSpread();
     // In order, so that their IDs ascend with their slots.
     for (const broker of further.filter(({ slot }) => added.includes(slot))) await this.#require(broker);
     await Promise.all(returning);
   }
 
   async #require(broker: SupervisedBroker): Promise<void> {
-    if ((await broker.start()) || this.#lifetime.isStopped) return;
+    if ((await broker.start()) || broker.isRetried || this.#lifetime.isStopped) return;
     const reason = broker.failure ?? "it stopped before it was ready";
-    if (broker.slot === FIRST_SLOT) throw new UsageError(reason);
-    const advice = reason.includes("in use") ? " (machine.port.step sets the distance between the brokers' ports)" : "";
-    throw new UsageError(`${nameOf(broker)} cannot start: ${reason}${advice}`);
+    throw new UsageError(broker.slot === FIRST_SLOT ? reason : `${nameOf(broker)} cannot start: ${reason}`);
   }
 
   #announce(): void {
@@ -214,9 +216,9 @@ class Supervisor implements Machine {
       clock: platform.clock,
       logger: log.logger,
     });
-    machine.files.endSpread();
     await this.#lifetime.within(REMOVAL_MS_MAX, Promise.all(surplus.map((broker) => broker.ended)));
     await this.#deleteRemoved();
+    if (this.brokers.every(({ slot }) => slot <= machine.count)) machine.files.endSpread();
   }
 
   async #replicasOn(brokers: readonly SupervisedBroker[]): Promise<number> {

@@ -6,7 +6,7 @@ import { eventually } from "../../../support/node/nodes.ts";
 import { Writers, services } from "../../../support/node/services.ts";
 import { run } from "../../../support/programs/process.ts";
 import { hasRelease, unpackRelease } from "../../../support/programs/release.ts";
-import { commandIn, flagsIn, succeeds } from "../../../support/remedies/advice.ts";
+import { commandIn, fails, flagsIn, succeeds } from "../../../support/remedies/advice.ts";
 
 const service = services();
 const RELEASE = "95c8e38c";
@@ -96,12 +96,23 @@ test(
     expect(await node.refusal("--set", `log.dirs=${folder}/2`)).toContain(`serve ${node.dir} with --brokers`);
     cpSync(`${folder}/2`, `${folder}/3`, { recursive: true });
     expect(await node.refusal(...node.flags(3))).toContain("are each node 2: move the copy away");
+    expect(await fails(`millrace check ${node.dir}`)).toContain("are each node 2");
 
     rmSync(`${folder}/2`, { recursive: true });
     mkdirSync(`${folder}/3/copied-0`, { recursive: true });
     writeFileSync(`${folder}/3.removed`, "");
-    const refusal = await node.refusal(...node.flags(2));
-    await node.serve(2, ...flagsIn(refusal, /if its disk is lost, add (--replace 2)/));
+    const missing = "node 2 of this machine has replicas, but no directory";
+    await node.serve(1);
+    await eventually(
+      () => node.health(),
+      ({ problems }) => problems.some(({ reason }) => reason.includes(missing)),
+    );
+    await node.program!.stop();
+    await node.serve(2);
+    const [line] = await node.program!.waitFor(/^broker 2: down.*/m, TIMEOUT_MS);
+    expect(line).toContain(`mount its disk at ${folder}/2`);
+    await node.program!.stop();
+    await node.serve(2, ...flagsIn(line, /only if that is lost, add (--replace 2)/));
     await node.until("topics --describe --topic copied", /(Isr: \d,\d[^]*){2}/);
     expect([`${folder}/3`, `${folder}/3.removed`].filter(existsSync)).toEqual([]);
     expect(await node.says("consume --topic copied --from-beginning --max-messages 1")).toBe("one\n");
@@ -124,6 +135,65 @@ test(
     expect(await node.program!.stop()).toBe(0);
     await node.serve(2);
     expect(await node.health()).toMatchObject({ status: "ok", brokers: [{ nodeId: 1 }, { nodeId: 2, restarts: 0 }] });
+    await killAll(node);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a further broker's directory is refused on another machine, and beside an older first broker",
+  async () => {
+    const [first, second] = [service(), service()];
+    await second.start();
+    await second.program!.stop();
+    cpSync(second.dir, `${second.dir}-older`, { recursive: true });
+    await second.serve(2);
+    await first.start(...second.join);
+    await killAll(first, second);
+    const copyTo = (dir: string) =>
+      cpSync(`${second.dir}/millrace.brokers`, `${dir}/millrace.brokers`, { recursive: true });
+    copyTo(first.dir);
+    expect(await first.refusal(...first.flags(1))).toContain("belongs to the machine of node 1, and this is node 3");
+    copyTo(`${second.dir}-older`);
+    const older = await second.refusal(...second.flags(2), "--set", `log.dirs=${second.dir}-older`);
+    expect(older).toContain("is from before broker 2 was added");
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a change of the count that is taken back half way ends with the replicas in place, and no throttle",
+  async () => {
+    const node = service();
+    const slowly = ["--set", "auto.replica.rebalance.throttle=1000"];
+    await node.start("--create-topics", "events:2:1");
+    for (const partition of [0, 1]) {
+      await node.says(`produce --topic events --partition ${partition}`, `${"x".repeat(100_000)}\n`.repeat(30));
+    }
+    const moveHalfWay = async (count: number) => {
+      await node.program!.stop();
+      await node.serve(count, ...slowly);
+      await node.until("reassign --list", /events-\d/);
+      await node.program!.stop();
+    };
+    const expectSettled = async (count: number, replicas: number[]) => {
+      await node.untilSettled(count);
+      expect((await node.placement("events")).flat().sort()).toEqual(replicas);
+      expect(await node.says("configs --describe --entity-type topics --entity-name events")).not.toContain(
+        "throttled",
+      );
+    };
+    await moveHalfWay(2);
+    // The move that has begun would take an hour.
+    await node.serve(1, ...slowly);
+    await expectSettled(1, [1, 1]);
+
+    await node.program!.stop();
+    await node.serve(2);
+    await expectSettled(2, [1, 2]);
+    await moveHalfWay(1);
+    await node.serve(2);
+    await expectSettled(2, [1, 2]);
     await killAll(node);
   },
   TIMEOUT_MS,

@@ -51,6 +51,7 @@ test(
     expect(await writers.lost()).toEqual([]);
     expect(program.output).toMatch(/error a broker has failed, and is restarted slot=2 nodeId=2 inMs=250 .*SIGKILL/);
     expect(program.output).toMatch(/info {2}a broker has stopped, and is restarted slot=3/);
+    expect(program.output).not.toContain("records may be lost");
     expect((await fetch(page)).status).toBe(200);
 
     const pids = await node.pids();

@@ -1,0 +1,41 @@
+/** A supervisor's deadline for a broker that hangs, on a clock that the test moves. */
+import { expect, test } from "bun:test";
+import { SupervisedBroker } from "../../../engine/cli/serve/machine/supervised_broker.ts";
+import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
+import { ManualClock } from "../../support/manual_clock.ts";
+import { until } from "../../support/programs/until.ts";
+
+test("a broker that is silent for a minute is killed and restarted, and one that responds is not", async () => {
+  const clock = new ManualClock();
+  const processes: { isSilent: boolean; isKilled: boolean }[] = [];
+  const spawn = (onMessage: (message: never) => void) => {
+    const [state, ended] = [{ isSilent: false, isKilled: false }, Promise.withResolvers<string>()];
+    processes.push(state);
+    const send = ({ kind, question }: { kind: string; question?: string }) => {
+      const reply = (message: object) => queueMicrotask(() => onMessage(message as never));
+      if (kind === "start") reply({ kind: "ready", broker: { nodeId: 2 } });
+      if (kind === "ask" && !state.isSilent) reply({ kind: "answer", question, answer: [] });
+    };
+    const kill = () => {
+      state.isKilled = true;
+      ended.resolve("SIGKILL");
+    };
+    return { pid: 1, ended: ended.promise, send, kill };
+  };
+  const options = { slot: 2, storedNodeId: 2, assignment: () => ({}) as never, retriesFirstStart: true };
+  const broker = new SupervisedBroker({ ...options, clock, logger: SILENT_LOGGER, spawn });
+  const pass = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1_000);
+      await new Promise(setImmediate);
+    }
+  };
+  await broker.start();
+  await pass(300);
+  processes[0]!.isSilent = true;
+  await pass(59);
+  expect(processes).toEqual([{ isSilent: true, isKilled: false }]);
+  await pass(10);
+  await until("it serves again", () => broker.state === "serving" && broker.restarts === 1);
+  expect(processes.map(({ isKilled }) => isKilled)).toEqual([true, false]);
+});
