@@ -48,7 +48,7 @@ export const MACHINE_CONFIGS = [
     "machine.slot",
     "int",
     "0",
-    "Millrace only: set by `millrace serve --brokers` to this broker's number on its machine, from 1.",
+    "Set by `millrace serve --brokers` to this broker's number on its machine, from 1.",
     { check: between(0, BROKERS_MAX), internal: true },
   ),
 ] as const;
