@@ -37,9 +37,10 @@ if (!enterNetworkNamespace()) throw new Error("this benchmark needs a network na
 const machine = machineFacts();
 
 const clientTls = rows.some(({ isTls }) => isTls) ? "clients" : "none";
+const isLimited = rows.some((row) => row.isLimited);
 const sides = await formatSides(options.sides, (name) => {
   tell(`formatting ${name}`);
-  return Cluster.format(name, options.isAllTls ? "all" : clientTls, options);
+  return Cluster.format(name, options.isAllTls ? "all" : clientTls, { ...options, isLimited });
 });
 const clusters = [...new Set(sides.map(({ cluster }) => cluster))];
 const network = new Network(clusters.flatMap((cluster) => [...cluster.ports(false), ...cluster.ports(true)]));

@@ -106,7 +106,7 @@ export class Cluster {
   static async format(
     name: string,
     tls: keyof typeof TLS_PROPERTIES,
-    { hasThreads = false, isFetching = false } = {},
+    { hasThreads = false, isFetching = false, isLimited = false } = {},
   ): Promise<Cluster> {
     const kind = await (isKafka(name) ? kafkaKind() : launchedKind(launcherOf(name)));
     const threads = hasThreads && !isKafka(name) ? THREADS : NO_THREADS;
@@ -116,6 +116,8 @@ export class Cluster {
       "transaction.state.log.min.isr": "2",
       ...threads.properties,
       ...(isFetching && !isKafka(name) && { "replica.stream.enable": "false" }),
+      // A limited thread's pauses are many times longer, so brokers would seem sick, and acks need fewer replicas.
+      ...(isLimited && !isKafka(name) && { "sick.broker.avoidance.enable": "false" }),
       ...PROPERTIES[name],
     };
     const trio = await Trio.format({
