@@ -8,6 +8,8 @@ export const JIT_PERCENT_MAX = 3 * (100 * COMPILING_SHARE_MAX);
 const SLICE_SECONDS_MAX = 8;
 /** Short slices let even a short warm-up run each workload about this often. */
 const PASSES = 3;
+/** The compilers pause between bursts, so one quiet slice proves little. */
+const QUIET_SLICES_MIN = 2;
 
 export interface WarmUp {
   readonly isWarm: boolean;
@@ -26,12 +28,13 @@ export async function warmUp(
   const startedAt = performance.now();
   const elapsed = (): number => (performance.now() - startedAt) / 1_000;
   const curves: Record<string, Sample[]> = {};
+  const quietWanted = Math.max(QUIET_SLICES_MIN, loads.length);
   let quietSlices = 0;
-  for (let slice = 0; quietSlices < loads.length && elapsed() < secondsMax; slice++) {
+  for (let slice = 0; quietSlices < quietWanted && elapsed() < secondsMax; slice++) {
     const [title, row] = loads[slice % loads.length]!;
     const sample = await measure({ ...row, title }, { leadSeconds: 0, seconds });
     (curves[title] ??= []).push(sample);
     quietSlices = sample.jitPercent <= JIT_PERCENT_MAX ? quietSlices + 1 : 0;
   }
-  return { isWarm: quietSlices === loads.length, seconds: elapsed(), curves };
+  return { isWarm: quietSlices === quietWanted, seconds: elapsed(), curves };
 }
