@@ -1,10 +1,17 @@
 import { describe, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { watchLoop } from "../../../engine/cli/serve/loop_watch.ts";
-import { brokerCount } from "../../../engine/cli/serve/machine/machine_plan.ts";
+import { brokerCount, planMachine } from "../../../engine/cli/serve/machine/machine_plan.ts";
 import { mergeMetrics } from "../../../engine/cli/serve/machine/merge_metrics.ts";
+import { WHOLE_MACHINE } from "../../../engine/cli/serve/node_start.ts";
+import { parseBrokerConfig } from "../../../engine/core/config/broker_config.ts";
 import { Lifetime } from "../../../engine/io/async/lifetime.ts";
 import { SILENT_LOGGER } from "../../../engine/io/logger.ts";
 import { Exposition } from "../../../engine/server/metrics/exposition.ts";
+import { Flags } from "../../../engine/tools/shell/command.ts";
+import { ensureFormatted } from "../../../engine/tools/shell/node_directory.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 
 test("auto is one broker for every four CPUs, and never fewer than the directory has", () => {
@@ -57,4 +64,22 @@ describe("the hint about a full event loop", () => {
     expect(warningsOf(4, [600, 0.95, 3, 60])).toEqual([]);
     expect(warningsOf(8, [600, 0.95, 3, 1])).toEqual([]);
   });
+});
+
+test("--replace that stays on the command line does not replace a further broker whose disk is missing later", () => {
+  const dir = mkdtempSync(join(tmpdir(), "millrace-machine-"));
+  const { config } = parseBrokerConfig(
+    new Map([
+      ["log.dirs", dir],
+      ["machine.brokers", "2"],
+    ]),
+  );
+  const replaceOf = (id: string) => planMachine(new Flags({ replace: id }), config!)!.replace;
+  try {
+    expect(replaceOf("3")).toEqual({ first: "3", added: WHOLE_MACHINE });
+    ensureFormatted([dir], { clusterId: null, nodeId: 3 });
+    expect([replaceOf("3"), replaceOf("5")]).toEqual([{ first: "3" }, { added: "5" }]);
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
 });

@@ -80,7 +80,9 @@ function planReplace(
     const advice = "restore it, or if other machines have the metadata, add --join HOST:PORT --replace ID";
     throw new UsageError(`${dir} has further brokers, but the first broker's data is gone: ${advice}`);
   }
-  if (firstId === undefined || firstId === replaced) return { first: String(replaced), added: WHOLE_MACHINE };
+  if (firstId === undefined) return { first: String(replaced), added: WHOLE_MACHINE };
+  // The flag may stay on the command line, and says nothing about a disk that goes missing later.
+  if (firstId === replaced) return { first: String(replaced) };
   if (existing.some((slot) => metaOf(slotDirectory(dir, slot))?.nodeId === replaced)) return {};
   if (added.length > 0) return { added: String(replaced) };
   throw new UsageError(`--replace ${replaced}: no broker in ${dir} is that node, and none is empty: see --dir`);
