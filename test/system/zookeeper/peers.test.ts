@@ -4,8 +4,10 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "../../../engine/cluster/client/client.ts";
 import { readClientSecurity } from "../../../engine/cluster/client/client_security.ts";
+import { CLEAN_SHUTDOWN_FILE } from "../../../engine/storage/directory/clean_shutdown.ts";
 import { certificatePath } from "../../support/certificates.ts";
 import { hasRelease, unpackRelease } from "../../support/programs/release.ts";
+import { until } from "../../support/programs/until.ts";
 import { ZooClient } from "../../support/zookeeper/client.ts";
 import { Ensemble } from "../../support/zookeeper/ensemble.ts";
 
@@ -48,6 +50,14 @@ test.skipIf(!hasRelease(RELEASE))(
       expect((await client.create(`/${names.at(-1)}`, "x".repeat(3_000))).error).toBe(0);
       expect((await client.children("/")).toSorted()).toEqual(names.toSorted());
     };
+    const stop = async (at: number) => {
+      const program = ensemble.programs[at]!;
+      if (!program.command.includes(before)) return expect(await program.stop()).toBe(0);
+      // That release's process can linger after its shutdown.
+      program.signal("SIGTERM");
+      await until("a clean shutdown", () => existsSync(join(ensemble.dir(at), "millrace", CLEAN_SHUTDOWN_FILE)));
+      await program.kill();
+    };
     for (const [at, entry] of [
       [0, now],
       [1, now],
@@ -56,7 +66,7 @@ test.skipIf(!hasRelease(RELEASE))(
       [1, now],
       [0, now],
     ] as const) {
-      expect(await ensemble.programs[at]!.stop()).toBe(0);
+      await stop(at);
       for (const other of await ensemble.byRole()) await writeAt(other);
       ensemble.entry = entry;
       await ensemble.start(at);
