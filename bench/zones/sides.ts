@@ -24,6 +24,7 @@ const PROPERTIES: Readonly<Record<string, Properties>> = {
   os: { "flush.mode": "os" },
   "two-brokers": {},
   "four-brokers": {},
+  "four-lean": { "num.network.threads": "1", "num.io.threads": "1" },
   kafka: {},
   "kafka-tuned": {
     "num.replica.fetchers": "4",
@@ -36,7 +37,7 @@ const PROPERTIES: Readonly<Record<string, Properties>> = {
   },
 };
 
-const BROKERS_PER_MACHINE: Readonly<Record<string, number>> = { "two-brokers": 2, "four-brokers": 4 };
+const BROKERS_PER_MACHINE: Readonly<Record<string, number>> = { "two-brokers": 2, "four-brokers": 4, "four-lean": 4 };
 
 /** What a node with spare cores does under load, with fewer threads because all nodes share this machine. */
 const THREADS = {
