@@ -169,6 +169,7 @@ async function serve(typed: Flags, positionals: readonly string[], terminal: Ter
     configWith: (place) => readConfig(flags, settings, place).config,
     listenForStop: () => new Signals(platform.clock).first,
     ready({ node, text }) {
+      if (mayHaveSeveral(config)) for (const warning of loadMachinePlans().tidyMachine(config)) logger.warn(warning);
       announce(text, `${node.broker === null ? "controller" : "broker"} ${node.nodeId}`, terminal, logger);
     },
   });

@@ -1,12 +1,12 @@
-import { existsSync, readdirSync, rmSync, rmdirSync } from "node:fs";
 import type { HostAndPort } from "../../../core/config/member_config.ts";
 import { DataDirectoryError, DiskFault } from "../../../core/model/errors.ts";
 import type { Disk } from "../../../io/disk.ts";
 import { systemDisk } from "../../../io/system/disk_system.ts";
 import { readMemberState } from "../../../node/member_state_file.ts";
 import { furtherSlots, slotDirectory } from "../../../storage/directory/machine_directory.ts";
-import { BROKERS_DIRECTORY, LOST_AND_FOUND, parsePartitionDirectory } from "../../../storage/log/directory_names.ts";
+import { BROKERS_DIRECTORY } from "../../../storage/log/directory_names.ts";
 import { metaOf } from "../../../tools/shell/node_directory.ts";
+import { emptySlot, removeIfEmpty } from "./slot_deletion.ts";
 
 const SPREAD_FILE = "spread-pending";
 const REMOVED_FILE = /^(\d+)\.removed$/;
@@ -16,7 +16,7 @@ const REMOVED_FILE = /^(\d+)\.removed$/;
  * what a crash has interrupted.
  *
  *   millrace.brokers/spread-pending   the count has changed, and the replicas may not be in place yet
- *   millrace.brokers/3.removed        the cluster has removed broker 3, and its directories are being deleted
+ *   millrace.brokers/3.removed        the cluster has removed broker 3, whose directories have the IDs in this file
  *
  * Errors: DiskFault.
  */
@@ -33,9 +33,8 @@ export class MachineFiles {
 
   /** The further brokers that have data, in ascending order. */
   slots(): number[] {
-    const removed = this.#removedSlots();
     const all = new Set(this.#dirs.flatMap((dir) => furtherSlots(this.#disk, dir)));
-    return [...all].filter((slot) => !removed.includes(slot)).sort((one, other) => one - other);
+    return [...all].filter((slot) => !this.#isRemoved(slot)).sort((one, other) => one - other);
   }
 
   /** Null if the slot is empty or unreadable. */
@@ -55,7 +54,7 @@ export class MachineFiles {
   }
 
   get hasRemovals(): boolean {
-    return this.#removedSlots().length > 0;
+    return this.#markedSlots().length > 0;
   }
 
   get isSpreadPending(): boolean {
@@ -74,41 +73,46 @@ export class MachineFiles {
 
   /** The caller has seen that the cluster assigns nothing to this broker, and has unregistered it. */
   remove(slot: number): void {
-    this.#mark(`${slot}.removed`);
-    this.tidy();
+    const ids = this.#dirs.flatMap((dir) => metaOf(slotDirectory(dir, slot))?.directoryId ?? []);
+    this.#mark(`${slot}.removed`, ids.join("\n"));
   }
 
-  /** Finishes removals. Without further brokers, it leaves the directories as a single broker has them. */
-  tidy(): void {
-    for (const slot of this.#removedSlots()) {
-      for (const dir of this.#dirs) this.#delete(dir, slot);
-      this.#unmark(`${slot}.removed`);
+  /**
+   * Finishes removals. Without further brokers, it leaves the directories as a single broker has them.
+   * The caller's first broker holds the lock. Returns a warning for each directory that could not be emptied.
+   */
+  tidy(): string[] {
+    const warnings: string[] = [];
+    for (const slot of this.#markedSlots()) {
+      const left = this.#isRemoved(slot) ? this.#dirs.flatMap((dir) => emptySlot(this.#disk, dir, slot) ?? []) : [];
+      if (left.length === 0) this.#unmark(`${slot}.removed`);
+      warnings.push(...left);
     }
-    if (this.slots().length > 0) return;
+    if (this.slots().length > 0) return warnings;
     this.endSpread();
     for (const dir of this.#dirs) removeIfEmpty(`${dir}/${BROKERS_DIRECTORY}`);
+    return warnings;
   }
 
-  #delete(dir: string, slot: number): void {
-    const own = slotDirectory(dir, slot);
-    if (!existsSync(own)) return;
-    for (const name of readdirSync(own).filter((each) => each !== LOST_AND_FOUND)) {
-      // A stray partition may be the only copy of its records, and only the operator deletes those.
-      if (parsePartitionDirectory(name)?.kind === "stray") this.#disk.rename(`${own}/${name}`, `${dir}/${name}`);
-      else rmSync(`${own}/${name}`, { recursive: true });
-    }
-    this.#disk.syncDirectory(dir);
-    this.#disk.syncDirectory(own);
-    removeIfEmpty(own);
-  }
-
-  #removedSlots(): number[] {
+  #markedSlots(): number[] {
     if (!this.#disk.isDirectory(this.#folder)) return [];
     return this.#disk.list(this.#folder).flatMap((name) => REMOVED_FILE.exec(name)?.slice(1).map(Number) ?? []);
   }
 
-  #mark(name: string): void {
-    this.#disk.replaceFile(`${this.#folder}/${name}`, new Uint8Array());
+  /** A marker says nothing about another disk that is mounted in the slot later. */
+  #isRemoved(slot: number): boolean {
+    const marker = this.#disk.readAll(`${this.#folder}/${slot}.removed`);
+    if (marker === null) return false;
+    const ids = new TextDecoder().decode(marker).split("\n");
+    const isNamed = (dir: string): boolean => {
+      const meta = metaOf(slotDirectory(dir, slot));
+      return meta === null || (meta.directoryId !== null && ids.includes(meta.directoryId));
+    };
+    return unlessDamaged(() => this.#dirs.every(isNamed)) === true;
+  }
+
+  #mark(name: string, text = ""): void {
+    this.#disk.replaceFile(`${this.#folder}/${name}`, new TextEncoder().encode(text));
   }
 
   #unmark(name: string): void {
@@ -123,13 +127,5 @@ function unlessDamaged<Value>(read: () => Value): Value | null {
   } catch (error) {
     if (error instanceof DataDirectoryError || error instanceof DiskFault) return null;
     throw error;
-  }
-}
-
-function removeIfEmpty(dir: string): void {
-  try {
-    rmdirSync(dir);
-  } catch {
-    // Mount points and symbolic links are the operator's.
   }
 }

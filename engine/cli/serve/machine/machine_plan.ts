@@ -40,13 +40,9 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
     const advice = `add --brokers ${lastSlot}, or --brokers 1 to move all replicas to the first`;
     throw new UsageError(`${dirs[0]} has the data of ${existing.length + 1} brokers: ${advice}`);
   }
-  if (config.text("machine.brokers") !== "1") checkSettings(flags, config);
+  if (config.text("machine.brokers") !== "1" || existing.length > 0) checkSettings(flags, config);
   const count = brokerCount(config.text("machine.brokers")!, processorShare(), lastSlot);
-  if (count === 1 && existing.length === 0) {
-    files.tidy();
-    return null;
-  }
-  checkSettings(flags, config);
+  if (count === 1 && existing.length === 0) return null;
   const slotDirs = [FIRST_SLOT, ...existing].map((slot) => slotDirectory(dirs[0], slot));
   const [strange] = strangeSlotTexts(systemDisk({ readOnly: true }), slotDirs);
   if (strange !== undefined) throw new UsageError(strange);
@@ -54,6 +50,11 @@ export function planMachine(flags: Flags, config: BrokerConfig): MachinePlan | n
   const added = wanted.filter((slot) => slot > FIRST_SLOT && !existing.includes(slot));
   const slots = [...wanted, ...existing.filter((slot) => slot > count)];
   return { count, slots, added, replace: planReplace(flags, dirs[0], existing, added), files };
+}
+
+/** For a single broker that holds the lock: finishes what a supervisor has left. Returns warnings. */
+export function tidyMachine(config: BrokerConfig): string[] {
+  return new MachineFiles(directoriesOf(config)).tidy();
 }
 
 /** Also for an `auto` that comes to one, so that the same command works on a larger machine. */

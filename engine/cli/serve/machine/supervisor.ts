@@ -102,7 +102,7 @@ class Supervisor implements Machine {
     } catch (error) {
       await this.#stop(signal);
       // The first broker's lock is the evidence that no other supervisor works in this directory.
-      if (this.brokers[0]!.serving !== null) this.#options.machine.files.tidy();
+      if (this.brokers[0]!.serving !== null) this.#tidy();
       throw error;
     }
     return (await this.#stop(signal)) ? 0 : 1;
@@ -135,7 +135,7 @@ class Supervisor implements Machine {
       });
     await firstStarted;
     if (this.#lifetime.isStopped) return;
-    if (files.hasRemovals) files.tidy();
+    if (files.hasRemovals) this.#tidy();
     // Also for a lower count: if the operator takes that back, the replicas have to return.
     if (added.length > 0 || slots.length > count) files.beginSpread();
     // In order, so that their IDs ascend with their slots.
@@ -241,10 +241,16 @@ class Supervisor implements Machine {
         continue;
       }
       machine.files.remove(broker.slot);
+      this.#tidy();
       this.brokers = this.brokers.filter((each) => each !== broker);
       const fields = { slot: broker.slot, nodeId: broker.nodeId };
       log.logger.info("a surplus broker is removed, and its directory deleted", fields);
     }
+  }
+
+  #tidy(): void {
+    const { log, machine } = this.#options;
+    for (const warning of machine.files.tidy()) log.logger.warn(warning);
   }
 
   /** Resolves to whether every broker has shut down cleanly. */

@@ -1,6 +1,7 @@
 /** The number of brokers on a single machine changes, and no data is lost or left unserved. */
 import { expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { MachineFiles } from "../../../../engine/cli/serve/machine/machine_files.ts";
 import { TIMEOUT_MS, killAll } from "../../../support/node/machines.ts";
 import { eventually } from "../../../support/node/nodes.ts";
 import { Writers, services } from "../../../support/node/services.ts";
@@ -99,8 +100,8 @@ test(
     expect(await fails(`millrace check ${node.dir}`)).toContain("are each node 2");
 
     rmSync(`${folder}/2`, { recursive: true });
-    mkdirSync(`${folder}/3/copied-0`, { recursive: true });
-    writeFileSync(`${folder}/3.removed`, "");
+    for (const name of ["copied-0", "copied-1"]) rmSync(`${folder}/3/${name}`, { recursive: true, force: true });
+    new MachineFiles([node.dir]).remove(3);
     const missing = "node 2 of this machine has replicas, but no directory";
     await node.serve(1);
     await eventually(
