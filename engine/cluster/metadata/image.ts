@@ -3,6 +3,7 @@ import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { collisionKey } from "../../core/model/topic_name.ts";
 import { NO_POSITION } from "../raft/position.ts";
 import type { LogPosition } from "../raft/position.ts";
+import { PartitionTally } from "./partition_tally.ts";
 import { SharedMap } from "./shared_map.ts";
 
 /** One replica set of a topic, as its records say. Nobody changes it: a change makes another one. */
@@ -91,6 +92,7 @@ export interface ImageParts {
   /** Names of topics by what they would collide on; only names that hold "." or "_". */
   readonly collisions: SharedMap<readonly string[]>;
   readonly partitionCount: number;
+  readonly tally: PartitionTally;
   readonly configs: SharedMap<ConfigResourceImage>;
   readonly features: ReadonlyMap<string, number>;
   readonly brokers: ReadonlyMap<number, BrokerImage>;
@@ -134,6 +136,10 @@ export class MetadataImage {
 
   get partitionCount(): number {
     return this.parts.partitionCount;
+  }
+
+  get tally(): PartitionTally {
+    return this.parts.tally;
   }
 
   get nextProducerId(): number {
@@ -200,6 +206,7 @@ export const EMPTY_IMAGE = new MetadataImage({
   topicsById: SharedMap.empty(),
   collisions: SharedMap.empty(),
   partitionCount: 0,
+  tally: new PartitionTally(null),
   configs: SharedMap.empty(),
   features: new Map(),
   brokers: new Map(),

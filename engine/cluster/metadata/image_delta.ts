@@ -6,8 +6,10 @@ import { collisionKey } from "../../core/model/topic_name.ts";
 import type { LogPosition } from "../raft/position.ts";
 import type { BrokerImage, ControllerImage, PartitionImage, TopicImage } from "./image.ts";
 import { ConfigResourceType, METADATA_VERSION_FEATURE, MetadataImage, configKey } from "./image.ts";
+import { PartitionTally } from "./partition_tally.ts";
 import { preservedChange } from "./preserved.ts";
 import type { MetadataRecord, ValueOfRecord } from "./records.ts";
+import { isSameList, sharedBrokers, sharedDirectories } from "./shared_lists.ts";
 
 /** PartitionChangeRecord.leader when the leader stays as it is. */
 export const NO_LEADER_CHANGE = -2;
@@ -129,18 +131,19 @@ export class ImageDelta {
 
   #setPartition(value: ValueOfRecord<"partition">): void {
     if (value.partitionId < 0) throw contradiction(`partition ${value.partitionId}`);
+    const replicas = sharedBrokers(value.replicas);
     this.#edit(value.topicId).partitions[value.partitionId] = {
-      replicas: value.replicas,
-      directories: directoriesOrMigrating(value.directories, value.replicas.length),
-      isr: value.isr,
-      removingReplicas: value.removingReplicas,
-      addingReplicas: value.addingReplicas,
+      replicas,
+      directories: sharedDirectories(directoriesOrMigrating(value.directories, replicas.length), replicas),
+      isr: sharedBrokers(value.isr),
+      removingReplicas: sharedBrokers(value.removingReplicas),
+      addingReplicas: sharedBrokers(value.addingReplicas),
       leader: value.leader,
       leaderRecoveryState: value.leaderRecoveryState,
       leaderEpoch: value.leaderEpoch as LeaderEpoch,
       partitionEpoch: value.partitionEpoch,
-      eligibleLeaderReplicas: value.eligibleLeaderReplicas ?? [],
-      lastKnownElr: value.lastKnownElr ?? [],
+      eligibleLeaderReplicas: sharedBrokers(value.eligibleLeaderReplicas),
+      lastKnownElr: sharedBrokers(value.lastKnownElr),
     };
   }
 
@@ -281,7 +284,9 @@ export class ImageDelta {
     const [byName, byId] = [parts.topicsByName.edit(), parts.topicsById.edit()];
     const collisions = parts.collisions.edit();
     let { partitionCount } = parts;
+    const tally = this.#topics.size + this.deletedTopics.size === 0 ? parts.tally : new PartitionTally(parts.tally);
     const forget = (topic: TopicImage) => {
+      tally.replace(topic.partitions, []);
       byName.delete(topic.name);
       byId.delete(topic.id);
       partitionCount -= topic.partitions.length;
@@ -292,12 +297,15 @@ export class ImageDelta {
     for (const topic of this.deletedTopics.values()) forget(topic);
     for (const edit of this.#topics.values()) {
       const before = byId.get(edit.id);
-      if (before !== undefined) forget(before);
+      const isKept = before?.name === edit.name;
+      if (before !== undefined && !isKept) forget(before);
+      const replaced = isKept ? before.partitions : [];
       const topic = finishTopic(edit);
       byName.set(topic.name, topic);
       byId.set(topic.id, topic);
-      partitionCount += topic.partitions.length;
-      if (/[._]/.test(topic.name)) {
+      partitionCount += topic.partitions.length - replaced.length;
+      tally.replace(replaced, topic.partitions);
+      if (!isKept && /[._]/.test(topic.name)) {
         const key = collisionKey(topic.name);
         collisions.set(key, [...(collisions.get(key) ?? []), topic.name]);
       }
@@ -307,6 +315,7 @@ export class ImageDelta {
       topicsById: byId.finish(),
       collisions: collisions.finish(),
       partitionCount,
+      tally,
     };
   }
 
@@ -334,30 +343,33 @@ export function changedPartition(
   change: ValueOfRecord<"partitionChange">,
 ): PartitionImage {
   const newLeader = change.leader !== NO_LEADER_CHANGE;
-  const replicas = change.replicas ?? before.replicas;
+  const replicas = listAfter(before.replicas, change.replicas);
   return {
     replicas,
     directories: directoriesOrMigrating(change.directories ?? before.directories, replicas.length),
-    isr: change.isr ?? before.isr,
-    removingReplicas: change.removingReplicas ?? before.removingReplicas,
-    addingReplicas: change.addingReplicas ?? before.addingReplicas,
+    isr: change.isr !== null && isSameList(change.isr, replicas) ? replicas : listAfter(before.isr, change.isr),
+    removingReplicas: listAfter(before.removingReplicas, change.removingReplicas),
+    addingReplicas: listAfter(before.addingReplicas, change.addingReplicas),
     leader: newLeader ? change.leader : before.leader,
     leaderRecoveryState: change.leaderRecoveryState === NO_RECOVERY_CHANGE
       ? before.leaderRecoveryState
       : change.leaderRecoveryState,
     leaderEpoch: (before.leaderEpoch + (newLeader ? 1 : 0)) as LeaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
-    eligibleLeaderReplicas: change.eligibleLeaderReplicas ?? before.eligibleLeaderReplicas,
-    lastKnownElr: change.lastKnownElr ?? before.lastKnownElr,
+    eligibleLeaderReplicas: listAfter(before.eligibleLeaderReplicas, change.eligibleLeaderReplicas),
+    lastKnownElr: listAfter(before.lastKnownElr, change.lastKnownElr),
   };
 }
 
-function finishTopic(edit: TopicEdit): TopicImage {
-  const partitions = Array.from(edit.partitions, (partition, index) => {
-    if (partition === undefined) throw contradiction(`${edit.name} has no partition ${index}`);
-    return partition;
-  });
-  return { name: edit.name, id: edit.id, partitions };
+function listAfter(before: readonly number[], changed: readonly number[] | null): readonly number[] {
+  return changed === null ? before : sharedBrokers(changed);
+}
+
+function finishTopic({ id, name, partitions }: TopicEdit): TopicImage {
+  for (let index = 0; index < partitions.length; index++) {
+    if (partitions[index] === undefined) throw contradiction(`${name} has no partition ${index}`);
+  }
+  return { name, id, partitions: partitions as PartitionImage[] };
 }
 
 function contradiction(what: string): DataDirectoryError {

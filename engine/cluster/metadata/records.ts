@@ -1,10 +1,11 @@
 import { VarintCursor, sizeOfUvarint, writeUvarint } from "../../core/base/varint.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
-import { decodeExactly, encode } from "../../core/wire/codec.ts";
+import { decodeExactly, encodeInto } from "../../core/wire/codec.ts";
 import * as declared from "../../core/wire/records/metadata_records.ts";
 import { interpretDecode, interpretEncode } from "../raft/record_interpreter.ts";
 import type { Fields, InputOf, Message, ValueOf } from "../../core/wire/schema.ts";
 import { includesVersion } from "../../core/wire/version_range.ts";
+import { Writer } from "../../core/wire/writer.ts";
 
 /**
  * The records of `__cluster_metadata`: what they are, and their frame.
@@ -69,7 +70,7 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
   const message = RECORD_MESSAGES[record.kind] as Message<Fields>;
   const body = isRare(message)
     ? interpretEncode(message, record.version, record.value)
-    : encode(message, record.version, record.value);
+    : encodeBody(message, record);
   const { apiKey } = message;
   const head = sizeOfUvarint(FRAME_VERSION) + sizeOfUvarint(apiKey) + sizeOfUvarint(record.version);
   const bytes = new Uint8Array(head + body.length);
@@ -78,6 +79,15 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
   at = writeUvarint(bytes, at, record.version);
   bytes.set(body, at);
   return bytes;
+}
+
+/** Shared, because allocating a writer costs more than encoding a record. */
+let bodyWriter: Writer | null = null;
+
+function encodeBody(message: Message<Fields>, { value, version }: MetadataRecord): Uint8Array {
+  bodyWriter ??= new Writer();
+  encodeInto(bodyWriter, message, version, value);
+  return bodyWriter.take();
 }
 
 /**

@@ -1,0 +1,67 @@
+import type { PartitionImage } from "./image.ts";
+
+/** The leader of a partition that has none. */
+const NOBODY = -1;
+
+/**
+ * PartitionTally: counts over all partitions of an image, so that nobody has to walk them to learn that there is
+ * nothing to do. Only the ImageDelta that made a copy changes it, before the image exists.
+ */
+export class PartitionTally {
+  readonly #replicas: Map<number, number>;
+  readonly #leaders: Map<number, number>;
+  #reassigning: number;
+  #unpreferred: number;
+
+  constructor(base: PartitionTally | null) {
+    this.#replicas = new Map(base === null ? [] : base.#replicas);
+    this.#leaders = new Map(base === null ? [] : base.#leaders);
+    this.#reassigning = base?.reassigning ?? 0;
+    this.#unpreferred = base?.unpreferred ?? 0;
+  }
+
+  replicasOn(brokerId: number): number {
+    return this.#replicas.get(brokerId) ?? 0;
+  }
+
+  ledBy(brokerId: number): number {
+    return this.#leaders.get(brokerId) ?? 0;
+  }
+
+  get leaderless(): number {
+    return this.ledBy(NOBODY);
+  }
+
+  get reassigning(): number {
+    return this.#reassigning;
+  }
+
+  /** Partitions that are not led by their first replica, including the leaderless ones. */
+  get unpreferred(): number {
+    return this.#unpreferred;
+  }
+
+  /** Counts a topic's partitions as `now` instead of `before`. Partitions that both share cost a comparison. */
+  replace(before: readonly PartitionImage[], now: readonly PartitionImage[]): void {
+    const length = Math.max(before.length, now.length);
+    for (let index = 0; index < length; index++) {
+      const old = before[index];
+      const next = now[index];
+      if (old === next) continue;
+      const hasMoved = old?.replicas !== next?.replicas;
+      if (old !== undefined) this.#count(old, -1, hasMoved);
+      if (next !== undefined) this.#count(next, 1, hasMoved);
+    }
+  }
+
+  #count(
+    { addingReplicas, leader, removingReplicas, replicas }: PartitionImage,
+    sign: number,
+    hasMoved: boolean,
+  ): void {
+    if (hasMoved) for (const id of replicas) this.#replicas.set(id, this.replicasOn(id) + sign);
+    this.#leaders.set(leader, this.ledBy(leader) + sign);
+    if (addingReplicas.length + removingReplicas.length > 0) this.#reassigning += sign;
+    if (leader !== replicas[0]) this.#unpreferred += sign;
+  }
+}
