@@ -174,6 +174,7 @@ function openController(platform: Platform, options: NodeOptions, held: Held): C
     logger,
     ...(requestMeter !== undefined && { requestMeter }),
     hasOtherQuorums: znodes !== undefined,
+    tuning: options.tuning,
   });
   events?.controllerOpened?.(controller);
   return controller;

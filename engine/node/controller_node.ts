@@ -21,6 +21,8 @@ import type { MetadataQuorum } from "../cluster/quorum/metadata_quorum.ts";
 import { QuorumVoter } from "../cluster/quorum/quorum_voter.ts";
 import { checkVersion } from "../cluster/store/store_start.ts";
 import { metadataLogSettings, registeredEndpoints } from "../cluster/store/store_settings.ts";
+import type { Tuning } from "../cluster/store/tuning.ts";
+import { slicesOf } from "../cluster/metadata/slices.ts";
 import { ControllerMetadata } from "../cluster/member/controller_metadata.ts";
 import { controllerApis } from "../server/kafka/controller_apis.ts";
 import { controllerEndpoints } from "../cluster/member/controller_endpoints.ts";
@@ -61,12 +63,13 @@ export interface ControllerNodeOptions {
   /** The host name to advertise for a listener without a host. */
   readonly hostName?: string;
   readonly hasOtherQuorums?: boolean;
+  readonly tuning?: Tuning | undefined;
 }
 
 /**
  * ControllerNode: one controller's quorum voter, its listener and, while it leads, the active Controller.
  *
- *   brokers, tools -> ControllerListener -> ControllerRole -> Controller -> one batch of the metadata log
+ *   brokers, tools -> ControllerListener -> ControllerRole -> Controller -> the metadata log
  *                                       `-> MetadataQuorum: votes, and the log for those who follow it
  *
  * Owner: the process, with or without a broker. Errors: the constructor throws DataDirectoryError; `start` throws
@@ -101,6 +104,7 @@ export class ControllerNode {
     const role: ControllerRole = (this.role = new ControllerRole({
       ...options,
       ownBrokerId,
+      slices: slicesOf(options.tuning),
       rewound: new RewoundMark(environment.disk, dir),
       isClone: () => quorum.holder.isClone,
       missesObserver: (brokerId) => quorum.missesObserver(brokerId),
@@ -252,7 +256,7 @@ function openQuorum(options: ControllerNodeOptions, connect: ConnectController, 
   const [own] = controllerEndpoints(config, options.hostName);
   const quorum = new QuorumVoter({
     ...options,
-    settings: metadataLogSettings(config),
+    settings: metadataLogSettings(config, options.tuning),
     nodeId: config.nodeId,
     voters,
     servers,

@@ -47,6 +47,9 @@ const SEEDS_MIN: Readonly<Record<Probe, number>> = {
   // Only the liveness mode has packet loss, and its test requires this probe.
   "a link loses packets": Infinity,
   "a sick quorum leader is challenged": FULL,
+  "metadata change is split": SHORT,
+  "committed metadata is applied in slices": SHORT,
+  "replicas wait in the backlog": SHORT,
 };
 
 export class ProbeCounts {

@@ -40,6 +40,7 @@ import { World } from "./world.ts";
 import { STORY_TIERING, StoryTier } from "./tier/story_tier.ts";
 import { DamagingOutage } from "./damaging_outage.ts";
 import { Swarm } from "./swarm.ts";
+import { drawMetadataSlices } from "./metadata_slices.ts";
 import { drawFetchingBrokers, drawProperties, drawSpareCores, drawTuning } from "./thresholds.ts";
 
 export interface StoryOptions {
@@ -199,7 +200,7 @@ class Story {
         ...drawProperties(this.#world),
       },
       fetchingBrokers: drawFetchingBrokers(this.#world),
-      tuning: drawTuning(this.#world),
+      tuning: { ...drawTuning(this.#world), metadata: drawMetadataSlices(this.#world) },
       hasSpareCores: drawSpareCores(this.#world),
       syncMsMax: chance.one([0, 0, 3, 100]),
       logger: (name) => this.#listen(name),

@@ -119,6 +119,17 @@ export class BrokerSessions {
     return (this.#sessions.get(brokerId)?.metadataOffset ?? -1) >= 0;
   }
 
+  /** Every unfenced broker has sent this controller a heartbeat. */
+  get haveAllReported(): boolean {
+    return this.#sessions.keys().every((id) => this.isFenced(id) || this.hasReported(id));
+  }
+
+  /** The controlled shutdown has moved leaderships up to this offset, which the other brokers have to reach. */
+  handedOver(brokerId: number, offset: Offset): void {
+    const session = this.#sessions.get(brokerId);
+    if (session !== undefined && session.leavesAt !== null && session.leavesAt < offset) session.leavesAt = offset;
+  }
+
   /** The broker's process has exited, so a new one need not wait for the session timeout. */
   died(brokerId: number): void {
     this.fenced(brokerId);

@@ -13,8 +13,6 @@ import type { LogsOf } from "../../core/model/log_report.ts";
 /** From 3.6-IV0 on, an ISR shrink does not bump the leader epoch. */
 const METADATA_VERSION_OF_QUIET_SHRINKS = 12;
 
-const NO_CONFIGS: ReadonlyMap<string, string> = new Map();
-
 /**
  * ClusterView: the metadata, with the brokers as they will be once a decision is applied. For example, the consequences
  * of fencing a broker are planned with that broker already fenced.
@@ -24,7 +22,7 @@ export class ClusterView {
   readonly logsOf: LogsOf;
   readonly #config: BrokerConfig;
   readonly #brokers: ReadonlyMap<number, BrokerImage>;
-  #commonConfig: LogConfig | null = null;
+  #last: { readonly topic: TopicImage; readonly config: LogConfig } | null = null;
 
   constructor(image: MetadataImage, config: BrokerConfig, logsOf: LogsOf = () => NO_LOGS, brokers = image.brokers) {
     this.logsOf = logsOf;
@@ -33,9 +31,10 @@ export class ClusterView {
     this.#brokers = brokers;
   }
 
-  /** Returns a view in which `broker` replaces the broker with the same id. */
-  with(broker: BrokerImage): ClusterView {
-    const brokers = new Map(this.#brokers).set(broker.id, broker);
+  /** Returns a view in which these replace the brokers with the same ids. */
+  with(...changed: BrokerImage[]): ClusterView {
+    const brokers = new Map(this.#brokers);
+    for (const broker of changed) brokers.set(broker.id, broker);
     return new ClusterView(this.image, this.#config, this.logsOf, brokers);
   }
 
@@ -82,10 +81,11 @@ export class ClusterView {
     );
   }
 
+  /** Consecutive partitions mostly belong to one topic, and parsing its configs costs more than an election. */
   #configOf(topic: TopicImage): LogConfig {
-    const own = ownTopicConfigs(this.image, topic);
-    if (own.size > 0) return this.#config.logConfig(own);
-    this.#commonConfig ??= this.#config.logConfig(NO_CONFIGS);
-    return this.#commonConfig;
+    if (this.#last?.topic === topic) return this.#last.config;
+    const config = this.#config.logConfig(ownTopicConfigs(this.image, topic));
+    this.#last = { topic, config };
+    return config;
   }
 }

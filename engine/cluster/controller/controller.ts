@@ -6,19 +6,21 @@ import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/runtime/tls.ts";
 import { unfencedBrokers } from "../metadata/image.ts";
 import type { BrokerImage, ControllerImage, MetadataImage } from "../metadata/image.ts";
-import type { PartitionImage, TopicImage } from "../metadata/image.ts";
-import { attempt } from "../metadata/plans/plan.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
+import { MetadataWriter } from "../metadata/metadata_writer.ts";
+import type { StepPlanner, WritableLog, Written } from "../metadata/metadata_writer.ts";
+import { Refusal, stepOf, stepsOf } from "../metadata/plans/plan.ts";
+import type { Outcome, Plan, PlanContext, Steps } from "../metadata/plans/plan.ts";
 import { planProducerIds } from "../metadata/plans/plan_producer_ids.ts";
 import type { ProducerIdBlock } from "../metadata/plans/plan_producer_ids.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { skipAhead } from "../metadata/rewound.ts";
+import { METADATA_SLICES } from "../metadata/slices.ts";
+import type { MetadataSlices } from "../metadata/slices.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { impairmentText } from "../../core/model/impairment.ts";
 import type { ImpairedBroker } from "../../core/model/impairment.ts";
-import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { MonotonicMs, Offset } from "../../core/model/offsets.ts";
 import { symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
@@ -27,39 +29,25 @@ import type { IsrResponse, IsrProposal } from "./alter_partition.ts";
 import { BrokerSessions } from "./broker_sessions.ts";
 import type { Heartbeat } from "./broker_sessions.ts";
 import { ClusterView } from "./cluster_view.ts";
-import { NO_LEADER } from "./election.ts";
 import { ImpairedReplicas, planHandOvers, planSickHandOvers } from "./hand_over.ts";
 import type { ReplicaHealth } from "./hand_over.ts";
 import {
   beginShutdown,
-  changes,
-  fenceBroker,
+  fenceBrokers,
   isLastInSync,
-  leadsSomething,
   relieveBroker,
-  unfenceBroker,
-  unregisterBroker,
+  resumeWaiting,
+  unfenceBrokers,
 } from "./membership.ts";
 import { registerController } from "./plan_controllers.ts";
 import { cordonDirectories, loseDirectories, planDirectories } from "./plan_directories.ts";
 import type { PlacedReplica } from "./plan_directories.ts";
-import { registerBroker } from "./registration.ts";
-import type { BrokerRegistration } from "./registration.ts";
+import { planMissingLeaders, planPreferredLeaders, planReportedLeaders } from "./plan_leaders.ts";
+import { checkRegistration, registerBroker } from "./registration.ts";
+import type { BrokerRegistration, RegistrationContext } from "./registration.ts";
 import { ClockReports } from "./clock_reports.ts";
 import { LogReports } from "./log_reports.ts";
 import { SickBrokers } from "./sick_brokers.ts";
-import type { ElectionKind } from "./election.ts";
-
-/** The quorum leader's view of the metadata log. */
-export interface LedMetadata {
-  /** The image including uncommitted records. The next operation is planned on it. */
-  readonly latest: MetadataImage;
-  readonly nextOffset: Offset;
-  /** Resolves when the records are committed. */
-  append(records: readonly MetadataRecord[]): Promise<MetadataImage>;
-  /** Resolves when all of `latest` is committed. Absent: nothing that was appended is ever taken back. */
-  settled?(): Promise<unknown>;
-}
 
 export interface ControllerSettings {
   /** broker.session.timeout.ms */
@@ -75,7 +63,9 @@ export interface ControllerSettings {
 }
 
 export interface ControllerOptions {
-  readonly metadata: LedMetadata;
+  readonly metadata: WritableLog;
+  /** Absent: METADATA_SLICES. */
+  readonly slices?: MetadataSlices;
   readonly clusterId: string;
   /** Returns the config with the image's dynamic values applied. */
   readonly configOf: (image: MetadataImage) => BrokerConfig;
@@ -90,6 +80,8 @@ export interface ControllerOptions {
   /** See rewound.ts. Absent: 0. */
   readonly producerIdFloor?: number;
 }
+
+type AdminPlanner<Result> = (context: PlanContext) => Plan<Result> | Steps<Result>;
 
 export interface HeartbeatResponse {
   readonly isCaughtUp: boolean;
@@ -114,19 +106,28 @@ const NO_OP: MetadataRecord = { kind: "noOp", version: 0, value: {} };
 /**
  * Controller: makes the cluster's metadata decisions while it is the active controller.
  *
- *   request -> plan on the latest metadata (pure) -> one batch of the metadata log -> committed -> response
+ *   request -> plan on the latest metadata (pure) -> batches of the metadata log -> committed -> response
  *
  * Invariants:
  *  D1  responses reflect only committed state; later plans already see uncommitted records
  *  D2  a broker is fenced after a session timeout without heartbeats, and only once this controller has been active
  *      for a full timeout, or half of one if the silence is known to have begun earlier. Only evidence from the
  *      broker's host or its peers fences it sooner
+ *  D3  a session changes at once, and the metadata follows when the writer gets to it. So a fencing or unfencing is
+ *      planned for the sessions as they are then
  *
- * Owner: the leader of the metadata log, from `start` to `stop`. Concurrency: plans are made in call order, each in one
- * turn. Errors: KafkaError and Refusal, with the error code for the response.
+ * Owner: the leader of the metadata log, from `start` to `stop`. Concurrency: changes are planned in call order (see
+ * MetadataWriter); a heartbeat that changes nothing waits for none. Errors: KafkaError, with the code for the response.
  */
 export class Controller {
   readonly #options: ControllerOptions;
+  readonly #writer: MetadataWriter;
+  /** The names of background changes that wait for their turn. */
+  readonly #queued = new Set<string>();
+  /** D3: by broker ID, the epoch whose session has changed. */
+  readonly #toFence = new Map<number, number>();
+  readonly #toUnfence = new Map<number, number>();
+  #hasResumed = false;
   readonly #sessions: BrokerSessions;
   readonly #impaired = new ImpairedReplicas();
   readonly #sick: SickBrokers;
@@ -143,6 +144,7 @@ export class Controller {
 
   constructor(options: ControllerOptions) {
     this.#options = options;
+    this.#writer = new MetadataWriter(options.metadata, options.clock, options.slices ?? METADATA_SLICES);
     this.#sessions = new BrokerSessions(options.settings.sessionMs);
     this.#sick = new SickBrokers((brokerId) => this.#isCutFrom(brokerId));
     this.#inheritedOffset = options.metadata.latest.position.offset;
@@ -175,15 +177,16 @@ export class Controller {
         this.#compensateForStall(checkMs);
         this.#fenceExpired();
         this.#watchNextExpiry();
+        this.#resume();
       }),
     );
     this.#timers.push(() => this.#cancelExpiry());
-    this.#timers.push(clock.every(settings.uncleanMs, () => this.#findLeaders()));
-    const { idleMs = 0 } = settings;
-    if (idleMs > 0) this.#timers.push(clock.every(idleMs, () => this.#logFailure(this.#append([NO_OP]))));
-    if (settings.balanceMs !== null) {
-      this.#timers.push(clock.every(settings.balanceMs, () => this.#balanceLeaders()));
-    }
+    const every = (periodMs: number, name: string, plan: () => Steps): void =>
+      void this.#timers.push(clock.every(periodMs, () => this.#inBackground(name, plan)));
+    every(settings.uncleanMs, "missing leaders", () => planMissingLeaders(this.#view()));
+    const { balanceMs, idleMs = 0 } = settings;
+    if (idleMs > 0) every(idleMs, "no-op", () => [stepOf(NO_OP)]);
+    if (balanceMs !== null) every(balanceMs, "preferred", () => planPreferredLeaders(this.#view(), this.#health));
   }
 
   /**
@@ -200,13 +203,20 @@ export class Controller {
     for (const cancel of this.#timers.splice(0)) cancel();
   }
 
-  /** Plans and commits an admin operation. `offset` is that of its last record, or -1 if it wrote none. */
-  async change<Result extends Outcome>(
-    plan: (context: PlanContext) => Plan<Result>,
-  ): Promise<{ readonly results: readonly Result[]; readonly offset: Offset }> {
+  /** Plans and commits an admin operation. Rejects if a part of it fails. */
+  change<Result extends Outcome>(plan: AdminPlanner<Result>): Promise<Written<Result>> {
+    return this.#writer.write(() => this.#planAdmin(plan));
+  }
+
+  /** The same for a client's request, whose failure is in the result. */
+  request<Result extends Outcome>(plan: AdminPlanner<Result>): Promise<Written<Result>> {
+    return this.#writer.writeRequest(() => this.#planAdmin(plan));
+  }
+
+  *#planAdmin<Result>(plan: AdminPlanner<Result>): Steps<Result> {
     const { configOf, metadata, random } = this.#options;
     const image = metadata.latest;
-    const { records, results } = plan({
+    const planned = plan({
       image,
       config: configOf(image),
       newId: () => random.uuid(),
@@ -215,53 +225,61 @@ export class Controller {
       logsOf: this.#logs.at(image, this.#options.clock.monotonicMs()),
       isSick: (id) => this.#sick.has(id),
     });
-    if (records.length === 0) {
-      await metadata.settled?.(); // D1: a no-op result may depend on uncommitted records
-      return { results, offset: NO_OFFSET };
+    for (const step of stepsOf(planned)) {
+      for (const record of step.records) {
+        if (record.kind === "unregisterBroker") this.#sessions.end(record.value.brokerId);
+      }
+      yield step;
     }
-    for (const record of records) {
-      if (record.kind === "unregisterBroker") this.#sessions.end(record.value.brokerId);
-    }
-    const { position } = await metadata.append(records);
-    return { results, offset: position.offset };
   }
 
   /** Resolves to the broker's epoch. */
   async registerBroker(registration: BrokerRegistration): Promise<number> {
-    const { clock, clusterId, metadata } = this.#options;
-    const { brokerId } = registration;
-    const known = metadata.latest.brokers.get(brokerId);
-    const isAlive = known !== undefined && this.#sessions.isAlive(brokerId, known.epoch, clock.monotonicMs());
-    const { nextOffset } = metadata;
-    const hasReported = (id: number): boolean => this.#sessions.hasReported(id);
-    const context = { clusterId, isAlive, nextOffset, hasReported };
-    const attempted = attempt(() => registerBroker(this.#view(brokerId), registration, context));
-    if ("refusal" in attempted) {
-      throw new KafkaError(attempted.refusal.errorCode, attempted.refusal.errorMessage ?? "refused");
-    }
-    const planned = attempted.value;
-    const { forgottenEpoch = -1 } = registration;
-    if (planned.isNewIncarnation && forgottenEpoch >= 0) {
+    try {
       // The skip comes first, so that the broker never sees a leader epoch below those of its logs.
-      this.#logFailure(this.skipAhead(forgottenEpoch));
-      return this.registerBroker({ ...registration, forgottenEpoch: -1 });
+      if ((registration.forgottenEpoch ?? -1) >= 0) await this.#writer.write(() => this.#planForgotten(registration));
+      const { results } = await this.#writer.write((nextOffset) => this.#planRegistration(registration, nextOffset));
+      return results[0]!;
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      throw new KafkaError(error.outcome.errorCode, error.message);
     }
-    if (planned.isNewIncarnation) {
+  }
+
+  #planForgotten(registration: BrokerRegistration): Steps {
+    const { brokerId, forgottenEpoch, incarnationId } = registration;
+    checkRegistration(this.#view(), registration, this.#registrationContext(brokerId));
+    return this.registrationOf(brokerId)?.incarnationId === incarnationId ? [] : this.#planSkip(forgottenEpoch);
+  }
+
+  *#planRegistration(registration: BrokerRegistration, nextOffset: () => Offset): Steps<number> {
+    const { clock } = this.#options;
+    const { brokerId } = registration;
+    const context = { ...this.#registrationContext(brokerId), nextOffset };
+    const { brokerEpoch, isNewIncarnation } = yield* registerBroker(this.#view(brokerId), registration, context);
+    if (isNewIncarnation) {
       this.#logs.registered(brokerId, clock.monotonicMs());
-      this.#sessions.begin(brokerId, planned.brokerEpoch, true, clock.monotonicMs());
+      this.#sessions.begin(brokerId, brokerEpoch, true, clock.monotonicMs());
     }
-    await this.#append(planned.records);
-    return planned.brokerEpoch;
+    yield { records: [], results: [brokerEpoch] };
+  }
+
+  #registrationContext(brokerId: number): Omit<RegistrationContext, "nextOffset"> {
+    const { clock, clusterId } = this.#options;
+    const known = this.registrationOf(brokerId);
+    const isAlive = known !== undefined && this.#sessions.isAlive(brokerId, known.epoch, clock.monotonicMs());
+    return { clusterId, isAlive, hasReported: (id) => this.#sessions.hasReported(id) };
   }
 
   async heartbeat(heartbeat: Heartbeat): Promise<HeartbeatResponse> {
     const { clock, metadata } = this.#options;
     const { brokerId, metadataOffset } = heartbeat;
     const { epoch: registeredAt } = this.#requireBroker(brokerId, heartbeat.brokerEpoch);
+    const broker = (): BrokerImage => this.#requireBroker(brokerId, registeredAt);
     const step = this.#sessions.hear(heartbeat, {
       nowMs: clock.monotonicMs(),
       registeredAt: registeredAt as Offset,
-      isLeading: heartbeat.wantsShutdown && leadsSomething(metadata.latest, brokerId),
+      isLeading: metadata.latest.tally.ledBy(brokerId) > 0,
       nextOffset: metadata.nextOffset,
     });
     this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
@@ -269,39 +287,41 @@ export class Controller {
     this.#logs.take(brokerId, leaderlessLogs, clock.monotonicMs());
     this.#clocks.take(brokerId, heartbeat.wallMs ?? null);
     const failed = heartbeat.failedDirectories ?? [];
-    if (failed.length > 0) {
-      await this.#append(loseDirectories(this.#view(), metadata.latest.brokers.get(brokerId)!, failed));
+    if (broker().logDirs.some((directory) => failed.includes(directory))) {
+      await this.#writer.write(() => loseDirectories(this.#view(), broker(), failed));
     }
-    if (heartbeat.cordonedDirectories != null) {
-      const broker = this.#requireBroker(brokerId, registeredAt);
-      const version = metadata.latest.metadataVersion;
-      this.#logFailure(this.#append(cordonDirectories(version, broker, heartbeat.cordonedDirectories)));
-    }
+    const { cordonedDirectories: cordoned = null } = heartbeat;
+    const cordons = (): readonly MetadataRecord[] =>
+      cordoned === null ? [] : cordonDirectories(metadata.latest.metadataVersion, broker(), cordoned);
+    if (cordons().length > 0) this.#inBackground(`cordons of ${brokerId}`, () => [stepOf(...cordons())]);
     // A leader that has missed its replacement accuses the followers that have moved on.
     const isInformed = metadataOffset >= this.#inheritedOffset;
-    this.#sick.report(this.#requireBroker(brokerId, registeredAt), isInformed ? (heartbeat.suspects ?? []) : []);
+    this.#sick.report(broker(), isInformed ? (heartbeat.suspects ?? []) : []);
     if (heartbeat.ownDelayMs != null) this.#sick.reportDelay(brokerId, heartbeat.ownDelayMs, clock.monotonicMs());
     this.#reviewSickness();
-    const view = this.#view();
-    const isFenced = view.broker(brokerId)!.fenced;
     switch (step) {
       case "stay":
-        this.#handOver(view, brokerId);
-        if (leaderlessLogs !== null && leaderlessLogs.length > 0) this.#findLeaders("online");
+        if (this.#impaired.has(brokerId))
+          this.#inBackground(`impaired ${brokerId}`, () => this.#planHandOver(brokerId));
+        if (leaderlessLogs === null || leaderlessLogs.length === 0) break;
+        this.#inBackground(`logs of ${brokerId}`, () => planReportedLeaders(this.#view(), this.#logs.of(brokerId)));
         break;
       case "unfence":
-        await this.#append(unfenceBroker(view, brokerId));
+        await this.#unfence(broker());
         break;
-      case "begin shutdown":
-        await this.#append(beginShutdown(view, brokerId));
+      case "begin shutdown": {
+        const { offset } = await this.#writer.write(() => beginShutdown(this.#view(), broker().id));
+        this.#sessions.handedOver(brokerId, offset);
         break;
+      }
       case "fence":
       case "go":
-        if (!isFenced) await this.#append(fenceBroker(view, brokerId));
+        if (!broker().fenced) await this.#fence([broker()]);
     }
+    const now = this.registrationOf(brokerId);
     return {
       isCaughtUp: metadataOffset >= registeredAt,
-      isFenced: step === "unfence" ? false : isFenced || step === "fence" || step === "go",
+      isFenced: now?.epoch !== registeredAt || now.fenced || this.#sessions.isFenced(brokerId),
       shouldShutDown: step === "go",
       handsOver: true,
       time: this.#clocks.clusterTime(metadata.latest.brokers),
@@ -322,19 +342,21 @@ export class Controller {
   }
 
   /** After a rewind of the metadata, leaves out the leader epochs and producer IDs that may have been used since. */
-  async skipAhead(usedEpoch = 0): Promise<void> {
+  async skipAhead(): Promise<void> {
+    await this.#writer.write(() => this.#planSkip());
+  }
+
+  #planSkip(usedEpoch = 0): Steps {
     const { clock, logger, metadata } = this.#options;
     logger.info("the metadata may have lost changes: leader epochs and producer IDs skip ahead");
-    await Promise.all(skipAhead(metadata.latest, clock.wallMs(), usedEpoch).map((records) => this.#append(records)));
+    return skipAhead(metadata.latest, clock.wallMs(), usedEpoch);
   }
 
   /** For a clone of a cluster, whose brokers must not contact the original's at their registered addresses. */
-  async fenceAll(): Promise<void> {
-    const fenced = unfencedBrokers(this.#options.metadata.latest).map(({ id }) => {
-      this.#sessions.died(id);
-      return this.#append(fenceBroker(this.#view(), id));
-    });
-    await Promise.all(fenced);
+  fenceAll(): Promise<unknown> {
+    const brokers = unfencedBrokers(this.#options.metadata.latest);
+    for (const { id } of brokers) this.#sessions.died(id);
+    return this.#fence(brokers);
   }
 
   /**
@@ -343,19 +365,24 @@ export class Controller {
    * other ISRs at once.
    */
   async declareDead(brokerId: number, epoch: number, sinceMs: MonotonicMs): Promise<boolean> {
-    const broker = this.#options.metadata.latest.brokers.get(brokerId);
-    if (broker?.epoch !== epoch || this.#sessions.wasHeardSince(brokerId, sinceMs)) return false;
+    const isSilent = (): boolean =>
+      this.registrationOf(brokerId)?.epoch === epoch && !this.#sessions.wasHeardSince(brokerId, sinceMs);
+    if (!isSilent()) return false;
+    const { offset, results } = await this.#writer.write(() => this.#planDeath(brokerId, isSilent));
+    const isFenced = results.length > 0;
+    const message = "a broker seems dead: it keeps only the partitions that have no other replica in sync";
+    if (!isFenced && offset >= 0) this.#options.logger.warn(message, { brokerId });
+    return isFenced;
+  }
+
+  *#planDeath(brokerId: number, isSilent: () => boolean): Steps<"fenced"> {
     const view = this.#view();
-    if (isLastInSync(view, brokerId)) {
-      const records = relieveBroker(view, brokerId);
-      await this.#append(records);
-      const message = "a broker seems dead: it keeps only the partitions that have no other replica in sync";
-      if (records.length > 0) this.#options.logger.warn(message, { brokerId });
-      return false;
-    }
+    const isLast = yield* isLastInSync(view, brokerId);
+    if (!isSilent()) return;
+    if (isLast) return yield* relieveBroker(view, brokerId);
     this.#sessions.died(brokerId);
-    await this.#append(broker.fenced ? [] : fenceBroker(view, brokerId));
-    return true;
+    if (!view.broker(brokerId)!.fenced) yield* fenceBrokers(view, [brokerId]);
+    yield { records: [], results: ["fenced"] };
   }
 
   /** Handles one leader's AlterPartition request for any number of its partitions. */
@@ -364,11 +391,15 @@ export class Controller {
     brokerEpoch: number,
     proposals: readonly IsrProposal[],
   ): Promise<readonly IsrResponse[]> {
-    this.#requireBroker(leaderId, brokerEpoch);
-    const view = this.#view();
-    const plans = proposals.map((proposal) => planIsr(view, leaderId, proposal));
-    await this.#append(plans.flatMap(({ record }) => (record === null ? [] : [record])));
-    return plans.map(({ response }) => response);
+    const { results } = await this.#writer.write(() => {
+      this.#requireBroker(leaderId, brokerEpoch);
+      const view = this.#view();
+      return proposals.values().map((proposal) => {
+        const { record, response } = planIsr(view, leaderId, proposal);
+        return { records: record === null ? [] : [record], results: [response] };
+      });
+    });
+    return results;
   }
 
   /** AssignReplicasToDirs: where a broker keeps its replicas. The codes are in the order of the replicas. */
@@ -377,27 +408,25 @@ export class Controller {
     brokerEpoch: number,
     replicas: readonly PlacedReplica[],
   ): Promise<readonly ErrorCode[]> {
-    this.#requireBroker(brokerId, brokerEpoch);
-    const { errorCodes, records } = planDirectories(this.#view(), brokerId, replicas);
-    await this.#append(records);
-    return errorCodes;
+    const { results } = await this.#writer.write(() => {
+      this.#requireBroker(brokerId, brokerEpoch);
+      return planDirectories(this.#view(), brokerId, replicas);
+    });
+    return results;
   }
 
   async allocateProducerIds(brokerId: number, brokerEpoch: number): Promise<ProducerIdBlock> {
-    const { epoch, id } = this.#requireBroker(brokerId, brokerEpoch);
     const { metadata, producerIdFloor } = this.#options;
-    const { block, records } = planProducerIds(metadata.latest, { id, epoch }, producerIdFloor);
-    await this.#append(records);
-    return block;
+    const { results } = await this.#writer.write(() => {
+      const { epoch, id } = this.#requireBroker(brokerId, brokerEpoch);
+      const { block, records } = planProducerIds(metadata.latest, { id, epoch }, producerIdFloor);
+      return [{ records, results: [block] }];
+    });
+    return results[0]!;
   }
 
   async registerController(controller: ControllerImage): Promise<void> {
-    await this.#append(registerController(this.#options.metadata.latest, controller));
-  }
-
-  async unregisterBroker(brokerId: number): Promise<void> {
-    this.#sessions.end(brokerId);
-    await this.#append(unregisterBroker(this.#view(), brokerId));
+    await this.#writer.write(() => [stepOf(...registerController(this.#options.metadata.latest, controller))]);
   }
 
   #view(registering?: number): ClusterView {
@@ -416,9 +445,39 @@ export class Controller {
     throw new KafkaError(ErrorCode.STALE_BROKER_EPOCH, reason);
   }
 
-  async #append(records: readonly MetadataRecord[]): Promise<void> {
-    if (records.length > 0) await this.#options.metadata.append(records);
-    else await this.#options.metadata.settled?.(); // D1
+  /** D3. Brokers that are due by then are fenced together. */
+  #fence(brokers: readonly BrokerImage[]): Promise<unknown> {
+    for (const { epoch, id } of brokers) this.#toFence.set(id, epoch);
+    return this.#writer.write(() => {
+      const ids = this.#takeDue(this.#toFence, true);
+      return ids.length === 0 ? [] : fenceBrokers(this.#view(), ids);
+    });
+  }
+
+  #unfence({ epoch, id }: BrokerImage): Promise<unknown> {
+    this.#toUnfence.set(id, epoch);
+    return this.#writer.write(() => {
+      const ids = this.#takeDue(this.#toUnfence, false);
+      return ids.length === 0 ? [] : unfenceBrokers(this.#view(), ids);
+    });
+  }
+
+  /** Empties `due`, and returns the brokers whose session is as `isFenced` says, while the metadata is not. */
+  #takeDue(due: Map<number, number>, isFenced: boolean): number[] {
+    const ids = [...due.keys()].filter((id) => {
+      const broker = this.registrationOf(id);
+      const isOther = broker !== undefined && broker.epoch === due.get(id) && broker.fenced !== isFenced;
+      return isOther && this.#sessions.isFenced(id) === isFenced;
+    });
+    due.clear();
+    return ids;
+  }
+
+  /** The previous controller may have failed within a change. Heartbeats first tell which replicas can lead. */
+  #resume(): void {
+    if (this.#hasResumed || !this.#sessions.haveAllReported) return;
+    this.#hasResumed = true;
+    this.#inBackground("resume", () => resumeWaiting(this.#view()));
   }
 
   /** A paused or CPU-starved controller has not read its queued heartbeats, so the stall must not expire sessions. */
@@ -441,26 +500,26 @@ export class Controller {
     });
   }
 
-  /** Fences brokers one at a time, so that each plan sees the effects of the previous one. */
   #fenceExpired(): void {
-    const { clock, logger, metadata } = this.#options;
-    for (const brokerId of this.#sessions.expired(clock.monotonicMs())) {
-      this.#sessions.fenced(brokerId);
-      const broker = metadata.latest.brokers.get(brokerId);
-      if (broker === undefined || broker.fenced) continue;
-      logger.warn("a broker is fenced: its heartbeats have stopped", { brokerId });
-      this.#logFailure(this.#append(fenceBroker(this.#view(), brokerId)));
-    }
+    const { clock, logger } = this.#options;
+    const expired = this.#sessions.expired(clock.monotonicMs());
+    for (const brokerId of expired) this.#sessions.fenced(brokerId);
+    const brokers = expired.flatMap((id) => this.registrationOf(id) ?? []).filter(({ fenced }) => !fenced);
+    for (const { id } of brokers) logger.warn("a broker is fenced: its heartbeats have stopped", { brokerId: id });
+    if (brokers.length > 0) this.#logFailure(this.#fence(brokers));
   }
 
   /** The heartbeat does not wait for the commit: the next one repeats its report. */
-  #handOver(view: ClusterView, brokerId: number): void {
-    const handOvers = planHandOvers(view, this.#health, brokerId);
-    if (handOvers.length === 0) return;
-    const reasons = new Set(handOvers.map(({ replica }) => impairmentText(replica.impairment)));
-    const fields = { brokerId, partitions: handOvers.length, reason: [...reasons].join(", ") };
-    this.#options.logger.warn("other replicas take over partitions from a broker", fields);
-    this.#logFailure(this.#append(handOvers.map(({ record }) => record)));
+  *#planHandOver(brokerId: number): Steps {
+    const reasons = new Set<string>();
+    let partitions = 0;
+    for (const { records, results } of planHandOvers(this.#view(), this.#health, brokerId)) {
+      for (const { impairment } of results) reasons.add(impairmentText(impairment));
+      partitions += results.length;
+      yield { records, results: [] };
+    }
+    const fields = { brokerId, partitions, reason: [...reasons].join(", ") };
+    if (partitions > 0) this.#options.logger.warn("other replicas take over partitions from a broker", fields);
   }
 
   get #health(): ReplicaHealth {
@@ -482,9 +541,11 @@ export class Controller {
     if (settings.sickness === "fence") for (const id of unreachable) this.#fenceSilent(id, nowMs);
     if (sickened.length + recovered.length > 0) this.#handedOverIn = null;
     if (this.sickBrokers.length === 0 || this.#handedOverIn === metadata.latest) return;
-    const records = planSickHandOvers(this.#view(), this.#health);
-    this.#handedOverIn = records.length === 0 ? metadata.latest : null;
-    if (records.length > 0) this.#logFailure(this.#append(records));
+    this.#inBackground("sick", () => {
+      // Any record of this plan makes another image, in which the next review looks again.
+      this.#handedOverIn = metadata.latest;
+      return planSickHandOvers(this.#view(), this.#health);
+    });
   }
 
   /** Heartbeats are too rare to be missed this soon, but one that arrives shows that the link works. */
@@ -497,38 +558,33 @@ export class Controller {
   /** As in `declareDead`, the last ISR member of a partition keeps it until its session expires. */
   #fenceSilent(brokerId: number, nowMs: MonotonicMs): void {
     const silenceMs = nowMs - this.#sick.sickSinceMs(brokerId) < NEW_VERDICT_MS ? SILENCE_MS : KNOWN_SILENCE_MS;
-    if (this.#sessions.wasHeardSince(brokerId, (nowMs - silenceMs) as MonotonicMs)) return;
+    const isSilent = (): boolean => !this.#sessions.wasHeardSince(brokerId, (nowMs - silenceMs) as MonotonicMs);
+    if (!isSilent()) return;
     this.#sick.fenced(brokerId);
+    this.#inBackground(`silent ${brokerId}`, () => this.#planSilence(brokerId, isSilent));
+  }
+
+  *#planSilence(brokerId: number, isSilent: () => boolean): Steps {
     const view = this.#view();
-    if (isLastInSync(view, brokerId)) return;
+    if (view.broker(brokerId)?.fenced !== false || (yield* isLastInSync(view, brokerId)) || !isSilent()) return;
     this.#sessions.fenced(brokerId);
     this.#options.logger.warn("a broker is fenced: it is silent towards the controller and a peer", { brokerId });
-    this.#logFailure(this.#append(fenceBroker(view, brokerId)));
+    yield* fenceBrokers(view, [brokerId]);
   }
 
-  #balanceLeaders(): void {
-    const view = this.#view();
-    const isElsewhere = ({ leader, replicas }: PartitionImage, topic: TopicImage, index: number): boolean =>
-      leader !== NO_LEADER &&
-      leader !== replicas[0] &&
-      !this.#sick.has(replicas[0]!) &&
-      this.#impaired.find(replicas[0]!, topic.id, index) === undefined;
-    this.#logFailure(this.#append(changes(view, isElsewhere, () => ({}), "preferred")));
-  }
-
-  /** Elects leaders for leaderless partitions. Without `election`, topics that allow it may get an unclean one. */
-  #findLeaders(election: ElectionKind | null = null): void {
-    const records = changes(
-      this.#view(),
-      ({ leader }) => leader === NO_LEADER,
-      () => ({}),
-      election,
-    );
-    this.#logFailure(this.#append(records));
+  /** Does nothing while a change of this name is waiting, because that one will see the same state. */
+  #inBackground(name: string, plan: StepPlanner<never>): void {
+    if (this.#queued.has(name)) return;
+    this.#queued.add(name);
+    const written = this.#writer.write((nextOffset) => {
+      this.#queued.delete(name);
+      return plan(nextOffset);
+    });
+    this.#logFailure(written);
   }
 
   /** Only logs a failed background change; a later check retries it. */
-  #logFailure(done: Promise<void>): void {
+  #logFailure(done: Promise<unknown>): void {
     done.catch((error: unknown) => {
       if (!(error instanceof KafkaError)) throw error;
       this.#options.logger.warn("metadata could not be changed", { reason: error.message });

@@ -1,11 +1,14 @@
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { TopicImage } from "../metadata/image.ts";
+import { EMPTY_STEP } from "../metadata/plans/plan.ts";
+import type { Steps } from "../metadata/plans/plan.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedBroker, ImpairedReplica } from "../../core/model/impairment.ts";
 import { quickIsrMin } from "../../core/model/sickness.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
+import { eachPartition } from "./partition_search.ts";
 
 /**
  * The impaired replicas of each broker, as of its last heartbeat. Only the active controller's memory has
@@ -18,6 +21,10 @@ export class ImpairedReplicas {
     if (replicas.length === 0) return void this.#byBroker.delete(brokerId);
     const entries = replicas.map((each) => [keyOf(each.topicId, each.partitionIndex), each] as const);
     this.#byBroker.set(brokerId, new Map(entries));
+  }
+
+  has(brokerId: number): boolean {
+    return this.#byBroker.has(brokerId);
   }
 
   of(brokerId: number): Iterable<ImpairedReplica> {
@@ -36,12 +43,6 @@ export class ImpairedReplicas {
   }
 }
 
-/** A change that takes one partition's leadership or ISR membership from an impaired broker. */
-export interface HandOver {
-  readonly replica: ImpairedReplica;
-  readonly record: MetadataRecord;
-}
-
 /** What the controller knows about replicas beyond the metadata. */
 export interface ReplicaHealth {
   readonly impaired: ImpairedReplicas;
@@ -50,34 +51,26 @@ export interface ReplicaHealth {
 
 /** A sick broker serves everything, only slowly, so it is a better leader than any impaired replica. */
 const SICK_SEVERITY = 0.5;
-/** Bounds a metadata batch. The next heartbeat continues. */
-const SICK_HAND_OVERS_MAX = 10_000;
 
-/** What the impaired replicas of one broker give up. */
-export function planHandOvers(view: ClusterView, health: ReplicaHealth, brokerId: number): HandOver[] {
-  const handOvers: HandOver[] = [];
+/** What the impaired replicas of one broker give up. The results are those that give up something. */
+export function* planHandOvers(view: ClusterView, health: ReplicaHealth, brokerId: number): Steps<ImpairedReplica> {
   for (const replica of health.impaired.of(brokerId)) {
     const { isBlocked, partitionIndex, topicId } = replica;
     const topic = view.image.topicById(topicId);
     const before = topic?.partitions[partitionIndex];
-    if (topic === undefined || before === undefined || !before.isr.includes(brokerId)) continue;
-    if (before.leader !== brokerId && !isBlocked) continue;
-    const record = handOver(view, health, topic, partitionIndex, brokerId);
-    if (record !== null) handOvers.push({ replica, record });
+    const isNeeded = before?.isr.includes(brokerId) === true && (before.leader === brokerId || isBlocked);
+    const record = isNeeded ? handOver(view, health, topic!, partitionIndex, brokerId) : null;
+    yield record === null ? EMPTY_STEP : { records: [record], results: [replica] };
   }
-  return handOvers;
 }
 
 /** What sick brokers give up as leaders. Where they follow, the leader removes them once they delay it. */
-export function planSickHandOvers(view: ClusterView, health: ReplicaHealth): MetadataRecord[] {
-  const records: MetadataRecord[] = [];
-  for (const topic of view.image.topics()) {
-    for (const [index, { leader }] of topic.partitions.entries()) {
-      const record = health.isSick(leader) ? handOver(view, health, topic, index, leader) : null;
-      if (record !== null && records.push(record) === SICK_HAND_OVERS_MAX) return records;
-    }
-  }
-  return records;
+export function planSickHandOvers(view: ClusterView, health: ReplicaHealth): Steps {
+  const { brokers, tally } = view.image;
+  if (!brokers.keys().some((id) => health.isSick(id) && tally.ledBy(id) > 0)) return [];
+  return eachPartition(view, ({ leader }, topic, index) =>
+    health.isSick(leader) ? handOver(view, health, topic, index, leader) : null,
+  );
 }
 
 /**

@@ -43,6 +43,11 @@ export class LogReports {
     this.#brokers.set(brokerId, received === undefined ? null : new Map(received));
   }
 
+  /** Those of the broker's last heartbeat. */
+  of(brokerId: number): Iterable<LogReport> {
+    return (this.#brokers.get(brokerId) ?? new Map<string, Received>()).values().map(({ report }) => report);
+  }
+
   /** A new process may have another disk. */
   registered(brokerId: number, nowMs: MonotonicMs): void {
     const last = this.#registrations.get(brokerId);

@@ -2,46 +2,43 @@ import { CORDON_CONFIG } from "../../core/config/rebalance_config.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
 import { hasCordonConfig } from "../metadata/plans/placement.ts";
-import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
+import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { brokerChangeRecord } from "../metadata/image_records.ts";
 import { isReassigning } from "../metadata/plans/placement.ts";
-import type { MetadataRecord } from "../metadata/records.ts";
+import { stepOf } from "../metadata/plans/plan.ts";
+import type { Steps } from "../metadata/plans/plan.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { NO_LEADER } from "./election.ts";
-import type { ElectionKind } from "./election.ts";
-import { nextPartition, partitionChange } from "./partition_change.ts";
-import type { PartitionEdit } from "./partition_change.ts";
+import { changes, somePartition } from "./partition_search.ts";
+import type { Search } from "./partition_search.ts";
 
 /**
- * Plans the partition changes caused by a broker joining or leaving. They are written with or before the broker's own
- * record, so a new controller that finds only some of them completes the rest when the broker retries.
+ * Plans the partition changes caused by a broker joining or leaving. Those of a broker that leaves are written before
+ * its own record, so a new controller that finds only some of them sees the same cause, and completes the rest.
  */
 
-/** Fences a broker: its leaderships move, and it leaves the ISRs. */
-export function fenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
-  const broker = view.broker(brokerId)!;
-  const version = view.image.metadataVersion;
-  return [
-    ...leaveSets(view.with({ ...broker, fenced: true }), brokerId),
-    brokerChangeRecord(broker, { fenced: 1, inControlledShutdown: 0 }, version),
-  ];
+/** Fences brokers together, so that none of them is elected: their leaderships move, and they leave the ISRs. */
+export function* fenceBrokers(view: ClusterView, brokerIds: readonly number[]): Steps {
+  const brokers = brokerIds.map((id) => view.broker(id)!);
+  const change = { fenced: 1, inControlledShutdown: 0 } as const;
+  yield* leaveSets(view.with(...brokers.map((broker) => ({ ...broker, fenced: true }))), brokerIds);
+  for (const broker of brokers) yield stepOf(brokerChangeRecord(broker, change, view.image.metadataVersion));
 }
 
 /** Whether the broker leads a partition that no other ISR member could lead. */
-export function isLastInSync(view: ClusterView, brokerId: number): boolean {
-  for (const topic of view.image.topics()) {
-    const needsIt = (partition: PartitionImage) =>
-      partition.leader === brokerId && !hasOtherInSync(view, topic, partition, brokerId);
-    if (topic.partitions.some(needsIt)) return true;
-  }
-  return false;
+export function* isLastInSync(view: ClusterView, brokerId: number): Search<boolean> {
+  if (view.image.tally.ledBy(brokerId) === 0) return false;
+  return yield* somePartition(
+    view,
+    (partition, topic) => partition.leader === brokerId && !hasOtherInSync(view, topic, partition, brokerId),
+  );
 }
 
 /**
  * Removes a possibly dead broker from every ISR in which another member can lead; it keeps the other partitions. The
  * epoch bump makes leaders forget its fetch position, or they would wait for it and propose to add it back.
  */
-export function relieveBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
+export function relieveBroker(view: ClusterView, brokerId: number): Steps {
   return changes(
     view,
     (partition, topic) => partition.isr.includes(brokerId) && hasOtherInSync(view, topic, partition, brokerId),
@@ -54,25 +51,38 @@ function hasOtherInSync(view: ClusterView, topic: TopicImage, partition: Partiti
   return partition.isr.some((id) => id !== brokerId && canLead(id));
 }
 
-/** Unfences a broker, and resumes the elections and reassignments that were waiting for it. */
-export function unfenceBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
-  const broker = view.broker(brokerId)!;
-  const after = view.with({ ...broker, fenced: false });
+/**
+ * Unfences brokers, and resumes the elections and reassignments that were waiting for them. A fenced broker must not
+ * lead, so its record comes first, and `resumeWaiting` completes what a failover interrupts.
+ */
+export function* unfenceBrokers(view: ClusterView, brokerIds: readonly number[]): Steps {
+  const { metadataVersion, tally } = view.image;
+  const brokers = brokerIds.map((id) => view.broker(id)!);
+  const change = { fenced: -1, inControlledShutdown: 0 } as const;
+  for (const broker of brokers) yield stepOf(brokerChangeRecord(broker, change, metadataVersion));
+  if (tally.leaderless + tally.reassigning === 0) return;
   const hasWaited = (partition: PartitionImage): boolean =>
-    partition.leader === NO_LEADER || (isReassigning(partition) && partition.isr.includes(brokerId));
-  return [
-    brokerChangeRecord(broker, { fenced: -1, inControlledShutdown: 0 }, view.image.metadataVersion),
-    ...changes(after, hasWaited, () => ({})),
-  ];
+    partition.leader === NO_LEADER || (isReassigning(partition) && partition.isr.some((id) => brokerIds.includes(id)));
+  yield* changes(view.with(...brokers.map((broker) => ({ ...broker, fenced: false }))), hasWaited, () => ({}));
+}
+
+/** For a new controller: elects replicas that have all committed records, and completes reassignments. */
+export function resumeWaiting(view: ClusterView): Steps {
+  const { tally } = view.image;
+  if (tally.leaderless + tally.reassigning === 0) return [];
+  const isWaiting = (partition: PartitionImage): boolean =>
+    partition.leader === NO_LEADER
+      ? partition.isr.length + partition.eligibleLeaderReplicas.length > 0
+      : isReassigning(partition);
+  return changes(view, isWaiting, () => ({}), "online");
 }
 
 /** Starts a controlled shutdown: leaderships move while the broker still serves. Safe to repeat. */
-export function beginShutdown(view: ClusterView, brokerId: number): MetadataRecord[] {
+export function* beginShutdown(view: ClusterView, brokerId: number): Steps {
   const broker = view.broker(brokerId)!;
-  const records = leaveSets(view.with({ ...broker, inControlledShutdown: true }), brokerId);
-  if (broker.inControlledShutdown) return records;
-  const version = view.image.metadataVersion;
-  return [brokerChangeRecord(broker, { fenced: 0, inControlledShutdown: 1 }, version), ...records];
+  const change = { fenced: 0, inControlledShutdown: 1 } as const;
+  if (!broker.inControlledShutdown) yield stepOf(brokerChangeRecord(broker, change, view.image.metadataVersion));
+  yield* leaveSets(view.with({ ...broker, inControlledShutdown: true }), [brokerId]);
 }
 
 /**
@@ -87,7 +97,8 @@ export function replaceIncarnation(
   brokerId: number,
   wasClean: boolean,
   hasReported: (brokerId: number) => boolean = () => true,
-): MetadataRecord[] {
+): Steps {
+  if (view.image.tally.replicasOn(brokerId) === 0) return [];
   const after = view.without(brokerId);
   if (wasClean) {
     return changes(
@@ -108,53 +119,28 @@ export function replaceIncarnation(
 }
 
 /** Removes a broker permanently. */
-export function unregisterBroker(view: ClusterView, brokerId: number): MetadataRecord[] {
+export function* unregisterBroker(view: ClusterView, brokerId: number): Steps {
   const { epoch } = view.broker(brokerId)!;
   // A node that later registers with this ID must get replicas again.
   const uncordon = configRecord(ConfigResourceType.BROKER, String(brokerId), CORDON_CONFIG, null);
-  return [
-    ...replaceIncarnation(view, brokerId, false),
-    ...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []),
-    { kind: "unregisterBroker", version: 0, value: { brokerId, brokerEpoch: epoch } },
-  ];
+  yield* replaceIncarnation(view, brokerId, false);
+  yield stepOf(...(hasCordonConfig(view.image, brokerId) ? [uncordon] : []), {
+    kind: "unregisterBroker",
+    version: 0,
+    value: { brokerId, brokerEpoch: epoch },
+  });
 }
 
-export function leadsSomething(image: MetadataImage, brokerId: number): boolean {
-  for (const topic of image.topics()) {
-    if (topic.partitions.some(({ leader }) => leader === brokerId)) return true;
-  }
-  return false;
-}
-
-function leaveSets(view: ClusterView, brokerId: number): MetadataRecord[] {
+function leaveSets(view: ClusterView, brokerIds: readonly number[]): Steps {
+  const leaving = new Set(brokerIds);
+  const isLeaving = (id: number): boolean => leaving.has(id);
   return changes(
     view,
-    ({ isr }) => isr.includes(brokerId),
-    ({ isr }) => ({ isr: isr.filter((id) => id !== brokerId) }),
+    ({ isr }) => isr.some(isLeaving),
+    ({ isr }) => ({ isr: isr.filter((id) => !isLeaving(id)) }),
   );
 }
 
 function isInSets({ eligibleLeaderReplicas, isr }: PartitionImage, brokerId: number): boolean {
   return isr.includes(brokerId) || eligibleLeaderReplicas.includes(brokerId);
-}
-
-/** Applies `edit` to every matching partition, and returns the resulting records. */
-export function changes(
-  view: ClusterView,
-  isConcerned: (partition: PartitionImage, topic: TopicImage, index: number) => boolean,
-  edit: (partition: PartitionImage) => PartitionEdit,
-  election: ElectionKind | null = null,
-): MetadataRecord[] {
-  const { image } = view;
-  const records: MetadataRecord[] = [];
-  for (const topic of image.topics()) {
-    for (const [index, partition] of topic.partitions.entries()) {
-      if (!isConcerned(partition, topic, index)) continue;
-      const rules = view.rulesOf(topic, partition, election);
-      const after = nextPartition(partition, edit(partition), rules, view.logsOf(topic.id, index));
-      const record = partitionChange(topic.id, index, partition, after, image.metadataVersion);
-      if (record !== null) records.push(record);
-    }
-  }
-  return records;
 }

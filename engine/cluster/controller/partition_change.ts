@@ -4,6 +4,7 @@ import type { PartitionImage } from "../metadata/image.ts";
 import { NO_LEADER_CHANGE } from "../metadata/image_delta.ts";
 import { partitionVersion } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
+import { isSameList } from "../metadata/shared_lists.ts";
 import type { LeaderEpoch } from "../../core/model/offsets.ts";
 import { NO_LEADER, elect } from "./election.ts";
 import type { ElectionKind } from "./election.ts";
@@ -199,13 +200,22 @@ function containsAll(all: readonly number[], some: readonly number[]): boolean {
   return some.every((id) => all.includes(id));
 }
 
-function isSameList(one: readonly unknown[], other: readonly unknown[]): boolean {
-  return one.length === other.length && one.every((item, index) => item === other[index]);
+function isSame(one: PartitionImage, other: PartitionImage): boolean {
+  return (
+    one.leader === other.leader &&
+    one.leaderEpoch === other.leaderEpoch &&
+    one.partitionEpoch === other.partitionEpoch &&
+    one.leaderRecoveryState === other.leaderRecoveryState &&
+    LISTS.every((name) => isSameList(one[name], other[name]))
+  );
 }
 
-function isSame(one: PartitionImage, other: PartitionImage): boolean {
-  return (Object.keys(one) as (keyof PartitionImage)[]).every((key) => {
-    const [before, after] = [one[key], other[key]];
-    return Array.isArray(before) ? isSameList(before, after as readonly unknown[]) : before === after;
-  });
-}
+const LISTS = [
+  "isr",
+  "replicas",
+  "directories",
+  "removingReplicas",
+  "addingReplicas",
+  "eligibleLeaderReplicas",
+  "lastKnownElr",
+] as const;

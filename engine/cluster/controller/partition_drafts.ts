@@ -1,17 +1,22 @@
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
+import type { Steps } from "../metadata/plans/plan.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import type { ElectionKind } from "./election.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
 import type { PartitionEdit } from "./partition_change.ts";
 
+const ITEMS_PER_STEP = 100;
+
 /**
  * PartitionDrafts: accumulates the changes of one request, which may name a partition twice. Each changed partition
- * yields one record.
+ * yields one record for each `takeRecords`.
  */
 export class PartitionDrafts {
   readonly #image: MetadataImage;
   readonly #changed = new Map<TopicImage, Map<number, PartitionImage>>();
+  /** For each draft that has changed since the last `takeRecords`, what it was then. */
+  #untaken = new Map<TopicImage, Map<number, PartitionImage>>();
 
   constructor(image: MetadataImage) {
     this.#image = image;
@@ -35,18 +40,29 @@ export class PartitionDrafts {
     if (after === before) return false;
     const changed = this.#changed.get(topic) ?? new Map<number, PartitionImage>();
     this.#changed.set(topic, changed.set(index, after));
+    const untaken = this.#untaken.get(topic) ?? new Map<number, PartitionImage>();
+    if (!untaken.has(index)) this.#untaken.set(topic, untaken.set(index, before));
     return true;
   }
 
-  records(): MetadataRecord[] {
+  takeRecords(): MetadataRecord[] {
     const { metadataVersion } = this.#image;
     const records: MetadataRecord[] = [];
-    for (const [{ id, partitions }, changed] of this.#changed) {
-      for (const [index, after] of changed) {
-        const record = partitionChange(id, index, partitions[index]!, after, metadataVersion);
+    for (const [topic, untaken] of this.#untaken) {
+      for (const [index, before] of untaken) {
+        const record = partitionChange(topic.id, index, before, this.find(topic, index)!, metadataVersion);
         if (record !== null) records.push(record);
       }
     }
+    this.#untaken = new Map();
     return records;
+  }
+
+  /** Calls `plan` for each item of a request, in steps. */
+  *steps<Item, Result>(items: readonly Item[], plan: (item: Item) => Result): Steps<Result> {
+    for (let at = 0; at < items.length; at += ITEMS_PER_STEP) {
+      const results = items.slice(at, at + ITEMS_PER_STEP).map(plan);
+      yield { records: this.takeRecords(), results };
+    }
   }
 }

@@ -2,6 +2,8 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { hasCordonConfig } from "../metadata/plans/placement.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../metadata/image.ts";
 import { isReassigning } from "../metadata/plans/placement.ts";
+import { stepOf } from "../metadata/plans/plan.ts";
+import type { Steps } from "../metadata/plans/plan.ts";
 import { brokerRegistrationChangeVersion, recordsDirectories } from "../metadata/record_versions.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
@@ -9,8 +11,9 @@ import { KafkaError } from "../../core/model/errors.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
 import { NO_LEADER } from "./election.ts";
-import { changes, fenceBroker } from "./membership.ts";
+import { fenceBrokers } from "./membership.ts";
 import { PartitionDrafts } from "./partition_drafts.ts";
+import { changes } from "./partition_search.ts";
 
 /** A replica and the log directory that holds it (KIP-858). */
 export interface PlacedReplica {
@@ -19,27 +22,21 @@ export interface PlacedReplica {
   readonly directoryId: Uuid;
 }
 
-export interface PlannedPlaces {
-  readonly records: readonly MetadataRecord[];
-  /** In the order of the replicas. */
-  readonly errorCodes: readonly ErrorCode[];
-}
-
 /**
- * Plans AssignReplicasToDirs (73). A replica assigned to a failed directory leaves the ISR. Throws KafkaError if
- * metadata.version cannot record directories.
+ * Plans AssignReplicasToDirs (73). A replica assigned to a failed directory leaves the ISR. The results are in
+ * the order of the replicas. Throws KafkaError if metadata.version cannot record directories.
  */
 export function planDirectories(
   view: ClusterView,
   brokerId: number,
   replicas: readonly PlacedReplica[],
-): PlannedPlaces {
+): Steps<ErrorCode> {
   if (!recordsDirectories(view.image.metadataVersion)) {
     throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, "directories need metadata.version 3.7-IV2 or later");
   }
   const drafts = new PartitionDrafts(view.image);
   const online = view.broker(brokerId)!.logDirs;
-  const errorCodes = replicas.map(({ directoryId, partitionIndex, topicId }) => {
+  return drafts.steps(replicas, ({ directoryId, partitionIndex, topicId }) => {
     const topic = view.image.topicById(topicId);
     if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID;
     const partition = drafts.find(topic, partitionIndex);
@@ -60,7 +57,6 @@ export function planDirectories(
     }
     return ErrorCode.NONE;
   });
-  return { records: drafts.records(), errorCodes };
 }
 
 function hasLostDirectory(partition: PartitionImage, brokerId: number, online: readonly Uuid[]): boolean {
@@ -91,30 +87,29 @@ export function cordonDirectories(
   return [{ kind: "brokerRegistrationChange", version, value: { ...same, cordonedLogDirs: [...cordoned] } }];
 }
 
-/** Drops a broker's failed directories, and moves leadership of their partitions to other brokers. */
-export function loseDirectories(
-  view: ClusterView,
-  broker: BrokerImage,
-  failed: readonly Uuid[],
-): readonly MetadataRecord[] {
+/**
+ * Moves leadership of the partitions in a broker's failed directories to other brokers. The directories are dropped
+ * last: until then, the broker's next heartbeat repeats the change.
+ */
+export function* loseDirectories(view: ClusterView, broker: BrokerImage, failed: readonly Uuid[]): Steps {
   const logDirs = broker.logDirs.filter((directory) => !failed.includes(directory));
-  if (logDirs.length === broker.logDirs.length) return [];
-  if (logDirs.length === 0) return broker.fenced ? [] : fenceBroker(view, broker.id);
+  if (logDirs.length === broker.logDirs.length) return;
+  if (logDirs.length === 0) return yield* broker.fenced ? [] : fenceBrokers(view, [broker.id]);
   const isLost = ({ directories, isr, replicas }: PartitionImage) =>
     isr.includes(broker.id) && failed.includes(directories[replicas.indexOf(broker.id)]!);
-  return [
-    {
-      kind: "brokerRegistrationChange",
-      version: brokerRegistrationChangeVersion(view.image.metadataVersion),
-      value: {
-        brokerId: broker.id,
-        brokerEpoch: broker.epoch,
-        fenced: 0,
-        inControlledShutdown: 0,
-        logDirs,
-        cordonedLogDirs: null,
-      },
+  yield* changes(view.with({ ...broker, logDirs }), isLost, ({ isr }) => ({
+    isr: isr.filter((id) => id !== broker.id),
+  }));
+  yield stepOf({
+    kind: "brokerRegistrationChange",
+    version: brokerRegistrationChangeVersion(view.image.metadataVersion),
+    value: {
+      brokerId: broker.id,
+      brokerEpoch: broker.epoch,
+      fenced: 0,
+      inControlledShutdown: 0,
+      logDirs,
+      cordonedLogDirs: null,
     },
-    ...changes(view.with({ ...broker, logDirs }), isLost, ({ isr }) => ({ isr: isr.filter((id) => id !== broker.id) })),
-  ];
+  });
 }

@@ -1,7 +1,9 @@
+import { missingIn } from "../metadata/changed_partitions.ts";
+import { PartitionBudget } from "../metadata/plans/partition_budget.ts";
 import { checkAssignment, isReassigning } from "../metadata/plans/placement.ts";
 import type { PartitionImage, TopicImage } from "../metadata/image.ts";
 import { DONE, Refusal, attempt, refused } from "../metadata/plans/plan.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
+import type { Outcome, PlanContext, Steps } from "../metadata/plans/plan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ClusterView } from "./cluster_view.ts";
 import type { ElectionKind } from "./election.ts";
@@ -28,10 +30,11 @@ export function planReassignments(
   context: PlanContext,
   requests: readonly Reassignment[],
   allowsOtherFactor: boolean,
-): Plan<Outcome> {
+): Steps<Outcome> {
   const drafts = new PartitionDrafts(context.image);
   const view = new ClusterView(context.image, context.config, context.logsOf);
-  const results = requests.map(({ partitionIndex, replicas, topic: name }) => {
+  const budget = new PartitionBudget(context);
+  return drafts.steps(requests, ({ partitionIndex, replicas, topic: name }) => {
     const planned = attempt(() => {
       const topic = requireTopic(context, name);
       const partition = drafts.find(topic, partitionIndex);
@@ -40,11 +43,11 @@ export function planReassignments(
         replicas === null
           ? cancelled(view, topic, partitionIndex, partition)
           : started(context, partition, replicas, allowsOtherFactor, view.rulesOf(topic, partition).canLead);
+      budget.addReplicas(name, missingIn(partition.replicas, replicas ?? []));
       drafts.change(view, topic, partitionIndex, edit);
     });
     return "refusal" in planned ? planned.refusal : DONE;
   });
-  return { records: drafts.records(), results };
 }
 
 function requireTopic({ image }: PlanContext, name: string): TopicImage {
@@ -99,10 +102,10 @@ export function planElections(
   context: PlanContext,
   requests: readonly WantedElection[],
   kind: Exclude<ElectionKind, "online">,
-): Plan<Outcome> {
+): Steps<Outcome> {
   const drafts = new PartitionDrafts(context.image);
   const view = new ClusterView(context.image, context.config, context.logsOf);
-  const results = requests.map(({ partitionIndex, topic: name }) => {
+  return drafts.steps(requests, ({ partitionIndex, topic: name }) => {
     const topic = context.image.topic(name);
     if (topic === undefined) return refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`);
     const partition = drafts.find(topic, partitionIndex);
@@ -119,7 +122,6 @@ export function planElections(
     if (drafts.change(view, topic, partitionIndex, {}, kind)) return DONE;
     return kind === "preferred" ? NO_PREFERRED : NOBODY_ELIGIBLE;
   });
-  return { records: drafts.records(), results };
 }
 
 const NOT_NEEDED = refused(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.");

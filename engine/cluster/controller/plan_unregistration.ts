@@ -1,18 +1,19 @@
 import { DONE, refused } from "../metadata/plans/plan.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
+import type { Outcome, PlanContext, Steps } from "../metadata/plans/plan.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { ClusterView } from "./cluster_view.ts";
 import { unregisterBroker } from "./membership.ts";
 
 /** UnregisterBroker (64). The last broker cannot be removed: its partitions would have nobody. */
-export function planUnregisterBroker({ config, image }: PlanContext, brokerId: number): Plan<Outcome> {
+export function* planUnregisterBroker({ config, image }: PlanContext, brokerId: number): Steps<Outcome> {
   if (!image.brokers.has(brokerId)) {
     const text = `Broker ID ${brokerId} is not currently registered`;
-    return { records: [], results: [refused(ErrorCode.BROKER_ID_NOT_REGISTERED, text)] };
-  }
-  if (image.brokers.size === 1) {
+    yield { records: [], results: [refused(ErrorCode.BROKER_ID_NOT_REGISTERED, text)] };
+  } else if (image.brokers.size === 1) {
     const text = `Broker ${brokerId} is the only one and cannot be unregistered`;
-    return { records: [], results: [refused(ErrorCode.INVALID_REQUEST, text)] };
+    yield { records: [], results: [refused(ErrorCode.INVALID_REQUEST, text)] };
+  } else {
+    yield* unregisterBroker(new ClusterView(image, config), brokerId);
+    yield { records: [], results: [DONE] };
   }
-  return { records: unregisterBroker(new ClusterView(image, config), brokerId), results: [DONE] };
 }

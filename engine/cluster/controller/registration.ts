@@ -2,9 +2,9 @@ import { isSameData } from "../../core/base/same_data.ts";
 import type { Uuid } from "../../core/base/uuid.ts";
 import type { BrokerImage, EndpointImage, FeatureRange, MetadataImage } from "../metadata/image.ts";
 import { METADATA_VERSION_FEATURE } from "../metadata/image.ts";
-import { Refusal } from "../metadata/plans/plan.ts";
+import { Refusal, stepOf } from "../metadata/plans/plan.ts";
+import type { Plan } from "../metadata/plans/plan.ts";
 import { recordsDirectories, registerBrokerVersion } from "../metadata/record_versions.ts";
-import type { MetadataRecord } from "../metadata/records.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { LOST_DIRECTORY, isUnsettledDirectory } from "./directories.ts";
@@ -42,54 +42,42 @@ export interface RegistrationContext {
   readonly clusterId: string;
   /** Whether the currently registered incarnation has an unexpired session. */
   readonly isAlive: boolean;
-  /** Where the next record goes. */
-  readonly nextOffset: number;
+  /** Where the record of the next step goes. */
+  readonly nextOffset: () => number;
   /** Whether this controller has had a heartbeat from a broker. Absent: from all. */
   readonly hasReported?: (brokerId: number) => boolean;
 }
 
 export interface PlannedRegistration {
-  /** The registration record comes last. Empty if the log already has it. */
-  readonly records: readonly MetadataRecord[];
   readonly brokerEpoch: number;
   readonly isNewIncarnation: boolean;
 }
 
 /**
  * Registers a broker, fenced until it catches up. Its epoch is the record's offset and therefore unique. The same
- * incarnation may register again with other endpoints, and keeps its epoch. Throws Refusal.
+ * incarnation may register again with other endpoints, and keeps its epoch. The registration record is the last step,
+ * unless the log already has it. Throws Refusal before the first.
  */
-export function registerBroker(
+export function* registerBroker(
   view: ClusterView,
   registration: BrokerRegistration,
   context: RegistrationContext,
-): PlannedRegistration {
+): Generator<Plan<never>, PlannedRegistration> {
   const { brokerId, incarnationId } = registration;
   const { image } = view;
   const known = view.broker(brokerId);
   const isNewIncarnation = known?.incarnationId !== incarnationId;
-  if (registration.clusterId !== context.clusterId) {
-    const text = `this is cluster ${context.clusterId}, not ${registration.clusterId}`;
-    throw new Refusal(ErrorCode.INCONSISTENT_CLUSTER_ID, text);
-  }
-  if (isNewIncarnation && context.isAlive) {
-    const text = `another broker ${brokerId} is alive; if it was stopped just now, its session ends soon`;
-    throw new Refusal(ErrorCode.DUPLICATE_BROKER_REGISTRATION, text);
-  }
-  const hasDirectories = recordsDirectories(image.metadataVersion);
-  if (hasDirectories) checkDirectories(view, registration);
-  const logDirs = hasDirectories ? [...registration.logDirs] : [];
-  checkFeatures(image, registration);
+  checkRegistration(view, registration, context);
+  const logDirs = recordsDirectories(image.metadataVersion) ? [...registration.logDirs] : [];
   // A broker retries when the quorum is slow, and a record for each retry would slow it further.
   if (!isNewIncarnation && isUnchanged(known, { ...registration, logDirs })) {
-    return { records: [], brokerEpoch: known.epoch, isNewIncarnation };
+    return { brokerEpoch: known.epoch, isNewIncarnation };
   }
   const wasClean = known === undefined || known.epoch === registration.previousEpoch;
-  const records =
-    isNewIncarnation && known !== undefined ? replaceIncarnation(view, brokerId, wasClean, context.hasReported) : [];
-  const brokerEpoch = isNewIncarnation ? context.nextOffset + records.length : known!.epoch;
+  if (isNewIncarnation && known !== undefined) yield* replaceIncarnation(view, brokerId, wasClean, context.hasReported);
+  const brokerEpoch = isNewIncarnation ? context.nextOffset() : known!.epoch;
   const version = registerBrokerVersion(image.metadataVersion);
-  records.push({
+  yield stepOf({
     kind: "registerBroker",
     version,
     value: {
@@ -106,7 +94,26 @@ export function registerBroker(
       cordonedLogDirs: null,
     },
   });
-  return { records, brokerEpoch, isNewIncarnation };
+  return { brokerEpoch, isNewIncarnation };
+}
+
+/** Throws Refusal. */
+export function checkRegistration(
+  view: ClusterView,
+  registration: BrokerRegistration,
+  context: Pick<RegistrationContext, "clusterId" | "isAlive">,
+): void {
+  const { brokerId, incarnationId } = registration;
+  if (registration.clusterId !== context.clusterId) {
+    const text = `this is cluster ${context.clusterId}, not ${registration.clusterId}`;
+    throw new Refusal(ErrorCode.INCONSISTENT_CLUSTER_ID, text);
+  }
+  if (view.broker(brokerId)?.incarnationId !== incarnationId && context.isAlive) {
+    const text = `another broker ${brokerId} is alive; if it was stopped just now, its session ends soon`;
+    throw new Refusal(ErrorCode.DUPLICATE_BROKER_REGISTRATION, text);
+  }
+  if (recordsDirectories(view.image.metadataVersion)) checkDirectories(view, registration);
+  checkFeatures(view.image, registration);
 }
 
 function isUnchanged(known: BrokerImage, registration: BrokerRegistration): boolean {

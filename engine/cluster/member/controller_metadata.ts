@@ -1,17 +1,17 @@
 import { ZERO_UUID } from "../../core/base/uuid.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { outcomesOf, withoutRecords } from "../metadata/metadata_writer.ts";
 import type { Outcome, PlanContext } from "../metadata/plans/plan.ts";
-import { refused } from "../metadata/plans/plan.ts";
+import { refused, stepsOf } from "../metadata/plans/plan.ts";
 import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
 import { planCreateTopics } from "../metadata/plans/plan_topics.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
-import { KafkaError } from "../../core/model/errors.ts";
 import type { MetadataQuorum } from "../quorum/metadata_quorum.ts";
 import { ignoresCase } from "../store/letter_case.ts";
 import type { MetadataAccess } from "../store/metadata_changes.ts";
 import type { DirectoryPlace } from "../store/several_directories.ts";
-import { CHANGE, refuseGranted } from "../store/store_metadata.ts";
+import { CHANGE } from "../store/store_metadata.ts";
 import type { Planner, Validation } from "../store/store_metadata.ts";
 import type { ControllerRole } from "./controller_role.ts";
 
@@ -52,24 +52,13 @@ export class ControllerMetadata implements MetadataAccess {
   }
 
   async change<Result extends Outcome>(plan: Planner<Result>, { validateOnly } = CHANGE): Promise<readonly Result[]> {
-    let results: readonly Result[] = [];
-    const planned = (context: PlanContext) => {
-      const made = plan(context);
-      ({ results } = made);
-      return validateOnly ? { ...made, records: [] } : made;
-    };
     const { active } = this.#role;
-    if (active === null) {
-      // The plan runs only to enumerate the items of the response.
-      const context = { image: this.image, config: this.config, newId: () => ZERO_UUID, below: () => 0 };
-      return plan(context).results.map((result) => ({ ...result, ...NOT_HERE }));
-    }
-    try {
-      return (await active.change(planned)).results;
-    } catch (error) {
-      if (!(error instanceof KafkaError)) throw error;
-      return refuseGranted(results, error);
-    }
+    const steps = (context: PlanContext) => (validateOnly ? withoutRecords(stepsOf(plan(context))) : plan(context));
+    if (active !== null) return outcomesOf(await active.request(steps));
+    // The plan runs only to enumerate the items of the response.
+    const context = { image: this.image, config: this.config, newId: () => ZERO_UUID, below: () => 0 };
+    const items = Array.from(stepsOf(plan(context)), ({ results }) => results).flat();
+    return items.map((result) => ({ ...result, ...NOT_HERE }));
   }
 
   createTopics(requests: readonly TopicRequest[], how: Validation): Promise<readonly CreatedTopic[]> {

@@ -6,6 +6,7 @@ import type { Random } from "../../io/random.ts";
 import { hasElr, minIsrRecords } from "../metadata/eligible_leaders.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
+import type { MetadataSlices } from "../metadata/slices.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
@@ -25,6 +26,7 @@ export interface ControllerRoleOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly settings: ControllerSettings;
+  readonly slices: MetadataSlices;
   /** Null if this process has no broker role. */
   readonly ownBrokerId: number | null;
   /** The bootstrap records of a new cluster. */

@@ -3,7 +3,7 @@ import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { MIN_ISR_CONFIG } from "../metadata/eligible_leaders.ts";
 import { ConfigResourceType } from "../metadata/image.ts";
-import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { isActive, isReassigning } from "../metadata/plans/placement.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { planFactor } from "../metadata/plans/replication_factor.ts";
@@ -11,7 +11,7 @@ import type { PlacedPartition } from "../metadata/plans/replication_factor.ts";
 import { isRegistryTopic } from "../metadata/registry_topic.ts";
 import { configRecord } from "../metadata/configs/topic_configs.ts";
 import { KafkaError } from "../../core/model/errors.ts";
-import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
+import { INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { minIsrOf } from "./self_fencing.ts";
 import type { ControllerRole } from "./controller_role.ts";
 import { failureUnitsOf } from "../metadata/plans/failure_domains.ts";
@@ -24,6 +24,7 @@ export interface InternalCopiesOptions {
   readonly image: () => MetadataImage;
 }
 
+const CLUSTER_TOPICS = [...INTERNAL_TOPICS, REMOTE_METADATA_TOPIC, SCHEMAS_TOPIC];
 const CHECK_MS = 500;
 const REPLICAS = 3;
 const IN_SYNC_MIN = 2;
@@ -89,7 +90,7 @@ function factorOf({ brokers }: MetadataImage): number {
 }
 
 function internalTopics(image: MetadataImage): TopicImage[] {
-  return [...image.topics()].filter(({ name }) => isOfCluster(image, name));
+  return CLUSTER_TOPICS.flatMap((name) => (isOfCluster(image, name) ? (image.topic(name) ?? []) : []));
 }
 
 function isOfCluster(image: MetadataImage, topic: string): boolean {
@@ -111,11 +112,14 @@ function inSyncRecords(image: MetadataImage): MetadataRecord[] {
 export function missingCopies(image: MetadataImage): ReturnType<typeof planFactor> {
   const brokers = [...image.brokers.values()].filter(isActive);
   const factor = factorOf(image);
+  const isShort = (partition: PartitionImage): boolean =>
+    partition.replicas.length < factor && !isReassigning(partition);
+  if (!internalTopics(image).some(({ partitions }) => partitions.some(isShort))) return [];
   const partitions = [...image.topics()].flatMap(({ name: topic, partitions: all }) =>
     all.map((each, partition) => ({ ...each, topic, partition })),
   );
-  const lacksCopies = ({ partition, replicas, topic }: PlacedPartition) =>
-    isOfCluster(image, topic) && replicas.length < factor && !isReassigning(image.topic(topic)!.partitions[partition]!);
+  const lacksCopies = ({ partition, topic }: PlacedPartition) =>
+    isOfCluster(image, topic) && isShort(image.topic(topic)!.partitions[partition]!);
   const units = failureUnitsOf(image.brokers);
   const located = brokers.map(({ id, rack }) => ({ id, rack, machine: `unit ${units.get(id)}` }));
   return planFactor(partitions, lacksCopies, located, factor);

@@ -10,7 +10,6 @@ import { keepProcessAlive } from "../../io/keep_alive.ts";
 import { META_PROPERTIES_FILE, parseMetaProperties } from "../../storage/directory/meta_properties.ts";
 import type { BrokerImage, EndpointImage, MetadataImage } from "../metadata/image.ts";
 import { registeredFeatures } from "../metadata/plans/machines.ts";
-import { changedTiering } from "../metadata/configs/tiered_topics.ts";
 import { cordonReport } from "../controller/plan_directories.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
@@ -172,7 +171,7 @@ class ClusterConnection {
     member.onSickness(() => source.consider(member));
     source.start();
     const joined = await Promise.race([member.join(joining), source.failed, cancelled]);
-    const replicaMoved = (topicId: Uuid) => this.#assignments?.follow(source.image, [topicId]);
+    const replicaMoved = (topicId: Uuid) => this.#assignments?.recheck(source.image, [topicId]);
     return { ...joined, controller, replicaMoved };
   }
 
@@ -208,7 +207,7 @@ class ClusterConnection {
       dir,
       directoryId,
       runEnd: directory.runEnd,
-      settings: metadataLogSettings(config),
+      settings: metadataLogSettings(config, this.#options.tuning),
       leader: this.#leader,
       listenerName: controllerListener(config),
       clusterId: this.#clusterId,
@@ -296,7 +295,7 @@ class ClusterConnection {
       isReplaced ||= this.member!.isReplacedIn(image);
       if (isReplaced) return this.#replaced.reject(replacedError(image.brokers.get(nodeId)));
       metadata.take(image, delta);
-      directories.follow(image, [...delta.changedTopics, ...changedTiering(image, delta)]);
+      directories.follow(image, delta);
     });
     directories.begin(source.image);
     // Kafka's controller elects at the unfencing, but not at an assignment that follows it.

@@ -73,6 +73,7 @@ function partitionsOf(image: MetadataImage, names: readonly string[] | null): Cu
 }
 
 function reassignmentsOf(image: MetadataImage): RunningReassignment[] {
+  if (image.tally.reassigning === 0) return [];
   const running: RunningReassignment[] = [];
   for (const { name: topic, partitions } of image.topics()) {
     for (const [partition, each] of partitions.entries())

@@ -67,7 +67,7 @@ export async function becomeSoleVoter(options: StoreOptions & { readonly disk: D
     ballots.keep({ epoch, leaderId: NOBODY, voted: null }, { version: 1, voterIds: [nodeId] });
     await ballots.settled();
     log.history.setVoterStatus("member");
-    log.commitTo(log.endOffset);
+    while (log.commitTo(log.endOffset));
     await log.close();
     if (faults[0] !== undefined) throw faults[0];
     return { nodeId, others: idsIn(before).filter((id) => id !== nodeId) };

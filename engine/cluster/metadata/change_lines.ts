@@ -12,6 +12,8 @@ import { decodeMetadataRecord } from "./records.ts";
 
 /** How many partitions one log line lists by name. */
 const NAMED_MAX = 5;
+/** Among hundreds of brokers few changes are identical. Beyond this many lines, those of one message share a line. */
+const LINES_MAX = 20;
 
 type Line = readonly [level: LogLevel, message: string, fields: LogFields];
 
@@ -90,12 +92,17 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
 function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line> {
   const ways = new Map<string, { line: Line; count: number; names: string[] }>();
   for (const changed of changedPartitions(image, delta)) {
-    for (const line of [...ofLeader(image, changed), ...ofReplicas(image, changed)]) {
-      const key = JSON.stringify(line);
-      const way = ways.get(key) ?? { line, count: 0, names: [] };
-      ways.set(key, way);
+    const note = (level: LogLevel, message: string, fields: LogFields): void => {
+      const exact = `${level} ${message} ${Object.values(fields).join()}`;
+      const isExact = ways.size < LINES_MAX || ways.has(exact);
+      const key = isExact ? exact : level + message;
+      let way = ways.get(key);
+      if (way === undefined)
+        ways.set(key, (way = { line: [level, message, isExact ? fields : {}], count: 0, names: [] }));
       if (way.count++ < NAMED_MAX) way.names.push(`${changed.topic}-${changed.index}`);
-    }
+    };
+    for (const line of ofLeader(image, changed)) note(...line);
+    for (const line of ofReplicas(image, changed)) note(...line);
   }
   for (const {
     count,
@@ -127,9 +134,11 @@ function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<L
 
 function* ofReplicas(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
   const { before, now } = changed;
-  const added = missingIn(before.replicas, now.replicas).sort().join() || undefined;
-  const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
-  if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
+  if (before.replicas !== now.replicas) {
+    const added = missingIn(before.replicas, now.replicas).sort().join() || undefined;
+    const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
+    if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
+  }
   for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
     const reason = unavailableReason(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
     const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";

@@ -1,3 +1,4 @@
+import { isSameData } from "../../core/base/same_data.ts";
 import type { MetadataImage } from "./image.ts";
 import { ImageDelta } from "./image_delta.ts";
 
@@ -9,7 +10,7 @@ export function imageDifference(before: MetadataImage, after: MetadataImage): Im
   }
   for (const topic of after.topics()) {
     const old = before.topicById(topic.id);
-    if (JSON.stringify(old) !== JSON.stringify(topic)) delta.changedTopics.add(topic.id);
+    if (old === undefined || !isSameData(old.partitions, topic.partitions)) delta.changedTopics.add(topic.id);
   }
   const [old, now] = [before.parts.configs, after.parts.configs];
   for (const [key] of [...old.entries(), ...now.entries()]) {

@@ -9,7 +9,8 @@ import type { Disk } from "../../io/disk.ts";
 import { METADATA_LOG_DIRECTORY, REWOUND_FILE } from "../../storage/log/directory_names.ts";
 import type { MetadataImage } from "./image.ts";
 import { partitionRecord } from "./image_records.ts";
-import type { MetadataRecord } from "./records.ts";
+import { stepOf } from "./plans/plan.ts";
+import type { Steps } from "./plans/plan.ts";
 
 const PRODUCER_IDS_SKIPPED = 1_000_000_000;
 export const EPOCHS_SKIPPED = 1000;
@@ -63,18 +64,17 @@ export class RewoundMark {
   }
 }
 
-/** The records of each operation. `usedEpoch` is a leader epoch that a log has. Skipping twice does no harm. */
-export function skipAhead(image: MetadataImage, nowMs: number, usedEpoch = 0): MetadataRecord[][] {
+/** `usedEpoch` is a leader epoch that a log has. Skipping twice does no harm. */
+export function* skipAhead(image: MetadataImage, nowMs: number, usedEpoch = 0): Steps {
   const [broker] = image.brokers.values();
-  if (broker === undefined) return [];
-  const nextProducerId = skippedProducerId(image, nowMs);
-  const value = { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId };
-  const ofTopics = Array.from(image.topics(), ({ id, partitions }) =>
-    partitions.map((partition, index) => {
+  if (broker === undefined) return;
+  const value = { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId: skippedProducerId(image, nowMs) };
+  yield stepOf({ kind: "producerIds", version: 0, value });
+  for (const { id, partitions } of image.topics()) {
+    for (const [index, partition] of partitions.entries()) {
       const leaderEpoch = (Math.max(partition.leaderEpoch, usedEpoch) + EPOCHS_SKIPPED) as LeaderEpoch;
       const partitionEpoch = partition.partitionEpoch + EPOCHS_SKIPPED;
-      return partitionRecord(id, index, { ...partition, leaderEpoch, partitionEpoch }, image.metadataVersion);
-    }),
-  );
-  return [[{ kind: "producerIds", version: 0, value }], ...ofTopics];
+      yield stepOf(partitionRecord(id, index, { ...partition, leaderEpoch, partitionEpoch }, image.metadataVersion));
+    }
+  }
 }

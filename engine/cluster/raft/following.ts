@@ -13,6 +13,7 @@ import { RaftBatchError, readRawBatches } from "./log/raft_batch.ts";
 import { batchesIn } from "../../core/model/batch_run.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
+import { NO_OFFSET } from "../../core/model/offsets.ts";
 import type { LeaderEpoch, Offset } from "../../core/model/offsets.ts";
 import { baseOffsetOf, leaderEpochOf } from "../../core/model/record_batch.ts";
 import type { Crc32c } from "../../core/model/records.ts";
@@ -95,6 +96,10 @@ export class Following {
   #hasWarned = false;
   /** Resolves when the epoch and the whole log are durable. Null: they are. */
   #storing: Promise<void> | null = null;
+  /** The log is known to be committed below this offset, and is applied up to it in the background. */
+  #commitOffset = NO_OFFSET;
+  #leaderWatermark = NO_OFFSET;
+  #isApplyDue = false;
 
   constructor(options: FollowingOptions) {
     this.#lifetime = new Lifetime(options.clock);
@@ -149,7 +154,7 @@ export class Following {
       leaderEpoch: epoch,
       fetchOffset: log.endOffset, // F1
       lastFetchedEpoch: log.lastEpoch,
-      highWatermark: log.appliedOffset,
+      highWatermark: Math.max(log.appliedOffset, this.#commitOffset) as Offset,
       maxBytes: fetchBytesMax,
       maxWaitMs: WAIT_MS_MAX,
       history: client === this.#verified ? null : guard.encoded(), // F3
@@ -204,22 +209,50 @@ export class Following {
   }
 
   async #take({ divergingEpoch, highWatermark, records }: FetchedPartition): Promise<void> {
-    const { caughtUp, epoch, exclusively, log } = this.#options;
-    if (divergingEpoch.endOffset >= 0) return exclusively(() => log.truncateAt(divergingEpoch as EpochEnd));
+    const { epoch, exclusively, log } = this.#options;
+    if (divergingEpoch.endOffset >= 0) return this.#replaceLog(() => log.truncateAt(divergingEpoch as EpochEnd));
     const batches = records === null ? NO_RECORDS : this.#wholeBatches(records as Uint8Array);
     return exclusively(async () => {
+      this.#leaderWatermark = NO_OFFSET;
       if (batches.length > 0) log.append(batches);
       if (batches.length > 0 && this.#mayVote) {
         this.#store(this.#storing);
         // Local clients may be waiting for committed records, so apply those before the fsync of the new batches.
-        log.commitTo(Math.min(highWatermark, log.syncedOffset) as Offset);
+        this.#commitTo(Math.min(highWatermark, log.syncedOffset));
         await this.#storedOrStalled();
       }
-      log.commitTo(highWatermark as Offset);
-      if (highWatermark >= 0 && log.appliedOffset >= highWatermark) caughtUp(true);
+      this.#leaderWatermark = highWatermark as Offset;
+      this.#commitTo(highWatermark);
       const hasAll = log.lastEpoch === epoch && log.endOffset >= highWatermark;
       if (hasAll && log.history.voterStatus !== "member") await this.#setVoterStatus("member"); // F4
     });
+  }
+
+  /** Fetching goes on while a backlog is applied, or the leader would miss this replica. */
+  #commitTo(offset: number): void {
+    this.#commitOffset = Math.max(this.#commitOffset, Math.min(offset, this.#options.log.endOffset)) as Offset;
+    if (!this.#isApplyDue) this.#apply();
+  }
+
+  #apply(): void {
+    const { caughtUp, clock, failed, log } = this.#options;
+    this.#isApplyDue = log.commitTo(this.#commitOffset);
+    if (this.#leaderWatermark >= 0 && log.appliedOffset >= this.#leaderWatermark) caughtUp(true);
+    if (!this.#isApplyDue) return;
+    clock.atEndOfTick(() => {
+      try {
+        if (!this.#lifetime.isStopped) this.#apply();
+      } catch (error) {
+        failed(error as Error);
+      }
+    });
+  }
+
+  /** Nothing may be applied while the log is closed. */
+  #replaceLog(change: () => Promise<void>): Promise<void> {
+    this.#commitOffset = NO_OFFSET;
+    this.#leaderWatermark = NO_OFFSET;
+    return this.#options.exclusively(change);
   }
 
   get #mayVote(): boolean {
@@ -266,7 +299,8 @@ export class Following {
   }
 
   async #takeSnapshot(snapshotId: SnapshotId, theirs: History | null): Promise<void> {
-    const { caughtUp, clusterId, exclusively, log, logger, self, served } = this.#options;
+    const { caughtUp, clusterId, log, logger, self, served } = this.#options;
+    this.#leaderWatermark = NO_OFFSET;
     caughtUp(false);
     logger.info("the log is too far behind: fetching a snapshot", { endOffset: snapshotId.endOffset });
     const bytes = await takeSnapshot({
@@ -279,7 +313,7 @@ export class Following {
       progressed: () => this.#lifetime.isStopped || served(),
     });
     if (this.#lifetime.isStopped) return;
-    await exclusively(() => log.beginWith(snapshotId, bytes, theirs));
+    await this.#replaceLog(() => log.beginWith(snapshotId, bytes, theirs));
     this.#options.progress.advanced();
   }
 }

@@ -91,6 +91,7 @@ export class Leading {
   readonly #cancelAnnouncing: Cancel;
   #highWatermark: Offset = NO_OFFSET;
   #isFlushDue = false;
+  #isApplyDue = false;
   #hasBegun = false;
   /** The offset of the latest voter change. */
   #votersOffset: Offset = NO_OFFSET;
@@ -224,14 +225,20 @@ export class Leading {
     assert(point <= log.endOffset, "a commit beyond the end of the metadata log", point, log.endOffset);
     const isMore = point > this.#highWatermark;
     if (isMore) this.#highWatermark = point;
-    log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2
+    if (!this.#isApplyDue) this.#apply();
+    if (isMore) this.#lifetime.wake();
+    const { excluded, self, voters } = this.#options;
+    if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();
+  }
+
+  #apply(): void {
+    const { clock, log } = this.#options;
+    this.#isApplyDue = log.commitTo(Math.min(this.#highWatermark, log.syncedOffset) as Offset); // E2
+    if (this.#isApplyDue) clock.atEndOfTick(() => this.#lifetime.isStopped || this.#apply());
     if (!this.#hasBegun && log.appliedOffset > this.#epochStart) {
       this.#hasBegun = true;
       this.#leader.begin();
     }
     this.#leader.committed();
-    if (isMore) this.#lifetime.wake();
-    const { excluded, self, voters } = this.#options;
-    if (isMore && this.mayChangeVoters && !isVoter(voters(), self)) excluded();
   }
 }

@@ -1,6 +1,7 @@
 import { assert } from "../../core/base/assert.ts";
 import type { IsrResponse, IsrProposal } from "../controller/alter_partition.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
+import { SlicedWork } from "../../io/async/sliced_work.ts";
 import type { Cancel, Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import { ErrorCode, errorName } from "../../core/model/error_code.ts";
@@ -43,12 +44,16 @@ export class IsrKeeper {
   readonly #led = new Set<Partition>();
   readonly #due = new Set<Partition>();
   readonly #cancelChecks: Cancel;
+  readonly #work: SlicedWork;
+  /** Including the one that is under way. */
+  #passesDue = 0;
   #isSending = false;
   readonly #lifetime: Lifetime;
 
   constructor(options: IsrKeeperOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
+    this.#work = new SlicedWork(options.clock);
     this.#cancelChecks = options.clock.every(options.lagMsMax / 2, () => this.lookAtAll());
   }
 
@@ -71,16 +76,27 @@ export class IsrKeeper {
     void this.#sendProposals();
   }
 
+  /** In slices. A call during a pass starts another after it. */
   lookAtAll(): void {
-    for (const partition of this.#led) {
-      // The high watermark may be waiting for a follower outside the ISR that can no longer join it.
-      partition.isrMoved();
-      this.look(partition);
+    this.#passesDue++;
+    if (this.#passesDue === 1) void this.#lookAtAll();
+  }
+
+  async #lookAtAll(): Promise<void> {
+    while (this.#passesDue > 0 && !this.#lifetime.isStopped) {
+      this.#passesDue = 1;
+      await this.#work.run(this.#led, (partition) => {
+        // The high watermark may be waiting for a follower outside the ISR that can no longer join it.
+        partition.isrMoved();
+        this.look(partition);
+      });
+      this.#passesDue--;
     }
   }
 
   stop(): void {
     this.#lifetime.stop();
+    this.#work.stop();
     this.#cancelChecks();
   }
 

@@ -91,6 +91,8 @@ const WARN_AFTER_MS = 5_000;
 const WARN_AGAIN_MS = 60_000;
 /** How often idle partitions are examined for local changes, such as retention or a closed log. */
 const SWEEP_MS = 1_000;
+/** With more partitions than this, a round of sweeps examines them all. */
+const SWEEP_PARTITIONS_MAX = 1_000;
 /** A leader learns of its election sooner, so a peer that denies it for this long may be another broker. */
 const WRONG_PEER_MS = 5_000;
 const WRONG_PEER_ERRORS: ReadonlySet<number> = new Set([
@@ -127,6 +129,7 @@ export class ReplicaFetcher {
   readonly #postponed = new Set<Followed>();
   #retryAtMs = Infinity;
   #sweepAtMs = -Infinity;
+  #unswept: Iterator<Followed> = this.#followed.values();
   readonly #connection: FetchConnection;
   /** The connection to which the session belongs. */
   #sessionClient: Client | null = null;
@@ -260,14 +263,24 @@ export class ReplicaFetcher {
       this.#postponed.clear();
       this.#retryAtMs = Infinity;
     }
+    const isWhole = this.#session.isNew || (isSweep && this.#followed.size <= SWEEP_PARTITIONS_MAX);
+    if (isSweep && !isWhole) this.#sweepSome();
     const changed = this.#changed;
     this.#changed = new Set();
-    for (const followed of isSweep ? this.#followed.values() : changed) {
+    for (const followed of isWhole ? this.#followed.values() : changed) {
       if (this.#byKey.get(followed.key) !== followed) continue;
       if (this.#prepare(followed, nowMs)) this.#session.put(this.#position(followed));
       else this.#session.remove(followed.key);
     }
     return this.#retryAtMs - nowMs;
+  }
+
+  #sweepSome(): void {
+    for (let count = 0; count < SWEEP_PARTITIONS_MAX; count++) {
+      const next = this.#unswept.next();
+      if (next.done === true) this.#unswept = this.#followed.values();
+      else this.#changed.add(next.value);
+    }
   }
 
   /** Whether the partition may be fetched now. If not, arranges for it to be examined again. */

@@ -3,10 +3,12 @@ import { LOST_DIRECTORY } from "../controller/directories.ts";
 import { within } from "../../io/async/wait.ts";
 import { Lifetime } from "../../io/async/lifetime.ts";
 import type { Clock } from "../../io/clock.ts";
+import { changedIndexes } from "../metadata/changed_partitions.ts";
 import type { MetadataImage, TopicImage } from "../metadata/image.ts";
+import type { ImageDelta } from "../metadata/image_delta.ts";
 import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
 import { recordsDirectories } from "../metadata/record_versions.ts";
-import { isTiered } from "../metadata/configs/tiered_topics.ts";
+import { changedTiering, isTiered } from "../metadata/configs/tiered_topics.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
 /** A replica of this broker. */
@@ -55,12 +57,23 @@ export class DirectoryAssignments {
 
   /** Checks every topic in the image. */
   begin(image: MetadataImage): void {
-    for (const topic of image.topics()) this.#checkTopic(image, topic);
+    for (const topic of image.topics()) this.#check(image, topic, topic.partitions.keys());
     this.#report(image);
   }
 
-  follow(image: MetadataImage, changedTopics: Iterable<Uuid>): void {
-    for (const id of changedTopics) this.#checkTopic(image, image.topicById(id)!);
+  follow(image: MetadataImage, delta: ImageDelta): void {
+    for (const id of delta.changedTopics) {
+      const topic = image.topicById(id)!;
+      this.#check(image, topic, changedIndexes(delta.base.topicById(id), topic));
+    }
+    this.recheck(image, changedTiering(image, delta));
+  }
+
+  /** For topics whose replicas may have changed directories without a change of their partitions. */
+  recheck(image: MetadataImage, topicIds: readonly Uuid[]): void {
+    for (const topic of topicIds.flatMap((id) => image.topicById(id) ?? [])) {
+      this.#check(image, topic, topic.partitions.keys());
+    }
     this.#report(image);
   }
 
@@ -74,18 +87,19 @@ export class DirectoryAssignments {
     this.#lifetime.stop();
   }
 
-  #checkTopic(image: MetadataImage, { id: topicId, name, partitions }: TopicImage): void {
+  #check(image: MetadataImage, { id: topicId, name, partitions }: TopicImage, indexes: Iterable<number>): void {
     const { nodeId } = this.#options;
     // Every controller takes a replica in the lost directory out of the ISR, and never elects it.
     const isRefused = this.#options.isTiering !== true && isTiered(image, name);
     const placeOf: PlaceOf = isRefused ? () => LOST_DIRECTORY : this.#options.placeOf;
-    partitions.forEach(({ directories, replicas }, partitionIndex) => {
+    for (const partitionIndex of indexes) {
+      const { directories, replicas } = partitions[partitionIndex]!;
       const at = replicas.indexOf(nodeId);
-      const key = `${topicId} ${partitionIndex}`;
       const directoryId = at < 0 ? undefined : placeOf(name, partitionIndex, directories[at]);
-      if (directoryId === undefined || directories[at] === directoryId) this.#due.delete(key);
-      else this.#due.set(key, { place: { topicId, partitionIndex }, directoryId });
-    });
+      if (directoryId !== undefined && directories[at] !== directoryId) {
+        this.#due.set(`${topicId} ${partitionIndex}`, { place: { topicId, partitionIndex }, directoryId });
+      } else if (this.#due.size > 0) this.#due.delete(`${topicId} ${partitionIndex}`);
+    }
   }
 
   /** Assignments stay pending until metadata.version can record them. */
@@ -100,7 +114,12 @@ export class DirectoryAssignments {
     const { assign } = this.#options;
     while (this.#due.size > 0 && !this.#lifetime.isStopped) {
       const { directoryId } = this.#due.values().next().value!;
-      const told = [...this.#due].filter(([, due]) => due.directoryId === directoryId).slice(0, REPLICAS_A_REQUEST_MAX);
+      const told = [
+        ...this.#due
+          .entries()
+          .filter(([, due]) => due.directoryId === directoryId)
+          .take(REPLICAS_A_REQUEST_MAX),
+      ];
       try {
         await assign(
           directoryId,

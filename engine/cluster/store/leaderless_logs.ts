@@ -9,7 +9,9 @@ import type { ServedNode } from "./served_topics.ts";
 const EPOCHS_MAX = 16;
 
 /** This broker's replicas of partitions without a leader, for the controller to compare with the others. */
-export function leaderlessLogs({ image, nodeId }: ServedNode, directory: LogDirectories): LogReport[] {
+export function leaderlessLogs({ image, isOpening, nodeId }: ServedNode, directory: LogDirectories): LogReport[] {
+  // The controller waits for a missing report, but would act on one that says "unknown".
+  if (isOpening || image.tally.leaderless === 0) return [];
   const reports: LogReport[] = [];
   for (const { id: topicId, name, partitions } of image.topics()) {
     partitions.forEach(({ lastKnownElr, leader, leaderEpoch, replicas }, partitionIndex) => {

@@ -4,18 +4,22 @@ import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Log } from "../../storage/log/log.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
+import { changedIndexes } from "../metadata/changed_partitions.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../metadata/image.ts";
 import { ConfigResourceType, configKey } from "../metadata/image.ts";
 import type { ImageDelta } from "../metadata/image_delta.ts";
-import { changedTiering, isTiered, tieredReason } from "../metadata/configs/tiered_topics.ts";
-import { ownTopicConfigs } from "../metadata/configs/topic_configs.ts";
+import { isTiered, tieredReason } from "../metadata/configs/tiered_topics.ts";
+import { ownTopicConfigs, reconfiguredTopics } from "../metadata/configs/topic_configs.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { DataDirectoryError, DiskFault } from "../../core/model/errors.ts";
 import { stateKeptIn, withoutHarmfulConfigs } from "../../core/config/internal_topic_config.ts";
 import type { LogConfig } from "../../core/config/log_config.ts";
+import { TOPIC_CONFIGS } from "../../core/config/topic_config.ts";
 import type { Problem } from "../../core/model/problem.ts";
 import { Partition } from "../../storage/partition/partition.ts";
 import type { Tier } from "../tier/tier.ts";
+import { Backlog } from "./backlog.ts";
+import type { Job } from "./backlog.ts";
 import { ConfigWarnings } from "./config_warnings.ts";
 import { LazyPartitions, OPEN_AGAIN_MS } from "./lazy_partitions.ts";
 import { SharedFolders } from "./letter_case.ts";
@@ -23,6 +27,7 @@ import type { Successor } from "../../storage/partition/partition.ts";
 import type { ReplicaRoles, Witness } from "./replica_roles.ts";
 import type { DirectoryPlace } from "./several_directories.ts";
 import { cleanerSettings, scrubSettings } from "./store_settings.ts";
+import type { StoredPartition } from "./stored_partitions.ts";
 import { DamagedReplicas } from "./damaged_replicas.ts";
 
 /** This node as the latest metadata has it. */
@@ -31,6 +36,15 @@ export interface ServedNode {
   readonly image: MetadataImage;
   readonly config: BrokerConfig;
   readonly partitions: Pick<LazyPartitions, "opened">;
+  /** The start has not tried to open every replica yet. */
+  readonly isOpening: boolean;
+}
+
+/** What the start of a cluster member hands over. */
+export interface ReplicasAtStart {
+  readonly stored: readonly StoredPartition[];
+  /** Sees a replica as recovery has left it, before replication changes it. `log` is absent if it is not served. */
+  readonly inspect: (topic: TopicImage, index: number, log?: Log) => void;
 }
 
 export interface ServedTopicsOptions {
@@ -43,6 +57,8 @@ export interface ServedTopicsOptions {
   readonly image: MetadataImage;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** See MetadataSlices. */
+  readonly turnSteps: number;
   /** In a cluster of several brokers; null: this node leads everything. */
   readonly roles: ((node: ServedNode) => ReplicaRoles) | null;
   /** Null: this node has no tiered storage. */
@@ -60,10 +76,12 @@ const NO_TEXTS: ReadonlyMap<string, string> = new Map();
  * Invariants:
  *  1  a partition is found exactly while the image has it and names this node its leader, or a replica in a
  *     cluster; none that was not open is found after the stop began
- *  2  every open log has the config that the image gives it
+ *  2  an open partition has the role that the image gives it, and got its topic's config before that role
+ *  3  once the backlog is drained, every open log has the config that the image gives it, and every replica that
+ *     has peers was opened or has failed
  *
- * Owner: one Store, which calls `follow` for each image. Concurrency: synchronous. Errors: none; what
- * the disk refuses is told.
+ * Owner: one Store, which calls `follow` for each image. Concurrency: synchronous, but for the backlog.
+ * Errors: none; what the disk refuses is told.
  */
 export class ServedTopics {
   readonly partitions: LazyPartitions;
@@ -82,16 +100,25 @@ export class ServedTopics {
   readonly #heldBack = new Set<Uuid>();
   /** Open when their topic became tiered. A log has one Partition, which serves again if tiering ends. */
   readonly #suspended = new WeakMap<Log, Partition>();
+  readonly #backlog: Backlog;
+  /** The names of tiered topics, on a node without tiered storage. */
+  readonly #unsupported = new Set<string>();
+  /** Null once the start has tried to open every replica. */
+  #atStart: ReplicasAtStart | null = null;
   #isFinishing = false;
   #isOpeningLater = false;
 
   constructor(options: ServedTopicsOptions) {
     this.#lifetime = new Lifetime(options.clock);
     this.#options = options;
+    this.#backlog = new Backlog(options.clock, options.turnSteps);
     this.#sharedFolders = new SharedFolders(options.directory, options.places);
     const reopen = (topicId: Uuid): void => this.reopen(topicId);
     this.#damaged = new DamagedReplicas({ ...options, nodeId: this.nodeId, lifetime: this.#lifetime, reopen });
     this.#image = options.image;
+    for (const { name, type } of options.image.configResources()) {
+      if (type === ConfigResourceType.TOPIC) this.#noteTiering(name);
+    }
     this.#config = withDynamicConfigs(options.config, options.image);
     this.#warnings = new ConfigWarnings(options.logger);
     this.#warnings.tellBroker(this.#config);
@@ -122,31 +149,47 @@ export class ServedTopics {
     return this.#options.tier === null && isTiered(this.#image, topic);
   }
 
+  #noteTiering(topic: string): void {
+    if (this.#lacksTier(topic)) this.#unsupported.add(topic);
+    else this.#unsupported.delete(topic);
+  }
+
+  get isOpening(): boolean {
+    return this.#atStart !== null;
+  }
+
+  /** Resolves when everything has followed the image (3). Null: it has. */
+  get followed(): Promise<void> | null {
+    return this.#backlog.drained;
+  }
+
   #isHere(partition: PartitionImage): boolean {
     return this.#roles?.isHere(partition) ?? partition.leader === this.#options.config.nodeId;
   }
 
   /** Nobody asks for what is followed: it is opened when the node starts, and when the metadata says so. */
-  openReplicas(): void {
-    if (this.#roles === null) return;
-    this.#clearReplaced();
-    for (const topic of this.#image.topics()) {
-      this.#openReplicasOf(topic);
-      if (this.#isForgetting(topic.name)) this.#holdBack(topic);
-    }
+  openReplicas(atStart: ReplicasAtStart): void {
+    this.#atStart = atStart;
+    this.#clearReplaced(atStart.stored);
+    this.#backlog.add(this.#openAtStart());
+  }
+
+  *#openAtStart(): Job {
+    yield* this.#openReplicasOf(this.#image.topics());
+    this.#atStart = null;
   }
 
   /**
    * While this node was down, replicas may have moved away: others have them. And a topic may have been
    * deleted and made anew.
    */
-  #clearReplaced(): void {
+  #clearReplaced(stored: readonly StoredPartition[]): void {
     const { directory } = this.#options;
-    for (const { partition, topic: name } of [...directory.partitions()]) {
+    for (const { partition, topic: name, topicId: storedId } of stored) {
       const topic = this.#image.topic(name);
       const state = topic?.partitions[partition];
-      if (topic === undefined || state === undefined) continue;
-      const topicId = directory.topicIdOnDisk(name, partition) ?? topic.id;
+      if (topic === undefined || state === undefined || !directory.hasPartition(name, partition)) continue;
+      const topicId = storedId ?? topic.id;
       if (topicId === topic.id && this.#isHere(state)) continue;
       // Metadata that does not continue this node's own may be from before the replica was assigned here.
       if (topicId !== topic.id || this.#options.isMetadataNew === true) directory.setAside(name, partition);
@@ -183,26 +226,47 @@ export class ServedTopics {
         const topic = this.#image.topicById(id);
         if (topic !== undefined && directory.isForgetting(topic.name)) continue;
         this.#heldBack.delete(id);
-        if (topic !== undefined && !this.#lifetime.isStopped) this.#openReplicasOf(topic);
+        if (topic !== undefined) this.#backlog.add(this.#openReplicasOf([topic]));
       }
     }
     this.#isFinishing = false;
   }
 
-  #openReplicasOf(topic: TopicImage): void {
-    topic.partitions.forEach((partition, index) => {
-      if (partition.replicas.length <= 1) return;
-      const isMissing = this.partitions.find(topic.name, index) === undefined;
-      if (isMissing && this.partitions.failureOf(topic.id, index) instanceof DiskFault) this.#openLater();
-      if (isMissing) this.#damaged.attend(topic, index);
-    });
+  /** Visits partitions as they are in the image of the moment. `indexesOf` absent: all. */
+  *#each(
+    topics: Iterable<TopicImage>,
+    visit: (topic: TopicImage, index: number) => void,
+    indexesOf = ({ partitions }: TopicImage): Iterable<number> => partitions.keys(),
+  ): Generator<void> {
+    for (const known of topics) {
+      for (const index of indexesOf(known)) {
+        const topic = this.#image.topicById(known.id);
+        if (topic?.partitions[index] === undefined) break;
+        visit(topic, index);
+        yield;
+      }
+    }
+  }
+
+  #openReplicasOf(topics: Iterable<TopicImage>): Generator<void> {
+    return this.#each(topics, (topic, index) => this.#openReplica(topic, index));
+  }
+
+  #openReplica(topic: TopicImage, index: number): void {
+    const state = topic.partitions[index]!;
+    if (state.replicas.length <= 1 || !this.#isHere(state)) return;
+    if (this.partitions.find(topic.name, index) !== undefined) return;
+    this.#atStart?.inspect(topic, index);
+    if (this.partitions.failureOf(topic.id, index) instanceof DiskFault) this.#openLater();
+    this.#damaged.attend(topic, index);
+    if (this.#isForgetting(topic.name)) this.#holdBack(topic);
   }
 
   /** Tiered storage or a repair has released one of its partitions. */
   reopen(topicId: Uuid): void {
     this.partitions.forgetFailures(topicId);
     const topic = this.#image.topicById(topicId);
-    if (topic !== undefined) this.#openReplicasOf(topic);
+    if (topic !== undefined) this.#backlog.add(this.#openReplicasOf([topic]));
   }
 
   /** No client asks for what is followed: it is tried again when the disk may have room. */
@@ -211,7 +275,7 @@ export class ServedTopics {
     this.#isOpeningLater = true;
     this.#lifetime.after(OPEN_AGAIN_MS, () => {
       this.#isOpeningLater = false;
-      for (const topic of this.#image.topics()) this.#openReplicasOf(topic);
+      this.#backlog.add(this.#openReplicasOf(this.#image.topics()));
     });
   }
 
@@ -224,8 +288,7 @@ export class ServedTopics {
   *problems(): Generator<Problem, void, undefined> {
     yield* this.#warnings.problems();
     yield* this.#roles?.problems() ?? [];
-    for (const { name, type } of this.#image.configResources()) {
-      if (type !== ConfigResourceType.TOPIC || !this.#lacksTier(name)) continue;
+    for (const name of this.#unsupported) {
       const isAssigned = this.#image.topic(name)?.partitions.some((each) => this.#isHere(each)) === true;
       if (isAssigned) yield { kind: "topic_not_supported", reason: tieredReason(name), topic: name };
     }
@@ -266,19 +329,24 @@ export class ServedTopics {
     // A cluster goes on while this broker closes its logs: the next start finds out what became of them.
     if (this.#lifetime.isStopped && this.#roles !== null) return;
     for (const topic of delta.deletedTopics.values()) this.#dropTopic(topic);
-    // Configs go first: with a smaller ISR and the old min.insync.replicas, a leader would commit records
-    // that the eligible leader replicas lack.
-    const configured = delta.changedConfigs.size > 0 ? this.#followConfigs(delta) : [];
-    for (const topic of configured) this.#configure(topic);
-    const retiered = changedTiering(image, delta);
-    const changed = [...delta.changedTopics, ...retiered, ...configured.map(({ id }) => id)];
-    for (const id of new Set(changed)) this.#followTopic(image.topicById(id)!);
+    if (delta.changedConfigs.size > 0) this.#followConfigs(delta);
+    const unopened = new Map<TopicImage, number[]>();
+    for (const id of delta.changedTopics) {
+      const topic = image.topicById(id)!;
+      const indexes = this.#followPartitions(topic, changedIndexes(delta.base.topicById(id), topic));
+      if (indexes.length > 0) unopened.set(topic, indexes);
+    }
+    if (unopened.size > 0) {
+      const open = (topic: TopicImage, index: number): void => this.#openReplica(topic, index);
+      this.#backlog.add(this.#each(unopened.keys(), open, (topic) => unopened.get(topic)!));
+    }
     this.#roles?.followBrokers(delta.base, image);
   }
 
   /** The stop: readers are woken, and nobody appends any more. */
   retire(): void {
     this.#lifetime.stop();
+    this.#backlog.stop();
     this.#roles?.stop();
     for (const partition of this.partitions.opened()) partition.retire();
   }
@@ -291,6 +359,7 @@ export class ServedTopics {
     this.partitions.traffic.forget(topic.id);
     this.#logConfigs.delete(topic.id);
     this.#warnings.forgetTopic(topic.name);
+    this.#noteTiering(topic.name);
     this.#deleteLogs(topic.name, topic.partitions.keys());
   }
 
@@ -304,30 +373,38 @@ export class ServedTopics {
     }
   }
 
-  #followTopic(topic: TopicImage): void {
+  /** Replicas come and go. One that could not be opened goes, too. Returns those that are left to open. */
+  #followPartitions(topic: TopicImage, indexes: readonly number[]): number[] {
+    const { directory } = this.#options;
     this.partitions.forgetFailures(topic.id);
-    for (const partition of this.partitions.openedOf(topic.name)) {
-      if (partition.topicId !== topic.id) continue;
-      const image = topic.partitions[partition.index]!;
-      const isHeld = !partition.isLed && this.#options.tier?.emptyLeaders.holds(partition.log) === true;
-      if (isHeld || this.#lacksTier(topic.name)) this.#suspend(partition);
-      else if (this.#roles === null) {
-        if (image.leaderEpoch > partition.leaderEpoch) partition.becomeLeader(image.leaderEpoch);
-      } else if (this.#roles.isHere(image)) {
-        this.#roles.take(partition, image);
-      } else this.#letGo(partition);
-    }
-    if (this.#roles !== null) this.#followReplicasOf(topic);
+    const closed = indexes.filter((index) => !this.#followPartition(topic, index));
+    if (this.#roles === null) return [];
+    const isHere = (index: number): boolean => this.#isHere(topic.partitions[index]!);
+    const gone = closed.filter((index) => !isHere(index) && directory.hasPartition(topic.name, index));
+    if (gone.length > 0) this.#deleteLogs(topic.name, gone);
+    if (this.#isForgetting(topic.name)) this.#holdBack(topic);
+    return closed.filter(isHere);
   }
 
-  /** Replicas come and go. One that could not be opened goes, too. */
-  #followReplicasOf(topic: TopicImage): void {
-    const { directory } = this.#options;
-    const gone = [...topic.partitions.keys()].filter((index) =>
-      !this.#isHere(topic.partitions[index]!) && directory.hasPartition(topic.name, index));
-    if (gone.length > 0) this.#deleteLogs(topic.name, gone);
-    this.#openReplicasOf(topic);
-    if (this.#isForgetting(topic.name)) this.#holdBack(topic);
+  /** Returns whether the partition is open afterwards. */
+  #followPartition(topic: TopicImage, index: number): boolean {
+    const partition = this.partitions.openedAt(topic.name, index);
+    // Upkeep opens logs that have no Partition yet.
+    const log = partition?.log ?? this.#options.directory.findLog(topic.name, index);
+    if (log?.topicId !== topic.id) return false;
+    // The config goes first: with a smaller ISR and the old min.insync.replicas, a leader would commit records
+    // that the eligible leader replicas lack.
+    const config = this.logConfigOf(topic);
+    if (log.config !== config) log.configure(config);
+    if (partition === undefined) return false;
+    const state = topic.partitions[index]!;
+    const isHeld = !partition.isLed && this.#options.tier?.emptyLeaders.holds(log) === true;
+    if (isHeld || this.#lacksTier(topic.name)) this.#suspend(partition);
+    else if (this.#roles === null) {
+      if (state.leaderEpoch > partition.leaderEpoch) partition.becomeLeader(state.leaderEpoch);
+    } else if (this.#roles.isHere(state)) this.#roles.take(partition, state);
+    else this.#letGo(partition);
+    return this.partitions.openedAt(topic.name, index) !== undefined;
   }
 
   yieldTo(partition: Partition, successor: Successor, witness: Witness): void {
@@ -347,43 +424,40 @@ export class ServedTopics {
     partition.retire();
   }
 
-  /** Returns the topics whose configs may have changed. */
-  #followConfigs({ changedConfigs }: ImageDelta): TopicImage[] {
-    const { nodeId } = this.#options.config;
-    const ofBrokers = ["", String(nodeId)].map((name) => configKey(ConfigResourceType.BROKER, name));
-    // Brokers' configs are the defaults of topics' - and hold their flush modes.
-    if (ofBrokers.some((key) => changedConfigs.has(key))) return this.#followBrokerConfigs();
+  #followConfigs(delta: ImageDelta): void {
+    const ofBrokers = ["", String(this.nodeId)].map((name) => configKey(ConfigResourceType.BROKER, name));
+    const hasNewDefaults = ofBrokers.some((key) => delta.changedConfigs.has(key)) && this.#followBrokerConfigs();
     this.#warnings.followGroups(this.#config, this.#image);
-    const topics = [...changedConfigs].flatMap((key) => this.#image.topic(topicNameOf(key) ?? "") ?? []);
-    for (const topic of topics) {
-      this.#logConfigs.delete(topic.id);
-      this.#warnings.forgetTopic(topic.name);
+    const topics = reconfiguredTopics(this.#image, delta);
+    for (const { id, name } of topics) {
+      this.#logConfigs.delete(id);
+      this.#warnings.forgetTopic(name);
+      this.#noteTiering(name);
+      this.partitions.forgetFailures(id);
     }
-    return topics;
+    const warned = hasNewDefaults ? this.#warnings.forgetTopics().flatMap((name) => this.#image.topic(name) ?? []) : [];
+    this.#backlog.add(this.#reconfigure([...topics, ...warned], hasNewDefaults ? this.#image.topics() : topics));
   }
 
-  #followBrokerConfigs(): TopicImage[] {
-    this.#config = withDynamicConfigs(this.#options.config, this.#image);
-    this.#warnings.tellBroker(this.#config);
-    this.#options.directory.cleaner.configure(cleanerSettings(this.#config));
-    this.#options.directory.configureScrub(scrubSettings(this.#config));
-    this.#defaultLogConfig = this.#config.logConfig(NO_TEXTS);
+  /** The configs of `checked` are parsed for their warnings, whether or not they have an open log. */
+  *#reconfigure(checked: readonly TopicImage[], topics: Iterable<TopicImage>): Job {
+    yield* this.#each(checked, (topic) => void this.logConfigOf(topic), () => [0]);
+    yield* this.#each(topics, (topic, index) => {
+      if (!this.#followPartition(topic, index) && this.#roles !== null) this.#openReplica(topic, index);
+    });
+  }
+
+  /** Returns whether the defaults of topic configs have changed. */
+  #followBrokerConfigs(): boolean {
+    const before = this.#config;
+    const now = this.#config = withDynamicConfigs(this.#options.config, this.#image);
+    this.#warnings.tellBroker(now);
+    this.#options.directory.cleaner.configure(cleanerSettings(now));
+    this.#options.directory.configureScrub(scrubSettings(now));
+    if (TOPIC_CONFIGS.values().every((each) => before.topicDefault(each) === now.topicDefault(each))) return false;
+    this.#defaultLogConfig = now.logConfig(NO_TEXTS);
     this.#logConfigs.clear();
-    const opened = [...this.partitions.opened()].map((partition) => partition.topic);
-    const names = new Set([...opened, ...this.#warnings.forgetTopics()]);
-    return [...names].flatMap((name) => this.#image.topic(name) ?? []);
-  }
-
-  #configure(topic: TopicImage): void {
-    const config = this.logConfigOf(topic);
-    for (const partition of this.partitions.openedOf(topic.name)) {
-      if (partition.topicId === topic.id) partition.log.configure(config);
-    }
-    // Upkeep opens logs that have no Partition yet.
-    for (const index of topic.partitions.keys()) {
-      const log = this.#options.directory.findLog(topic.name, index);
-      if (log?.topicId === topic.id && log.config !== config) log.configure(config);
-    }
+    return true;
   }
 
   #openPartition(topic: TopicImage, index: number): Partition | undefined {
@@ -396,6 +470,7 @@ export class ServedTopics {
     const named = state.directories[state.replicas.indexOf(nodeId)];
     const open = (): Log => directory.openLog(topic.name, index, topic.id, this.logConfigOf(topic), named);
     const log = this.#damaged.open(topic, index, open);
+    this.#atStart?.inspect(topic, index, log);
     const { deletedSegments, mendedEpochs, truncatedBytes } = log.recovery;
     if (mendedEpochs > 0) {
       const fields = { topic: topic.name, partition: index, mendedEpochs };
@@ -420,10 +495,4 @@ export function withDynamicConfigs(config: BrokerConfig, image: MetadataImage): 
   const forAll = image.configs(ConfigResourceType.BROKER, "");
   const own = image.configs(ConfigResourceType.BROKER, String(config.nodeId));
   return forAll.size === 0 && own.size === 0 ? config : config.withDynamic(forAll, own);
-}
-
-/** The topic that a key of `changedConfigs` names, or null. */
-function topicNameOf(key: string): string | null {
-  const prefix = configKey(ConfigResourceType.TOPIC, "");
-  return key.startsWith(prefix) ? key.slice(prefix.length) : null;
 }

@@ -23,6 +23,7 @@ import { LostPartitions } from "./lost_partitions.ts";
 import type { Partition, Successor } from "../../storage/partition/partition.ts";
 import type { Peers } from "./peers.ts";
 import { producerIdFloor } from "../metadata/rewound.ts";
+import { slicesOf } from "../metadata/slices.ts";
 import { ProducerIds, plannedBlock } from "./producer_ids.ts";
 import type { RemoteController, Requester } from "./remote_controller.ts";
 import { replicaCopies, storedElsewhereFrom } from "./replica_copies.ts";
@@ -47,7 +48,7 @@ export type ImageListener = (image: MetadataImage, delta: ImageDelta) => void;
  * Store: the data of one node in use, in one directory or several: its locks, its metadata, its partitions.
  * What the broker and the embedded log open, and share when they are in one process.
  *
- *   request -> plan (on the latest image) -> one batch of the metadata log -> on the device
+ *   request -> plan (on the latest image) -> batches of the metadata log -> on the device
  *           -> the image is replaced -> partitions, logs and listeners follow -> answer
  *
  * Invariants:
@@ -111,7 +112,8 @@ export class Store implements MetadataAccess {
     const tier = this.tier = config.remote && new (tiers().Tier)(ofTier);
     const { image } = metadata;
     const served = { directory, places: parts.places, config, image, clock, logger, roles, tier };
-    this.#topics = new ServedTopics({ ...served, isMetadataNew: parts.isMetadataNew });
+    const { turnSteps } = slicesOf(options.tuning);
+    this.#topics = new ServedTopics({ ...served, turnSteps, isMetadataNew: parts.isMetadataNew });
     this.partitions = this.#topics.partitions;
     this.moves = this.#prepareMoves(directory);
     this.problems.add(() => directory.problems());
@@ -139,7 +141,7 @@ export class Store implements MetadataAccess {
       copiesOf: (log) => (this.peers === null ? [] : replicaCopies(this.peers, this.image, this.nodeId, log)),
       storedElsewhereFrom: (log) => storedElsewhereFrom(this.peers!, this.image, this.nodeId, log),
     });
-    this.#topics.openReplicas();
+    if (parts.atStart !== undefined) this.#topics.openReplicas(parts.atStart);
     tier?.start();
     this.problems.add(() => tier?.problems() ?? []);
     const clockWatch = new ClockWatch(parts.environment.expiry, logger);
@@ -231,8 +233,15 @@ export class Store implements MetadataAccess {
       createOwnTopics(this.#parts, requests, how);
   }
 
-  change<Result extends Outcome>(plan: Planner<Result>, how = CHANGE): Promise<readonly Result[]> {
-    return this.#parts.metadata.change(plan, how);
+  async change<Result extends Outcome>(plan: Planner<Result>, how = CHANGE): Promise<readonly Result[]> {
+    const results = await this.#parts.metadata.change(plan, how);
+    await this.followed; // T4
+    return results;
+  }
+
+  /** Resolves when all logs have their configs, and all replicas were opened or have failed. Null: that is so. */
+  get followed(): Promise<void> | null {
+    return this.#topics.followed;
   }
 
   /** A start finds no directory of a partition that was deleted before this. */

@@ -1,15 +1,17 @@
+import type { Clock } from "../../io/clock.ts";
 import type { Logger } from "../../io/logger.ts";
 import type { Random } from "../../io/random.ts";
 import { tryTls } from "../../io/runtime/tls.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { CommitListener, MetadataLog } from "../metadata/log/metadata_log.ts";
-import type { Outcome, Plan, PlanContext } from "../metadata/plans/plan.ts";
-import { refused } from "../metadata/plans/plan.ts";
+import { MetadataWriter, outcomesOf, withoutRecords } from "../metadata/metadata_writer.ts";
+import type { Outcome, Plan, PlanContext, Steps } from "../metadata/plans/plan.ts";
+import { stepOf, stepsOf } from "../metadata/plans/plan.ts";
 import { placeReplicas } from "../metadata/plans/place_replicas.ts";
 import type { PlaceOf } from "../metadata/plans/place_replicas.ts";
 import { planStop } from "../metadata/plans/plan_broker.ts";
+import type { MetadataSlices } from "../metadata/slices.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
-import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 
 export interface Validation {
@@ -19,7 +21,7 @@ export interface Validation {
 
 export const CHANGE: Validation = { validateOnly: false };
 
-export type Planner<Result extends Outcome> = (context: PlanContext) => Plan<Result>;
+export type Planner<Result extends Outcome> = (context: PlanContext) => Plan<Result> | Steps<Result>;
 
 /** A store's access to read and change metadata, backed by this node's own log or by a cluster. */
 export interface StoreMetadata {
@@ -43,6 +45,8 @@ export interface StoreMetadata {
 export interface OwnMetadataOptions {
   readonly log: MetadataLog;
   readonly nodeId: number;
+  readonly clock: Clock;
+  readonly slices: MetadataSlices;
   readonly logger: Logger;
   readonly random: Random;
   /** The configuration, including the current dynamic values. */
@@ -55,10 +59,22 @@ export interface OwnMetadataOptions {
 export class OwnMetadata implements StoreMetadata {
   readonly #options: OwnMetadataOptions;
   readonly #log: MetadataLog;
+  readonly #writer: MetadataWriter;
 
   constructor(options: OwnMetadataOptions) {
+    const { clock, log, slices } = options;
     this.#options = options;
-    this.#log = options.log;
+    this.#log = log;
+    const writable = {
+      get latest() {
+        return log.latest;
+      },
+      get nextOffset() {
+        return log.nextOffset;
+      },
+      append: log.append.bind(log),
+    };
+    this.#writer = new MetadataWriter(writable, clock, slices);
   }
 
   get image(): MetadataImage {
@@ -78,22 +94,18 @@ export class OwnMetadata implements StoreMetadata {
   }
 
   async change<Result extends Outcome>(plan: Planner<Result>, how: Validation): Promise<readonly Result[]> {
+    return outcomesOf(await this.#writer.writeRequest(() => this.#plan(plan, how)));
+  }
+
+  *#plan<Result extends Outcome>(plan: Planner<Result>, { validateOnly }: Validation): Steps<Result> {
     const { config, nodeId, placeOf, random } = this.#options;
-    const planned = plan({
-      image: this.#log.latest,
-      config: config(),
-      newId: () => random.uuid(),
-      below: (bound) => random.below(bound),
-      tryTls,
-    });
-    if (how.validateOnly || planned.records.length === 0) return planned.results;
-    const placed = placeReplicas(planned.records, this.#log.latest, nodeId, placeOf);
-    try {
-      await this.#log.append(placed);
-      return planned.results;
-    } catch (error) {
-      return refuseGranted(planned.results, error);
-    }
+    const image = this.#log.latest;
+    const steps = stepsOf(
+      plan({ image, config: config(), newId: () => random.uuid(), below: (bound) => random.below(bound), tryTls }),
+    );
+    if (validateOnly) return yield* withoutRecords(steps);
+    for (const { records, results } of steps)
+      yield { records: placeReplicas(records, image, nodeId, placeOf), results };
   }
 
   isDeleting(name: string): boolean {
@@ -120,20 +132,11 @@ export class OwnMetadata implements StoreMetadata {
 
   /** On a full disk the shutdown is still clean: without these records Kafka would only start more slowly. */
   async #recordStop(): Promise<void> {
-    const records = planStop(this.#log.latest, this.#options.nodeId);
-    if (records.length === 0) return;
     try {
-      await this.#log.append(records);
+      await this.#writer.write(() => [stepOf(...planStop(this.#log.latest, this.#options.nodeId))]);
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error;
       this.#options.logger.warn("the stop was not recorded in the metadata", { reason: error.message });
     }
   }
-}
-
-/** Turns a plan's successful results into failures after a failed write. Rethrows anything but a KafkaError. */
-export function refuseGranted<Result extends Outcome>(results: readonly Result[], error: unknown): readonly Result[] {
-  if (!(error instanceof KafkaError)) throw error;
-  const failure = refused(error.errorCode, error.message);
-  return results.map((result) => (result.errorCode === ErrorCode.NONE ? { ...result, ...failure } : result));
 }

@@ -3,12 +3,14 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { NO_BROKER_EPOCH } from "../../storage/directory/clean_shutdown.ts";
 import { METADATA_LOG_DIRECTORY } from "../../storage/log/directory_names.ts";
 import { MetadataLog } from "../metadata/log/metadata_log.ts";
+import { slicesOf } from "../metadata/slices.ts";
 import { UsageError } from "../../core/model/errors.ts";
 import { highestLeaderEpoch } from "./forgotten_epoch.ts";
 import { holdAll, makeDirectories } from "./held_directories.ts";
 import { hasMetadataFiles, refuseDamage, refuseLost, topicsWithoutMetadata } from "./lost_metadata.ts";
-import { checkServable, openIdentity, startRecords } from "./store_start.ts";
-import { hasDamagedReplica, hasForeignReplica, keepCrashNotes } from "./crash_claim.ts";
+import type { ReplicasAtStart } from "./served_topics.ts";
+import { appendStart, checkServable, openIdentity, startRecords } from "./store_start.ts";
+import { hasForeignReplica, isDamagedReplica, keepCrashNotes } from "./crash_claim.ts";
 import { CrashNotes } from "./crash_notes.ts";
 import {
   firstMeta,
@@ -22,6 +24,7 @@ import { Store } from "./store.ts";
 import { OwnMetadata } from "./store_metadata.ts";
 import type { Joined, Joining, StoreOptions } from "./store_parts.ts";
 import { metadataLogSettings } from "./store_settings.ts";
+import { readStoredPartitions } from "./stored_partitions.ts";
 import { isUnclean } from "../../storage/log/run_end.ts";
 
 /**
@@ -78,7 +81,7 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
     isUnchanged = false;
     metadata.lead();
     const start = records(metadata.nextOffset);
-    if (adopt === undefined) await metadata.append(start);
+    if (adopt === undefined) await appendStart(metadata, start);
     else {
       const members = [{ directory: first, disk }, ...others];
       await adopt(start, { ...options, config: identity.config, members, placeOf: directories.placeOf, metadata });
@@ -86,6 +89,8 @@ export async function openAlone(options: StoreOptions): Promise<Store> {
     const own = new OwnMetadata({
       log: metadata,
       nodeId: identity.nodeId,
+      clock,
+      slices: slicesOf(options.tuning),
       logger,
       random,
       config: () => store!.config,
@@ -140,11 +145,15 @@ export async function openMember(
     };
     const parts = { options, environment, directory, places, vouchForStop, isMetadataNew };
     const claimsWhole = previousEpoch !== NO_BROKER_EPOCH;
-    const isForeign = claimsWhole && hasForeignReplica(joined.metadata.image, config.nodeId, directory);
-    store = new Store({ ...parts, ...identity, ...joined });
-    if (isForeign || (claimsWhole && hasDamagedReplica(store, directory, killedEpoch !== NO_BROKER_EPOCH))) {
-      retractedEpoch = joined.retractCleanShutdown();
-    }
+    const wasKilled = killedEpoch !== NO_BROKER_EPOCH;
+    const stored = await readStoredPartitions(directory, clock);
+    let hasLoss = claimsWhole && hasForeignReplica(joined.metadata.image, config.nodeId, stored);
+    const inspect: ReplicasAtStart["inspect"] = (topic, index, log) => {
+      hasLoss ||= claimsWhole && isDamagedReplica(directory, topic, index, { log, wasKilled });
+    };
+    store = new Store({ ...parts, ...identity, ...joined, atStart: { stored, inspect } });
+    await store.followed;
+    if (hasLoss) retractedEpoch = joined.retractCleanShutdown();
     keepCrashNotes(store, notes);
     return store;
   } catch (error) {

@@ -12,7 +12,7 @@ import type { Codecs } from "../../core/model/compression.ts";
 import type { AppendStart } from "./adoption.ts";
 import type { Peers } from "./peers.ts";
 import type { RemoteController } from "./remote_controller.ts";
-import type { ServedTopicsOptions } from "./served_topics.ts";
+import type { ReplicasAtStart, ServedTopicsOptions } from "./served_topics.ts";
 import type { BrokerDirectories, DirectoryPlace } from "./several_directories.ts";
 import type { StoreMetadata } from "./store_metadata.ts";
 import type { Tuning } from "./tuning.ts";
@@ -50,6 +50,8 @@ export interface StoreParts {
   readonly peers: Peers | null;
   readonly controller?: RemoteController;
   readonly replicaMoved?: (topicId: Uuid) => void;
+  /** Absent on a single node, which opens nothing before it is asked for. */
+  readonly atStart?: ReplicasAtStart;
   /** The broker started without a metadata log, so nothing ties its partitions to this metadata. */
   readonly isMetadataNew?: boolean;
   /** A single node has just begun its metadata log, without earlier data. */

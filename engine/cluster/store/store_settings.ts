@@ -6,6 +6,8 @@ import type { EndpointImage } from "../metadata/image.ts";
 import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import { SECURITY_PROTOCOLS } from "../../core/config/listener_security.ts";
 import type { MetadataLogSettings } from "../raft/log/log_files.ts";
+import { slicesOf } from "../metadata/slices.ts";
+import type { Tuning } from "./tuning.ts";
 import { memoryBudget } from "../../io/memory_budget.ts";
 
 /** Configs of the broker in the terms of the floors below. */
@@ -51,8 +53,9 @@ function dedupeBufferBytes(config: BrokerConfig): number {
   return config.isSetAnywhere(name) ? config.number(name) : Math.min(config.number(name), share);
 }
 
-export function metadataLogSettings(config: BrokerConfig): MetadataLogSettings {
+export function metadataLogSettings(config: BrokerConfig, tuning?: Tuning): MetadataLogSettings {
   return {
+    applyBytes: slicesOf(tuning).applyBytes,
     segmentBytes: config.number("metadata.log.segment.bytes"),
     segmentMs: config.number("metadata.log.segment.ms"),
     snapshotBytes: config.number("metadata.log.max.record.bytes.between.snapshots"),

@@ -20,6 +20,7 @@ import type { BrokerConfig } from "../../core/config/broker_config.ts";
 import type { Durability } from "../../core/config/durability.ts";
 import { durabilityOf } from "../../core/config/durability.ts";
 import { DataDirectoryError } from "../../core/model/errors.ts";
+import { METADATA_RECORDS_PER_OPERATION_MAX } from "../../core/model/limits.ts";
 import { withDynamicConfigs } from "./served_topics.ts";
 import { registeredEndpoints } from "./store_settings.ts";
 import { isTiered } from "../metadata/configs/tiered_topics.ts";
@@ -100,6 +101,16 @@ export function startRecords(options: StartOptions): (firstOffset: number) => Me
     }, mustRaiseEpoch),
     ...orphanedConfigRecords(image),
   ];
+}
+
+/**
+ * The first batch has the registration. A start that is cut short after it counts as unclean, so the next one repeats
+ * what the other batches do. Rejects with KafkaError.
+ */
+export async function appendStart(metadata: MetadataLog, records: readonly MetadataRecord[]): Promise<void> {
+  for (let at = 0; at < records.length; at += METADATA_RECORDS_PER_OPERATION_MAX) {
+    await metadata.append(records.slice(at, at + METADATA_RECORDS_PER_OPERATION_MAX));
+  }
 }
 
 /** By topic. Reading a config takes 15 us: topics without any of their own share one. */

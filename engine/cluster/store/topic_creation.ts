@@ -1,3 +1,4 @@
+import { outcomesOf } from "../metadata/metadata_writer.ts";
 import type { Outcome, PlanContext } from "../metadata/plans/plan.ts";
 import { DONE, refused } from "../metadata/plans/plan.ts";
 import type { CreatedTopic, TopicRequest } from "../metadata/plans/plan_topics.ts";
@@ -7,7 +8,6 @@ import { ErrorCode } from "../../core/model/error_code.ts";
 import { KafkaError } from "../../core/model/errors.ts";
 import { REMOTE_METADATA_TOPIC, isInternalTopic } from "../../core/model/topic_name.ts";
 import { ignoresCase } from "./letter_case.ts";
-import { refuseGranted } from "./store_metadata.ts";
 import type { Validation } from "./store_metadata.ts";
 import type { StoreParts } from "./store_parts.ts";
 
@@ -23,15 +23,22 @@ export async function createOwnTopics(
     isCaseIgnored && topicsIgnoringCase(metadata.image, name).some((twin) => metadata.isDeleting(twin.name));
   const isRemembered = ({ name }: TopicRequest) =>
     metadata.isDeleting(name) || isTwinDeleting(name) || directory.isForgetting(name);
-  try {
-    while (!how.validateOnly && requests.some(isRemembered)) {
+  for (;;) {
+    let mustWait = false;
+    // Decided within the change, because a deletion may be queued before it.
+    const created = await metadata.change((context) => {
+      mustWait = !how.validateOnly && requests.some(isRemembered);
+      return mustWait ? [] : plan(context);
+    }, how);
+    if (!mustWait) return created;
+    try {
       await metadata.settled();
       await directory.persistDeletions();
+    } catch (failure) {
+      if (!(failure instanceof KafkaError)) throw failure;
+      return outcomesOf({ results: await metadata.change(plan, { validateOnly: true }), failure, committedResults: 0 });
     }
-  } catch (error) {
-    return refuseGranted(await metadata.change(plan, { validateOnly: true }), error);
   }
-  return metadata.change(plan, how);
 }
 
 export type CreateTopics = (requests: TopicRequest[]) => Promise<readonly Outcome[]>;

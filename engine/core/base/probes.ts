@@ -37,7 +37,10 @@ export type Probe =
   | "a peer is silent"
   | "a leader learns of its successor from a follower"
   | "a link loses packets"
-  | "a sick quorum leader is challenged";
+  | "a sick quorum leader is challenged"
+  | "metadata change is split"
+  | "committed metadata is applied in slices"
+  | "replicas wait in the backlog";
 
 let listener: ((name: Probe) => void) | null = null;
 

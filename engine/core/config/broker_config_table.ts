@@ -9,6 +9,7 @@ import { LONG_MAX_TEXT, atLeast, listOf } from "./config_definition.ts";
 import type { ConfigType } from "./config_definition.ts";
 import { QUOTA_CONFIGS } from "./broker_config_quotas.ts";
 import { MACHINE_CONFIGS } from "./machine_config.ts";
+import { PARTITION_LIMIT_CONFIGS } from "./partition_limits.ts";
 import { REBALANCE_CONFIGS } from "./rebalance_config.ts";
 import { TOPIC_CONFIGS } from "./topic_config.ts";
 import { MEMORY_CONFIGS } from "./broker_config_memory.ts";
@@ -41,6 +42,7 @@ const DEFINITIONS = [
   ...MEMORY_CONFIGS,
   ...QUOTA_CONFIGS,
   ...MACHINE_CONFIGS,
+  ...PARTITION_LIMIT_CONFIGS,
   ...REBALANCE_CONFIGS,
   define("advertised.listeners", "list", null, "The addresses advertised to clients; by default the one that a client reached."),
   define("auto.create.topics.enable", "boolean", "true", "Create a topic when a client first asks for it."),

@@ -10,7 +10,7 @@ export const REMOTE_METADATA_TOPIC = "__remote_log_metadata";
 export const SCHEMAS_TOPIC = "_schemas";
 
 /** Topics that only coordinators write. A client may neither produce to them nor create them by chance. */
-const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
+export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   "__consumer_offsets",
   "__transaction_state",
   "__share_group_state",

@@ -3,7 +3,8 @@ import { BATCH_CHECK_CONFIG } from "../../../core/config/log_config.ts";
 import { REGISTRY_CONFIGS } from "../../../core/config/registry_configs.ts";
 import { FLUSH_MODE_CONFIG } from "../../../core/config/topic_config.ts";
 import type { MetadataImage, TopicImage } from "../image.ts";
-import { ConfigResourceType } from "../image.ts";
+import { ConfigResourceType, configKey } from "../image.ts";
+import type { ImageDelta } from "../image_delta.ts";
 import type { MetadataRecord } from "../records.ts";
 
 /**
@@ -24,6 +25,23 @@ export function ownTopicConfigs(image: MetadataImage, topic: TopicImage): Readon
   const recorded = image.configs(ConfigResourceType.TOPIC, topic.name);
   const ours = unknownToKafka(image, topic.id);
   return ours.length === 0 ? recorded : new Map([...recorded, ...ours]);
+}
+
+/** The topics whose own configs `delta` has changed. */
+export function reconfiguredTopics(image: MetadataImage, { base, changedConfigs }: ImageDelta): Set<TopicImage> {
+  const topics = new Set<TopicImage | undefined>();
+  const prefix = configKey(ConfigResourceType.TOPIC, "");
+  for (const key of changedConfigs) if (key.startsWith(prefix)) topics.add(image.topic(key.slice(prefix.length)));
+  if (changedConfigs.has(configKey(ConfigResourceType.BROKER, ALL_BROKERS))) {
+    const before = base.configs(ConfigResourceType.BROKER, ALL_BROKERS);
+    const now = image.configs(ConfigResourceType.BROKER, ALL_BROKERS);
+    for (const name of [...before.keys(), ...now.keys()]) {
+      const id = before.get(name) === now.get(name) ? null : topicIdIn(name);
+      if (id !== null) topics.add(image.topicById(id));
+    }
+  }
+  topics.delete(undefined);
+  return topics as Set<TopicImage>;
 }
 
 /** The value of one of the configs that Kafka does not know, if it is set on the topic. */

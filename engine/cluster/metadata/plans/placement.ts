@@ -5,6 +5,7 @@ import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { LeaderEpoch } from "../../../core/model/offsets.ts";
 import type { BrokerImage, MetadataImage, PartitionImage } from "../image.ts";
 import { ConfigResourceType } from "../image.ts";
+import type { PartitionBudget } from "./partition_budget.ts";
 import { Refusal } from "./plan.ts";
 import type { PlanContext } from "./plan.ts";
 import { ReplicaPlacer } from "./replica_placer.ts";
@@ -18,9 +19,11 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
 }
 
-/** Where replicas of new partitions go when the request leaves that to us. */
-export function newPlacer({ below, image }: PlanContext): ReplicaPlacer {
-  const brokers = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
+/** Where replicas of new partitions go when the request leaves that to us. Full brokers are a last resort. */
+export function newPlacer({ below, image }: PlanContext, budget: PartitionBudget, factor: number): ReplicaPlacer {
+  const all = [...image.brokers.values()].filter((broker) => takesReplicas(image, broker));
+  const withRoom = all.filter(({ id }) => budget.hasRoom(id));
+  const brokers = withRoom.length >= factor && withRoom.some(isActive) ? withRoom : all;
   const usable = brokers.map((one) => ({ id: one.id, rack: one.rack, machine: machineOf(one), isFenced: one.fenced }));
   return new ReplicaPlacer(usable, below);
 }

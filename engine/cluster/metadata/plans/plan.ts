@@ -35,6 +35,23 @@ export interface Plan<Result> {
   readonly results: readonly Result[];
 }
 
+/**
+ * A change that may be large, planned step by step. Each step is atomic. A controller may fail between any two, so
+ * their order must leave a state that is safe, and that its successor or a retry completes.
+ */
+export type Steps<Result = never> = Iterable<Plan<Result>>;
+
+/** Lets a long search be interrupted. */
+export const EMPTY_STEP: Plan<never> = { records: [], results: [] };
+
+export function stepOf(...records: MetadataRecord[]): Plan<never> {
+  return { records, results: EMPTY_STEP.results };
+}
+
+export function stepsOf<Result>(planned: Plan<Result> | Steps<Result>): Steps<Result> {
+  return Symbol.iterator in planned ? planned : [planned];
+}
+
 /** Why a part of a request is refused. Thrown inside a plan, and turned into the part's result. */
 export class Refusal extends Error {
   readonly outcome: Outcome;

@@ -3,8 +3,9 @@ import { PARTITIONS_PER_REQUEST_MAX } from "../../../core/model/limits.ts";
 import { partitionRecord } from "../image_records.ts";
 import { internalGrowthRefusal } from "../internal_topics.ts";
 import { registryTopicRefusal } from "../registry_topic.ts";
+import { PartitionBudget } from "./partition_budget.ts";
 import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
-import type { Outcome, Plan, PlanContext } from "./plan.ts";
+import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import {
   DONE,
   Refusal,
@@ -28,35 +29,31 @@ export interface GrownTopic extends Outcome {
   readonly name: string;
 }
 
-/** CreatePartitions. */
-export function planCreatePartitions(
+/** CreatePartitions. Each topic is one step. */
+export function* planCreatePartitions(
   context: PlanContext,
   requests: readonly PartitionsRequest[],
-): Plan<GrownTopic> {
-  const records: MetadataRecord[] = [];
-  const results: GrownTopic[] = [];
+): Steps<GrownTopic> {
   const { unique, repeated } = separateDuplicates(requests.map((request) => request.name));
-  for (const name of repeated) {
-    results.push({ name, ...refused(ErrorCode.INVALID_REQUEST, "Duplicate topic name.") });
-  }
+  const duplicate = refused(ErrorCode.INVALID_REQUEST, "Duplicate topic name.");
+  yield { records: [], results: Array.from(repeated, (name) => ({ name, ...duplicate })) };
+  const budget = new PartitionBudget(context);
   let added = 0;
   for (const request of requests) {
     if (!unique.has(request.name)) continue;
-    const planned = attempt(() => {
-      const more = planGrowth(context, request);
-      if (added + more.length <= PARTITIONS_PER_REQUEST_MAX) return more;
-      throw new Refusal(ErrorCode.POLICY_VIOLATION, TOO_MANY_PARTITIONS);
-    });
-    if ("value" in planned) {
-      added += planned.value.length;
-      records.push(...planned.value);
-    }
-    results.push({ name: request.name, ...("refusal" in planned ? planned.refusal : DONE) });
+    const planned = attempt(() => planGrowth(context, request, budget, PARTITIONS_PER_REQUEST_MAX - added));
+    const records = "value" in planned ? planned.value : [];
+    added += records.length;
+    yield { records, results: [{ name: request.name, ...("refusal" in planned ? planned.refusal : DONE) }] };
   }
-  return { records, results };
 }
 
-function planGrowth(context: PlanContext, request: PartitionsRequest): MetadataRecord[] {
+function planGrowth(
+  context: PlanContext,
+  request: PartitionsRequest,
+  budget: PartitionBudget,
+  additionalMax: number,
+): MetadataRecord[] {
   const { image } = context;
   const topic = image.topic(request.name);
   if (topic === undefined) {
@@ -76,7 +73,7 @@ function planGrowth(context: PlanContext, request: PartitionsRequest): MetadataR
   }
   const harm = internalGrowthRefusal(topic.name) ?? registryTopicRefusal(image, topic.name);
   if (harm !== null) throw new Refusal(ErrorCode.POLICY_VIOLATION, harm);
-  if (additional > PARTITIONS_PER_REQUEST_MAX) {
+  if (additional > additionalMax) {
     throw new Refusal(ErrorCode.POLICY_VIOLATION, TOO_MANY_PARTITIONS);
   }
   const assignments = request.assignments?.map((assignment) => assignment.brokerIds) ?? null;
@@ -92,9 +89,10 @@ function planGrowth(context: PlanContext, request: PartitionsRequest): MetadataR
     checkAssignment(image, replicas, factor);
     checkSomeActive(image, before + index, replicas);
   });
-  const placer = newPlacer(context);
-  return Array.from({ length: additional }, (_, index) => {
-    const partition = newPartition(image, assignments?.[index] ?? placer.place(factor));
-    return partitionRecord(topic.id, before + index, partition, image.metadataVersion);
-  });
+  const placer = newPlacer(context, budget, factor);
+  const partitions = Array.from({ length: additional }, (_, index) =>
+    newPartition(image, assignments?.[index] ?? placer.place(factor)));
+  budget.addPartitions(topic.name, partitions);
+  return partitions.map((partition, index) =>
+    partitionRecord(topic.id, before + index, partition, image.metadataVersion));
 }

@@ -1,10 +1,11 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
 import { ZERO_UUID } from "../../../core/base/uuid.ts";
+import { stateKeptIn } from "../../../core/config/internal_topic_config.ts";
 import { ErrorCode } from "../../../core/model/error_code.ts";
 import type { TopicImage } from "../image.ts";
 import { internalDeletionRefusal } from "../internal_topics.ts";
 import { registryTopicRefusal } from "../registry_topic.ts";
-import type { Outcome, Plan, PlanContext } from "./plan.ts";
+import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import { DONE, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_NAME, refused, separateDuplicates } from "./plan.ts";
 import type { MetadataRecord } from "../records.ts";
 import { topicRemovalRecords } from "../configs/topic_configs.ts";
@@ -22,10 +23,10 @@ export interface DeletedTopic extends Outcome {
 }
 
 /** DeleteTopics. The answers come in no particular order, as Kafka's do. */
-export function planDeleteTopics(
+export function* planDeleteTopics(
   context: PlanContext,
   references: readonly TopicReference[],
-): Plan<DeletedTopic> {
+): Steps<DeletedTopic> {
   const { image } = context;
   const results: DeletedTopic[] = [];
   const answer = (name: string | null, topicId: Uuid, outcome: Outcome) =>
@@ -58,17 +59,18 @@ export function planDeleteTopics(
       answer(name, topic.id, invalid("The provided topic name maps to an ID that was already supplied."));
     } else doomed.set(topic.id, topic);
   }
-  const records: MetadataRecord[] = [];
-  for (const topic of doomed.values()) {
-    const harm = internalDeletionRefusal(context, topic.name, ({ id }) => doomed.has(id)) ??
-      registryTopicRefusal(image, topic.name);
+  yield { records: [], results };
+  // An internal topic may go only with all others, so it has to be the last if the request is cut short.
+  const { internal = [], other = [] } = Object.groupBy(doomed.values(), ({ name }) =>
+    stateKeptIn(name) === null ? "other" : "internal");
+  for (const { id: topicId, name } of [...other, ...internal]) {
+    const harm = internalDeletionRefusal(context, name, ({ id }) => doomed.has(id)) ??
+      registryTopicRefusal(image, name);
     if (harm !== null) {
-      answer(topic.name, topic.id, refused(ErrorCode.POLICY_VIOLATION, harm));
+      yield { records: [], results: [{ name, topicId, ...refused(ErrorCode.POLICY_VIOLATION, harm) }] };
       continue;
     }
-    records.push({ kind: "removeTopic", version: 0, value: { topicId: topic.id } });
-    records.push(...topicRemovalRecords(image, topic.id));
-    answer(topic.name, topic.id, DONE);
+    const removal: MetadataRecord = { kind: "removeTopic", version: 0, value: { topicId } };
+    yield { records: [removal, ...topicRemovalRecords(image, topicId)], results: [{ name, topicId, ...DONE }] };
   }
-  return { records, results };
 }

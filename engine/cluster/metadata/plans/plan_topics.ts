@@ -10,8 +10,9 @@ import type { DescribedConfig } from "../configs/describe_configs.ts";
 import { describeTopicValues } from "../configs/describe_configs.ts";
 import type { PartitionImage } from "../image.ts";
 import { partitionRecord } from "../image_records.ts";
+import { PartitionBudget } from "./partition_budget.ts";
 import { checkAssignment, checkSomeActive, newPartition, newPlacer } from "./placement.ts";
-import type { Outcome, Plan, PlanContext } from "./plan.ts";
+import type { Outcome, PlanContext, Steps } from "./plan.ts";
 import { DONE, Refusal, TOO_MANY_PARTITIONS, attempt, refused, separateDuplicates } from "./plan.ts";
 import { internalTieringRefusal, topicConfigsRefusal } from "./plan_configs.ts";
 import type { MetadataRecord } from "../records.ts";
@@ -39,19 +40,22 @@ export interface CreatedTopic extends Outcome {
   readonly configs: readonly DescribedConfig[];
 }
 
-/** CreateTopics. One topic's refusal leaves the others alone. `ignoresCase` describes this node's file system. */
-export function planCreateTopics(
+/**
+ * CreateTopics. One topic's refusal leaves the others alone, and a topic with its configs and partitions is one step.
+ * `ignoresCase` describes this node's file system.
+ */
+export function* planCreateTopics(
   context: PlanContext,
   topics: readonly TopicRequest[],
   ignoresCase = false,
-): Plan<CreatedTopic> {
-  const records: MetadataRecord[] = [];
-  const results: CreatedTopic[] = [];
+): Steps<CreatedTopic> {
   const { unique, repeated } = separateDuplicates(topics.map((topic) => topic.name));
   if (partitionsAskedFor(context, topics) > PARTITIONS_PER_REQUEST_MAX) {
     const outcome = refused(ErrorCode.POLICY_VIOLATION, TOO_MANY_PARTITIONS);
-    return { records, results: [...unique, ...repeated].map((name) => notCreated(name, outcome)) };
+    yield { records: [], results: [...unique, ...repeated].map((name) => notCreated(name, outcome)) };
+    return;
   }
+  const budget = new PartitionBudget(context);
   const namesSoFar = new Map<string, string>();
   const byLowerCase = new Map<string, string>();
   for (const topic of topics) {
@@ -61,24 +65,26 @@ export function planCreateTopics(
         throw new Refusal(ErrorCode.INVALID_REQUEST, "A recovered topic needs a request of its own.");
       }
       if (ignoresCase) checkCase(context, topic.name, byLowerCase);
-      return planTopic(context, topic, namesSoFar);
+      return planTopic(context, topic, namesSoFar, budget);
     });
     if ("refusal" in planned) {
-      results.push(notCreated(topic.name, planned.refusal));
+      yield { records: [], results: [notCreated(topic.name, planned.refusal)] };
       continue;
     }
     namesSoFar.set(collisionKey(topic.name), topic.name);
     byLowerCase.set(topic.name.toLowerCase(), topic.name);
-    records.push(...planned.value.records);
-    results.push(planned.value.result);
+    yield { records: planned.value.records, results: [planned.value.result] };
   }
-  for (const name of repeated) {
-    results.push(notCreated(name, refused(ErrorCode.INVALID_REQUEST, "Duplicate topic name.")));
-  }
-  return { records, results };
+  const duplicate = refused(ErrorCode.INVALID_REQUEST, "Duplicate topic name.");
+  yield { records: [], results: Array.from(repeated, (name) => notCreated(name, duplicate)) };
 }
 
-function planTopic(context: PlanContext, topic: TopicRequest, namesSoFar: ReadonlyMap<string, string>) {
+function planTopic(
+  context: PlanContext,
+  topic: TopicRequest,
+  namesSoFar: ReadonlyMap<string, string>,
+  budget: PartitionBudget,
+) {
   checkName(context, topic.name, namesSoFar);
   const configs = requestedConfigs(topic);
   const refusal = topicConfigsRefusal(context.config, configs, configs.keys()) ??
@@ -86,11 +92,12 @@ function planTopic(context: PlanContext, topic: TopicRequest, namesSoFar: Readon
   if (refusal !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, refusal);
   const partitions = topic.assignments.length > 0
     ? assignedPartitions(context, topic)
-    : placedPartitions(context, topic);
+    : placedPartitions(context, topic, budget);
   const harm = registryConfigRefusal(topic.name, configs, partitions.length);
   if (harm !== null) throw new Refusal(ErrorCode.INVALID_CONFIG, harm);
   const { image } = context;
   const recovery = recoveryOf(context, topic, configs);
+  budget.addPartitions(topic.name, partitions);
   const topicId = recovery?.topicId ?? context.newId();
   const records: MetadataRecord[] = [
     { kind: "topic", version: 0, value: { name: topic.name, topicId } },
@@ -180,7 +187,7 @@ function assignedPartitions(context: PlanContext, topic: TopicRequest): Partitio
   });
 }
 
-function placedPartitions(context: PlanContext, topic: TopicRequest): PartitionImage[] {
+function placedPartitions(context: PlanContext, topic: TopicRequest, budget: PartitionBudget): PartitionImage[] {
   if (topic.replicationFactor < -1 || topic.replicationFactor === 0) {
     const text = "Replication factor must be larger than 0, or -1 to use the default value.";
     throw new Refusal(ErrorCode.INVALID_REPLICATION_FACTOR, text);
@@ -193,7 +200,7 @@ function placedPartitions(context: PlanContext, topic: TopicRequest): PartitionI
   const factor = topic.replicationFactor === -1
     ? config.number("default.replication.factor")
     : topic.replicationFactor;
-  const placer = newPlacer(context);
+  const placer = newPlacer(context, budget, factor);
   const count = partitionCount(context, topic);
   return Array.from({ length: count }, () => newPartition(image, placer.place(factor)));
 }

@@ -23,6 +23,8 @@ export interface MetadataLogSettings extends SnapshotSettings {
   /** metadata.log.segment.bytes and .ms */
   readonly segmentBytes: number;
   readonly segmentMs: number;
+  /** Committed bytes that are applied in one turn. Absent: all. */
+  readonly applyBytes?: number;
 }
 
 export interface MetadataFiles {

@@ -245,16 +245,22 @@ export class RaftLog {
     this.#remember(bytes, Infinity as Offset);
   }
 
-  /** Applies the local batches below `highWatermark` to the state. */
-  commitTo(highWatermark: Offset): void {
+  /** Applies a slice of the local batches below `highWatermark` to the state. True: more are left. */
+  commitTo(highWatermark: Offset): boolean {
+    const { applyBytes = Infinity } = this.#options.settings;
     const batches: Uint8Array[] = [];
     let bytes = 0;
+    let hasMore = false;
     for (const each of this.#uncommitted) {
       if (lastOffsetIn(each) >= highWatermark) break;
+      const size = each.span.end - each.span.start;
+      hasMore = bytes > 0 && bytes + size > applyBytes;
+      if (hasMore) break;
       batches.push(each.bytes.subarray(each.span.start, each.span.end));
-      bytes += each.span.end - each.span.start;
+      bytes += size;
     }
-    if (bytes === 0) return;
+    if (bytes === 0) return false;
+    if (hasMore) probe("committed metadata is applied in slices");
     const committed = this.#uncommitted.splice(0, batches.length);
     if (committed.some((each) => isControlBatch(each.bytes, each.span))) this.#controls = null;
     const before = this.appliedOffset;
@@ -262,11 +268,12 @@ export class RaftLog {
     const after = this.appliedOffset;
     assert(after <= highWatermark, "uncommitted records are applied", after, highWatermark); // O1
     assert(after >= before, "the state goes back", after, before); // O1
-    if (this.#fault !== null) return;
+    if (this.#fault !== null) return hasMore;
     // A voter's mark also vouches for the fsync. A broker fetches again whatever it has lost (O3).
     const marked = this.#options.replica === undefined ? after : Math.min(after, this.syncedOffset);
     this.history.committed(marked, this.controls);
     this.#keeper.grow(bytes);
+    return hasMore;
   }
 
   /** Persists a state change that is in no record, so that it survives a restart. */

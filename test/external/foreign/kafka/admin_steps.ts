@@ -310,7 +310,7 @@ function OWN_BROKER_CONFIGS(): string[] {
     "auto.replica.rebalance.delay.ms", "auto.replica.rebalance.enable", "auto.replica.rebalance.throttle",
     "controller.listener.enable", "controller.quorum.auto.grow.enable", "fast.failover.enable",
     "log.flush.stall.timeout.ms", "log.scrub.interval.ms", "log.scrub.max.bytes.per.second",
-    "machine.brokers", "machine.name", "machine.port.step",
+    "machine.brokers", "machine.name", "machine.port.step", "max.broker.partitions", "max.partitions",
     "memory.budget.bytes", "replica.stream.enable", "sick.broker.avoidance.enable",
     // Ours have room for a large answer, and for large requests.
     "socket.send.buffer.bytes", "socket.receive.buffer.bytes", "socket.listen.backlog.size",

@@ -4,6 +4,7 @@ import { ImpairedReplicas, planHandOvers } from "../../../../engine/cluster/cont
 import type { PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
 import { Impairment } from "../../../../engine/core/model/impairment.ts";
 import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
+import { wholePlan } from "../../../support/whole_plans.ts";
 
 type Report = readonly [impairment: Impairment, isBlocked: boolean];
 type Case = [
@@ -42,6 +43,6 @@ test.each(CASES)("%s", (_, before, reports, leader, isr) => {
   for (const [id, [impairment, isBlocked]] of Object.entries(reports)) {
     impaired.report(Number(id), [{ topicId, partitionIndex: 0, impairment, isBlocked }]);
   }
-  const records = planHandOvers(view, { impaired, isSick: () => false }, 1).map(({ record }) => record);
+  const { records } = wholePlan(planHandOvers(view, { impaired, isSick: () => false }, 1));
   expect(partitionsAfter(view, records)[0]).toMatchObject({ leader, isr });
 });

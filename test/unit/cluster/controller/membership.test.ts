@@ -1,15 +1,14 @@
 /** The effects on partitions of brokers that join and leave. */
 import { describe, expect, test } from "bun:test";
+import { replayed } from "../../../support/images.ts";
+import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 import {
   beginShutdown,
   fenceBroker,
-  leadsSomething,
   replaceIncarnation,
   unfenceBroker,
   unregisterBroker,
-} from "../../../../engine/cluster/controller/membership.ts";
-import { replayed } from "../../../support/images.ts";
-import { broker, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
+} from "../../../support/whole_plans.ts";
 
 const BROKERS = [broker(1), broker(2), broker(3)];
 const MIN_ISR_2 = { "min.insync.replicas": "2" };
@@ -45,8 +44,8 @@ describe("a broker", () => {
     const records = beginShutdown(view, 1);
     const image = replayed(view.image, records);
     expect(image.brokers.get(1)).toMatchObject({ inControlledShutdown: true, fenced: false });
-    expect(leadsSomething(view.image, 1)).toBe(true);
-    expect(leadsSomething(image, 1)).toBe(false);
+    expect(view.image.tally.ledBy(1)).toBe(1);
+    expect(image.tally.ledBy(1)).toBe(0);
     const again = clusterView({ brokers: [...image.brokers.values()], partitions: image.topic("t")!.partitions });
     expect(beginShutdown(again, 1)).toEqual([]);
   });

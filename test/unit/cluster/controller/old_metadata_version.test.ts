@@ -1,10 +1,9 @@
 /** Below metadata.version 3.7-IV2 neither registrations nor partitions name log directories. */
 import { expect, test } from "bun:test";
 import type { ClusterView } from "../../../../engine/cluster/controller/cluster_view.ts";
-import { planDirectories } from "../../../../engine/cluster/controller/plan_directories.ts";
-import { registerBroker } from "../../../../engine/cluster/controller/registration.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
+import { planDirectories, registerBroker } from "../../../support/whole_plans.ts";
 
 const PLACED = [{ topicId: TOPIC_ID, partitionIndex: 0, directoryId: directoryOf(9) }];
 

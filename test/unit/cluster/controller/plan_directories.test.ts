@@ -1,9 +1,9 @@
 /** Assignment of replicas to log directories, and the effects of a directory failure. */
 import { describe, expect, test } from "bun:test";
-import { loseDirectories, planDirectories } from "../../../../engine/cluster/controller/plan_directories.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
+import { loseDirectories, planDirectories } from "../../../support/whole_plans.ts";
 
 const [first, second, failed] = [directoryOf(1), numberedId(900), numberedId(901)];
 const one = broker(1, { logDirs: [first, second] });
@@ -19,7 +19,7 @@ const replica = (partitionIndex: number, directoryId = second, topicId = TOPIC_I
 
 describe("a broker", () => {
   test("tells where its replicas are, and each is answered by itself", () => {
-    const { errorCodes, records } = planDirectories(view, 1, [
+    const { records, results: errorCodes } = planDirectories(view, 1, [
       replica(1),
       replica(2),
       replica(7),

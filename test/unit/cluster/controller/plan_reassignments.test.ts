@@ -1,12 +1,11 @@
 /** Partition reassignments and requested leader elections. */
 import { describe, expect, test } from "bun:test";
-import { unfenceBroker } from "../../../../engine/cluster/controller/membership.ts";
-import { planElections, planReassignments } from "../../../../engine/cluster/controller/plan_reassignments.ts";
 import type { MetadataImage, PartitionImage } from "../../../../engine/cluster/metadata/image.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterImage, clusterView, partition, partitionsAfter } from "../../../support/clusters.ts";
 import type { ClusterParts } from "../../../support/clusters.ts";
 import { planContext, replayed } from "../../../support/images.ts";
+import { planElections, planReassignments, unfenceBroker } from "../../../support/whole_plans.ts";
 
 const BROKERS = [1, 2, 3, 4, 5, 6, 7].map((id) => broker(id));
 

@@ -1,9 +1,9 @@
 /** Permanent removal of brokers from the cluster. */
 import { expect, test } from "bun:test";
-import { planUnregisterBroker } from "../../../../engine/cluster/controller/plan_unregistration.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { TOPIC_ID, broker, clusterImage, partition } from "../../../support/clusters.ts";
 import { planContext, replayed } from "../../../support/images.ts";
+import { planUnregisterBroker } from "../../../support/whole_plans.ts";
 
 test("a broker that will not come back leads nothing and is in no in-sync set", () => {
   const image = clusterImage({ brokers: [broker(1), broker(2)], partitions: [partition([1, 2])] });

@@ -1,11 +1,12 @@
 /** Validation and effects of broker registrations. */
 import { describe, expect, test } from "bun:test";
-import { registerBroker } from "../../../../engine/cluster/controller/registration.ts";
-import type { BrokerRegistration, RegistrationContext } from "../../../../engine/cluster/controller/registration.ts";
+import type { BrokerRegistration } from "../../../../engine/cluster/controller/registration.ts";
 import { Refusal } from "../../../../engine/cluster/metadata/plans/plan.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { broker, clusterView, directoryOf, partition, partitionsAfter } from "../../../support/clusters.ts";
 import { numberedId, replayed } from "../../../support/images.ts";
+import { registerBroker } from "../../../support/whole_plans.ts";
+import type { RegistrationContext } from "../../../support/whole_plans.ts";
 
 const brokers = [broker(1), broker(2)];
 const view = clusterView({ brokers, partitions: [partition([1, 2])], configs: { "min.insync.replicas": "2" } });

@@ -12,7 +12,7 @@ import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_
 import { parseBrokerConfig } from "../../../../engine/core/config/broker_config.ts";
 import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
 import { bootstrapped, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
+import { planCreateTopics } from "../../../support/whole_plans.ts";
 
 const { BROKER, GROUP, TOPIC } = ConfigResourceType;
 const { APPEND, DELETE, SET, SUBTRACT } = AlterOperation;

@@ -7,7 +7,7 @@ import type { MetadataRecord } from "../../../../engine/cluster/metadata/records
 import { SharedMap } from "../../../../engine/cluster/metadata/shared_map.ts";
 import { configRecord } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { NODE_ID, bootstrapped, contentOf, numberedId, planContext, replayed } from "../../../support/images.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
+import { planCreateTopics } from "../../../support/whole_plans.ts";
 
 const topicRequest = (name: string, numPartitions = 1) =>
   ({ name, numPartitions, replicationFactor: -1, assignments: [], configs: [] });

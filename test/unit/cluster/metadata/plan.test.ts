@@ -8,14 +8,12 @@ import { describeResource } from "../../../../engine/cluster/metadata/configs/de
 import { ConfigResourceType } from "../../../../engine/cluster/metadata/image.ts";
 import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts";
 import { AlterOperation, planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
-import { planCreatePartitions } from "../../../../engine/cluster/metadata/plans/plan_partitions.ts";
 import { planProducerIds } from "../../../../engine/cluster/metadata/plans/plan_producer_ids.ts";
 import { planStop } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
-import { planDeleteTopics } from "../../../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
 import type { TopicRequest } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { ownTopicConfigs, orphanedConfigRecords } from "../../../../engine/cluster/metadata/configs/topic_configs.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, numberedId, planContext, replayed } from "../../../support/images.ts";
+import { planCreatePartitions, planCreateTopics, planDeleteTopics } from "../../../support/whole_plans.ts";
 
 const topic = (name: string, more: Partial<TopicRequest> = {}): TopicRequest =>
   ({ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [], ...more });

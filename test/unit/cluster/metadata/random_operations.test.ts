@@ -11,15 +11,13 @@ import type { MetadataImage } from "../../../../engine/cluster/metadata/image.ts
 import { EMPTY_IMAGE } from "../../../../engine/cluster/metadata/image.ts";
 import { planStart, planStop } from "../../../../engine/cluster/metadata/plans/plan_broker.ts";
 import { planAlterConfigs, planIncrementalAlterConfigs } from "../../../../engine/cluster/metadata/plans/plan_configs.ts";
-import { planCreatePartitions } from "../../../../engine/cluster/metadata/plans/plan_partitions.ts";
 import { planProducerIds } from "../../../../engine/cluster/metadata/plans/plan_producer_ids.ts";
-import { planDeleteTopics } from "../../../../engine/cluster/metadata/plans/plan_topic_deletion.ts";
-import { planCreateTopics } from "../../../../engine/cluster/metadata/plans/plan_topics.ts";
 import { decodeMetadataRecord, encodeMetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import type { MetadataRecord } from "../../../../engine/cluster/metadata/records.ts";
 import { decodeSnapshot } from "../../../../engine/cluster/metadata/log/snapshot.ts";
 import { crc32cBitwise } from "../../../support/crc32c_bitwise.ts";
 import { DIRECTORY_ID, NODE_ID, bootstrapped, contentOf, imageSnapshot, numberedId, planContext, replayed } from "../../../support/images.ts";
+import { planCreatePartitions, planCreateTopics, planDeleteTopics } from "../../../support/whole_plans.ts";
 
 /** mulberry32: small, and the same everywhere. */
 function randomOf(seed: number): (bound: number) => number {

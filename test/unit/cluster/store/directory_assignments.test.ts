@@ -55,7 +55,7 @@ test("the controller hears of replicas that are elsewhere than it thinks, again 
   await microtasks();
   clock.advance(1_000);
   await microtasks();
-  assignments.follow(image, []);
+  assignments.recheck(image, []);
   await microtasks();
   const wanted = [{ topicId: TOPIC, partitionIndex: 1 }];
   expect(told).toEqual([wanted, wanted]);
@@ -104,7 +104,7 @@ test("a replica of a tiered topic is reported as lost, so that no controller ele
   });
   assignments.begin(replayed(assigned(NEW), [tiered("true")]));
   await microtasks();
-  assignments.follow(replayed(assigned(LOST_DIRECTORY), [tiered("false")]), [TOPIC]);
+  assignments.recheck(replayed(assigned(LOST_DIRECTORY), [tiered("false")]), [TOPIC]);
   await microtasks();
   expect(told).toEqual([LOST_DIRECTORY, NEW]);
 });
@@ -126,7 +126,7 @@ test("nothing is assigned until metadata.version can record directories", async 
   assignments.begin(image);
   await microtasks();
   expect(told).toEqual([]);
-  assignments.follow(replayed(image, [featureLevelRecord("metadata.version", 17)]), []);
+  assignments.recheck(replayed(image, [featureLevelRecord("metadata.version", 17)]), []);
   await microtasks();
   expect(told).toEqual([[{ topicId: TOPIC, partitionIndex: 0 }]]);
 });

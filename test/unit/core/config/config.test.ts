@@ -96,8 +96,8 @@ describe("broker configs", () => {
       expect(isInertBrokerConfig(name), name).toBe(true);
     }
     expect([...BROKER_CONFIGS.keys()]).toEqual([...BROKER_CONFIGS.keys()].sort());
-    // Kafka's 360, three rates that exist only while running, two of its authorizer, and eighteen of ours.
-    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 21);
+    // Kafka's 360, three rates that exist only while running, two of its authorizer, and ours.
+    expect(knownBrokerConfigs().size).toBe(360 + 3 + 2 + 23);
     expect([...knownBrokerConfigs().values()].filter(({ documentation }) => documentation === "")).toEqual([]);
   });
 

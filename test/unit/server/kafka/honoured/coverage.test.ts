@@ -56,6 +56,8 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "group.streams.max.size": "integration/server/kafka/error_codes/cases_streams.ts",
   "listener.security.protocol.map": "unit/core/config/chosen_listener.test.ts",
   listeners: "system/server/serve.test.ts",
+  "max.broker.partitions": "unit/cluster/metadata/partition_limits.test.ts",
+  "max.partitions": "unit/cluster/metadata/partition_limits.test.ts",
   "max.connection.creation.rate": "integration/server/net/admission.test.ts",
   "max.connections": "integration/server/net/admission.test.ts",
   "max.connections.per.ip": "integration/server/net/admission.test.ts",

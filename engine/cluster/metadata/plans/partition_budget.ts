@@ -1,0 +1,62 @@
+import { stateKeptIn } from "../../../core/config/internal_topic_config.ts";
+import { ErrorCode } from "../../../core/model/error_code.ts";
+import type { MetadataImage, PartitionImage } from "../image.ts";
+import { Refusal } from "./plan.ts";
+import type { PlanContext } from "./plan.ts";
+
+/**
+ * PartitionBudget: what one request may still add within max.partitions and max.broker.partitions. Only additions are
+ * refused, so a cluster that is beyond a limit keeps working. Internal topics are exempt: groups need them.
+ *
+ * Errors: Refusal POLICY_VIOLATION, after which the budget is unchanged.
+ */
+export class PartitionBudget {
+  readonly #image: MetadataImage;
+  readonly #partitionsMax: number;
+  readonly #replicasMax: number;
+  readonly #addedReplicas = new Map<number, number>();
+  #addedPartitions = 0;
+
+  constructor({ config, image }: Pick<PlanContext, "config" | "image">) {
+    this.#image = image;
+    this.#partitionsMax = config.number("max.partitions");
+    this.#replicasMax = config.number("max.broker.partitions");
+  }
+
+  hasRoom(brokerId: number): boolean {
+    return this.#replicasOn(brokerId) < this.#replicasMax;
+  }
+
+  addPartitions(topic: string, partitions: readonly PartitionImage[]): void {
+    const total = this.#image.partitionCount + this.#addedPartitions + partitions.length;
+    if (total > this.#partitionsMax && stateKeptIn(topic) === null) {
+      const text = `The cluster would have ${total} partitions, and max.partitions is ${this.#partitionsMax}`;
+      throw new Refusal(
+        ErrorCode.POLICY_VIOLATION,
+        `${text}: delete topics, or raise it if every node has the memory.`,
+      );
+    }
+    this.addReplicas(
+      topic,
+      partitions.flatMap(({ replicas }) => replicas),
+    );
+    this.#addedPartitions += partitions.length;
+  }
+
+  /** `brokerIds` has one entry for each new replica. */
+  addReplicas(topic: string, brokerIds: readonly number[]): void {
+    const counts = new Map<number, number>();
+    for (const id of brokerIds) counts.set(id, (counts.get(id) ?? 0) + 1);
+    for (const [id, count] of counts) {
+      const total = this.#replicasOn(id) + count;
+      if (total <= this.#replicasMax || stateKeptIn(topic) !== null) continue;
+      const text = `Broker ${id} would have ${total} replicas, and max.broker.partitions is ${this.#replicasMax}`;
+      throw new Refusal(ErrorCode.POLICY_VIOLATION, `${text}: add brokers, or raise it if they have the memory.`);
+    }
+    for (const [id, count] of counts) this.#addedReplicas.set(id, (this.#addedReplicas.get(id) ?? 0) + count);
+  }
+
+  #replicasOn(brokerId: number): number {
+    return this.#image.tally.replicasOn(brokerId) + (this.#addedReplicas.get(brokerId) ?? 0);
+  }
+}

@@ -1,0 +1,62 @@
+/** max.partitions and max.broker.partitions. */
+import { expect, test } from "bun:test";
+import type { Outcome } from "../../../../engine/cluster/metadata/plans/plan.ts";
+import { BrokerConfig } from "../../../../engine/core/config/broker_config.ts";
+import { ErrorCode } from "../../../../engine/core/model/error_code.ts";
+import { broker, clusterImage, partition } from "../../../support/clusters.ts";
+import { planContext, replayed } from "../../../support/images.ts";
+import { planCreatePartitions, planCreateTopics, planReassignments } from "../../../support/whole_plans.ts";
+
+const { NONE, POLICY_VIOLATION } = ErrorCode;
+/** Broker 1 has three replicas, broker 2 has one. */
+const image = clusterImage({
+  brokers: [broker(1), broker(2)],
+  partitions: [partition([1]), partition([1]), partition([1]), partition([2])],
+});
+
+function limited(name: string, value: number) {
+  return {
+    ...planContext(image),
+    config: BrokerConfig.defaults().withDynamic(new Map([[name, `${value}`]]), new Map()),
+  };
+}
+
+function topic(name: string, numPartitions: number, replicationFactor = 1) {
+  return { name, numPartitions, replicationFactor, assignments: [], configs: [] };
+}
+
+const codes = ({ results }: { results: readonly Outcome[] }) => results.map(({ errorCode }) => errorCode);
+
+test("the topics of a request count together, and one that is refused takes nothing", () => {
+  const topics = [topic("a", 1), topic("b", 2), topic("c", 1), topic("d", 1)];
+  const plan = planCreateTopics(limited("max.partitions", 6), topics);
+  expect(codes(plan)).toEqual([NONE, POLICY_VIOLATION, NONE, POLICY_VIOLATION]);
+  expect(plan.results[1]!.errorMessage).toContain("would have 7 partitions, and max.partitions is 6");
+  expect(replayed(image, plan.records).partitionCount).toBe(6);
+});
+
+test("a topic cannot grow beyond either limit", () => {
+  const grow = (name: string, value: number) =>
+    codes(planCreatePartitions(limited(name, value), [{ name: "t", count: 6, assignments: null }]));
+  expect([grow("max.partitions", 6), grow("max.partitions", 5)]).toEqual([[NONE], [POLICY_VIOLATION]]);
+  expect([grow("max.broker.partitions", 3), grow("max.broker.partitions", 2)]).toEqual([[NONE], [POLICY_VIOLATION]]);
+});
+
+test("a full broker gets no new partitions while others have room", () => {
+  const context = limited("max.broker.partitions", 3);
+  const { tally } = replayed(image, planCreateTopics(context, [topic("a", 2)]).records);
+  expect([tally.replicasOn(1), tally.replicasOn(2)]).toEqual([3, 3]);
+  const [refused] = planCreateTopics(context, [topic("a", 1, 2)]).results;
+  expect(refused!.errorMessage).toContain("Broker 1 would have 4 replicas, and max.broker.partitions is 3");
+});
+
+test("replicas can leave a broker that is beyond the limit, but not move to it", () => {
+  const move = (partitionIndex: number, to: number) => ({ topic: "t", partitionIndex, replicas: [to] });
+  const moves = [move(3, 1), move(0, 2), move(1, 2), move(2, 1)];
+  const plan = planReassignments(limited("max.broker.partitions", 2), moves, true);
+  expect(codes(plan)).toEqual([POLICY_VIOLATION, NONE, POLICY_VIOLATION, NONE]);
+});
+
+test.each(["max.partitions", "max.broker.partitions"])("%s does not keep groups from working", (name) => {
+  expect(codes(planCreateTopics(limited(name, 1), [topic("__consumer_offsets", 50)]))).toEqual([NONE]);
+});
