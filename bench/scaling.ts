@@ -1,4 +1,7 @@
-/** `bun bench/scaling.ts [--json] [NAME...]` measures node CPU time for six operations at 1x and 10x scale. */
+/**
+ * `bun bench/scaling.ts [--json] [NAME...]` measures node CPU time for six operations at 1x and 10x scale. The scenarios
+ * of a large cluster take minutes, and run only by name, with `--partitions N` and `--sides millrace,kafka`.
+ */
 import { parseArgs } from "node:util";
 import type { Client } from "../engine/cluster/client/client.ts";
 import { Operation, PatternType, Permission, ResourceType } from "../engine/core/model/acl.ts";
@@ -21,6 +24,10 @@ import { connect } from "./load/many_partitions.ts";
 import { millraceEntry, removeDir, startMillrace } from "./load/targets.ts";
 import { millraceKind } from "./nodes/kinds.ts";
 import { Trio } from "./nodes/trio.ts";
+import { idlePartitions } from "./scaling/idle_partitions.ts";
+import { range } from "./scaling/large_run.ts";
+import { lostBrokers } from "./scaling/lost_brokers.ts";
+import { rollingRestart } from "./scaling/rolling_restart.ts";
 
 const TIMEOUT_MS = 120_000;
 const PROPERTIES = { "flush.mode": "os", "group.initial.rebalance.delay.ms": "0" };
@@ -30,8 +37,6 @@ const AUTHORIZER = {
 };
 
 type Process = { readonly pid: number; readonly port: number };
-
-const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
 
 function succeed(...results: readonly { readonly errorCode: number }[]): void {
   for (const { errorCode } of results)
@@ -273,8 +278,25 @@ const SCENARIOS = [
   { name: "producers", what: "producing 512 KiB, by producer ids", size: 10_000, goal: 1.5, measure: producers },
 ];
 
-const { positionals, values } = parseArgs({ options: { json: { type: "boolean" } }, allowPositionals: true });
-const names = SCENARIOS.map(({ name }) => name);
+const LARGE = [
+  { name: "lost-brokers", size: 1_000_000, measure: lostBrokers },
+  { name: "idle", size: 100_000, measure: idlePartitions },
+  { name: "rolling-restart", size: 30_000, measure: rollingRestart },
+];
+
+const { positionals, values } = parseArgs({
+  options: { json: { type: "boolean" }, partitions: { type: "string" }, sides: { type: "string" } },
+  allowPositionals: true,
+});
+const names = [...SCENARIOS, ...LARGE].map(({ name }) => name);
+const large = LARGE.filter(({ name }) => positionals.includes(name));
+const sides = (values.sides ?? "millrace").split(",");
+if (!sides.every((side) => side === "millrace" || side === "kafka"))
+  throw new Error("--sides: millrace, kafka or both");
+if (!/^[1-9]\d*000$/.test(values.partitions ?? "1000")) throw new Error("--partitions: give a multiple of 1000");
+if (large.length === 0 && (values.sides ?? values.partitions) !== undefined) {
+  throw new Error(`--sides and --partitions are for ${LARGE.map(({ name }) => name).join(", ")}`);
+}
 if (!positionals.every((name) => names.includes(name))) throw new Error(`NAME: choose from ${names.join(", ")}`);
 const rows: object[] = [];
 for (const { goal, measure, name, size, what } of SCENARIOS) {
@@ -283,6 +305,16 @@ for (const { goal, measure, name, size, what } of SCENARIOS) {
   rows.push({ name, what, sizes: [size, 10 * size], cpuMs: [small, large], ratio: large / small, goal });
   const line = `${what}: ${small.toFixed(2)} ms at ${size}, ${large.toFixed(2)} ms at ${10 * size}: ${(large / small).toFixed(2)} x (goal ${goal} x)\n`;
   (values.json === true ? process.stderr : process.stdout).write(line);
+}
+for (const { measure, name, size } of large) {
+  for (const side of sides) {
+    const run = { side, partitions: Number(values.partitions ?? size) };
+    const figures = await measure(run);
+    rows.push({ name, ...run, ...figures });
+    const text = Object.entries(figures).map(([figure, value]) => `${figure} ${Number(value.toFixed(2))}`);
+    const line = `${name}, ${side}, ${run.partitions} partitions: ${text.join(", ")}\n`;
+    (values.json === true ? process.stderr : process.stdout).write(line);
+  }
 }
 if (values.json === true) console.log(JSON.stringify({ machine: machineFacts(), rows }));
 process.exit(0);

@@ -46,14 +46,16 @@ function consecutivePorts(count: number): number[] {
 export class TrioNode implements ClusterBroker {
   readonly id: number;
   readonly port: number;
+  readonly controllerPort: number;
   readonly #kind: Kind;
   readonly #file: string;
   #program: Program | null = null;
 
-  constructor(kind: Kind, id: number, port: number, file: string) {
+  constructor(kind: Kind, id: number, port: number, controllerPort: number, file: string) {
     this.#kind = kind;
     this.id = id;
     this.port = port;
+    this.controllerPort = controllerPort;
     this.#file = file;
   }
 
@@ -127,7 +129,7 @@ export class Trio extends BenchCluster {
           ),
         );
         await mustRun(kind.format(file));
-        return new TrioNode(kind, id, port, file);
+        return new TrioNode(kind, id, port, controllerPorts[index]!, file);
       }),
     );
     return new Trio(kind.name, dir, nodes, ports.flat(), tlsPorts.flat());

@@ -1,0 +1,49 @@
+/** A single node whose partitions have one record each: what they cost when idle, and how long a start takes. */
+import { eventually } from "../../test/support/node/nodes.ts";
+import { processCpuSeconds, processMemory } from "../load/machine.ts";
+import { ManyPartitions, connect } from "../load/many_partitions.ts";
+import { bundledEntry, newDir, startKafka, startMillrace } from "../load/targets.ts";
+import type { Target } from "../load/targets.ts";
+import { secondsSince, tell } from "./large_run.ts";
+import type { Figures, LargeRun } from "./large_run.ts";
+
+/** Longer than two periodic checkpoints, which still have work from the writes. */
+const SETTLE_MS = 130_000;
+const IDLE_MS = 60_000;
+
+export async function idlePartitions({ partitions, side }: LargeRun): Promise<Figures> {
+  const many = new ManyPartitions(partitions);
+  const flush = side === "kafka" ? "os" : "commit";
+  const options = { flush, dirRoot: null, properties: {}, environment: {}, bunArguments: [] } as const;
+  const place = { dir: newDir(null, side), entry: bundledEntry() };
+  const start = (): Promise<Target> => (side === "kafka" ? startKafka : startMillrace)({ ...options, ...place });
+  let node = await start();
+  /** Until a write to the last partition is acknowledged. */
+  const restart = async (): Promise<number> => {
+    const beganMs = performance.now();
+    node = await start();
+    const client = await connect(node.port);
+    await eventually(() => many.produce(client, [many.place(1 - 0.5 / partitions)]));
+    return secondsSince(beganMs);
+  };
+  try {
+    const client = await connect(node.port);
+    await many.create(client);
+    await many.fill(client);
+    tell("every partition has a record");
+    await Bun.sleep(SETTLE_MS);
+    const usedS = processCpuSeconds(node.pid);
+    await Bun.sleep(IDLE_MS);
+    const idleCpuPercent = ((processCpuSeconds(node.pid) - usedS) * 100_000) / IDLE_MS;
+    const residentMib = Math.round(processMemory(node.pid).residentMib);
+    const stoppedMs = performance.now();
+    await node.stop();
+    const stopS = secondsSince(stoppedMs);
+    tell("stopped");
+    const cleanStartS = await restart();
+    await node.kill();
+    return { residentMib, idleCpuPercent, stopS, cleanStartS, killedStartS: await restart() };
+  } finally {
+    await node.kill();
+  }
+}

@@ -1,0 +1,92 @@
+/** Three controllers, 200 simulated brokers. A third of the brokers die at once, and return. */
+import { metadataRequest, metadataResponse } from "../../engine/core/wire/api/03_metadata.ts";
+import { createTopicsRequest, createTopicsResponse } from "../../engine/core/wire/api/19_create_topics.ts";
+import { ask, eventually } from "../../test/support/node/nodes.ts";
+import { loopCpuSeconds, processMemory } from "../load/machine.ts";
+import { TIMEOUT_MS, Trio } from "../nodes/trio.ts";
+import { kindOf, quorumEpoch, range, secondsSince, tell } from "./large_run.ts";
+import type { Figures, LargeRun } from "./large_run.ts";
+import { SimulatedBroker } from "./simulated_broker.ts";
+import { longestCollectionMs, probeStalls } from "./stall_probe.ts";
+
+const BROKERS = 200;
+const FIRST_ID = 100;
+const TOPIC_PARTITIONS = 10;
+const TOPICS_PER_REQUEST = 500;
+const SESSION_S = 9;
+
+/** Each broker is in one of three racks, by its ID, and each partition has a replica in each. */
+function replicasOf(number: number): number[] {
+  const perRack = Math.floor(BROKERS / 3);
+  return range(3).map((at) => {
+    const rank = (Math.floor(number / 3) + at * Math.floor(number / BROKERS)) % perRack;
+    return FIRST_ID + 3 * rank + ((number + at) % 3);
+  });
+}
+
+async function createTopics(port: number, count: number): Promise<void> {
+  for (let first = 0; first < count; first += TOPICS_PER_REQUEST) {
+    const topics = range(Math.min(TOPICS_PER_REQUEST, count - first)).map((at) => ({
+      name: `t${first + at}`,
+      numPartitions: -1,
+      replicationFactor: -1,
+      configs: [],
+      assignments: range(TOPIC_PARTITIONS).map((partitionIndex) => ({
+        partitionIndex,
+        brokerIds: replicasOf((first + at) * TOPIC_PARTITIONS + partitionIndex),
+      })),
+    }));
+    const response = await ask(port, createTopicsRequest, createTopicsResponse, { topics, timeoutMs: TIMEOUT_MS });
+    const failed = response.topics.find(({ errorCode }) => errorCode !== 0);
+    if (failed !== undefined) throw new Error(`creating ${failed.name}: ${failed.errorMessage}`);
+    if ((first + TOPICS_PER_REQUEST) % 20_000 === 0) tell(`${first + TOPICS_PER_REQUEST} topics`);
+  }
+}
+
+export async function lostBrokers(run: LargeRun): Promise<Figures> {
+  const trio = await Trio.format(await kindOf(run));
+  const brokers = range(BROKERS).map((at) => new SimulatedBroker(FIRST_ID + at));
+  try {
+    await trio.makeWhole();
+    const active = await trio.activeController();
+    const epoch = await quorumEpoch(active.port);
+    await Promise.all(brokers.map((broker) => broker.start(active.controllerPort)));
+    await createTopics(active.port, run.partitions / TOPIC_PARTITIONS);
+    // A broker's own record follows the changes of its partitions.
+    const untilListed = (count: number) =>
+      Promise.all(
+        trio.nodes.map(({ port }) =>
+          eventually(
+            () => Bun.sleep(100).then(() => ask(port, metadataRequest, metadataResponse, { topics: [] })),
+            (response) => response.brokers.length === count + trio.nodes.length,
+          ),
+        ),
+      );
+    await untilListed(BROKERS);
+    const endProbes = await probeStalls(trio.nodes);
+    const marks = trio.nodes.map(({ log }) => log.length);
+    const dead = brokers.filter((_, at) => at % 3 === 2);
+    const [diedMs, usedS] = [performance.now(), loopCpuSeconds(active.pid)];
+    for (const broker of dead) broker.die();
+    await untilListed(BROKERS - dead.length);
+    const failover = {
+      newLeadersS: secondsSince(diedMs + 1_000 * SESSION_S),
+      loopCpuS: loopCpuSeconds(active.pid) - usedS,
+    };
+    tell("the dead brokers are fenced");
+    const returnedMs = performance.now();
+    await Promise.all(dead.map((broker) => broker.start(active.controllerPort)));
+    await untilListed(BROKERS);
+    return {
+      ...failover,
+      returnS: secondsSince(returnedMs),
+      elections: (await quorumEpoch(active.port)) - epoch,
+      ...(await endProbes()),
+      collectionMs: longestCollectionMs(trio.nodes.map(({ log }, at) => log.slice(marks[at])).join()),
+      residentMib: Math.round(processMemory(active.pid).residentMib),
+    };
+  } finally {
+    for (const broker of brokers) broker.die();
+    await Promise.all(trio.nodes.map((node) => node.kill()));
+  }
+}
