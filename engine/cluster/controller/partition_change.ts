@@ -93,12 +93,12 @@ export function nextPartition(
     leader,
     leaderRecoveryState: hasLost ? RecoveryState.RECOVERING : recovery,
     leaderEpoch: (before.leaderEpoch + (epochRises ? 1 : 0)) as LeaderEpoch,
-    partitionEpoch: before.partitionEpoch,
+    partitionEpoch: before.partitionEpoch + 1,
     eligibleLeaderReplicas: staysEligible ? eligible.filter((id) => id !== leader) : [],
-    lastKnownElr: lastLeaderAfter({ ...moved, lastKnownElr }, leader, epochRises, rules.hasElr),
+    lastKnownElr: lastLeaderAfter({ leader: before.leader, lastKnownElr }, leader, epochRises, rules.hasElr),
   };
   assertSafeChange(before, after, rules);
-  return isSame(before, after) ? before : { ...after, partitionEpoch: before.partitionEpoch + 1 };
+  return isSameState(before, after) ? before : after;
 }
 
 /** Only what this controller decides is checked: `before` may come from another controller's log. */
@@ -190,6 +190,7 @@ function directoriesAfter(
   chosen: ReadonlyMap<number, Uuid> | undefined,
   rules: PartitionRules,
 ): readonly Uuid[] {
+  if (replicas === before.replicas && chosen === undefined) return before.directories;
   return replicas.map((id) => {
     const known = before.replicas.indexOf(id);
     return chosen?.get(id) ?? (known >= 0 ? before.directories[known]! : rules.directoryOf(id));
@@ -197,14 +198,14 @@ function directoriesAfter(
 }
 
 function containsAll(all: readonly number[], some: readonly number[]): boolean {
-  return some.every((id) => all.includes(id));
+  return all === some || some.every((id) => all.includes(id));
 }
 
-function isSame(one: PartitionImage, other: PartitionImage): boolean {
+/** Whatever the partition epoch is. */
+function isSameState(one: PartitionImage, other: PartitionImage): boolean {
   return (
     one.leader === other.leader &&
     one.leaderEpoch === other.leaderEpoch &&
-    one.partitionEpoch === other.partitionEpoch &&
     one.leaderRecoveryState === other.leaderRecoveryState &&
     LISTS.every((name) => isSameList(one[name], other[name]))
   );

@@ -16,6 +16,7 @@ const NAMED_MAX = 5;
 const LINES_MAX = 20;
 
 type Line = readonly [level: LogLevel, message: string, fields: LogFields];
+type Note = (changed: ChangedPartition, ...line: Line) => void;
 
 /**
  * Logs what a metadata change means. Records carry no reasons, so these are inferred from the image. That works on
@@ -91,18 +92,17 @@ function* ofConfigs(image: MetadataImage, { base, changedConfigs }: ImageDelta):
 /** A broker failure changes thousands of partitions, so identical changes share one line. */
 function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line> {
   const ways = new Map<string, { line: Line; count: number; names: string[] }>();
+  const note: Note = ({ index, topic }, level, message, fields) => {
+    const isExact = ways.size < LINES_MAX;
+    const key = isExact ? JSON.stringify([level, message, fields]) : message;
+    let way = ways.get(key);
+    if (way === undefined) ways.set(key, (way = { line: [level, message, isExact ? fields : {}], count: 0, names: [] }));
+    if (level === "warn" && way.line[0] === "info") way.line = [level, message, way.line[2]];
+    if (way.count++ < NAMED_MAX) way.names.push(`${topic}-${index}`);
+  };
   for (const changed of changedPartitions(image, delta)) {
-    const note = (level: LogLevel, message: string, fields: LogFields): void => {
-      const exact = `${level} ${message} ${Object.values(fields).join()}`;
-      const isExact = ways.size < LINES_MAX || ways.has(exact);
-      const key = isExact ? exact : level + message;
-      let way = ways.get(key);
-      if (way === undefined)
-        ways.set(key, (way = { line: [level, message, isExact ? fields : {}], count: 0, names: [] }));
-      if (way.count++ < NAMED_MAX) way.names.push(`${changed.topic}-${changed.index}`);
-    };
-    for (const line of ofLeader(image, changed)) note(...line);
-    for (const line of ofReplicas(image, changed)) note(...line);
+    noteLeader(image, changed, note);
+    noteReplicas(image, changed, note);
   }
   for (const {
     count,
@@ -113,38 +113,38 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
   }
 }
 
-function* ofLeader(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
+function noteLeader(image: MetadataImage, changed: ChangedPartition, note: Note): void {
   const [from, to] = [changed.before.leader, changed.now.leader];
   if (from === to) return;
   if (isUncleanElection(changed) && changed.now.replicas.length === 1) {
-    yield ["warn", "the only replica leads again after an unclean shutdown, with what its disk has", { brokerId: to }];
+    note(changed, "warn", "the only replica leads again after an unclean shutdown, with what its disk has", { brokerId: to });
   } else if (isUncleanElection(changed)) {
-    yield ["error", "unclean leader election: records may be lost", { brokerId: to }];
+    note(changed, "error", "unclean leader election: records may be lost", { brokerId: to });
   } else if (from < 0) {
-    yield ["info", "partitions have a leader again", { brokerId: to }];
+    note(changed, "info", "partitions have a leader again", { brokerId: to });
   } else if (to < 0) {
     const reason = unavailableReason(image, changed, from);
-    yield ["warn", "partitions are offline: no other replica is in sync", { from, reason }];
+    note(changed, "warn", "partitions are offline: no other replica is in sync", { from, reason });
   } else {
     const isPreferred = to === changed.now.replicas[0] && changed.now.isr.includes(from);
     const reason = isPreferred ? "the preferred replica takes over" : unavailableReason(image, changed, from);
-    yield ["info", "leader moved", { from, to, reason }];
+    note(changed, "info", "leader moved", { from, to, reason });
   }
 }
 
-function* ofReplicas(image: MetadataImage, changed: ChangedPartition): Generator<Line> {
+function noteReplicas(image: MetadataImage, changed: ChangedPartition, note: Note): void {
   const { before, now } = changed;
   if (before.replicas !== now.replicas) {
     const added = missingIn(before.replicas, now.replicas).sort().join() || undefined;
     const removed = missingIn(now.replicas, before.replicas).sort().join() || undefined;
-    if ((added ?? removed) !== undefined) yield ["info", "replicas reassigned", { added, removed }];
+    if ((added ?? removed) !== undefined) note(changed, "info", "replicas reassigned", { added, removed });
   }
   for (const brokerId of missingIn(now.isr, before.isr).filter((id) => now.replicas.includes(id))) {
     const reason = unavailableReason(image, changed, brokerId) ?? "it fell behind, seems dead, or its disk failed";
     const level = image.brokers.get(brokerId)?.inControlledShutdown === true ? "info" : "warn";
-    yield [level, "replicas are out of sync", { brokerId, reason }];
+    note(changed, level, "replicas are out of sync", { brokerId, reason });
   }
-  for (const brokerId of missingIn(before.isr, now.isr)) yield ["info", "replicas are in sync", { brokerId }];
+  for (const brokerId of missingIn(before.isr, now.isr)) note(changed, "info", "replicas are in sync", { brokerId });
 }
 
 function unavailableReason(image: MetadataImage, { now }: ChangedPartition, brokerId: number): string | undefined {
