@@ -2,6 +2,7 @@
 import { describeVoters } from "../cluster/client/described_quorum.ts";
 import type { DescribedVoters } from "../cluster/client/described_quorum.ts";
 import { partitionRisks, quorumRisks, sicknessRisks } from "../cluster/member/stop_safety.ts";
+import { Turn } from "../io/async/turn.ts";
 import { ignore, within } from "../io/async/wait.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Node } from "./node.ts";
@@ -32,7 +33,8 @@ export class StopCheck {
     );
     if (typeof quorum === "string") return [`the active controller cannot describe the quorum: ${quorum}`];
     const image = broker?.store.image ?? controller!.quorum.image;
-    return [...quorumRisks(image, quorum), ...partitionRisks(image), ...sicknessRisks(quorum)];
+    const ofPartitions = await partitionRisks(image, new Turn(this.#clock));
+    return [...quorumRisks(image, quorum), ...ofPartitions, ...sicknessRisks(quorum)];
   }
 
   async #describe(): Promise<DescribedVoters> {

@@ -14,6 +14,7 @@ import type { AppendStart } from "../../engine/cluster/store/adoption.ts";
 import type { DirectoryPlace } from "../../engine/cluster/store/several_directories.ts";
 import type { Store } from "../../engine/cluster/store/store.ts";
 import { openAlone } from "../../engine/cluster/store/store_opening.ts";
+import type { Tuning } from "../../engine/cluster/store/tuning.ts";
 import { numberedId } from "./images.ts";
 import { DATA_DIR, NOW, codecs, makeBatch, readValues } from "./log_harness.ts";
 import { ManualClock } from "./manual_clock.ts";
@@ -81,6 +82,7 @@ export function openMetadataLog(disk: Disk, settings: Partial<MetadataLogSetting
 }
 
 export interface StoreOpening {
+  readonly tuning?: Tuning;
   readonly disk: Disk;
   readonly properties?: Readonly<Record<string, string>>;
   readonly logger?: Logger;
@@ -102,6 +104,7 @@ export function openStore(opening: StoreOpening): Promise<Store> {
     codecs,
     logger: opening.logger ?? SILENT_LOGGER,
     disk: opening.disk,
+    tuning: opening.tuning,
     ...(opening.adopt === undefined ? {} : { adopt: opening.adopt }),
     ...(opening.others === undefined ? {} : { others: opening.others }),
   });

@@ -20,6 +20,9 @@ export interface Heartbeat {
   readonly impairedReplicas?: readonly ImpairedReplica[];
   /** Absent, null: this broker never sends any. */
   readonly leaderlessLogs?: readonly LogReport[] | null;
+  /** How many pages those two lists have: see report_pages.ts. Absent: 1. */
+  readonly impairedPages?: number;
+  readonly leaderlessPages?: number;
   /** The brokers that it finds sick, perhaps itself. Absent: none. */
   readonly suspects?: readonly SickBroker[];
   /** See OwnDelay. Null or absent: the broker does not tell. */

@@ -282,9 +282,9 @@ export class Controller {
       isLeading: metadata.latest.tally.ledBy(brokerId) > 0,
       nextOffset: metadata.nextOffset,
     });
-    this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? []);
+    this.#impaired.report(brokerId, heartbeat.impairedReplicas ?? [], heartbeat.impairedPages);
     const { leaderlessLogs = null } = heartbeat;
-    this.#logs.take(brokerId, leaderlessLogs, clock.monotonicMs());
+    this.#logs.take(brokerId, leaderlessLogs, clock.monotonicMs(), heartbeat.leaderlessPages);
     this.#clocks.take(brokerId, heartbeat.wallMs ?? null);
     const failed = heartbeat.failedDirectories ?? [];
     if (broker().logDirs.some((directory) => failed.includes(directory))) {

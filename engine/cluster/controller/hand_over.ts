@@ -5,22 +5,25 @@ import type { Steps } from "../metadata/plans/plan.ts";
 import type { MetadataRecord } from "../metadata/records.ts";
 import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedBroker, ImpairedReplica } from "../../core/model/impairment.ts";
+import { ReportPages } from "../../core/model/report_pages.ts";
 import { quickIsrMin } from "../../core/model/sickness.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { nextPartition, partitionChange } from "./partition_change.ts";
 import { eachPartition } from "./partition_search.ts";
 
 /**
- * The impaired replicas of each broker, as of its last heartbeat. Only the active controller's memory has
- * them: every heartbeat repeats the whole list.
+ * The impaired replicas of each broker, as of its last heartbeats. Only the active controller's memory has
+ * them, because heartbeats repeat them.
  */
 export class ImpairedReplicas {
-  readonly #byBroker = new Map<number, ReadonlyMap<string, ImpairedReplica>>();
+  readonly #byBroker = new Map<number, ReportPages<ImpairedReplica>>();
 
-  report(brokerId: number, replicas: readonly ImpairedReplica[]): void {
+  report(brokerId: number, replicas: readonly ImpairedReplica[], pageCount = 1): void {
     if (replicas.length === 0) return void this.#byBroker.delete(brokerId);
     const entries = replicas.map((each) => [keyOf(each.topicId, each.partitionIndex), each] as const);
-    this.#byBroker.set(brokerId, new Map(entries));
+    const pages = this.#byBroker.get(brokerId) ?? new ReportPages();
+    pages.take(new Map(entries), pageCount);
+    this.#byBroker.set(brokerId, pages);
   }
 
   has(brokerId: number): boolean {
@@ -28,12 +31,12 @@ export class ImpairedReplicas {
   }
 
   of(brokerId: number): Iterable<ImpairedReplica> {
-    return this.#byBroker.get(brokerId)?.values() ?? [];
+    return this.#byBroker.get(brokerId)?.newest() ?? [];
   }
 
   counts(): ImpairedBroker[] {
-    return [...this.#byBroker].flatMap(([brokerId, all]) => {
-      const groups = Map.groupBy(all.values(), ({ impairment }) => impairment);
+    return [...this.#byBroker].flatMap(([brokerId, pages]) => {
+      const groups = Map.groupBy(pages.all(), ({ impairment }) => impairment);
       return Array.from(groups, ([impairment, { length }]) => ({ brokerId, impairment, replicas: length }));
     });
   }

@@ -2,6 +2,7 @@ import type { Uuid } from "../../core/base/uuid.ts";
 import { NO_LOGS } from "../../core/model/log_report.ts";
 import type { LogReport, LogsOf } from "../../core/model/log_report.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
+import { ReportPages } from "../../core/model/report_pages.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { BrokerSessions } from "./broker_sessions.ts";
 import { NO_LEADER } from "./election.ts";
@@ -25,7 +26,7 @@ export class LogReports {
   readonly #sessions: BrokerSessions;
   readonly #waitMs: number;
   /** Null: a broker that sends no reports. */
-  readonly #brokers = new Map<number, ReadonlyMap<string, Received> | null>();
+  readonly #brokers = new Map<number, ReportPages<Received> | null>();
   readonly #registrations = new Map<number, { readonly atMs: number; readonly inRow: number }>();
 
   /** An election waits at most `waitMs` after the latest new report or registration. */
@@ -34,18 +35,25 @@ export class LogReports {
     this.#waitMs = waitMs;
   }
 
-  take(brokerId: number, reports: readonly LogReport[] | null, nowMs: MonotonicMs): void {
-    const before = this.#brokers.get(brokerId);
-    const received = reports?.map((report): [string, Received] => {
+  take(brokerId: number, reports: readonly LogReport[] | null, nowMs: MonotonicMs, pageCount = 1): void {
+    if (reports === null) return void this.#brokers.set(brokerId, null);
+    const pages = this.#brokers.get(brokerId) ?? new ReportPages();
+    const received = reports.map((report): [string, Received] => {
       const key = keyOf(report.topicId, report.partitionIndex, report.leaderEpoch);
-      return [key, { report, sinceMs: before?.get(key)?.sinceMs ?? nowMs }];
+      return [key, { report, sinceMs: pages.get(key)?.sinceMs ?? nowMs }];
     });
-    this.#brokers.set(brokerId, received === undefined ? null : new Map(received));
+    pages.take(new Map(received), pageCount);
+    this.#brokers.set(brokerId, pages);
   }
 
   /** Those of the broker's last heartbeat. */
   of(brokerId: number): Iterable<LogReport> {
-    return (this.#brokers.get(brokerId) ?? new Map<string, Received>()).values().map(({ report }) => report);
+    return (
+      this.#brokers
+        .get(brokerId)
+        ?.newest()
+        .map(({ report }) => report) ?? []
+    );
   }
 
   /** A new process may have another disk. */
@@ -63,19 +71,22 @@ export class LogReports {
       if (partition?.leader !== NO_LEADER) return NO_LOGS;
       const reports = new Map<number, LogReport>();
       let isAnyAwaited = partition.replicas.includes(registering);
+      let isPageDue = false;
       let latestMs = isAnyAwaited ? nowMs : -Infinity;
       for (const id of partition.replicas) {
         const known = this.#brokers.get(id);
         if (known === null || !this.#sessions.isAlive(id, image.brokers.get(id)?.epoch ?? -1, nowMs)) continue;
         const received = known?.get(keyOf(topicId, index, partition.leaderEpoch));
         if (received !== undefined) reports.set(id, received.report);
+        else isPageDue ||= known?.isPartial === true && partition.replicas.length > 1;
         const { atMs = -Infinity, inRow = 0 } = this.#registrations.get(id) ?? {};
         if (inRow > AWAITED_REGISTRATIONS_MAX && nowMs - atMs < this.#waitMs) continue;
         isAnyAwaited ||= received === undefined || this.#sessions.isFenced(id);
         latestMs = Math.max(latestMs, atMs, received?.sinceMs ?? -Infinity);
       }
       // Only a heartbeat with reports repeats the election.
-      return { reports, isIncomplete: reports.size > 0 && isAnyAwaited && nowMs - latestMs < this.#waitMs };
+      const isAwaited = reports.size > 0 && isAnyAwaited && nowMs - latestMs < this.#waitMs;
+      return { reports, isIncomplete: isAwaited || isPageDue };
     };
   }
 }

@@ -18,6 +18,8 @@ import { Impairment } from "../../core/model/impairment.ts";
 import type { ImpairedReplica } from "../../core/model/impairment.ts";
 import type { MonotonicMs } from "../../core/model/offsets.ts";
 import type { Problem } from "../../core/model/problem.ts";
+import { pageOf } from "../../core/model/report_pages.ts";
+import type { Page } from "../../core/model/report_pages.ts";
 import { sicknessAdvice, symptomText } from "../../core/model/sickness.ts";
 import type { SickBroker } from "../../core/model/sickness.ts";
 import type { Suspicions } from "../raft/election/challenger.ts";
@@ -87,6 +89,8 @@ const TIME_DELAY_MS_MAX = 10_000;
 
 /** The controller hears of a new impairment this soon, whatever the heartbeat interval is. */
 const IMPAIRMENT_CHECK_MS = 250;
+/** Partitions wait for reports that did not fit the last heartbeat. */
+const PAGE_INTERVAL_MS = 500;
 
 /**
  * ClusterMember: a broker's cluster membership, from registration to shutdown.
@@ -109,7 +113,9 @@ export class ClusterMember implements Suspicions {
   /** Whether the broker must self-fence because its disk no longer accepts writes. */
   #mustSelfFence = () => false;
   #impairedReplicas = (): readonly ImpairedReplica[] => [];
-  #leaderlessLogs = (): readonly LogReport[] => [];
+  #leaderlessLogs = (): Page<LogReport> => pageOf([], 0);
+  /** Chooses the next page of reports. */
+  #acceptedHeartbeats = 0;
   #sickPeers: SickPeers | null = null;
   #ownDelay: OwnDelay | null = null;
   #onSickness = (): void => {};
@@ -223,7 +229,7 @@ export class ClusterMember implements Suspicions {
       directory.checkpointedHighWatermark(topic, index);
     const roles: Joined["roles"] = (node) => {
       this.#reportImpairments(node, directory);
-      this.#leaderlessLogs = () => leaderlessLogs(node, directory);
+      this.#leaderlessLogs = () => leaderlessLogs(node, directory, this.#acceptedHeartbeats);
       const replication = new Replication({
         node,
         clock,
@@ -361,6 +367,7 @@ export class ClusterMember implements Suspicions {
     this.#hangUpOnFenced(this.#metadata.image);
     const sentMs = clock.monotonicMs();
     this.#heardMs ??= sentMs;
+    let isPaging = false;
     try {
       if (this.#mustRegister) {
         this.#epoch = await controller.registerBroker(this.#registration!);
@@ -370,18 +377,24 @@ export class ClusterMember implements Suspicions {
         this.#epoch = await controller.registerBroker({ ...this.#registration!, ...epochs });
         this.#options.logger.warn("registered again: a previous process had replaced the registration");
       }
+      const impaired = pageOf(this.#impairedReplicas(), this.#acceptedHeartbeats);
+      const leaderless = this.#leaderlessLogs();
       const response = await controller.heartbeat({
         brokerId: nodeId,
         brokerEpoch: this.#epoch,
         metadataOffset: this.#metadata.image.position.offset,
         wantsFence: this.#wantsFence || this.#mustSelfFence(),
         wantsShutdown: this.#wantsShutdown,
-        impairedReplicas: this.#impairedReplicas(),
-        leaderlessLogs: this.#leaderlessLogs(),
+        impairedReplicas: impaired.items,
+        impairedPages: impaired.pageCount,
+        leaderlessLogs: leaderless.items,
+        leaderlessPages: leaderless.pageCount,
         suspects: this.#sickPeers?.reports ?? [],
         ownDelayMs: this.#ownDelay?.ms ?? null,
         wallMs: this.#expiry!.ownMs(),
       });
+      this.#acceptedHeartbeats++;
+      isPaging = response.handsOver && impaired.pageCount + leaderless.pageCount > 2;
       this.#controllerHandsOver = response.handsOver;
       this.#sickPeers?.takeVerdicts(response.sickBrokers);
       this.#lacksClusterTime = response.handsOver && response.time.kind !== "between";
@@ -402,7 +415,8 @@ export class ClusterMember implements Suspicions {
     } finally {
       this.#isBeating = false;
       // Counted from the send, so that a heartbeat that timed out is repeated at once.
-      const waitMs = this.#hasPendingChange ? 0 : Math.max(0, sentMs + settings.heartbeatMs - clock.monotonicMs());
+      const intervalMs = Math.min(settings.heartbeatMs, isPaging ? PAGE_INTERVAL_MS : Infinity);
+      const waitMs = this.#hasPendingChange ? 0 : Math.max(0, sentMs + intervalMs - clock.monotonicMs());
       this.#cancelBeat = this.#lifetime.after(waitMs, () => void this.#beat());
     }
   }

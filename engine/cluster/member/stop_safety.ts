@@ -1,5 +1,6 @@
 /** Decides whether any one machine of a cluster can be stopped now, as the next step of a rolling restart. */
 import { majorityOf, symptomText } from "../../core/model/sickness.ts";
+import type { Turn } from "../../io/async/turn.ts";
 import { isCaughtUp } from "../client/described_quorum.ts";
 import type { DescribedVoters } from "../client/described_quorum.ts";
 import type { MetadataImage } from "../metadata/image.ts";
@@ -12,13 +13,14 @@ const PARTITIONS_NAMED_MAX = 5;
  * Names the partitions that cannot spare the in-sync replicas of a machine. One that cannot even at its
  * best only has to be at its best, because waiting longer would not help it.
  */
-export function partitionRisks(image: MetadataImage): string[] {
+export async function partitionRisks(image: MetadataImage, turn: Turn): Promise<string[]> {
   const risks: string[] = [];
   const units = failureUnitsOf(image.brokers);
   let count = 0;
   for (const topic of image.topics()) {
     const minIsr = minIsrOf(image, topic);
     for (const [index, { addingReplicas, isr, replicas }] of topic.partitions.entries()) {
+      if (turn.isOver) await turn.next();
       const serving = isr.filter((id) => !isOutOfService(image, id));
       const needed = Math.min(minIsr + mostOnOneMachine(units, serving), replicas.length - addingReplicas.length);
       const inSync = serving.length;

@@ -96,7 +96,8 @@ function* ofPartitions(image: MetadataImage, delta: ImageDelta): Generator<Line>
     const isExact = ways.size < LINES_MAX;
     const key = isExact ? JSON.stringify([level, message, fields]) : message;
     let way = ways.get(key);
-    if (way === undefined) ways.set(key, (way = { line: [level, message, isExact ? fields : {}], count: 0, names: [] }));
+    if (way === undefined)
+      ways.set(key, (way = { line: [level, message, isExact ? fields : {}], count: 0, names: [] }));
     if (level === "warn" && way.line[0] === "info") way.line = [level, message, way.line[2]];
     if (way.count++ < NAMED_MAX) way.names.push(`${topic}-${index}`);
   };
@@ -117,7 +118,9 @@ function noteLeader(image: MetadataImage, changed: ChangedPartition, note: Note)
   const [from, to] = [changed.before.leader, changed.now.leader];
   if (from === to) return;
   if (isUncleanElection(changed) && changed.now.replicas.length === 1) {
-    note(changed, "warn", "the only replica leads again after an unclean shutdown, with what its disk has", { brokerId: to });
+    note(changed, "warn", "the only replica leads again after an unclean shutdown, with what its disk has", {
+      brokerId: to,
+    });
   } else if (isUncleanElection(changed)) {
     note(changed, "error", "unclean leader election: records may be lost", { brokerId: to });
   } else if (from < 0) {

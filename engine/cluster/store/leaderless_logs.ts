@@ -1,35 +1,45 @@
 import { Impairment } from "../../core/model/impairment.ts";
 import { EMPTIED_EPOCH } from "../../core/model/log_report.ts";
 import type { LogReport } from "../../core/model/log_report.ts";
+import { pageOf } from "../../core/model/report_pages.ts";
+import type { Page } from "../../core/model/report_pages.ts";
 import type { LogDirectories } from "../../storage/directory/log_directories.ts";
 import type { Log } from "../../storage/log/log.ts";
 import { LogSalvaged } from "../../storage/log/verdict.ts";
+import type { TopicImage } from "../metadata/image.ts";
 import type { ServedNode } from "./served_topics.ts";
 
 const EPOCHS_MAX = 16;
 
-/** This broker's replicas of partitions without a leader, for the controller to compare with the others. */
-export function leaderlessLogs({ image, isOpening, nodeId }: ServedNode, directory: LogDirectories): LogReport[] {
+/** A page of this broker's replicas of partitions without a leader, for the controller to compare with the others. */
+export function leaderlessLogs(node: ServedNode, directory: LogDirectories, turn: number): Page<LogReport> {
+  const { image, isOpening, nodeId } = node;
   // The controller waits for a missing report, but would act on one that says "unknown".
-  if (isOpening || image.tally.leaderless === 0) return [];
-  const reports: LogReport[] = [];
-  for (const { id: topicId, name, partitions } of image.topics()) {
-    partitions.forEach(({ lastKnownElr, leader, leaderEpoch, replicas }, partitionIndex) => {
-      if (leader >= 0 || replicas.length < 2 || !replicas.includes(nodeId)) return;
-      const log = directory.findLog(name, partitionIndex);
-      // After a crash, the checkpoints may still be those of a deleted topic of this name.
-      const isLost = directory.runEnd === "clean" && directory.isLost(name, partitionIndex);
-      const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
-      // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
-      const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
-      const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : -1, epochs: [] };
-      const found = directory.damageOf(name, partitionIndex);
-      const damage = found instanceof LogSalvaged ? undefined : found?.damage;
-      const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
-      reports.push({ topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end });
+  if (isOpening || image.tally.leaderless === 0) return pageOf([], turn);
+  const leaderless: (readonly [TopicImage, number])[] = [];
+  for (const topic of image.topics()) {
+    topic.partitions.forEach(({ leader, replicas }, index) => {
+      if (leader < 0 && replicas.length > 1 && replicas.includes(nodeId)) leaderless.push([topic, index]);
     });
   }
-  return reports;
+  const { items, pageCount } = pageOf(leaderless, turn);
+  return { items: items.map(([topic, index]) => reportOf(directory, nodeId, topic, index)), pageCount };
+}
+
+function reportOf(directory: LogDirectories, nodeId: number, topic: TopicImage, partitionIndex: number): LogReport {
+  const { id: topicId, name } = topic;
+  const { lastKnownElr, leaderEpoch } = topic.partitions[partitionIndex]!;
+  const log = directory.findLog(name, partitionIndex);
+  // After a crash, the checkpoints may still be those of a deleted topic of this name.
+  const isLost = directory.runEnd === "clean" && directory.isLost(name, partitionIndex);
+  const isUsable = log?.topicId === topicId && log.isOpen && log.impairment === Impairment.NONE;
+  // A last leader whose end is unknown is elected, so one without a directory must say that it is empty.
+  const isEmpty = lastKnownElr.includes(nodeId) && !directory.hasPartition(name, partitionIndex);
+  const end = isUsable ? endOf(log) : { endOffset: isLost || isEmpty ? 0 : -1, epochs: [] };
+  const found = directory.damageOf(name, partitionIndex);
+  const damage = found instanceof LogSalvaged ? undefined : found?.damage;
+  const damagedEnd = damage?.isEndUnknown === true ? Number.MAX_SAFE_INTEGER : (damage?.durableOffset ?? -1);
+  return { topicId, partitionIndex, leaderEpoch, isLost, damagedEnd, ...end };
 }
 
 function endOf({ epochs, logEndOffset, recovery }: Log): Pick<LogReport, "endOffset" | "epochs"> {

@@ -1,5 +1,4 @@
 /** The process of one broker under a supervisor. It prints no ready line and opens no health port. */
-import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { BrokerConfig } from "../../../core/config/broker_config.ts";
 import { UsageError } from "../../../core/model/errors.ts";
 import { ignore } from "../../../io/async/wait.ts";
@@ -30,7 +29,7 @@ const ANSWERS: { readonly [Q in Question]: (status: NodeStatus) => Answers[Q] | 
   serving: (status) => status.serving(),
   strict: (status) => status.strict(),
   metrics: (status) => status.metrics()?.then((pieces) => Buffer.concat(pieces)) ?? null,
-  replicas: ({ node }) => (node === null ? null : replicaCount(node.broker!.store.image, node.nodeId)),
+  replicas: ({ node }) => (node === null ? null : node.broker!.store.image.tally.replicasOn(node.nodeId)),
 };
 
 /** Resolves to the exit code. */
@@ -94,7 +93,7 @@ function serveAssignment(
     placed: (config) => void send({ kind: "placed", place: placeOf(config, platform.hostName) }),
     ready: (ready) => void send({ kind: "ready", broker: described(ready) }),
     removed: ({ broker, nodeId }) =>
-      void send({ kind: "removed", replicas: replicaCount(broker!.store.image, nodeId) }),
+      void send({ kind: "removed", replicas: broker!.store.image.tally.replicasOn(nodeId) }),
   });
 }
 
@@ -116,14 +115,6 @@ function described({ node: { broker, nodeId }, page, text }: ReadyNode): Serving
     text,
     page,
   };
-}
-
-function replicaCount(image: MetadataImage, nodeId: number): number {
-  let count = 0;
-  for (const { partitions } of image.topics()) {
-    for (const { replicas } of partitions) if (replicas.includes(nodeId)) count++;
-  }
-  return count;
 }
 
 let lastSent: Promise<unknown> = Promise.resolve();

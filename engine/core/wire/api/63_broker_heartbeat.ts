@@ -45,6 +45,8 @@ export const brokerHeartbeatRequest = message({
     wallMs: int64({ default: -1, tag: OWN_TAGS_FROM + 2 }),
     suspects: array({ brokerId: int32(), symptom: int8() }, { tag: OWN_TAGS_FROM + 3 }),
     ownDelayMs: int32({ default: -1, tag: OWN_TAGS_FROM + 4 }),
+    impairedPages: int32({ default: 1, tag: OWN_TAGS_FROM + 5 }),
+    leaderlessPages: int32({ default: 1, tag: OWN_TAGS_FROM + 6 }),
   }),
 });
 

@@ -36,3 +36,21 @@ test("an election waits for the logs of a broker that has just registered", () =
 test("a broker in a crash loop does not postpone an election for ever", () => {
   expect(waits([0, 5_000, 10_000, 15_000, 20_000, 60_000])).toEqual([true, true, true, false, false, true]);
 });
+
+test("an election waits for a report that may be on a later page, and keeps those of earlier pages", () => {
+  const sessions = new BrokerSessions(WAIT_MS);
+  const reports = new LogReports(sessions, WAIT_MS);
+  const nowMs = 0 as MonotonicMs;
+  sessions.begin(1, 7, false, nowMs);
+  const after = (partitionIndex: number, pageCount: number) => {
+    reports.take(1, [{ topicId, partitionIndex, leaderEpoch: 4 } as LogReport], nowMs, pageCount);
+    const logs = reports.at(image, nowMs)(topicId, 0);
+    return [logs.isIncomplete, logs.reports.size];
+  };
+  expect([after(1, 2), after(0, 2), after(1, 2), after(1, 1)]).toEqual([
+    [true, 0],
+    [false, 1],
+    [false, 1],
+    [false, 0],
+  ]);
+});

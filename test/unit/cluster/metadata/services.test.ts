@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import type { DescribedVoters } from "../../../../engine/cluster/client/described_quorum.ts";
 import { missingCopies } from "../../../../engine/cluster/member/internal_copies.ts";
 import { partitionRisks, quorumRisks } from "../../../../engine/cluster/member/stop_safety.ts";
+import { Turn } from "../../../../engine/io/async/turn.ts";
+import { SystemClock } from "../../../../engine/io/clock.ts";
 import { voterMachine } from "../../../../engine/cluster/member/vote_giver.ts";
 import type { BrokerImage } from "../../../../engine/cluster/metadata/image.ts";
 import { partitionRecord } from "../../../../engine/cluster/metadata/image_records.ts";
@@ -45,9 +47,10 @@ test.each([
   ["aaa", [1, 2], ["t-0 has 2 of the 3 in-sync replicas that it needs"]],
   ["aaa", [1, 2, 3], []],
   ["a a a", [1, 2], []],
-])("with the services %s and the ISR %j, a stop risks %j", (services, isr, expected) => {
+])("with the services %s and the ISR %j, a stop risks %j", async (services, isr, expected) => {
   const partitions = [partition([1, 2, 3], { isr })];
-  expect(partitionRisks(clusterImage({ brokers: brokersOf(services), partitions }))).toEqual(expected);
+  const image = clusterImage({ brokers: brokersOf(services), partitions });
+  expect(await partitionRisks(image, new Turn(new SystemClock()))).toEqual(expected);
 });
 
 test.each([
