@@ -1,4 +1,10 @@
-import type { PartitionImage } from "./image.ts";
+/** What is counted of a PartitionImage. */
+interface Counted {
+  readonly leader: number;
+  readonly replicas: readonly number[];
+  readonly addingReplicas: readonly number[];
+  readonly removingReplicas: readonly number[];
+}
 
 /** The leader of a partition that has none. */
 const NOBODY = -1;
@@ -42,7 +48,7 @@ export class PartitionTally {
   }
 
   /** Counts a topic's partitions as `now` instead of `before`. Partitions that both share cost a comparison. */
-  replace(before: readonly PartitionImage[], now: readonly PartitionImage[]): void {
+  replace(before: readonly Counted[], now: readonly Counted[]): void {
     const length = Math.max(before.length, now.length);
     for (let index = 0; index < length; index++) {
       const old = before[index];
@@ -54,11 +60,7 @@ export class PartitionTally {
     }
   }
 
-  #count(
-    { addingReplicas, leader, removingReplicas, replicas }: PartitionImage,
-    sign: number,
-    hasMoved: boolean,
-  ): void {
+  #count({ addingReplicas, leader, removingReplicas, replicas }: Counted, sign: number, hasMoved: boolean): void {
     if (hasMoved) for (const id of replicas) this.#replicas.set(id, this.replicasOn(id) + sign);
     this.#leaders.set(leader, this.ledBy(leader) + sign);
     if (addingReplicas.length + removingReplicas.length > 0) this.#reassigning += sign;
