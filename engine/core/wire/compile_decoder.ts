@@ -1,5 +1,5 @@
 import type { Field, Fields, Kind, Message } from "./schema.ts";
-import type { Decoder } from "./reader.ts";
+import type { Decoder, Reader } from "./reader.ts";
 import type { Shape } from "./layout.ts";
 import {
   ARRAY_HEAP_BYTES,
@@ -14,6 +14,7 @@ import {
   shapeOf,
   taggedFields,
 } from "./layout.ts";
+import { ELEMENTS_PER_STEP } from "./wire_limits.ts";
 
 /**
  * Compiles the decoder of one message in one version into straight-line JavaScript: one bounds
@@ -28,13 +29,24 @@ import {
  * Every version of a message yields objects of one shape: absent fields hold their defaults.
  */
 export function compileDecoder(message: Message, version: number): Decoder {
-  const emitter = new DecoderEmitter(shapeOf(message, version));
+  return compile(message, version, false);
+}
+
+/** The same as a generator, which pauses after every ELEMENTS_PER_STEP array elements. */
+export function compileStepDecoder(message: Message, version: number): StepDecoder {
+  return compile(message, version, true) as StepDecoder;
+}
+
+export type StepDecoder = (reader: Reader) => Generator<void, unknown, undefined>;
+
+function compile(message: Message, version: number, pauses: boolean): Decoder {
+  const emitter = new DecoderEmitter(shapeOf(message, version), pauses);
   const result = emitter.struct(message.fields, message.name);
   const source = [
     `"use strict";`,
-    `return function decode${message.name}V${version}(r) {`,
+    `return function${pauses ? "*" : ""} decode${message.name}V${version}(r) {`,
     `const b = r.bytes, end = r.end;`,
-    `let at = r.at, n = 0;`,
+    `let at = r.at, n = 0${pauses ? ", count = 0" : ""};`,
     ...emitter.lines,
     `r.at = at;`,
     `return ${result};`,
@@ -46,9 +58,11 @@ export function compileDecoder(message: Message, version: number): Decoder {
 class DecoderEmitter {
   readonly lines: string[] = [];
   readonly #shape: Shape;
+  readonly #pauses: boolean;
   #names = 0;
 
-  constructor(shape: Shape) {
+  constructor(shape: Shape, pauses: boolean) {
+    this.#pauses = pauses;
     this.#shape = shape;
   }
 
@@ -159,7 +173,10 @@ class DecoderEmitter {
     );
     const isStruct = element.kind === "struct";
     const value = isStruct ? this.struct(element.fields!, path) : this.#any(element, path);
-    this.lines.push(`${variable}.push(${value});`, `}`);
+    this.lines.push(`${variable}.push(${value});`);
+    const isStep = this.#pauses && fixedBytesOf(element.kind) === 0;
+    if (isStep) this.lines.push(`if (++count % ${ELEMENTS_PER_STEP} === 0) yield;`);
+    this.lines.push(`}`);
   }
 
   /** A nullable struct has a byte before it: below 0 is null in a body, 0 is null behind a tag. */

@@ -1,5 +1,5 @@
 import type { Field, Fields, Kind, Message } from "./schema.ts";
-import type { Encoder } from "./writer.ts";
+import type { Encoder, Writer } from "./writer.ts";
 import type { Shape } from "./layout.ts";
 import { assert, unreachable } from "../base/assert.ts";
 import {
@@ -15,6 +15,7 @@ import {
 } from "./layout.ts";
 import { INT64_MAX } from "../base/int64.ts";
 import { WireError } from "./wire_error.ts";
+import { ELEMENTS_PER_STEP } from "./wire_limits.ts";
 
 /**
  * Compiles the encoder of one message in one version into straight-line JavaScript, the mirror of
@@ -26,18 +27,29 @@ import { WireError } from "./wire_error.ts";
  * none - is a WireError "UNSUPPORTED_FIELD": the same caller is right with a newer peer.
  */
 export function compileEncoder(message: Message, version: number): Encoder {
-  const emitter = new EncoderEmitter(shapeOf(message, version));
+  return compile(message, version, false) as Encoder;
+}
+
+/** The same as a generator, which pauses after every ELEMENTS_PER_STEP array elements. */
+export function compileStepEncoder(message: Message, version: number): StepEncoder {
+  return compile(message, version, true) as StepEncoder;
+}
+
+export type StepEncoder = (writer: Writer, value: unknown) => Generator<void, void, undefined>;
+
+function compile(message: Message, version: number, pauses: boolean): unknown {
+  const emitter = new EncoderEmitter(shapeOf(message, version), pauses);
   emitter.struct(message.fields, "value", message.name);
   const source = [
     `"use strict";`,
-    `return function encode${message.name}V${version}(w, value) {`,
-    `let b = w.bytes, at = w.at, n = 0, high = 0;`,
+    `return function${pauses ? "*" : ""} encode${message.name}V${version}(w, value) {`,
+    `let b = w.bytes, at = w.at, n = 0, high = 0${pauses ? ", count = 0" : ""};`,
     ...emitter.lines,
     `w.at = at;`,
     `}`,
   ].join("\n");
   const make = new Function("defaults", "unsupported", "badValue", source);
-  return make(emitter.defaults, unsupported, badValue) as Encoder;
+  return make(emitter.defaults, unsupported, badValue);
 }
 
 function unsupported(field: string, version: number): never {
@@ -54,8 +66,10 @@ class EncoderEmitter {
   readonly defaults: unknown[] = [];
   readonly #shape: Shape;
   #names = 0;
+  #pauses: boolean;
 
-  constructor(shape: Shape) {
+  constructor(shape: Shape, pauses: boolean) {
+    this.#pauses = pauses;
     this.#shape = shape;
   }
 
@@ -200,6 +214,11 @@ class EncoderEmitter {
     );
     if (element.kind === "struct") this.struct(element.fields!, item, path);
     else this.#any(element, item, path);
+    if (this.#pauses && fixedBytesOf(element.kind) === 0) {
+      this.lines.push(`if (++count % ${ELEMENTS_PER_STEP} === 0) {`);
+      this.#call("yield");
+      this.lines.push(`}`);
+    }
     this.lines.push(`}`);
   }
 
@@ -256,6 +275,9 @@ class EncoderEmitter {
       return { field, variable, isThere, path: `${path}.${name}` };
     });
     this.#uvarint(present.join(" + "));
+    // The size of a tagged field is written in front of it afterwards, so its bytes must stay in the writer.
+    const pauses = this.#pauses;
+    this.#pauses = false;
     for (const { field, variable, isThere, path: inner } of loaded) {
       const mark = this.#name();
       this.lines.push(`if (${isThere}) {`, `let ${mark} = 0;`);
@@ -265,6 +287,7 @@ class EncoderEmitter {
       this.#call(`w.closeTag(${mark})`);
       this.lines.push(`}`);
     }
+    this.#pauses = pauses;
   }
 }
 

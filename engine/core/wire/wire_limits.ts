@@ -12,6 +12,9 @@ export const REQUEST_HEAP_BYTES_MAX = 64 * 1024 * 1024;
  */
 export const TAGGED_FIELDS_MAX = 64;
 
+/** Array elements between two pauses of a codec that works in steps: well below a millisecond. */
+export const ELEMENTS_PER_STEP = 256;
+
 /** A frame on a connection that has not authenticated: only the small handshake messages fit. */
 export const UNAUTHENTICATED_FRAME_BYTES_MAX = 64 * 1024;
 

@@ -56,7 +56,7 @@ export class Writer {
   #start = 0;
   /** The same memory as `bytes`, once text needed it. */
   #buffer: Buffer | null = null;
-  #holes: { place: number; readonly hole: RecordsHole }[] = [];
+  #holes: { place: number; readonly hole: Segment }[] = [];
   #holeBytes = 0;
   #frameAt = -1;
   #frameHoleBytes = 0;
@@ -231,15 +231,19 @@ export class Writer {
     if (source instanceof RecordsHole) {
       this.#blobLength(source.length, isCompact);
       if (source.length === 0) return;
-      this.#holes.push({ place: this.length, hole: source });
-      this.#holeBytes += source.length;
-      return;
+      return this.insert(source);
     }
     const pieces = source instanceof Uint8Array ? [source] : source;
     let length = 0;
     for (const piece of pieces) length += piece.length;
     this.#blobLength(length, isCompact);
     for (const piece of pieces) this.raw(piece);
+  }
+
+  /** Adds a segment without copying it. Like any hole, it needs `takeSegments`. */
+  insert(segment: Segment): void {
+    this.#holes.push({ place: this.length, hole: segment });
+    this.#holeBytes += segment.length;
   }
 
   #blobLength(length: number, isCompact: boolean): void {
