@@ -10,27 +10,7 @@ import { Stage as ClassicStage } from "../../support/group/classic/stage.ts";
 import { Stage } from "../../support/group/consumer/stage.ts";
 import { planContext, replayed } from "../../support/images.ts";
 import { NOW, append, makeBatch, openLog } from "../../support/log_harness.ts";
-
-/** How many entries of any Map or Set the job iterates over or copies. */
-async function visits(job: () => unknown): Promise<number> {
-  let count = 0;
-  const prototypes = [new Map(), new Set()].map(
-    (each) => Object.getPrototypeOf(each.values()) as { next: () => unknown },
-  );
-  const originals = prototypes.map(({ next }) => next);
-  prototypes.forEach((prototype, at) => {
-    prototype.next = function () {
-      count++;
-      return originals[at]!.call(this);
-    };
-  });
-  try {
-    await job();
-  } finally {
-    prototypes.forEach((prototype, at) => (prototype.next = originals[at]!));
-  }
-  return count;
-}
+import { visits } from "../../support/visits.ts";
 
 test("a classic rebalance is linear in its members", async () => {
   const cost = (members: number): Promise<number> => visits(() => new ClassicStage().stable(members));
@@ -105,4 +85,54 @@ test("the producers that snapshots encode for each written byte are bounded", as
     return snapshots.mock.calls.length * producers;
   };
   expect(await cost(80_000)).toBeLessThan(1.5 * (await cost(8_000)));
+});
+
+test("a new topic is matched against a group's regex, and the other topics are not", async () => {
+  const cost = async (topics: number): Promise<number> => {
+    const stage = new Stage();
+    for (let id = 0; id < topics; id++) stage.topics.set(`other${id}`, 1);
+    stage.topics.set("own1", 1);
+    const { memberEpoch } = await stage.join("m", [], { topicRegex: "own.*" });
+    stage.topics.set("own2", 1);
+    stage.topics.delete("own1");
+    await stage.advance(2_000);
+    const listed = stage.topics.listed;
+    await stage.heartbeat({ memberId: "m", memberEpoch });
+    expect([...stage.group.resolved.get("own.*")!.topics]).toEqual(["own2"]);
+    return stage.topics.listed - listed;
+  };
+  expect(await cost(100)).toBe(await cost(10));
+});
+
+test("a regex finds a topic that its member may now see, and one among more new topics than are remembered", async () => {
+  const stage = new Stage();
+  const hidden = new Set(["own1"]);
+  const isSeen = (topic: string): boolean => !hidden.has(topic);
+  stage.topics.set("own1", 1);
+  let { memberEpoch } = await stage.join("m", [], { topicRegex: "own.*", isSeen });
+  const resolved = async (): Promise<string[]> => {
+    await stage.advance(2_000);
+    ({ memberEpoch } = await stage.heartbeat({ memberId: "m", memberEpoch, isSeen }));
+    return [...stage.group.resolved.get("own.*")!.topics].sort();
+  };
+  hidden.clear();
+  stage.topics.set("other", 1);
+  expect(await resolved()).toEqual(["own1"]);
+  stage.topics.set("own2", 1);
+  stage.topics.createAll(Array.from({ length: 10_000 }, (_, id) => `other${id}`));
+  expect(await resolved()).toEqual(["own1", "own2"]);
+});
+
+test("a new leader does not make a group hash its topics again", async () => {
+  const stage = new Stage();
+  stage.topics.set("t", 3);
+  const { memberEpoch } = await stage.join("m", ["t"]);
+  const lookups = async (): Promise<number> => {
+    const before = stage.topics.lookups;
+    await stage.heartbeat({ memberId: "m", memberEpoch });
+    return stage.topics.lookups - before;
+  };
+  const quiet = await lookups();
+  stage.topics.elect("t");
+  expect(await lookups()).toBe(quiet);
 });

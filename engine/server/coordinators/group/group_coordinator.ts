@@ -52,6 +52,9 @@ import type { OffsetCommit } from "./offset_commit.ts";
 import { fetchOffsets } from "./offset_fetch.ts";
 import type { FetchedTopic, OffsetFetch } from "./offset_fetch.ts";
 import type { PartitionShard } from "../runtime/partition_shard.ts";
+import { SharedTurn } from "./shared_turn.ts";
+import { logTooLarge } from "./too_large.ts";
+import { Turn } from "../../../io/async/turn.ts";
 
 export interface GroupCoordinatorOptions {
   readonly store: Store;
@@ -116,10 +119,11 @@ export class GroupCoordinator {
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options;
+    const deletionTurn = new SharedTurn(options.clock);
     this.#coordinator = new Coordinator<GroupShard>({
       ...options,
       topic: OFFSETS_TOPIC,
-      makeState: (shard) => new GroupShard(shard, options),
+      makeState: (shard) => new GroupShard(shard, options, deletionTurn),
     });
   }
 
@@ -310,14 +314,17 @@ export class GroupCoordinator {
   #commit(commit: OffsetCommit, producer: TransactionalProducer | null): Promise<PartitionCodes> {
     return this.#inShard(commit.groupId, async (shard) => {
       const { groups } = shard.state;
-      if (this.#isTooMany(commit)) return ErrorCode.UNKNOWN_SERVER_ERROR;
+      if (this.#isTooMany(commit)) {
+        logTooLarge(this.#options.logger, commit.groupId, "too many offsets in one commit");
+        return ErrorCode.UNKNOWN_SERVER_ERROR;
+      }
       const plan = planOffsetCommit(groups.get(commit.groupId), commit, {
         nowMs: this.#options.clock.wallMs(),
         metadataLengthMax: this.#options.store.config.number("offset.metadata.max.bytes"),
       });
       if (typeof plan === "number") return plan;
       this.#keepAlive(shard.state, commit);
-      await shard.write(plan.records, producer ?? undefined);
+      await shard.state.write(plan.records, producer ?? undefined);
       return plan.errorCodes;
     });
   }
@@ -389,7 +396,9 @@ export class GroupCoordinator {
     try {
       const shards = await this.#coordinator.allShards();
       const listed: ListedGroup[] = [];
+      const turn = new Turn(this.#options.clock);
       for (const { state } of shards) {
+        if (turn.isOver) await turn.next();
         for (const group of state.groups.values()) {
           if (!isWanted(group)) continue;
           const { groupId, memberCount, protocolType, stateName, type } = group;

@@ -92,7 +92,7 @@ export class GroupHost<G extends Group, T extends TransientState> {
   }
 
   /** The ids of the groups that depend on any of these topics. */
-  subscribersOf(topics: Iterable<string>): ReadonlySet<string> {
+  subscribersOf(topics: readonly string[]): ReadonlySet<string> {
     return this.#subscribers.groupsOf(topics);
   }
 

@@ -1,5 +1,5 @@
 import type { Uuid } from "../../../core/base/uuid.ts";
-import type { Shard } from "../runtime/shard.ts";
+import type { Shard, TransactionalProducer } from "../runtime/shard.ts";
 import type { RecordContext, StateMachine, StateRecord } from "../runtime/state_machine.ts";
 import { recordRuns } from "../runtime/state_batch.ts";
 import type { Cancel, Clock } from "../../../io/clock.ts";
@@ -23,6 +23,9 @@ import { OffsetStore } from "./offset_store.ts";
 import { ShareGroups } from "./share/share_groups.ts";
 import type { ShareStates } from "./share/share_states.ts";
 import { StreamsGroups } from "./streams/streams_groups.ts";
+import type { SharedTurn } from "./shared_turn.ts";
+import { logTooLarge } from "./too_large.ts";
+import { topicChangesOf } from "./topic_changes.ts";
 
 export interface GroupShardParts {
   readonly store: Store;
@@ -65,6 +68,7 @@ export class GroupShard implements StateMachine, GroupContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly #deletionTurn: SharedTurn;
   readonly #store: Store;
   readonly #shard: Shard<GroupShard>;
   readonly #cancels = new Set<Cancel>();
@@ -72,7 +76,8 @@ export class GroupShard implements StateMachine, GroupContext {
   /** Behind the last record that was replayed. */
   #endOffset = 0;
 
-  constructor(shard: Shard<GroupShard>, parts: GroupShardParts) {
+  constructor(shard: Shard<GroupShard>, parts: GroupShardParts, deletionTurn: SharedTurn) {
+    this.#deletionTurn = deletionTurn;
     this.#shard = shard;
     this.#store = parts.store;
     this.clock = parts.clock;
@@ -125,9 +130,10 @@ export class GroupShard implements StateMachine, GroupContext {
     this.streams.loaded();
     const isKnown = (topicId: Uuid): boolean => this.image().topicById(topicId) !== undefined;
     this.#onDeletion(this.offsets.tombstonesOfUnknownTopics(isKnown));
-    this.onImage((_, delta) => {
-      if (delta.deletedTopics.size === 0) return;
-      this.#onDeletion(this.offsets.tombstonesOfTopics([...delta.deletedTopics.values()], this.#endOffset));
+    this.onImage((image, delta) => {
+      const { deleted } = topicChangesOf(image, delta);
+      if (deleted.size === 0) return;
+      this.#onDeletion(this.offsets.tombstonesOfTopics(deleted, this.#endOffset));
     });
     this.#scheduleExpiry();
   }
@@ -177,8 +183,16 @@ export class GroupShard implements StateMachine, GroupContext {
     return this.#store.image;
   }
 
-  write(records: readonly StateRecord[]): Promise<void> {
-    return this.#shard.write(records);
+  write(records: readonly StateRecord[], producer?: TransactionalProducer): Promise<void> {
+    const written = this.#shard.write(records, producer);
+    if (records.length > 0) written.catch((error: unknown) => this.#explain(records[0]!, error));
+    return written;
+  }
+
+  #explain({ key }: StateRecord, error: unknown): void {
+    if (!(error instanceof KafkaError) || error.errorCode !== ErrorCode.MESSAGE_TOO_LARGE) return;
+    const about = parseGroupRecord({ key, value: null })!.key;
+    logTooLarge(this.logger, "groupId" in about ? about.groupId : about.group, error.message);
   }
 
   onImage(listener: (image: MetadataImage, delta: ImageDelta) => void): Cancel {
@@ -208,7 +222,7 @@ export class GroupShard implements StateMachine, GroupContext {
   /** What is planned in a turn is written in that turn. */
   async #writeInSlices(tombstones: Iterable<StateRecord | null>): Promise<void> {
     let run: StateRecord[] = [];
-    const turn = new Turn(this.clock);
+    const turn = this.#deletionTurn;
     let looked = 0;
     for (const tombstone of tombstones) {
       if (tombstone !== null) run.push(tombstone);

@@ -124,11 +124,13 @@ export class OffsetStore {
    * offsets with another topic id, belong to a later topic of the name. Null: nothing found so far, and time
    * to give way; what was found must be written before that.
    */
-  *tombstonesOfTopics(topics: readonly DeletedTopic[], endOffset: number): Generator<StateRecord | null> {
+  *tombstonesOfTopics(deleted: ReadonlyMap<string, DeletedTopic>, endOffset: number): Generator<StateRecord | null> {
     for (const offsets of [this.#committed, ...this.#pending.values()]) {
       for (const group of offsets.groups()) {
-        for (const { id, name } of topics) {
-          for (const [partition, { recordOffset, topicId }] of offsets.ofTopic(group, name) ?? []) {
+        const committed = offsets.ofGroup(group)!;
+        for (const name of (committed.size < deleted.size ? committed : deleted).keys()) {
+          const id = deleted.get(name)?.id;
+          for (const [partition, { recordOffset, topicId }] of (id && offsets.ofTopic(group, name)) ?? []) {
             if (recordOffset >= endOffset || (topicId !== ZERO_UUID && topicId !== id)) continue;
             yield offsetRecord(group, name, partition, null);
           }

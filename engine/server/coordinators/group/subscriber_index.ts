@@ -24,9 +24,11 @@ export class SubscriberIndex {
     this.#changed.delete(groupId);
   }
 
-  groupsOf(topics: Iterable<string>): Set<string> {
-    for (const groupId of this.#changed) this.#index(groupId);
+  groupsOf(topics: readonly string[]): Set<string> {
     const groupIds = new Set<string>();
+    if (topics.length === 0) return groupIds;
+    for (const groupId of this.#changed) this.#index(groupId);
+    if (this.#topicsByGroup.size === 0) return groupIds;
     for (const topic of topics) for (const groupId of this.#groupsByTopic.get(topic)) groupIds.add(groupId);
     return groupIds;
   }

@@ -40,6 +40,8 @@ export class StageTopics {
   #version = 0;
   /** How often a topic was looked up by its name. */
   lookups = 0;
+  /** How many topics were in the lists of all topics that were asked for. */
+  listed = 0;
 
   get image(): MetadataImage {
     const topics = new Map(this.#topics);
@@ -47,7 +49,7 @@ export class StageTopics {
     return {
       topic: (name: string) => (this.lookups++, topics.get(name)),
       topicById: (id: Uuid) => byId.get(id),
-      topics: () => topics.values(),
+      topics: () => ((this.listed += topics.size), topics.values()),
       configs: () => new Map(),
       brokers: new Map(),
       features: new Map(),
@@ -80,6 +82,23 @@ export class StageTopics {
     const partitions = Array.from({ length: partitionCount }, () => ({ replicas: [1] }));
     this.#topics.set(name, { id, name, partitions } as unknown as TopicImage);
     this.#tell(base, new Set([id]), new Map());
+  }
+
+  /** In one image, each with one partition. */
+  createAll(names: readonly string[]): void {
+    const base = this.image;
+    for (const name of names) {
+      const topic = { id: numberedId(this.#nextId++), name, partitions: [{ replicas: [1] }] };
+      this.#topics.set(name, topic as unknown as TopicImage);
+    }
+    this.#tell(base, new Set(names.map((name) => this.idOf(name))), new Map());
+  }
+
+  /** Gives its partitions another leader. */
+  elect(name: string): void {
+    const [base, topic] = [this.image, this.#topics.get(name)!];
+    this.#topics.set(name, { ...topic, partitions: topic.partitions.map((each) => ({ ...each, leader: 2 })) });
+    this.#tell(base, new Set([topic.id]), new Map());
   }
 
   delete(name: string): void {

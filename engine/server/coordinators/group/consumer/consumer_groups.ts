@@ -37,6 +37,8 @@ import { RegexLookup } from "./regex.ts";
 import { applyRecord } from "./replay.ts";
 import { assignorsOf, rulesOf } from "./rules.ts";
 import { Upkeep } from "./upkeep.ts";
+import { topicChangesOf } from "../topic_changes.ts";
+import { CreatedTopics } from "./created_topics.ts";
 
 /**
  * ConsumerGroups: the groups of the KIP-848 protocol of one shard at work. A request is planned on its group,
@@ -51,8 +53,7 @@ export class ConsumerGroups {
   readonly #context: GroupContext;
   readonly #classic: ClassicGroups;
   readonly #host: GroupHost<ConsumerGroup, Upkeep>;
-  /** Of the last image with new topics. After a start any topic may be new. */
-  #newTopicsVersion = 0;
+  #created = new CreatedTopics(0);
 
   constructor(context: GroupContext, classic: ClassicGroups) {
     this.#context = context;
@@ -140,10 +141,12 @@ export class ConsumerGroups {
     const member = record.kind === "consumerMember" ? record.key : null;
     const group = this.#host.prepareReplay(record, record.kind === "consumerGroup" ? "group" : member);
     if (group !== null) applyRecord(group, record);
+    if (record.kind !== "consumerRegex" || record.value !== null) return;
+    this.#host.transients.get(record.key.groupId)?.regexMatches.delete(record.key.regularExpression);
   }
 
   loaded(): void {
-    this.#newTopicsVersion = this.#context.image().position.offset;
+    this.#created = new CreatedTopics(this.#context.image().position.offset);
     this.#context.onImage((image, delta) => this.#onImage(image, delta));
     for (const group of this.#host.all()) {
       this.#apply(group.groupId, timersAfterLoad(group, this.#sessionMs(group)));
@@ -230,13 +233,13 @@ export class ConsumerGroups {
       topics,
       rules: rulesOf(this.#context.config(), topics, groupId),
       topicsMayHaveChanged: upkeep?.topicsMayHaveChanged ?? true,
-      newTopicsVersion: this.#newTopicsVersion,
+      newTopicsVersion: this.#created.version,
       resolve: (regexes) => {
         if (upkeep?.isLookingUp === true) return null;
-        const lookup = new RegexLookup(regexes, topics, nowMs, isSeen);
-        if (lookup.advance(this.#untilSliceEnds())) return lookup.result();
+        const earlier = { matches: upkeep?.regexMatches ?? new Map(), created: this.#created };
+        const lookup = new RegexLookup(regexes, topics, nowMs, isSeen, earlier);
         lookups.push(lookup);
-        return null;
+        return lookup.advance(this.#untilSliceEnds()) ? lookup.result() : null;
       },
     };
   }
@@ -271,12 +274,22 @@ export class ConsumerGroups {
   }
 
   #goOnWith(groupId: string, lookup: RegexLookup): void {
+    if (lookup.isOver) return this.#keepMatches(groupId, lookup);
     this.#host.transientOf(groupId).lookUp(lookup, () => {
+      this.#keepMatches(groupId, lookup);
       const group = this.find(groupId);
       assert(group !== null, "patterns of a group that is gone", groupId);
       const context = this.#planContext(groupId, []);
       this.#host.inBackground(groupId, this.#host.write(planRefresh(group, lookup.result(), context)));
     });
+  }
+
+  /** Only of regexes that are in use, so that the group bounds their memory. */
+  #keepMatches(groupId: string, lookup: RegexLookup): void {
+    const { regexMatches } = this.#host.transientOf(groupId);
+    for (const [regex, matches] of lookup.matches) {
+      if (this.find(groupId)!.regexCounts.has(regex)) regexMatches.set(regex, matches);
+    }
   }
 
   // Timers
@@ -336,13 +349,9 @@ export class ConsumerGroups {
   }
 
   #onImage(image: MetadataImage, delta: ImageDelta): void {
-    const changed = [...delta.changedTopics].map((id) => image.topicById(id)!);
-    if (changed.some(({ id }) => delta.base.topicById(id) === undefined)) {
-      this.#newTopicsVersion = image.position.offset;
-    }
-    const names = [...changed, ...delta.deletedTopics.values()].map(({ name }) => name);
-    if (names.length === 0) return;
-    for (const groupId of this.#host.subscribersOf(names)) {
+    const { affected, created } = topicChangesOf(image, delta);
+    this.#created.add(image.position.offset, created);
+    for (const groupId of this.#host.subscribersOf(affected)) {
       const upkeep = this.#host.transients.get(groupId);
       if (upkeep !== undefined) upkeep.topicsMayHaveChanged = true;
     }

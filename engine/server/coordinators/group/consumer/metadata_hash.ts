@@ -30,7 +30,8 @@ export function metadataHash(names: Iterable<string>, topics: Topics): MetadataH
   // By UTF-16 code units, as Java compares texts.
   existing.sort((one, other) => (one < other ? -1 : 1));
   const bytes = new HashInput();
-  for (const name of existing) bytes.int64(topicHash(topics.topic(name)!, topics));
+  const allRacks = [...topics.brokers.values()].map(({ id, rack }) => `${id}:${rack}`).join();
+  for (const name of existing) bytes.int64(topicHash(topics.topic(name)!, topics, allRacks));
   return BigInt.asIntN(64, xxh3(bytes.take()));
 }
 
@@ -39,10 +40,9 @@ export function hashNumber(hash: MetadataHash): number {
   return Number(hash);
 }
 
-function topicHash(topic: TopicImage, topics: Topics): bigint {
+function topicHash(topic: TopicImage, topics: Topics, allRacks: string): bigint {
   const racksOf = (replicas: readonly number[]) =>
     replicas.flatMap((id) => topics.brokers.get(id)?.rack ?? []).sort();
-  const allRacks = [...topics.brokers.values()].map(({ id, rack }) => `${id}:${rack}`).join();
   const known = hashes.get(topic);
   if (known !== undefined && known.racks === allRacks) return known.hash;
   const bytes = new HashInput();

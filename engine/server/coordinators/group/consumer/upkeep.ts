@@ -2,7 +2,7 @@ import type { Cancel, Clock } from "../../../../io/clock.ts";
 import { SLICE_MS } from "../../../../io/async/turn.ts";
 import { Deadlines } from "../classic/deadlines.ts";
 import type { TimerChange, TimerKind } from "./plan.ts";
-import type { RegexLookup } from "./regex.ts";
+import type { RegexLookup, RegexMatches } from "./regex.ts";
 
 type TimerKey = `${TimerKind}:${string}`;
 
@@ -16,6 +16,8 @@ const REMOVAL_RETRY_MS = 5_000;
 export class Upkeep {
   /** Topics of the group may have changed since its epoch was decided on; after a start nobody knows. */
   topicsMayHaveChanged = true;
+  /** By regex. */
+  readonly regexMatches = new Map<string, RegexMatches>();
   readonly #clock: Clock;
   readonly #deadlines: Deadlines<TimerKey>;
   /** Epochs that rebalance timers are for. */

@@ -21,6 +21,7 @@ import { statesRecord } from "./share_records.ts";
 import { applyShareRecord } from "./share_replay.ts";
 import { difference, keysOf, mentions, union, withoutTopics } from "./share_states.ts";
 import type { NamedTopics, ShareStates, StateKey, StateRefusal } from "./share_states.ts";
+import { topicChangesOf } from "../topic_changes.ts";
 
 /** "Where the first reader begins is for the group's configs to say." */
 const NO_START = -1 as Offset;
@@ -294,11 +295,9 @@ export class ShareGroups {
     this.#host.inBackground(groupId, this.#remove(group, member));
   }
 
-  #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
-    const names = [...changedTopics].map((id) => image.topicById(id)!.name);
-    for (const { name } of deletedTopics.values()) names.push(name);
-    if (names.length === 0) return;
-    for (const groupId of this.#host.subscribersOf(names)) this.#stale.add(groupId);
+  #onImage(image: MetadataImage, delta: ImageDelta): void {
+    const { deletedTopics } = delta;
+    for (const groupId of this.#host.subscribersOf(topicChangesOf(image, delta).affected)) this.#stale.add(groupId);
     if (deletedTopics.size === 0) return;
     for (const group of this.#host.all()) this.#forgetTopics(group, deletedTopics);
   }

@@ -36,6 +36,7 @@ import type { StreamsRules } from "./streams_rules.ts";
 import { planStreamsTarget } from "./streams_target.ts";
 import type { OwnedTasks } from "./tasks.ts";
 import { topicsOf } from "./topology.ts";
+import { topicChangesOf } from "../topic_changes.ts";
 
 export interface StreamsHeartbeatResult {
   readonly memberId: string;
@@ -314,11 +315,8 @@ export class StreamsGroups {
     this.#host.inBackground(groupId, this.#remove(group, members));
   }
 
-  #onImage(image: MetadataImage, { changedTopics, deletedTopics }: ImageDelta): void {
-    const names = new Set([...changedTopics].map((id) => image.topicById(id)!.name));
-    for (const { name } of deletedTopics.values()) names.add(name);
-    if (names.size === 0) return;
-    for (const groupId of this.#host.subscribersOf(names)) {
+  #onImage(image: MetadataImage, delta: ImageDelta): void {
+    for (const groupId of this.#host.subscribersOf(topicChangesOf(image, delta).affected)) {
       const transient = this.#host.transients.get(groupId);
       if (transient !== undefined) transient.configured = null;
     }

@@ -194,8 +194,16 @@ describe("tombstones", () => {
     store.put("g", "t", 4, at(1, 5, { topicId: ZERO_UUID }), NOBODY);
     const found = (plan: Iterable<StateRecord | null>): string[] =>
       named([...plan].filter((record) => record !== null)).sort();
-    expect(found(store.tombstonesOfTopics([{ name: "t", id: ID }], 5))).toEqual(["g:t-0", "g:t-1", "h:t-3"]);
+    const deleted = new Map([["t", { name: "t", id: ID }]]);
+    expect(found(store.tombstonesOfTopics(deleted, 5))).toEqual(["g:t-0", "g:t-1", "h:t-3"]);
     expect(found(store.tombstonesOfUnknownTopics((id) => id !== OTHER_ID))).toEqual(["g:t-2"]);
+  });
+
+  test("of many deleted topics take a step for each topic that a group has", () => {
+    const store = new OffsetStore();
+    store.put("g", "t7", 0, at(1, 0), NOBODY);
+    const deleted = new Map(Array.from({ length: 100 }, (_, id) => [`t${id}`, { name: `t${id}`, id: ID }]));
+    expect([...store.tombstonesOfTopics(deleted, 5)].map((record) => record !== null)).toEqual([true, false]);
   });
 });
 
